@@ -4,7 +4,7 @@
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::value::{Outcome, Update, When};
 use crate::version::{ExpireWhen, Expiry, Stamp};
-use alloc::{string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
 
@@ -82,8 +82,8 @@ pub enum Op {
     Update {
         /// As in [`Op::Get`].
         key: Bytes,
-        /// How.
-        update: Update,
+        /// How. In a box, for requests are moved about, and most are smaller.
+        update: Box<Update>,
     },
     /// Several requests about one key of a strong keyspace, as one step. Answered by [`Reply::Together`].
     Together {

@@ -5,8 +5,9 @@ use crate::base::{PartitionId, Slot};
 /// Slots of the ring, as in Redis Cluster.
 pub const SLOT_COUNT: u16 = 16_384;
 
-const CRC16: [u16; 256] = {
-    let mut table = [0u16; 256];
+/// What a byte does to the sum, and what it does when one, two or three more follow: four bytes are summed at once.
+static CRC16: [[u16; 256]; 4] = {
+    let mut tables = [[0u16; 256]; 4];
     let mut byte = 0;
     while byte < 256 {
         let mut crc = (byte as u16) << 8;
@@ -15,23 +16,56 @@ const CRC16: [u16; 256] = {
             crc = if crc & 0x8000 != 0 { crc << 1 ^ 0x1021 } else { crc << 1 };
             bit += 1;
         }
-        table[byte] = crc;
+        tables[0][byte] = crc;
         byte += 1;
     }
-    table
+    let mut behind = 1;
+    while behind < 4 {
+        let mut byte = 0;
+        while byte < 256 {
+            let crc = tables[behind - 1][byte];
+            tables[behind][byte] = crc << 8 ^ tables[0][(crc >> 8) as usize];
+            byte += 1;
+        }
+        behind += 1;
+    }
+    tables
 };
+
+fn crc16(bytes: &[u8]) -> u16 {
+    let (fours, rest) = bytes.as_chunks::<4>();
+    let mut crc = 0u16;
+    for [a, b, c, d] in fours {
+        let [high, low] = crc.to_be_bytes();
+        crc = CRC16[3][usize::from(a ^ high)]
+            ^ CRC16[2][usize::from(b ^ low)]
+            ^ CRC16[1][usize::from(*c)]
+            ^ CRC16[0][usize::from(*d)];
+    }
+    for byte in rest {
+        crc = crc << 8 ^ CRC16[0][usize::from((crc >> 8) as u8 ^ byte)];
+    }
+    crc
+}
 
 /// The slot of a key: CRC16/XMODEM of its hash tag, or of the whole key, modulo 16,384.
 ///
 /// Source: the Redis Cluster specification, "hash tags": the bytes between the first `{` and the first `}` after it,
 /// if there is at least one.
 pub fn slot_of(key: &[u8]) -> Slot {
-    let hashed = tag(key).unwrap_or(key);
-    let mut crc = 0u16;
-    for byte in hashed {
-        crc = crc << 8 ^ CRC16[usize::from((crc >> 8) as u8 ^ byte)];
-    }
-    Slot(crc % SLOT_COUNT)
+    let hashed = if has_brace(key) { tag(key).unwrap_or(key) } else { key };
+    Slot(crc16(hashed) % SLOT_COUNT)
+}
+
+/// Whether there is a `{` in it, eight bytes at a time: most keys have none.
+fn has_brace(key: &[u8]) -> bool {
+    const ONES: u64 = u64::MAX / 255;
+    let (eights, rest) = key.as_chunks::<8>();
+    let among = |eight: &[u8; 8]| {
+        let zero_where_brace = u64::from_le_bytes(*eight) ^ (ONES * b'{' as u64);
+        zero_where_brace.wrapping_sub(ONES) & !zero_where_brace & (ONES << 7) != 0
+    };
+    eights.iter().any(among) || rest.contains(&b'{')
 }
 
 fn tag(key: &[u8]) -> Option<&[u8]> {
@@ -63,6 +97,18 @@ mod tests {
         assert_eq!(slot_of(b"foo{}{bar}"), Slot(8_363));
         assert_eq!(slot_of(b"foo{{bar}}zap"), slot_of(b"{bar"));
         assert_eq!(slot_of(b""), Slot(0));
+        // A brace anywhere is found, and each length is summed.
+        let plain = b"0123456789abcdefghijk".map(|byte| byte ^ 0x80);
+        for length in 0..plain.len() {
+            let by_bit = plain[..length].iter().fold(0u16, |crc, byte| {
+                (0..8).fold(crc ^ u16::from(*byte) << 8, |crc, _| {
+                    crc << 1 ^ if crc >> 15 == 1 { 0x1021 } else { 0 }
+                })
+            });
+            assert_eq!(slot_of(&plain[..length]), Slot(by_bit % SLOT_COUNT));
+            let tagged = [&plain[..length], b"{foo}", &plain[length..]].concat();
+            assert_eq!(slot_of(&tagged), Slot(12_182));
+        }
     }
 
     #[test]

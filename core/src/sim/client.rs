@@ -233,9 +233,9 @@ impl Plan {
             Asked::PutIfAbsent => {
                 let (value, expiry) = (value_of(number, 0), Expiry::Never);
                 let update = Update::Set { value, expiry, when: When::Absent, returns_old: false };
-                Op::Update { key, update }
+                Op::Update { key, update: update.into() }
             }
-            Asked::Add => Op::Update { key, update: Update::Add(1) },
+            Asked::Add => Op::Update { key, update: Update::Add(1).into() },
             Asked::Expire { ends } => Op::Expire { key, expiry: expiry(ends), when: ExpireWhen::Always },
         };
         Request { keyspace, deadline, since: None, op }

@@ -363,7 +363,7 @@ fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan
     let (key, value) = (Bytes::copy_from_slice(args.get(1)), Bytes::copy_from_slice(args.get(2)));
     let when = condition.unwrap_or(When::Always);
     let update = Update::Set { value, expiry, when, returns_old: returns };
-    Ok(Plan::Ask { op: Op::Update { key, update }, answer: Answer::Ok })
+    Ok(Plan::Ask { op: Op::Update { key, update: update.into() }, answer: Answer::Ok })
 }
 
 /// Judges the options of `MEMORY USAGE`, which change nothing here: a string is one piece.

@@ -79,7 +79,7 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
         _ => return Err(wrong("internal: a command without a plan")),
     };
     let answer = if spec.verb == Verb::KvCas { Answer::Ok } else { Answer::Existed };
-    Ok(Plan::Ask { op: Op::Update { key: bytes(args.get(1)), update }, answer })
+    Ok(Plan::Ask { op: Op::Update { key: bytes(args.get(1)), update: update.into() }, answer })
 }
 
 /// The condition that an option of `SET` names, and how many arguments that takes.
@@ -154,7 +154,7 @@ impl Answer {
 pub fn get_ex(key: Bytes, expiry: Expiry) -> Plan {
     let when = kvorum_core::data::ExpireWhen::Always;
     Plan::Ask {
-        op: Op::Update { key, update: Update::Expire { expiry, when, returns_value: true } },
+        op: Op::Update { key, update: Update::Expire { expiry, when, returns_value: true }.into() },
         answer: Answer::Value,
     }
 }

@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn a_draft_is_written_only_if_it_has_changed() {
         let key = Bytes::from_static(b"k");
-        let add = |by| Op::Update { key: key.clone(), update: Update::Add(by) };
+        let add = |by| Op::Update { key: key.clone(), update: Update::Add(by).into() };
         let mut draft = Draft::new(key.clone(), None, 0, 100);
         assert!(matches!(draft.ask(add(2)), Reply::Updated(_)));
         let (after, op) = draft.change().expect("2 is to be written");

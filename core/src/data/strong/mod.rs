@@ -137,7 +137,7 @@ fn asked_by(op: Op) -> Result<(Update, Worded), Refusal> {
         Op::Expire { expiry, when, .. } => {
             (Update::Expire { expiry, when, returns_value: false }, Worded::Changed)
         }
-        Op::Update { update, .. } => (update, Worded::Outcome),
+        Op::Update { update, .. } => (*update, Worded::Outcome),
         Op::Together { when, ops, .. } => {
             let asked: Vec<(Update, Worded)> = ops.into_iter().map(asked_by).collect::<Result<_, _>>()?;
             let (updates, worded): (Vec<Update>, Vec<Worded>) = asked.into_iter().unzip();

@@ -16,7 +16,7 @@ const LOCK_MS: u64 = 1_000;
 
 /// Asks through a member, to the end. Returns whether anything was done.
 fn change(world: &mut World, at: u16, update: Update) -> bool {
-    let request = world.ask(at, 0, Op::Update { key: Bytes::from_static(b"lock"), update });
+    let request = world.ask(at, 0, Op::Update { key: Bytes::from_static(b"lock"), update: update.into() });
     world.run(10);
     match world.reply(request) {
         Some(Reply::Updated(Outcome::Done { .. })) => true,
@@ -86,7 +86,7 @@ fn a_key_that_changes_can_be_read_while_an_owner_is_away() {
             world.ask(
                 if number % 2 == 0 { one } else { other },
                 0,
-                Op::Update { key: key(), update: Update::Add(1) },
+                Op::Update { key: key(), update: Update::Add(1).into() },
             );
             reads.push(world.ask(one, 0, Op::Get { key: key(), r: None }));
             world.run(1 + number % 3);
@@ -108,7 +108,8 @@ fn a_key_that_changes_can_be_read_while_an_owner_is_away() {
 fn a_key_that_was_written_before_is_decided_in_one_round() {
     let mut world = World::strong(3, 3);
     let count = |world: &mut World, at| {
-        let request = world.ask(at, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(1) });
+        let request =
+            world.ask(at, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(1).into() });
         world.run(10);
         match world.reply(request) {
             Some(Reply::Updated(Outcome::Number(count))) => *count,
@@ -134,7 +135,7 @@ fn what_is_said_to_be_not_done_is_not_done_later() {
     let (owner, other) = (owners[0], 1 - owners[0]);
     world.holds_back = |sent| sent.from != sent.to;
     let count = |world: &mut World, by| {
-        world.ask(other, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(by) })
+        world.ask(other, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(by).into() })
     };
     let lost = count(&mut world, 1);
     world.run(300);
@@ -170,7 +171,7 @@ fn a_read_without_a_majority_is_not_done() {
     let mut world = World::strong(3, 3);
     world.holds_back = |sent| sent.from != sent.to;
     let read = world.ask(0, 0, Op::Get { key: Bytes::from_static(b"k"), r: None });
-    let count = world.ask(0, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(1) });
+    let count = world.ask(0, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(1).into() });
     world.run(1_500);
     assert!(
         matches!(world.reply(read), Some(Reply::Refused(Refusal::NoQuorum { .. }))),
