@@ -203,7 +203,10 @@ impl AsyncStream {
     }
     /// Connects to `host:port`.
     pub async fn connect(address: &str, tls: Option<Box<Tls>>) -> io::Result<AsyncStream> {
-        Ok(AsyncStream { tcp: tokio::net::TcpStream::connect(address).await?, tls })
+        let tcp = tokio::net::TcpStream::connect(address).await?;
+        // TLS makes several small writes in a row. Each could wait 40 ms for a delayed ACK.
+        tcp.set_nodelay(true)?;
+        Ok(AsyncStream { tcp, tls })
     }
     /// A connection that somebody has made to this node.
     pub fn accepted(tcp: tokio::net::TcpStream, tls: Option<Box<Tls>>) -> AsyncStream {

@@ -47,6 +47,7 @@ impl Listener for Queue {
         loop {
             let (tcp, address) = Listener::accept(&mut self.listener).await;
             keep_alive(&tcp);
+            let _ = tcp.set_nodelay(true);
             match self.certificates.of_client() {
                 Ok(tls) => return (AsyncStream::accepted(tcp, tls), address),
                 Err(error) => tracing::warn!("{address} refused: {error}"),
