@@ -15,6 +15,7 @@ pub mod peer;
 pub mod resp;
 
 pub mod admin;
+pub mod backup;
 pub mod engine;
 
 pub mod access;

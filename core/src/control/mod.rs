@@ -49,6 +49,8 @@ mod fetcher;
 mod founding;
 mod keeper;
 mod outbox;
+#[cfg(feature = "std")]
+mod restored;
 
 pub use assignment::{Assigned, Assignment};
 pub use config::{Birth, Config, Start};

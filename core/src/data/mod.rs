@@ -13,7 +13,8 @@
 //! - repair sends cells to be merged elsewhere: `handoff`, `transfer`, `compare`, and read repair in `get`;
 //! - `rounds` and `agree` find out through which time all owners are `repaired`, and `collect` removes what was dead by then;
 //! - small parts that the others use: `access`, `actors`, `ahead`, `groups`, `ops`, `page`, `peers`, `timers`, `waits`;
-//! - views from outside: `audit`, `census`, `picture`, `told`.
+//! - views from outside: `audit`, `census`, `picture`, `told`;
+//! - for the server only: `backup` reads and merges stored copies, and `loader` fills a new shard with them.
 
 mod client;
 mod io;
@@ -65,12 +66,21 @@ mod inspect;
 mod picture;
 mod told;
 
+#[cfg(feature = "std")]
+mod backup;
+#[cfg(feature = "std")]
+mod loader;
+
 pub use crate::version::{ExpireWhen, Expiry};
 pub use ahead::{wanted_by, wanted_by_input};
 pub use audit::Audit;
+#[cfg(feature = "std")]
+pub use backup::{BackupCopies, BackupKey, BackupRange};
 pub use client::{Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, WriteReply};
 pub use inspect::Inspected;
 pub use io::{Config, Counters, Input, KeyCount, Output, Snapshot, ToControl, Work, WorkDone};
+#[cfg(feature = "std")]
+pub use loader::Loader;
 pub use picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };

@@ -65,7 +65,7 @@ impl Admin {
         for shard in 0..self.shared.shards.len() {
             let (sender, receiver) = oneshot::channel();
             let look = look.clone();
-            let look = Box::new(move |shard: &Shard, disk: &Disk, cache: &mut BlockCache| {
+            let look = Box::new(move |shard: &mut Shard, disk: &Disk, cache: &mut BlockCache| {
                 let _ = sender.send(look(shard, disk, cache));
             });
             self.shared.tell_shard(shard, ShardMail::Look(look));

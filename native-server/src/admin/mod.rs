@@ -12,6 +12,7 @@ mod metrics;
 mod refill;
 mod status;
 
+mod backup;
 mod kv;
 pub mod percent;
 
@@ -132,6 +133,8 @@ fn router(admin: Admin) -> Router {
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))
         .route("/members/{name}/picture", get(relay::picture))
         .route("/members/{name}/events", get(relay::events))
+        .route("/backup/survey", get(backup::survey))
+        .route("/backup/page", get(backup::page))
         .merge(keys())
         .nest("/keyspace/{number}", keys())
         .merge(shared)

@@ -1,6 +1,6 @@
 //! The `kvorum` command line: one binary for servers and for people.
 //!
-//! `server`, `recover` and `check` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
+//! `server`, `restore`, `recover` and `check` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
 //! admin port and touch no data folder.
 
 mod cert;
@@ -13,13 +13,16 @@ mod node;
 mod settings;
 mod status;
 
+mod backup;
 mod export;
 mod import;
 
 mod sim;
 
 use crate::access::Access;
-use crate::server::{CheckOptions, Failure, RecoverOptions, ServerOptions, check, recover, serve};
+use crate::server::{
+    CheckOptions, Failure, RecoverOptions, RestoreOptions, ServerOptions, check, recover, restore, serve,
+};
 use clap::{Args, Parser, Subcommand};
 use client::Authority;
 use settings::Settings;
@@ -90,6 +93,10 @@ enum Command {
     Import(import::ImportOptions),
     /// Write all keys and values to a CSV or JSON-lines file
     Export(export::ExportOptions),
+    /// Copy all data of a running cluster to a folder, or verify such a backup
+    Backup(backup::BackupOptions),
+    /// Make the first node of a new cluster from a backup
+    Restore(RestoreOptions),
     /// Begin a cluster anew from the data of a stopped node, after the majority of its voters is lost
     Recover(RecoverOptions),
     /// Read all data of a stopped node, and say what is damaged
@@ -183,6 +190,8 @@ pub fn main() -> ExitCode {
         Command::Del(options) => keys::del(&options),
         Command::Import(options) => import::run(&options),
         Command::Export(options) => export::run(&options),
+        Command::Backup(options) => backup::run(&options),
+        Command::Restore(options) => tell(restore(&options)),
         Command::Recover(options) => tell(recover(&options)),
         Command::Check(options) => tell(check(&options)),
         Command::Sim(options) => sim::run_sim(&options),

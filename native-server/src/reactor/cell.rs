@@ -10,8 +10,8 @@ use kvorum_core::lsm::{BlockCache, Error as EngineError};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 
-/// Looks at a shard on the thread that drives it: it must not block, and changes nothing but what the cache holds.
-pub type Look = Box<dyn FnOnce(&Shard, &Disk, &mut BlockCache) + Send>;
+/// Looks at a shard on the thread that drives it: it must not block, and must not change its data.
+pub type Look = Box<dyn FnOnce(&mut Shard, &Disk, &mut BlockCache) + Send>;
 
 /// What is left for whoever drives a shard next.
 pub enum ShardMail {

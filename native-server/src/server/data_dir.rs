@@ -34,6 +34,9 @@ pub struct DataDir {
     _lock: File,
 }
 
+/// A file that marks the folder as incomplete until `kvorum restore` has finished.
+pub(super) const RESTORING: &str = "restoring";
+
 /// What `node` begins with in every format; the format's number ends the line.
 const HEAD: &str = "kvorum data folder, format ";
 
@@ -82,16 +85,27 @@ impl DataDir {
     /// Opens a data dir and locks it; makes it with `shard_count` shards if there is none. `Err` says what to do.
     pub fn open(root: &Path, shard_count: u8, entropy: u64) -> Result<DataDir, String> {
         create_dir_all(root).map_err(|error| said("cannot make", root, &error))?;
-        let lock_path = root.join("lock");
-        let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&lock_path);
-        let lock = lock.map_err(|error| said("cannot open", &lock_path, &error))?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
-            rustix::io::Errno::WOULDBLOCK => format!(
-                "another server runs on {}: stop it, or give this one a --data folder of its own",
+        let lock = lock(root)?;
+        if root.join(RESTORING).exists() {
+            return Err(format!(
+                "the restore into {} is unfinished: run `kvorum restore` again",
                 root.display()
-            ),
-            error => said("cannot lock", &lock_path, &error.into()),
-        })?;
+            ));
+        }
+        DataDir::read(root, shard_count, entropy, lock)
+    }
+    /// Makes a new data dir in a folder that has the file [`RESTORING`]. Removes what an interrupted restore has left.
+    pub(super) fn for_restore(root: &Path, shard_count: u8, entropy: u64) -> Result<DataDir, String> {
+        let lock = lock(root)?;
+        write_node(root, entropy, shard_count, false)?;
+        let data = DataDir::read(root, shard_count, entropy, lock)?;
+        for shard in (0..ShardIndex::COUNT_MAX).map(|index| data.shard(index)).filter(|shard| shard.exists())
+        {
+            std::fs::remove_dir_all(&shard).map_err(|error| said("cannot remove", &shard, &error))?;
+        }
+        Ok(data)
+    }
+    fn read(root: &Path, shard_count: u8, entropy: u64, lock: File) -> Result<DataDir, String> {
         let node_path = root.join("node");
         let (format, store, shard_count, was_whole, is_new) = match std::fs::read(&node_path) {
             Ok(bytes) => {
@@ -181,6 +195,20 @@ impl DataDir {
         self.was_whole = true;
         write_node(&self.root, self.store, self.shard_count, true)
     }
+}
+
+fn lock(root: &Path) -> Result<File, String> {
+    let lock_path = root.join("lock");
+    let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&lock_path);
+    let lock = lock.map_err(|error| said("cannot open", &lock_path, &error))?;
+    flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
+        rustix::io::Errno::WOULDBLOCK => format!(
+            "another server runs on {}: stop it, or give this one a --data folder of its own",
+            root.display()
+        ),
+        error => said("cannot lock", &lock_path, &error.into()),
+    })?;
+    Ok(lock)
 }
 
 fn said(what: &str, path: &Path, error: &std::io::Error) -> String {

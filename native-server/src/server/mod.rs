@@ -1,5 +1,5 @@
 //! `kvorum server`, which starts and ends a node, and `kvorum recover` and `kvorum check`, which work on the data folder of
-//! a stopped one.
+//! a stopped one. `kvorum restore` makes a data folder from a backup.
 //!
 //! Read `options` first, then `run`, which calls the other parts.
 
@@ -17,9 +17,11 @@ mod porch;
 
 mod check;
 mod recover;
+mod restore;
 
 pub use check::{CheckOptions, check};
 pub use data_dir::DataDir;
 pub use options::ServerOptions;
 pub use recover::{RecoverOptions, recover};
+pub use restore::{RestoreOptions, restore};
 pub use run::{Failure, serve};

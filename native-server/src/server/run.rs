@@ -374,10 +374,12 @@ fn control(
     options: &ServerOptions,
     settings: &NodeSettings,
     clock: Clock,
-    kept: Kept,
+    mut kept: Kept,
 ) -> Result<Control, Failure> {
     let is_member = Control::was_member(&kept);
-    if let Some(name) = Control::name_kept(&kept, settings.store).filter(|name| *name != settings.name) {
+    // A restored folder has no name yet.
+    let is_another = |name: &String| !name.is_empty() && *name != settings.name;
+    if let Some(name) = Control::name_kept(&kept, settings.store).filter(is_another) {
         let message = format!(
             "the data folder {} belongs to node {name}: start it with --name {name}, or give node {} a --data folder of its own",
             settings.data_dir, settings.name
@@ -407,6 +409,14 @@ fn control(
         sabotage: Sabotage::NONE,
         trace: false,
     };
+    if Control::name_restored(&mut kept, &config) && options.join.is_some() {
+        let message = format!(
+            "{} was restored from a backup and begins a new cluster: start this node without --join. Only one node is \
+             restored; the others join it with empty data folders",
+            settings.data_dir
+        );
+        return Err(Failure { message, status: 2 });
+    }
     Ok(Control::new(clock.now(), config, kept))
 }
 

@@ -101,6 +101,8 @@ fn the_admin_port_wants_the_password_for_all_but_health() {
         ("GET", "/kv/"),
         ("POST", "/bulk"),
         ("GET", "/scan"),
+        ("GET", "/backup/survey"),
+        ("GET", "/backup/page"),
         ("GET", "/copies/k"),
         ("GET", "/departure?name=n1"),
         ("POST", "/departure?name=n1"),

@@ -25,6 +25,7 @@ mod access;
 mod admin_port;
 mod page;
 
+mod backup;
 mod command_line;
 mod import;
 mod settings;

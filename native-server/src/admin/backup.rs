@@ -1,0 +1,139 @@
+//! `/backup/survey` and `/backup/page`: what `kvorum backup` reads from a member. With `member=NAME` this node relays the
+//! request, so the command needs to reach only one admin port. A node keeps no state for a backup.
+
+use super::Admin;
+use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
+use crate::disk::Disk;
+use crate::reactor::ShardMail;
+use axum::extract::{Query, State};
+use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
+use kvorum_core::data::{BackupKey, BackupRange, Shard};
+use kvorum_core::lsm::{BlockCache, Error as EngineError};
+use kvorum_core::ring::View;
+use serde::Deserialize;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::time::timeout;
+
+/// How long a member may take for a survey, which needs no disk.
+const SURVEY_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long it may take for a page. The command waits longer.
+const PAGE_TIME_MAX: Duration = Duration::from_secs(20);
+/// Limits the threads that read pages, and with them memory and file descriptors.
+static READERS: Semaphore = Semaphore::const_new(2);
+/// Files that each of them keeps open.
+const OPEN_FILES_MAX: usize = 4;
+
+const STOPPING: &str = "the node is stopping";
+
+/// Who is asked; this node if nobody is named.
+#[derive(Debug, Deserialize)]
+pub struct Asked {
+    member: Option<String>,
+}
+
+/// `GET /backup/survey`.
+pub async fn survey(State(admin): State<Admin>, Query(asked): Query<Asked>) -> Vec<u8> {
+    answer(&admin, asked, "/backup/survey", SURVEY_TIME_MAX, own_survey(&admin)).await
+}
+
+/// `GET /backup/page`.
+pub async fn page(
+    State(admin): State<Admin>,
+    Query(asked): Query<Asked>,
+    Query(query): Query<PageQuery>,
+) -> Vec<u8> {
+    answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_page(&admin, query)).await
+}
+
+async fn answer<T: wire::Body>(
+    admin: &Admin,
+    asked: Asked,
+    path: &str,
+    time_max: Duration,
+    own: impl Future<Output = Result<T, String>>,
+) -> Vec<u8> {
+    let me = &admin.shared.settings.name;
+    let Some(name) = asked.member.filter(|name| name != me) else {
+        let own = timeout(time_max, own).await;
+        return wire::encode(own.unwrap_or_else(|_| Err("the node took too long".into())));
+    };
+    timeout(time_max, admin.ask_named(&name, path)).await.ok().flatten().unwrap_or_else(|| {
+        wire::encode::<T>(Err(match admin.address_of(&name) {
+            Some(address) => format!("its admin port {address} does not answer {me}, or refuses the request"),
+            None => format!("{me} knows no such member"),
+        }))
+    })
+}
+
+/// Runs `look` on the thread that drives a shard.
+async fn at_shard<T: Send + 'static>(
+    admin: &Admin,
+    index: usize,
+    look: impl FnOnce(&mut Shard, &Disk) -> T + Send + 'static,
+) -> Result<(Arc<View>, T), String> {
+    let (sender, receiver) = oneshot::channel();
+    let look = move |shard: &mut Shard, disk: &Disk, _: &mut BlockCache| {
+        let _ = sender.send(shard.backup_view().map(|view| (view, look(shard, disk))));
+    };
+    admin.shared.tell_shard(index, ShardMail::Look(Box::new(look)));
+    receiver.await.map_err(|_| STOPPING)?.ok_or_else(|| "the node has not joined its cluster yet".into())
+}
+
+async fn own_survey(admin: &Admin) -> Result<Survey, String> {
+    let (now_ms, mut hinted, mut views) = (admin.now_ms(), Vec::new(), Vec::new());
+    for index in 0..admin.shared.shards.len() {
+        let (view, ranges) = at_shard(admin, index, |shard, _| shard.hinted_ranges()).await?;
+        hinted.extend(ranges);
+        views.push(view);
+    }
+    let newest = views.iter().max_by_key(|view| view.topology.epoch).ok_or(STOPPING)?;
+    Ok(Survey { store: admin.shared.settings.store, now_ms, hinted, topology: (*newest.topology).clone() })
+}
+
+async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
+    let settings = &admin.shared.settings;
+    if query.store != settings.store {
+        return Err("a node with another data folder answers at its admin address".into());
+    }
+    if query.from >= Cursor::END {
+        return Err("the cursor is not valid".into());
+    }
+    let range =
+        BackupRange { partition: PartitionId(query.partition), hints_for: query.hints_for.map(MemberId) };
+    let index = usize::from(ShardIndex::of(range.partition, settings.shard_count).0);
+    let key_of = |engine_key| BackupKey::decode(&engine_key).ok_or("a stored key is damaged");
+    let _reader = READERS.acquire().await;
+    let (mut from, mut copies) = (query.from.first_key(), Vec::new());
+    // One scan is enough, unless it ends among the keys of the first hash.
+    loop {
+        let first = from.clone();
+        let begin = move |shard: &mut Shard, disk: &Disk| (shard.backup_scan(range, &first), disk.clone());
+        let (view, ((scan, through), mut disk)) = at_shard(admin, index, begin).await?;
+        let since = view.partition(range.partition).ok_or("there is no such partition")?.since;
+        if view.topology.member(view.me).is_none_or(|me| me.refilling) {
+            return Err("it is being refilled, or has left".into());
+        }
+        disk.set_open_max(OPEN_FILES_MAX);
+        let read = tokio::task::spawn_blocking(move || scan.run(&disk, &mut BlockCache::new(0)));
+        let scanned = match read.await.map_err(|_| STOPPING)? {
+            Err(EngineError::Superseded) => continue, // A compaction has removed a table meanwhile.
+            read => read.map_err(|error| error.to_string())?,
+        };
+        for (engine_key, stored) in scanned.entries {
+            // An empty hint is a note: its value is among the node's own copies.
+            if range.hints_for.is_none() || !stored.is_empty() {
+                copies.push((key_of(engine_key)?, stored));
+            }
+        }
+        match scanned.next.map(key_of).transpose()? {
+            Some(next) if Cursor::of(&next) == query.from => from = next,
+            next => {
+                let next = next.as_ref().map_or(Cursor::END, Cursor::of);
+                copies.retain(|(key, _)| Cursor::of(key) < next);
+                return Ok(Page { since, through, next, copies });
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! `manifest.json`: says what a backup holds.
+//!
+//! ```text
+//!  { "format": 1, "checksum": "xxh3 of the text of `backup`", "backup": { … } }
+//! ```
+//!
+//! Readers ignore fields that they do not know, so a new field needs only `#[serde(default)]`. Increase the format if a
+//! restore that ignores the field would do harm. The topology has a format of its own.
+
+use super::keys::Seal;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use kvorum_core::base::{Reader, checksum};
+use kvorum_core::ring::Topology;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::fmt;
+
+const FORMAT: u32 = 1;
+
+/// What a backup holds.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Manifest {
+    /// The version of Kvorum that wrote it.
+    pub written_by: String,
+    /// When it began, in Unix milliseconds, by the slowest clock among the members.
+    pub began_ms: u64,
+    /// Members that could not be read for some or all of the time, with the reason.
+    pub without: BTreeMap<String, String>,
+    /// How many keys each keyspace has.
+    pub(super) key_counts: BTreeMap<u8, u64>,
+    pub(super) keys: Seal,
+    /// The encoded topology in base64. A restore takes everything from it except members and owners.
+    topology: String,
+}
+
+#[derive(Deserialize)]
+struct Head {
+    format: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Envelope {
+    format: u32,
+    checksum: String,
+    backup: Box<RawValue>,
+}
+
+fn checksum_of(backup: &RawValue) -> String {
+    format!("{:016x}", checksum(backup.get().as_bytes()))
+}
+
+impl Manifest {
+    /// The manifest of a backup that has no keys yet.
+    pub fn new(topology: &Topology, began_ms: u64) -> Manifest {
+        let mut bytes = Vec::new();
+        topology.encode(&mut bytes);
+        Manifest {
+            written_by: env!("CARGO_PKG_VERSION").into(),
+            began_ms,
+            without: BTreeMap::new(),
+            key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
+            keys: Seal::default(),
+            topology: BASE64_STANDARD.encode(bytes),
+        }
+    }
+    /// The keys of all keyspaces.
+    pub fn key_count(&self) -> u64 {
+        self.key_counts.values().fold(0, |sum, count| sum.saturating_add(*count))
+    }
+    pub(super) fn encode(&self) -> serde_json::Result<Vec<u8>> {
+        let backup = RawValue::from_string(serde_json::to_string_pretty(self)?)?;
+        serde_json::to_vec(&Envelope { format: FORMAT, checksum: checksum_of(&backup), backup })
+    }
+    /// Reads bytes that may be anything. `Err` continues a sentence that begins with the file's name.
+    pub(super) fn decode(bytes: &[u8]) -> Result<(Manifest, Topology), String> {
+        fn damaged(why: impl fmt::Display) -> String {
+            format!("is damaged: {why}")
+        }
+        let Head { format } = serde_json::from_slice(bytes).map_err(damaged)?;
+        if format > FORMAT {
+            return Err(format!("has format {format}, and this build reads {FORMAT}: run a newer kvorum"));
+        }
+        let envelope: Envelope = serde_json::from_slice(bytes).map_err(damaged)?;
+        if format != FORMAT || envelope.checksum != checksum_of(&envelope.backup) {
+            return Err(damaged("its checksum is wrong"));
+        }
+        let manifest: Manifest = serde_json::from_str(envelope.backup.get()).map_err(damaged)?;
+        let topology = BASE64_STANDARD.decode(&manifest.topology).map_err(damaged)?;
+        match Topology::decode(&mut Reader::new(&topology)) {
+            Ok(topology) => Ok((manifest, topology)),
+            Err(error) if error.newer().is_some() => {
+                Err(format!("was written by version {}: run a newer kvorum", manifest.written_by))
+            }
+            Err(error) => Err(damaged(error)),
+        }
+    }
+}
+
+impl fmt::Display for Manifest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (keyspace, count) in &self.key_counts {
+            writeln!(f, "keyspace {keyspace}: {count} {}", if *count == 1 { "key" } else { "keys" })?;
+        }
+        for (name, why) in &self.without {
+            writeln!(f, "Made without {name} ({why}). The other members had enough copies.")?;
+        }
+        let began = time::OffsetDateTime::from_unix_timestamp((self.began_ms / 1_000) as i64);
+        let began = began.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
+        let (date, (hour, minute, second)) = (began.date(), began.to_hms());
+        write!(
+            f,
+            "It has every write acknowledged before {date} {hour:02}:{minute:02}:{second:02} UTC. Later writes and deletions \
+             may be missing."
+        )
+    }
+}

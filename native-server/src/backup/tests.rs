@@ -1,0 +1,119 @@
+//! A backup reads back what was written, and any damage to its files is noticed.
+
+use super::wire::{self, Cursor, Page, Survey};
+use super::*;
+use bytes::Bytes;
+use kvorum_core::base::{Epoch, KeyspaceId, MemberId, Reader, checksum};
+use kvorum_core::data::BackupKey;
+use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
+use kvorum_core::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
+use std::fs;
+use std::path::Path;
+
+/// Five members, named by their numbers. The first three own everything.
+pub fn topology() -> Topology {
+    let state =
+        PartitionState { owners: (0..3).map(MemberId).collect(), since: Epoch(1), ..Default::default() };
+    let available = Keyspace { id: KeyspaceId(0), mode: Mode::Available, ..Keyspace::strong(3) };
+    Topology {
+        lineage: 7,
+        epoch: Epoch(1),
+        next_member: 5,
+        members: (0..5).map(|id| Member::new(MemberId(id), id.to_string(), id.into())).collect(),
+        former: Vec::new(),
+        partitions: vec![state; 64],
+        keyspaces: Keyspace::with_strong(vec![available]),
+    }
+}
+
+/// A write at that time; a deletion if there is no value.
+pub fn cell(time: u64, value: Option<&str>) -> Bytes {
+    let body = value.map_or(Body::Tombstone, |value| Body::Value(value.to_owned().into()));
+    let stamp = Stamp { hlc: Hlc(time), member: MemberId(0) };
+    Cell::first(Sibling { dot: Dot { actor: Actor(1), counter: time }, stamp, body, expiry: None }).to_bytes()
+}
+
+fn write(folder: &Path, value: &str) -> Vec<Entry> {
+    let entry =
+        |key: &'static [u8]| Entry { keyspace: KeyspaceId(0), key: key.into(), stored: cell(1, Some(value)) };
+    let entries = vec![entry(b""), entry(b"\xff\0")];
+    let mut backup = Unfinished::create(folder, Manifest::new(&topology(), 0)).unwrap();
+    entries.iter().for_each(|entry| backup.push(entry).unwrap());
+    backup.finish().unwrap();
+    entries
+}
+
+fn read(folder: &Path) -> Result<Vec<Entry>, String> {
+    let mut entries = Vec::new();
+    Backup::open(folder)?.read(|entry| {
+        entries.push(entry);
+        Ok(())
+    })?;
+    Ok(entries)
+}
+
+#[test]
+fn every_changed_byte_and_every_cut_is_noticed() {
+    let folder = tempfile::tempdir().unwrap();
+    let entries = write(folder.path(), "milk");
+    for name in ["keys", "manifest.json"] {
+        let path = folder.path().join(name);
+        let whole = fs::read(&path).unwrap();
+        for offset in 0..whole.len() {
+            let mut changed = whole.clone();
+            changed[offset] ^= 1;
+            for bytes in [&changed[..], &whole[..offset]] {
+                fs::remove_file(&path).unwrap();
+                fs::write(&path, bytes).unwrap();
+                assert!(read(folder.path()).unwrap_err().contains(name), "{name}, byte {offset}");
+            }
+        }
+        fs::write(&path, whole).unwrap();
+    }
+    assert_eq!(read(folder.path()), Ok(entries));
+
+    let other = tempfile::tempdir().unwrap();
+    write(other.path(), "silk");
+    fs::copy(other.path().join("keys"), folder.path().join("keys")).unwrap();
+    assert!(read(folder.path()).unwrap_err().contains("different backups"));
+}
+
+#[test]
+fn unknown_fields_are_ignored_and_later_formats_are_refused() {
+    let mut backup = serde_json::to_value(Manifest::new(&topology(), 0)).unwrap();
+    backup["later"] = "field".into();
+    let sum = checksum(backup.to_string().as_bytes());
+    let text = format!(r#"{{"format":1,"checksum":"{sum:016x}","backup":{backup}}}"#);
+    assert_eq!(Manifest::decode(text.as_bytes()).unwrap().1, topology());
+    assert!(Manifest::decode(br#"{"format":2}"#).unwrap_err().contains("newer kvorum"));
+}
+
+#[test]
+fn a_backup_that_fails_removes_its_own_files_and_no_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let create = || Unfinished::create(folder.path(), Manifest::new(&topology(), 0));
+    let first = create().unwrap();
+    assert!(create().is_err_and(|why| why.contains("another backup")));
+    drop(first);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+    fs::write(folder.path().join("keys"), "mine").unwrap();
+    assert!(create().is_err_and(|why| why.contains("not empty")));
+    assert_eq!(fs::read(folder.path().join("keys")).unwrap(), b"mine");
+}
+
+#[test]
+fn a_page_that_was_cut_off_is_not_taken_for_a_shorter_one() {
+    let copies = vec![(BackupKey::default(), cell(1, Some("milk"))); 2];
+    let page = Page { since: Epoch(1), through: Hlc(2), next: Cursor::END, copies: copies.clone() };
+    let bytes = Bytes::from(wire::encode(Ok(page)));
+    assert_eq!(wire::decode::<Page>(&bytes).unwrap().copies, copies);
+    assert!((0..bytes.len()).all(|length| wire::decode::<Page>(&bytes.slice(..length)).is_err()));
+}
+
+proptest::proptest! {
+    #[test]
+    fn no_answer_makes_the_command_panic(bytes: Vec<u8>) {
+        let _ = <Page as wire::Body>::decode(&mut Reader::new(&bytes));
+        let _ = <Survey as wire::Body>::decode(&mut Reader::new(&bytes));
+    }
+}

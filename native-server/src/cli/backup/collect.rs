@@ -1,0 +1,258 @@
+//! Reads a running cluster page by page, and merges the copies of each key. Four rules make sure that the result has every
+//! write that was acknowledged before it began:
+//!
+//! 1. Such a write is on W members, as an owner's copy or as a hint. So fewer than W members may be missing. A write of a
+//!    strong key is on a majority of its owners.
+//! 2. A hint is deleted only after an owner has stored it. So hints are read before the owners' copies.
+//! 3. A page counts only if its member agrees on who owns the partition.
+//! 4. A tombstone may be removed between the reads of two members, and the first may have sent the deleted value. So pages
+//!    are read again if a round of collection has advanced since before they were requested.
+
+use crate::backup::Entry;
+use crate::backup::wire::{Cursor, Page, PageQuery, Survey};
+use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
+use kvorum_core::data::{BackupCopies, BackupKey};
+use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
+use kvorum_core::version::Hlc;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// How long a backup that has begun waits for members that it needs: enough for a restart.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// The pause between two tries.
+const PAUSE: Duration = Duration::from_millis(200);
+/// Most requests at a time.
+const REQUEST_COUNT_MAX: usize = 16;
+
+/// Asks the members of a cluster.
+pub trait Members: Sync {
+    /// Asks the member of that name, or the node that the command was given.
+    fn survey(&self, name: Option<&str>) -> Result<Survey, String>;
+    /// Asks the member of that name.
+    fn page(&self, name: &str, query: PageQuery) -> Result<Page, String>;
+}
+
+/// A member's own copies, or its hints for one target.
+#[derive(Debug, Clone, Copy)]
+struct Source {
+    member: MemberId,
+    hints_for: Option<MemberId>,
+}
+
+/// What the surveys of all members add up to.
+struct Cluster {
+    topology: Topology,
+    /// The slowest clock.
+    now_ms: u64,
+    /// Hints that are stored later belong to writes that the backup does not promise.
+    hints: BTreeMap<PartitionId, Vec<Source>>,
+    /// Members that are not asked until the next survey, with the reason.
+    missing: BTreeMap<MemberId, String>,
+}
+
+impl Cluster {
+    fn survey(members: &impl Members) -> Result<Cluster, String> {
+        let Survey { mut topology, mut now_ms, .. } = members.survey(None)?;
+        let (asked, mut answered) = (topology.members.clone(), BTreeMap::new());
+        for (member, survey) in ask_all(&asked, |member| members.survey(Some(&member.name))) {
+            let survey = survey.and_then(|survey| {
+                if survey.store != member.store || survey.topology.lineage != topology.lineage {
+                    return Err(format!("another node answers at its admin address {}", member.admin));
+                }
+                now_ms = now_ms.min(survey.now_ms);
+                if survey.topology.epoch > topology.epoch {
+                    topology = survey.topology;
+                }
+                Ok(survey.hinted)
+            });
+            answered.insert(member.id, survey);
+        }
+        let (mut hints, mut missing) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        for member in &topology.members {
+            match answered.remove(&member.id).unwrap_or_else(|| Err("it has only just joined".into())) {
+                Ok(hinted) if !member.refilling => {
+                    for range in hinted {
+                        let source = Source { member: member.id, hints_for: range.hints_for };
+                        hints.entry(range.partition).or_default().push(source);
+                    }
+                }
+                other => {
+                    missing.insert(member.id, other.err().unwrap_or_else(|| "it is being refilled".into()));
+                }
+            }
+        }
+        Ok(Cluster { topology, now_ms, hints, missing })
+    }
+    fn member(&self, id: MemberId) -> &Member {
+        self.topology.member(id).expect("owners and sources are members of the topology that names them")
+    }
+    /// Rule 1.
+    fn check_enough(&self, keyspaces: &[Keyspace], state: &PartitionState) -> Result<(), String> {
+        let owners = &state.owners;
+        for keyspace in keyspaces {
+            let is_strong = keyspace.mode == Mode::Strong;
+            let copies = if is_strong { owners.len() / 2 + 1 } else { owners.len().min(keyspace.w.into()) };
+            let missing = self.missing.iter().filter(|(id, _)| !is_strong || owners.contains(id));
+            if missing.clone().count() >= copies {
+                let named: String =
+                    missing.map(|(id, why)| format!("\n  {}: {why}", self.member(*id).name)).collect();
+                return Err(format!(
+                    "keyspace {} has W={copies}, so an acknowledged write may exist only on members that cannot be read:{named}",
+                    keyspace.id.0
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Asks several at a time, and yields the answers in order.
+fn ask_all<A: Sync, T: Send>(all: &[A], ask: impl Fn(&A) -> T + Sync) -> impl Iterator<Item = (&A, T)> {
+    all.chunks(REQUEST_COUNT_MAX).flat_map(move |some| {
+        std::thread::scope(|scope| {
+            let ask = &ask;
+            let threads: Vec<_> = some.iter().map(|one| scope.spawn(move || (one, ask(one)))).collect();
+            let ended = threads.into_iter().map(|thread| thread.join());
+            ended
+                .map(|ended| ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+                .collect::<Vec<_>>()
+        })
+    })
+}
+
+/// Reads one cluster for one backup. It holds one page of each source at a time.
+pub struct Collector<'a, M> {
+    /// When the backup began, in Unix milliseconds.
+    pub began_ms: u64,
+    /// Members that some keys were read without, by name, with the reason.
+    pub without: BTreeMap<String, String>,
+    members: &'a M,
+    cluster: Cluster,
+    /// As they were at the beginning. Keyspaces that are created later are left out.
+    keyspaces: Vec<Keyspace>,
+    /// The latest time through which each group of partitions is known to be repaired.
+    through: [Hlc; ShardIndex::COUNT_MAX as usize],
+}
+
+fn group_of(partition: PartitionId) -> usize {
+    usize::from(ShardIndex::of(partition, ShardIndex::COUNT_MAX).0)
+}
+
+impl<'a, M: Members> Collector<'a, M> {
+    /// Asks all members, and fails at once if too many are missing.
+    pub fn begin(members: &'a M) -> Result<Collector<'a, M>, String> {
+        let cluster = Cluster::survey(members)?;
+        let keyspaces = cluster.topology.keyspaces.clone();
+        cluster.topology.partitions.iter().try_for_each(|state| cluster.check_enough(&keyspaces, state))?;
+        let (without, through) = Default::default();
+        Ok(Collector { began_ms: cluster.now_ms, without, members, cluster, keyspaces, through })
+    }
+    /// The newest topology that it knows.
+    pub fn topology(&self) -> &Topology {
+        &self.cluster.topology
+    }
+    /// The next live keys of a partition, and where the following ones begin.
+    pub fn read(&mut self, partition: PartitionId, from: Cursor) -> Result<(Vec<Entry>, Cursor), String> {
+        let mut first_failure = None;
+        loop {
+            let why = match self.settled_pages(partition, from) {
+                Ok(pages) => return self.merge(partition, pages),
+                Err(why) => why,
+            };
+            if first_failure.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
+                return Err(why);
+            }
+            std::thread::sleep(PAUSE);
+            if let Ok(cluster) = Cluster::survey(self.members) {
+                if cluster.topology.lineage != self.topology().lineage {
+                    return Err("the node belongs to another cluster now".into());
+                }
+                self.cluster = cluster;
+            }
+        }
+    }
+    /// Rule 4. The first pages of each group are usually read twice.
+    fn settled_pages(&mut self, partition: PartitionId, from: Cursor) -> Result<Vec<(Source, Page)>, String> {
+        for _ in 0..2 {
+            let pages = self.pages(partition, from)?;
+            let known = &mut self.through[group_of(partition)];
+            match pages.iter().map(|(_, page)| page.through).max() {
+                Some(through) if through > *known && pages.len() > 1 => *known = through,
+                _ => return Ok(pages),
+            }
+        }
+        Err(format!("partition {} is read too slowly: deleted keys are removed meanwhile", partition.0))
+    }
+    /// One page of each source, by rules 1 to 3.
+    fn pages(&mut self, partition: PartitionId, from: Cursor) -> Result<Vec<(Source, Page)>, String> {
+        let (cluster, members) = (&mut self.cluster, self.members);
+        let state =
+            cluster.topology.partition(partition).ok_or("the number of partitions has changed")?.clone();
+        let hints = cluster.hints.get(&partition).cloned().unwrap_or_default();
+        let owners = state.owners.iter().map(|owner| Source { member: *owner, hints_for: None }).collect();
+        let mut pages = Vec::new();
+        for mut sources in [hints, owners] {
+            sources.retain(|source| !cluster.missing.contains_key(&source.member));
+            let ask = |source: &Source| {
+                let (member, hints_for) = (cluster.member(source.member), source.hints_for.map(|id| id.0));
+                members.page(
+                    &member.name,
+                    PageQuery { store: member.store, partition: partition.0, hints_for, from },
+                )
+            };
+            for (source, page) in ask_all(&sources, ask).collect::<Vec<_>>() {
+                match page {
+                    Ok(page) if page.since == state.since => pages.push((*source, page)),
+                    Ok(page) if page.since > state.since => {
+                        return Err(format!("the owners of partition {} keep changing", partition.0));
+                    }
+                    other => {
+                        let why =
+                            other.err().unwrap_or_else(|| "it does not know the latest topology".into());
+                        cluster.missing.insert(source.member, why);
+                    }
+                }
+            }
+        }
+        cluster.check_enough(&self.keyspaces, &state)?;
+        self.without
+            .extend(cluster.missing.iter().map(|(id, why)| (cluster.member(*id).name.clone(), why.clone())));
+        Ok(pages)
+    }
+    /// Merges the pages as far as all of them reach.
+    fn merge(
+        &self,
+        partition: PartitionId,
+        pages: Vec<(Source, Page)>,
+    ) -> Result<(Vec<Entry>, Cursor), String> {
+        let next = pages.iter().map(|(_, page)| page.next).min().unwrap_or(Cursor::END);
+        let mut keys = BTreeMap::<BackupKey, BackupCopies>::new();
+        for (source, page) in pages {
+            for (key, stored) in page.copies.into_iter().filter(|(key, _)| Cursor::of(key) < next) {
+                let copies = keys.entry(key).or_default();
+                if source.hints_for.is_some() {
+                    copies.hinted.push(stored)
+                } else {
+                    copies.owned.push(stored)
+                }
+            }
+        }
+        let mut entries = Vec::new();
+        for (BackupKey { keyspace, key, .. }, copies) in keys {
+            let Some(settings) = self.keyspaces.iter().find(|known| known.id == keyspace) else { continue };
+            let merged = copies.merged(settings, self.through[group_of(partition)], self.began_ms);
+            let merged = merged.map_err(|error| {
+                format!(
+                    "a copy of key {} in keyspace {} cannot be read: {error}",
+                    key.escape_ascii(),
+                    keyspace.0
+                )
+            })?;
+            entries.extend(merged.map(|stored| Entry { keyspace, key, stored }));
+        }
+        Ok((entries, next))
+    }
+}
+
+#[cfg(test)]
+mod tests;
