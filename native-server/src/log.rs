@@ -3,12 +3,18 @@
 //! Threads put whole lines into a bounded queue, and a thread of its own writes them. If the reader of stderr stalls,
 //! the pipe is closed or the disk is full, lines are lost and counted.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
+use tracing::Level;
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+use tracing_subscriber::prelude::*;
+use tracing_subscriber::{Registry, reload};
 
 /// Lines that wait at most. A node that says more than this at once is told apart by its counter.
 const LINE_COUNT_MAX: usize = 4096;
@@ -27,6 +33,57 @@ static LOG: OnceLock<Log> = OnceLock::new();
 /// The log of this process, on stderr.
 pub fn stderr() -> &'static Log {
     LOG.get_or_init(|| Log::to(io::stderr()).unwrap_or_else(|_| Log(sync_channel(0).0)))
+}
+
+/// `--log-format`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    /// Time, level and message
+    Text,
+    /// One object on each line, with `timestamp`, `level` and `message`
+    Json,
+}
+
+static FORMAT: OnceLock<Format> = OnceLock::new();
+static FILTER: OnceLock<reload::Handle<LevelFilter, Registry>> = OnceLock::new();
+
+/// Sends the events of `tracing` to [`stderr`]. A process calls it once.
+pub fn start(level: Level, format: Format) -> &'static Log {
+    let (filter, handle) = reload::Layer::new(LevelFilter::from_level(level));
+    let lines = tracing_subscriber::fmt::layer().with_writer(stderr()).with_target(false);
+    let lines = match FORMAT.get_or_init(|| format) {
+        Format::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
+        Format::Json => lines.json().flatten_event(true).boxed(),
+    };
+    tracing_subscriber::registry().with(filter).with(lines).init();
+    FILTER.get_or_init(|| handle);
+    stderr()
+}
+
+/// Changes the level for all threads. Does nothing before [`start`].
+pub fn set_level(level: Level) {
+    if let Some(filter) = FILTER.get() {
+        // It fails only after the subscriber is dropped, and the global one never is.
+        let _ = filter.reload(LevelFilter::from_level(level));
+    }
+}
+
+/// The level in force; `INFO` before [`start`].
+pub fn level() -> Level {
+    FILTER.get().and_then(|filter| filter.clone_current()?.into_level()).unwrap_or(Level::INFO)
+}
+
+/// Formats a line that does not go through `tracing`, so that a JSON log contains nothing but JSON.
+fn direct_line(level: Level, message: &str) -> String {
+    if FORMAT.get() != Some(&Format::Json) {
+        return format!("{message}\n");
+    }
+    let mut timestamp = String::new();
+    let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
+    format!(
+        "{}\n",
+        serde_json::json!({ "timestamp": timestamp, "level": level.as_str(), "message": message })
+    )
 }
 
 enum Said {
@@ -52,6 +109,10 @@ impl Log {
             LOST.fetch_add(1, Ordering::Relaxed);
         }
     }
+    /// Logs why the process ends, at any level. It takes no lock of `tracing`, so a panic hook may call it.
+    pub fn fatal(&self, message: &str) {
+        self.say(direct_line(Level::ERROR, message.trim_end()).into_bytes());
+    }
     /// Waits until what was said is written or lost, for a second at most.
     pub fn flush(&self) {
         let (done, is_done) = sync_channel(1);
@@ -76,7 +137,7 @@ fn write_lines(mut out: impl Write, lines: &Receiver<Said>) {
                 let lost = lines_lost();
                 // Said once the way is free again, so that a gap in the log is known for one.
                 let gap = if lost > told {
-                    format!("({} lines of this log were lost)\n", lost - told)
+                    direct_line(Level::WARN, &format!("({} lines of this log were lost)", lost - told))
                 } else {
                     String::new()
                 };
@@ -147,6 +208,17 @@ mod tests {
         fn flush(&mut self) -> io::Result<()> {
             Ok(())
         }
+    }
+
+    #[test]
+    fn the_level_changes_for_call_sites_that_have_run_before() {
+        let enabled = || (tracing::enabled!(Level::WARN), tracing::enabled!(Level::DEBUG));
+        start(Level::INFO, Format::Text);
+        assert_eq!((level(), enabled()), (Level::INFO, (true, false)));
+        set_level(Level::DEBUG);
+        assert_eq!((level(), enabled()), (Level::DEBUG, (true, true)));
+        set_level(Level::ERROR);
+        assert_eq!((level(), enabled()), (Level::ERROR, (false, false)));
     }
 
     #[test]

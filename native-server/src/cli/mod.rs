@@ -5,8 +5,10 @@
 
 mod cert;
 mod client;
+mod completions;
 mod config;
 mod follow;
+mod health;
 mod keys;
 mod keyspace;
 mod node;
@@ -77,6 +79,8 @@ enum Command {
     Cert(cert::CertCommand),
     /// Show the cluster: its nodes, which of them answer, what they hold
     Status(status::StatusOptions),
+    /// Ask one node whether it is ready; exit status 1 if it is not
+    Health(AdminOptions),
     /// Show the members, or let one leave
     #[command(subcommand)]
     Node(node::NodeCommand),
@@ -103,6 +107,8 @@ enum Command {
     Check(CheckOptions),
     /// Simulate a whole cluster with faults, and check every promise
     Sim(sim::SimOptions),
+    /// Print the completion script for a shell
+    Completions(completions::CompletionsOptions),
 }
 
 /// The admin port of a node that was not told otherwise.
@@ -183,6 +189,7 @@ pub fn main() -> ExitCode {
         Command::Cert(command) => cert::run(&command),
         Command::Server(options) => server(&options),
         Command::Status(options) => status::run(&options),
+        Command::Health(options) => health::run(&options),
         Command::Node(command) => node::run(&command),
         Command::Keyspace(command) => keyspace::run(&command),
         Command::Get(options) => keys::get(&options),
@@ -195,6 +202,7 @@ pub fn main() -> ExitCode {
         Command::Recover(options) => tell(recover(&options)),
         Command::Check(options) => tell(check(&options)),
         Command::Sim(options) => sim::run_sim(&options),
+        Command::Completions(options) => completions::run(&options),
     };
     ExitCode::from(status)
 }
@@ -224,14 +232,7 @@ fn complain(message: impl Display) {
 }
 
 fn server(options: &ServerOptions) -> u8 {
-    use std::io::IsTerminal;
-    let log = crate::log::stderr();
-    tracing_subscriber::fmt()
-        .with_max_level(options.log)
-        .with_writer(log)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_target(false)
-        .init();
+    let log = crate::log::start(options.log, options.log_format);
     // A thread that panics leaves a machine in an unknown state: the process ends before it answers from it, and comes
     // back from its log.
     std::panic::set_hook(Box::new(move |panic| {
@@ -239,14 +240,14 @@ fn server(options: &ServerOptions) -> u8 {
         let trace = std::backtrace::Backtrace::capture();
         let trace =
             if trace.status() == BacktraceStatus::Captured { trace.to_string() } else { String::new() };
-        log.say(format!("thread '{}' {panic}\n{trace}", thread.name().unwrap_or("?")).into_bytes());
+        log.fatal(&format!("thread '{}' {panic}\n{trace}", thread.name().unwrap_or("?")));
         log.flush();
         std::process::abort();
     }));
     let status = match serve(options) {
         Ok(()) => DONE,
         Err(failure) => {
-            log.say(format!("kvorum: {}\n", failure.message).into_bytes());
+            log.fatal(&format!("kvorum: {}", failure.message));
             failure.status
         }
     };

@@ -14,6 +14,7 @@ mod advertise;
 mod knock;
 mod memory;
 mod porch;
+mod systemd;
 
 mod check;
 mod recover;

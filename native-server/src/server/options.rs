@@ -96,6 +96,9 @@ pub struct ServerOptions {
     /// Log level: error, warn, info, debug or trace
     #[arg(long, default_value = "info", value_name = "LEVEL")]
     pub log: tracing::Level,
+    /// Format of the log
+    #[arg(long, default_value = "text", value_name = "FORMAT")]
+    pub log_format: crate::log::Format,
     /// Newest peer protocol to speak: an upgrade can be tried with the build before this one
     #[arg(long, hide = true, default_value_t = Protocols::ALL.newest, value_name = "NUMBER",
         value_parser = clap::value_parser!(u16).range(i64::from(Protocols::ALL.oldest)..=i64::from(Protocols::ALL.newest)))]

@@ -139,6 +139,7 @@ pub fn serve(options: &ServerOptions) -> Result<(), Failure> {
         peers: mio::net::TcpListener::from_std(sockets.peers),
     };
     let clients = run_threads(&shared, polls, listeners, control)?;
+    super::systemd::notify("STOPPING=1");
     close_shards(&shared);
     admin.end(&shared);
     tracing::info!("stopped");
@@ -469,6 +470,7 @@ fn run_threads(
         let named = std::thread::Builder::new().name(format!("data-{index}"));
         threads.push(named.spawn(move || thread.run(&shared)).map_err(failed)?);
     }
+    super::systemd::notify("READY=1");
     // The panic has said where; nothing may be answered from a machine in an unknown state.
     let ended = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| std::process::abort()));
     Ok(ended.collect())
