@@ -89,6 +89,9 @@ def conclusion(rows):
         three.append(f"{spread(ratios['three-interval'])} times as many as Redis Cluster, which keeps two copies of a key where Kvorum keeps three")
     if three:
         yield f"Three nodes serve, for each CPU-second, {', and '.join(three)}."
+    tls = ratios.get("one-tls", []) + ratios.get("three-tls", [])
+    if tls:
+        yield f"With TLS, Kvorum serves {spread(tls)} times as many requests for each CPU-second as without."
     both = [(own["CPU us/op"], rows[stage, "fjall"]["CPU us/op"]) for (stage, engine), own in rows.items() if engine == "kvorum" and (stage, "fjall") in rows]
     if both:
         yield f"The storage engine takes less CPU time than fjall in {sum(own < peer for own, peer in both)} of {len(both)} workloads."
@@ -123,7 +126,7 @@ def main(path):
         out += ["## Storage engines in one process", "",
                 f"`{command}` in `tests/peers/lsm-peers`. Its README says what is equal and what cannot be. Figures are medians of the rounds. Compare CPU µs/op first.", "",
                 table.strip(), ""]
-    out += ["## Run it again", "", "```sh", "make bench                        # short, about ten minutes", "ALL=1 make bench                  # every peer that is installed",
+    out += ["## Run it again", "", "```sh", "make bench                        # short, about 15 minutes", "ALL=1 make bench                  # every peer that is installed",
             "ONLY=servers tests/peers/bench.sh # or ONLY=engines", "```", ""]
     kept = ""
     if os.path.exists(path):

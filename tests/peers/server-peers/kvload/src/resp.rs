@@ -1,11 +1,11 @@
 //! Single-threaded epoll RESP client: many connections, pipelining, optional WAIT, optional cluster routing.
 use crate::*;
-use mio::{net::TcpStream, Events, Interest, Poll, Token};
+use mio::{Events, Interest, Poll, Token};
 use std::io::{Read, Write};
 use std::time::{Duration, Instant};
 
 struct Conn {
-    s: TcpStream,
+    s: stream::Stream,
     node: usize,
     out: Vec<u8>,
     off: usize,
@@ -115,19 +115,17 @@ pub fn run(o: &Opt) -> Report {
     let mut kg = KeyGen::new(o.keys, o.dist);
     // values: a ring of distinct random bodies
     let vals: Vec<Vec<u8>> = (0..64).map(|_| value(o.value, &mut rng)).collect();
+    let tls = o.cacert.as_deref().map(stream::trust);
     let mut poll = Poll::new().unwrap();
     let start = Instant::now();
     let mut cs: Vec<Conn> = (0..o.conns)
         .map(|i| {
             let node = i % nodes.len();
-            let st = std::net::TcpStream::connect(&nodes[node]).unwrap_or_else(|e| {
+            let mut s = stream::Stream::connect(&nodes[node], tls.as_ref()).unwrap_or_else(|e| {
                 eprintln!("connect {}: {e}", nodes[node]);
                 std::process::exit(1)
             });
-            st.set_nodelay(true).unwrap();
-            st.set_nonblocking(true).unwrap();
-            let mut s = TcpStream::from_std(st);
-            poll.registry().register(&mut s, Token(i), Interest::READABLE | Interest::WRITABLE).unwrap();
+            poll.registry().register(&mut s.tcp, Token(i), Interest::READABLE | Interest::WRITABLE).unwrap();
             Conn { s, node, out: vec![], off: 0, inb: vec![], pos: 0, pending: 0, t0: start, due: start }
         })
         .collect();
@@ -254,13 +252,12 @@ pub fn run(o: &Opt) -> Report {
                 flush(c);
             }
             loop {
-                match c.s.read(&mut tmp) {
+                match c.s.receive(&mut tmp, &mut c.inb) {
                     Ok(0) => {
                         kill(c, &mut dead, &mut errs);
                         break;
                     }
                     Ok(n) => {
-                        c.inb.extend_from_slice(&tmp[..n]);
                         if n < tmp.len() {
                             break;
                         }
@@ -310,10 +307,5 @@ fn kill(c: &mut Conn, dead: &mut usize, errs: &mut HashMap<String, u64>) {
 /// Writes what it can; mio is edge-triggered and both interests are registered, so the rest goes out on the
 /// next writable event.
 fn flush(c: &mut Conn) {
-    while c.off < c.out.len() {
-        match c.s.write(&c.out[c.off..]) {
-            Ok(n) => c.off += n,
-            Err(_) => return,
-        }
-    }
+    let _ = c.s.send(&c.out, &mut c.off);
 }
