@@ -23,7 +23,7 @@ demo: web build ## A 5-node cluster on this machine with 171,075 cities in it, a
 
 .PHONY: test
 test: ## Everything that must hold
-	tests/tools/need.sh rust wasm-target bare-metal-target redis-cli venv node clients php
+	tests/tools/need.sh rust wasm-target bare-metal-target redis-cli venv node clients php promtool
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(MAKE) no-std
@@ -81,6 +81,18 @@ npm-check: build npm ## That tarball in a fresh project: in Node, in a page and 
 publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-run uploads nothing
 	npm publish $(DRY_RUN) --access public $(NPM_OUT)/kvorum-*.tgz
 	$(CARGO) publish $(DRY_RUN) --locked -p kvorum-core
+
+# musl, because a static glibc still loads shared libraries to look up host names.
+STATIC := $(shell uname -m)-unknown-linux-musl
+.PHONY: dist dist-check
+dist: web ## A static Linux binary with the page, a tarball, a .deb and the context of an image, into target/dist
+	tests/tools/need.sh musl dpkg-deb
+	CC_$(subst -,_,$(STATIC))=musl-gcc $(CARGO) build --profile dist --locked -p kvorum-server --target $(STATIC)
+	deploy/pack.sh target/$(STATIC)/dist/kvorum target/dist
+dist-check: dist ## That binary in an empty root folder, and the .deb under systemd in a throw-away Debian; needs root or sudo
+	tests/tools/need.sh curl redis-cli ip debian-root
+	tests/dist/empty-root.sh target/dist/kvorum
+	tests/dist/deb.sh target/dist/kvorum_*.deb
 
 .PHONY: soak-short soak
 soak-short: ## 300 seeds of the simulator, and 100 each with many pages, late trees, collection, and nodes that leave

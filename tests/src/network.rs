@@ -2,6 +2,8 @@
 //! network of the machine stays as it is.
 
 pub mod far;
+mod namespace;
+pub mod switch;
 
 use crate::say;
 use std::path::Path;

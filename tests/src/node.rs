@@ -73,6 +73,8 @@ pub struct Node {
     pub binary: PathBuf,
     /// How many files it may have open, if not as many as this process.
     pub open_files_max: Option<u32>,
+    /// Environment variables for [`Node::spawn`].
+    pub variables: Vec<(&'static str, String)>,
     child: Option<Child>,
 }
 
@@ -88,6 +90,7 @@ impl Node {
             flags: flags.iter().map(|flag| flag.to_string()).collect(),
             binary: binary(),
             open_files_max: None,
+            variables: Vec::new(),
             child: None,
         }
     }
@@ -131,6 +134,7 @@ impl Node {
             }
         };
         command.args(self.args(begin)).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        command.envs(self.variables.clone());
         self.child = Some(command.spawn().expect("the server starts"));
     }
     /// Runs it where it must not come up, to its end.

@@ -38,6 +38,39 @@ for what in "$@"; do
     etcd)
       has etcd || { apt etcd-server; as_root service etcd stop >/dev/null 2>&1 || true; }
       ;;
+    promtool)
+      # Unpacked, not installed: before Debian 13 it is part of a package that starts a server.
+      if [ ! -x .tools/promtool ]; then
+        mkdir -p .tools
+        if has promtool; then ln -sf "$(command -v promtool)" .tools/promtool; continue; fi
+        as_root apt-get -qq update
+        folder=$(mktemp -d)
+        (cd "$folder" && { apt-get -qq download promtool 2>/dev/null || apt-get -qq download prometheus; } && dpkg-deb -x ./*.deb .)
+        mv "$folder/usr/bin/promtool" .tools/
+        rm -r "$folder"
+      fi
+      ;;
+    musl)
+      target=$(uname -m)-unknown-linux-musl
+      rustup target list --installed | grep -qx "$target" || rustup target add "$target"
+      has musl-gcc || apt musl-tools
+      ;;
+    dpkg-deb) has dpkg-deb || apt dpkg ;;
+    ip) has ip || apt iproute2 ;;
+    debian-root)
+      # A minimal Debian that can boot. Kept as an archive, so that `make clean` needs no root.
+      has systemd-nspawn || apt systemd-container
+      has pgrep || apt procps
+      if [ ! -f .tools/debian.tar ]; then
+        [ -x /usr/sbin/debootstrap ] || apt debootstrap debian-archive-keyring
+        mkdir -p .tools
+        folder=$(mktemp -d -p /var/tmp)
+        as_root unshare --mount debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,adduser bookworm "$folder/debian" >/dev/null
+        as_root tar -c --numeric-owner --exclude='*.deb' -C "$folder/debian" . >.tools/debian.tar.new
+        mv .tools/debian.tar.new .tools/debian.tar
+        as_root rm -r --one-file-system "$folder"
+      fi
+      ;;
     venv)
       # A venv of our own: the system's Python is nobody's to change.
       if ! .tools/venv/bin/python -c 'import redis, django_redis, limits, aiocache' >/dev/null 2>&1; then

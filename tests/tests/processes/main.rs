@@ -40,3 +40,7 @@ mod full_disk;
 mod lost_disks;
 mod network;
 mod shortages;
+
+mod alerts;
+mod supervision;
+mod three_hosts;

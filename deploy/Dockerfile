@@ -1,0 +1,21 @@
+# make dist && docker build -t kvorum target/dist/image
+FROM scratch
+COPY kvorum /usr/bin/kvorum
+COPY LICENSES /LICENSES
+# An empty folder. A new volume takes over its owner.
+COPY --chown=65532:65532 data /data
+USER 65532:65532
+
+# On these addresses a node starts only with a password and certificates, or with --insecure-without-auth.
+ENV PATH=/usr/bin \
+    KVORUM_DATA=/data \
+    KVORUM_LISTEN=0.0.0.0:7379 \
+    KVORUM_SERVER_ADMIN=0.0.0.0:7380 \
+    KVORUM_PEER=0.0.0.0:7381
+VOLUME /data
+EXPOSE 7379 7380 7381
+
+# Name the certificates by KVORUM_CERTS, not by the flag: the check needs them too.
+HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["/usr/bin/kvorum", "health"]
+ENTRYPOINT ["/usr/bin/kvorum"]
+CMD ["server"]

@@ -1,0 +1,105 @@
+# Alert rules for Prometheus. Name the scrape job `kvorum`, and scrape at least every 30 seconds: see docs/deploy.md.
+groups:
+  - name: kvorum
+    rules:
+      - alert: KvorumScrapeFails
+        expr: up{job="kvorum"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          description: Check that the node runs, that its certificate is valid, and the scraper's password.
+
+      - alert: KvorumMemberDown
+        expr: kvorum_gossip_members{state="down"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} considers {{ $value }} members down"
+          description: Run kvorum status to see which. Start them again, or remove them.
+
+      - alert: KvorumNotReady
+        expr: kvorum_ready == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: Run kvorum health for the reason. Stop no other node meanwhile.
+
+      - alert: KvorumDiskRefusesWrites
+        expr: kvorum_lsm_refusing > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} refuses writes"
+          description: The log says why. Free some space, or check the disk and restart the node.
+
+      - alert: KvorumRequestsFail
+        expr: sum without (code) (rate(kvorum_replies_refused_total{code=~"CLUSTERDOWN|NOQUORUM|INDOUBT|TRYAGAIN"}[2m])) > 0.1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} fails {{ $value | humanize }} requests a second"
+          description: Too few replicas answer in time. Check the other nodes, the network and the load.
+
+      - alert: KvorumHistoryConflict
+        expr: kvorum_dot_collisions_total + kvorum_amnesia_total > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has found that a node forgot its own writes"
+          description: A data folder was restored from an old copy, runs twice or is damaged. The alert lasts until this node restarts.
+
+      - alert: KvorumClocksDiffer
+        expr: abs(kvorum_clock_ahead_seconds) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value }} s"
+          description: Keys expire too early or too late. Synchronize the clocks; no restart is needed.
+
+      - alert: KvorumSlowDisk
+        expr: histogram_quantile(0.99, rate(kvorum_wal_fsync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Log syncs of {{ $labels.instance }} are slow"
+          description: More than 1% take over 100 ms. Check the disk and what else uses it.
+
+      - alert: KvorumHintsPileUp
+        expr: kvorum_hint_bytes > 2 * 1024 ^ 3
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of hints"
+          description: The limit is 4 GiB. Start the member that is down, or remove it.
+
+      - alert: KvorumMoveStalled
+        expr: kvorum_ring_moving_partitions > 0 and changes(kvorum_ring_moving_partitions[30m]) == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has seen no partition finish its move for 30 minutes or more"
+          description: A move needs its owners and a majority of the voters. Run kvorum status.
+
+      - alert: KvorumDeadDataStays
+        expr: kvorum_uncollected_seconds > 2 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Deleted and expired data stays on the disk of {{ $labels.instance }}"
+          description: Its removal needs all members. Start the member that is down, or remove it.
+
+      - alert: KvorumFewFileDescriptors
+        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) kvorum_build_info
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+          description: Raise LimitNOFILE, or find the client that leaks connections.
+
+      - alert: KvorumLogLinesLost
+        expr: increase(kvorum_log_lines_lost_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its log"
+          description: The reader of its stderr is too slow, or the log's disk is full.

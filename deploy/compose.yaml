@@ -1,0 +1,39 @@
+# Three nodes with TLS and a password on one machine. docs/deploy.md says how to make the secrets.
+#
+#   FIRST=--bootstrap docker compose up --wait    the first time
+#   docker compose up --wait                      afterwards
+name: kvorum
+
+x-node: &node
+  image: kvorum
+  pull_policy: never
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  environment:
+    KVORUM_CERTS: /secrets
+    KVORUM_PASSWORD_FILE: /secrets/password
+    KVORUM_MEMORY: 256M
+
+services:
+  n1:
+    <<: *node
+    command: [server, --name=n1, --advertise=n1, "--admin-name=localhost:7380", "${FIRST:---join=n2:7381}"]
+    ports: ["127.0.0.1:7379:7379", "127.0.0.1:7380:7380"]
+    volumes: ["n1:/data", "./secrets/node:/secrets:ro"]
+  n2:
+    <<: *node
+    command: [server, --name=n2, --advertise=n2, "--admin-name=localhost:7390", "--join=n1:7381"]
+    ports: ["127.0.0.1:7389:7379", "127.0.0.1:7390:7380"]
+    volumes: ["n2:/data", "./secrets/node:/secrets:ro"]
+  n3:
+    <<: *node
+    command: [server, --name=n3, --advertise=n3, "--admin-name=localhost:7400", "--join=n1:7381"]
+    ports: ["127.0.0.1:7399:7379", "127.0.0.1:7400:7380"]
+    volumes: ["n3:/data", "./secrets/node:/secrets:ro"]
+
+volumes:
+  n1:
+  n2:
+  n3:

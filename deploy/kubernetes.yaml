@@ -1,0 +1,131 @@
+# Three nodes with TLS and a password. docs/deploy.md says how to make the Secret and how to start them the first time.
+
+# The settings of each pod. Add a line for each further replica. No pod bootstraps: after the loss of its volume it would begin
+# a second, empty cluster.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kvorum
+data:
+  kvorum-0.toml: join = "kvorum-1.kvorum-nodes:7381"
+  kvorum-1.toml: join = "kvorum-0.kvorum-nodes:7381"
+  kvorum-2.toml: join = "kvorum-0.kvorum-nodes:7381"
+---
+# Gives each pod its DNS name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kvorum-nodes
+spec:
+  clusterIP: None
+  # A node that joins or is refilled becomes ready only after the others have reached it.
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: kvorum }
+  ports:
+    - { name: redis, port: 7379 }
+    - { name: admin, port: 7380 }
+    - { name: peer, port: 7381 }
+---
+# For clients: only nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kvorum
+spec:
+  selector: { app.kubernetes.io/name: kvorum }
+  ports:
+    - { name: redis, port: 7379 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kvorum
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: kvorum }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: kvorum
+spec:
+  serviceName: kvorum-nodes
+  replicas: 3
+  # The first pod may need the others to become ready. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  # A new pod has a new address, and the cluster's DNS may give out the old one for 30 seconds.
+  minReadySeconds: 45
+  selector:
+    matchLabels: { app.kubernetes.io/name: kvorum }
+  template:
+    metadata:
+      labels: { app.kubernetes.io/name: kvorum }
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: { app.kubernetes.io/name: kvorum }
+      containers:
+        - name: kvorum
+          image: registry.example/kvorum:0.1.0
+          env:
+            - name: KVORUM_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - { name: KVORUM_ADVERTISE, value: $(KVORUM_NAME).kvorum-nodes.$(NAMESPACE).svc }
+            - { name: KVORUM_CONFIG, value: /settings/$(KVORUM_NAME).toml }
+            - { name: KVORUM_CERTS, value: /secrets }
+            - { name: KVORUM_PASSWORD_FILE, value: /secrets/password }
+            - { name: KVORUM_LOG_FORMAT, value: json }
+            # For the page behind `kubectl port-forward`.
+            - { name: KVORUM_ADMIN_NAME, value: localhost }
+          ports:
+            - { name: redis, containerPort: 7379 }
+            - { name: admin, containerPort: 7380 }
+            - { name: peer, containerPort: 7381 }
+          # /livez answers while the node reads its data, so a long start needs no startup probe.
+          livenessProbe:
+            httpGet: { path: /livez, port: admin, scheme: HTTPS }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: admin, scheme: HTTPS }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            requests: { cpu: 500m, memory: 2Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: settings, mountPath: /settings, readOnly: true }
+            - { name: secrets, mountPath: /secrets, readOnly: true }
+      volumes:
+        - name: settings
+          configMap: { name: kvorum }
+        - name: secrets
+          secret: { secretName: kvorum, defaultMode: 0440 }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 20Gi }

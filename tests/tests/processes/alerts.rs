@@ -1,0 +1,96 @@
+//! Evaluates `deploy/alerts.yaml` with Prometheus' `promtool`, on the `/metrics` of a real node.
+//!
+//! A scrape is repeated for an hour of simulated time. A failure is a real one, or other values for series that the node
+//! really has. So the test fails if a metric or a label that a rule needs is renamed.
+
+use super::stock_clients::{root, run};
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::http;
+use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::wait::until;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// Longer than any `for` of a rule.
+const MINUTES: u32 = 70;
+
+/// An alert, the beginning of the series that make it fire, and their first value with its growth each minute.
+const FAILURES: &[(&str, &str, &str)] = &[
+    ("KvorumScrapeFails", "up", "0+0"),
+    ("KvorumNotReady", "kvorum_ready", "0+0"),
+    ("KvorumDiskRefusesWrites", "kvorum_lsm_refusing", "1+0"),
+    ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"CLUSTERDOWN\"", "0+60"),
+    ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"NOQUORUM\"", "0+60"),
+    ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"INDOUBT\"", "0+60"),
+    ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"TRYAGAIN\"", "0+60"),
+    ("KvorumHistoryConflict", "kvorum_dot_collisions_total", "1+0"),
+    ("KvorumHistoryConflict", "kvorum_amnesia_total", "1+0"),
+    ("KvorumClocksDiffer", "kvorum_clock_ahead_seconds", "-2+0"),
+    ("KvorumSlowDisk", "kvorum_wal_fsync_duration_seconds_bucket{le=\"+Inf\"", "0+60"),
+    ("KvorumHintsPileUp", "kvorum_hint_bytes", "3000000000+0"),
+    ("KvorumMoveStalled", "kvorum_ring_moving_partitions", "5+0"),
+    ("KvorumDeadDataStays", "kvorum_uncollected_seconds", "200000+60"),
+    ("KvorumFewFileDescriptors", "process_max_fds", "10+0"),
+    ("KvorumLogLinesLost", "kvorum_log_lines_lost_total", "0+1"),
+];
+
+/// The first scrape that contains all these texts, with the series `up` that Prometheus adds.
+fn scrape(node: &Node, texts: &[&str]) -> String {
+    let (metrics, _) = until(PATIENCE, &format!("the metrics show {texts:?}"), || {
+        let metrics = http::get(node.admin, "/metrics").unwrap().text();
+        if texts.iter().all(|text| metrics.contains(text)) { Ok(metrics) } else { Err(metrics) }
+    });
+    metrics + "up 1\n"
+}
+
+/// A test for `promtool`: exactly `alerts` fire on this scrape, after the `change` of some series.
+fn case(scrape: &str, change: Option<(&str, &str)>, alerts: &[&str]) -> Value {
+    let series = scrape.lines().filter(|line| !line.starts_with('#')).map(|line| {
+        let (series, value) = line.rsplit_once(' ').unwrap();
+        let values = match change {
+            Some((beginning, values)) if series.starts_with(beginning) => format!("{values}x{MINUTES}"),
+            _ => format!("{value}+0x{MINUTES}"),
+        };
+        let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
+        json!({ "series": format!("{name}{{job=\"kvorum\",instance=\"n1\",{labels}"), "values": values })
+    });
+    let firing =
+        alerts.iter().map(|alert| json!({ "labels": format!("{{alertname=\"{alert}\"}}"), "value": 1 }));
+    json!({
+        "interval": "1m",
+        "input_series": series.collect::<Value>(),
+        "promql_expr_test": [{
+            "expr": "group by (alertname) (ALERTS{alertstate=\"firing\"})",
+            "eval_time": format!("{MINUTES}m"),
+            "exp_samples": firing.collect::<Value>(),
+        }],
+    })
+}
+
+#[test]
+fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
+    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    let healthy = scrape(&cluster[0], &["kvorum_clock_ahead_seconds{", "{state=\"up\"} 3"]);
+    cluster[2].kill();
+    let one_down = scrape(&cluster[0], &["{state=\"down\"} 1"]);
+
+    let mut cases = vec![case(&healthy, None, &[]), case(&one_down, None, &["KvorumMemberDown"])];
+    let mut tested = BTreeSet::from(["KvorumMemberDown"]);
+    for (alert, series, values) in FAILURES {
+        cases.push(case(&healthy, Some((series, values)), &[alert]));
+        tested.insert(alert);
+    }
+    // A move that makes progress and mistakes of clients are no reason for an alert.
+    cases.push(case(&healthy, Some(("kvorum_ring_moving_partitions", "500-1")), &[]));
+    cases.push(case(&healthy, Some(("kvorum_replies_refused_total{code=\"ERR\"", "0+60")), &[]));
+
+    let rules = root().join("deploy/alerts.yaml");
+    let text = std::fs::read_to_string(&rules).unwrap();
+    assert_eq!(tested, text.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect());
+    let file = cluster.root().join("alerts.json");
+    let tests = json!({ "rule_files": [rules], "evaluation_interval": "5m", "tests": cases });
+    std::fs::write(&file, tests.to_string()).unwrap();
+    let promtool = root().join(".tools/promtool");
+    assert!(promtool.exists(), "run `tests/tools/need.sh promtool` first");
+    run(promtool, &["test", "rules", file.to_str().unwrap()]);
+}
