@@ -185,8 +185,13 @@ impl Control {
         let departures = self.departures.wished(now);
         let assignments = self.assignments.wished(now);
         let keyspaces = self.keyspaces.wished(now);
+        let users = self.users.wished(now);
         let is_awaited = |member: &Member| !member.leaving && !member.successor.is_empty();
-        if !(joins.is_empty() && departures.is_empty() && assignments.is_empty() && keyspaces.is_empty())
+        if !(joins.is_empty()
+            && departures.is_empty()
+            && assignments.is_empty()
+            && keyspaces.is_empty()
+            && users.is_empty())
             || current.topology.members.iter().any(is_awaited)
         {
             // Wishes end when they are not repeated, and what is in the way of a successor may end at any time.
@@ -197,12 +202,18 @@ impl Control {
             departures: &departures,
             assignments: &assignments,
             keyspaces: &keyspaces,
+            users: &users,
             reports: &self.reports,
             adopted: &self.adopted(),
             long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
         };
         let amount = evolution::amount(&current.topology, &wishes);
-        let before = self.first_live().take_while(|id| !self.is_me(*id)).count() as u64;
+        // A client waits for a change of users, and no other member knows of it, so this node does not wait for its turn.
+        let before = if users.is_empty() {
+            self.first_live().take_while(|id| !self.is_me(*id)).count() as u64
+        } else {
+            0
+        };
         let found = (amount, self.voter.pending_since());
         self.schedule.plan(now, found, before, self.proposer.not_before());
     }
@@ -252,6 +263,7 @@ impl Control {
             departures: &self.departures.wished(now),
             assignments: &self.assignments.wished(now),
             keyspaces: &self.keyspaces.wished(now),
+            users: &self.users.wished(now),
             reports: &self.reports,
             adopted: &self.adopted(),
             long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
@@ -396,6 +408,7 @@ impl Control {
             topology.member(assignment.member).is_some() && !assignment.is_done(&topology)
         });
         self.keyspaces.keep(|wish| !wish.is_done(&topology));
+        self.users.keep(|wish| wish.is_open(&topology));
         self.join_at = None;
         self.schedule = Schedule::default();
         self.schedule.look_again(now);

@@ -13,6 +13,7 @@ use super::assignment::{Assigned, Assignment};
 use super::departure::{Departure, Leave};
 use super::keyspaces::KeyspaceWish;
 use super::reports::{Reports, Subject, holds};
+use super::users::UsersWish;
 use crate::base::{Epoch, KeyspaceId, MemberId, Order, PartitionId};
 use crate::message::JoinRequest;
 use crate::ring::{Former, Member, PartitionState, Topology, claim};
@@ -31,6 +32,8 @@ pub(super) struct Wishes<'a> {
     pub assignments: &'a [Assignment],
     /// What they ask of keyspaces.
     pub keyspaces: &'a [KeyspaceWish],
+    /// What they ask of users.
+    pub users: &'a [UsersWish],
     /// What shards have said.
     pub reports: &'a Reports,
     /// By member, sorted: the epoch that it is known to have adopted; `None` if it is Down.
@@ -183,7 +186,7 @@ pub(super) fn amount(topology: &Topology, wishes: &Wishes<'_>) -> Amount {
     }
     let is_settled =
         |member: &Member| wishes.can_be_whole(topology, member) || wishes.is_back(topology, member);
-    if topology.members.iter().any(is_settled) {
+    if topology.members.iter().any(is_settled) || wishes.users.iter().any(|wish| wish.is_open(topology)) {
         amount = Amount::All;
     }
     amount
@@ -205,6 +208,9 @@ pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<Topolog
     take_back(&mut next, topology, wishes);
     let is_rezoned = assign(&mut next, topology, wishes);
     furnish(&mut next, topology, wishes);
+    if let Some(wish) = wishes.users.iter().find(|wish| wish.is_open(topology)) {
+        next.users.clone_from(&wish.new);
+    }
     let is_smaller = part(&mut next, topology, wishes);
     let is_grown = admit(&mut next, topology, wishes);
     if is_rezoned || is_smaller || is_grown {
@@ -213,7 +219,8 @@ pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<Topolog
     retire(&mut next);
     let is_changed = next.members != topology.members
         || next.partitions != topology.partitions
-        || next.keyspaces != topology.keyspaces;
+        || next.keyspaces != topology.keyspaces
+        || next.users != topology.users;
     (is_changed && next.check().is_ok()).then_some(next)
 }
 
@@ -429,6 +436,7 @@ mod tests {
                 departures: &[],
                 assignments: &[],
                 keyspaces: &[],
+                users: &[],
                 reports: &Reports::default(),
                 adopted: &adopted,
                 long_down,

@@ -83,6 +83,7 @@ impl Control {
             // Numbers of members are in versions of cells: none is given twice.
             next_member: old.next_member,
             keyspaces: old.keyspaces,
+            users: old.users,
         };
         new.check().map_err(|_| FoundingError::Unreadable)?;
         let mut bytes = Vec::new();

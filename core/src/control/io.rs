@@ -1,6 +1,6 @@
 //! Inputs and outputs of the control plane, and the notices that it has for the operator.
 
-use super::{Assignment, Departure, KeyspaceWish};
+use super::{Assignment, Departure, KeyspaceWish, UsersWish};
 use crate::base::{Epoch, MemberId};
 use crate::message::ControlMessage;
 use crate::ring::{Report, View};
@@ -41,6 +41,8 @@ pub enum Input {
     Assign(Assignment),
     /// An operator wishes that a keyspace has these settings. To be repeated likewise.
     Furnish(KeyspaceWish),
+    /// An operator changes the users. To be repeated likewise; replaces this node's earlier wish.
+    SetUsers(UsersWish),
     /// Time passed.
     Wake,
 }

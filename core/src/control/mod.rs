@@ -20,7 +20,8 @@
 //! - `config`, `io` and `snapshot` are the values that go in and out;
 //! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
 //! - `decision` leads from a wish to a topology in force, with `admission` (who may join), `departure` (who may leave),
-//!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `repeated` (wishes of operators), `reports` (what shards say),
+//!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`,
+//!   `repeated` (wishes of operators), `reports` (what shards say),
 //!   `evolution` (the next topology), `schedule` (when to propose it) and `voter` (this node's vote);
 //! - `keeper` waits for the disk, `fetcher` gets a topology that this node missed, `outbox` collects outputs, and
 //!   `founding` starts a new cluster from one surviving member.
@@ -43,6 +44,7 @@ mod keyspaces;
 mod repeated;
 mod reports;
 mod schedule;
+mod users;
 mod voter;
 
 mod fetcher;
@@ -60,6 +62,7 @@ pub use io::{Destination, Input, Notice, Output};
 pub use keyspaces::KeyspaceWish;
 pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use snapshot::{MemberSnapshot, Snapshot};
+pub use users::UsersWish;
 
 use crate::base::BTreeMap;
 use crate::base::trace::Kind;
@@ -113,6 +116,7 @@ pub struct Control {
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceWish>,
+    users: Repeated<UsersWish>,
     /// Stores under the numbers of former members that are not those that left: disks that were replaced before.
     revenants: Vec<u64>,
     reports: Reports,
@@ -174,6 +178,7 @@ impl Control {
             departures: Repeated::default(),
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
+            users: Repeated::default(),
             revenants: Vec::new(),
             reports: Reports::default(),
             fetcher: Fetcher::default(),
@@ -203,9 +208,12 @@ impl Control {
     }
     /// The name under which an earlier life on this store that kept this was a member, if it was.
     pub fn name_kept(kept: &Kept, store: u64) -> Option<String> {
-        let bytes = kept[usize::from(SLOT_TOPOLOGY)].as_deref()?;
-        let topology = Topology::decode(&mut Reader::new(bytes)).ok()?;
-        topology.members.into_iter().find(|member| member.store == store).map(|member| member.name)
+        let members = Control::topology_kept(kept)?.members;
+        members.into_iter().find(|member| member.store == store).map(|member| member.name)
+    }
+    /// The topology that was in force when the node last ran.
+    pub fn topology_kept(kept: &Kept) -> Option<Topology> {
+        Topology::decode(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?)).ok()
     }
     /// Takes up what an earlier life kept.
     fn restore(&mut self, kept: &Kept) -> Result<(), String> {
@@ -271,6 +279,7 @@ impl Control {
             former: Vec::new(),
             partitions: vec![partition; usize::from(birth.partitions)],
             keyspaces: Keyspace::with_strong((0..birth.keyspaces.max(1)).map(keyspace).collect()),
+            users: Vec::new(),
         }
     }
     /// Takes what happened.
@@ -300,6 +309,10 @@ impl Control {
             }
             Input::Furnish(wish) => {
                 self.keyspaces.note(now, wish, |known, new| known.keyspace.id == new.keyspace.id);
+                self.schedule.look_again(now);
+            }
+            Input::SetUsers(wish) => {
+                self.users.note(now, wish, |_, _| true);
                 self.schedule.look_again(now);
             }
             Input::Wake => {}

@@ -13,6 +13,7 @@ pub fn view(members: u16, n: u8) -> View {
     let partition = |p| PartitionState { owners: owners(p), since: Epoch(1), ..PartitionState::default() };
     let majority = n / 2 + 1;
     let topology = Topology {
+        users: Vec::new(),
         lineage: 1,
         epoch: Epoch(1),
         next_member: members,

@@ -2,12 +2,13 @@
 //!
 //! There is one decided topology for each epoch. Its bytes are what the members vote on and what each of them stores;
 //! `v0` is the first format, `v1` adds members that leave or have left, `v2` adds zones, replacements and members that are
-//! refilled after a long absence, and `v3` adds what a keyspace promises.
+//! refilled after a long absence, `v3` adds what a keyspace promises, and `v4` adds users.
 
 mod v0;
 mod v1;
 mod v2;
 mod v3;
+mod v4;
 
 use super::claim::Claimants;
 use crate::base::{DecodeError, Epoch, Format, KeyspaceId, MemberId, PartitionId, Reader};
@@ -199,6 +200,9 @@ pub struct Topology {
     /// not written for them.
     #[serde(serialize_with = "write_named")]
     pub keyspaces: Vec<Keyspace>,
+    /// The users and their rights, as the server encodes them; empty if there are none. Holds secrets, so no picture shows it.
+    #[serde(skip)]
+    pub users: Vec<u8>,
 }
 
 fn named(keyspaces: &[Keyspace]) -> impl Iterator<Item = &Keyspace> {
@@ -223,7 +227,7 @@ impl core::error::Error for TopologyError {}
 
 impl Topology {
     /// The latest format that [`Topology::decode`] reads.
-    pub const FORMAT_LATEST: Format = Format(3);
+    pub const FORMAT_LATEST: Format = Format(4);
 
     /// Q, the number of partitions.
     pub fn partition_count(&self) -> u16 {
@@ -302,7 +306,8 @@ impl Topology {
             Format(0) => v0::encode(self, bytes),
             Format(1) => v1::encode(self, bytes),
             Format(2) => v2::encode(self, bytes),
-            _ => v3::encode(self, bytes),
+            Format(3) => v3::encode(self, bytes),
+            _ => v4::encode(self, bytes),
         }
     }
     /// All keyspaces but the strong one that nobody has changed.
@@ -313,6 +318,7 @@ impl Topology {
     pub fn format(&self) -> Format {
         let is_any = |is: fn(&Member) -> bool| self.members.iter().any(is);
         match () {
+            () if !self.users.is_empty() => Format(4),
             () if self.named_keyspaces().any(|keyspace| keyspace.mode == Mode::Strong) => Format(3),
             () if is_any(|member| !member.zone.is_empty() || !member.successor.is_empty())
                 || is_any(|member| member.away || member.void > Epoch(0)) =>
@@ -330,6 +336,7 @@ impl Topology {
             Some(Format(1)) => v1::decode(r)?,
             Some(Format(2)) => v2::decode(r)?,
             Some(Format(3)) => v3::decode(r)?,
+            Some(Format(4)) => v4::decode(r)?,
             Some(later) => return Err(r.error_newer(later)),
             None => return Err(r.error("a topology")),
         };

@@ -94,6 +94,7 @@ mod tests {
             mode: Mode::Available,
         };
         let topology = Topology {
+            users: Vec::new(),
             lineage: 7,
             epoch: Epoch(1),
             next_member: 2,

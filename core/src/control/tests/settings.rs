@@ -1,8 +1,8 @@
-//! Keyspaces are made and change while nodes ask for different things, and stay what was decided.
+//! Keyspaces and users are made and change while nodes ask for different things, and stay what was decided.
 
 use super::world::{Stop, World};
 use crate::base::KeyspaceId;
-use crate::control::KeyspaceWish;
+use crate::control::{KeyspaceWish, UsersWish};
 use crate::ring::{Durability, Keyspace, Mode};
 
 /// The settings that all nodes show for a keyspace.
@@ -42,6 +42,28 @@ fn of_two_modes_for_one_number_the_first_decided_is_for_life() {
         world.start(1);
         world.run(2_000);
         assert_eq!(shown(&world, 2), Some(wish.keyspace));
+        world.expect_settled();
+    }
+}
+
+#[test]
+fn of_two_changes_of_the_same_users_only_one_is_decided() {
+    for seed in 0..10 {
+        let mut world = World::formed(seed, 3);
+        let users = |world: &World, node| world.view(node).unwrap().topology.users.clone();
+        let before = world.view(0).unwrap().topology.epoch;
+        for _ in 0..12 {
+            world.set_users(1, UsersWish { old: [].into(), new: b"ann".into() });
+            world.set_users(2, UsersWish { old: [].into(), new: b"bob".into() });
+            world.run(250);
+        }
+        assert_eq!(world.view(0).unwrap().topology.epoch.0, before.0 + 1);
+        let decided = users(&world, 0);
+        assert!(decided == b"ann" || decided == b"bob");
+        world.stop(1, Stop::Kill);
+        world.start(1);
+        world.run(2_000);
+        assert!((0..3).all(|node| users(&world, node) == decided));
         world.expect_settled();
     }
 }

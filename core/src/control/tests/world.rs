@@ -280,6 +280,9 @@ impl World {
     pub fn furnish(&mut self, asked: usize, wish: KeyspaceWish) {
         self.feed(asked, Input::Furnish(wish));
     }
+    pub fn set_users(&mut self, asked: usize, wish: crate::control::UsersWish) {
+        self.feed(asked, Input::SetUsers(wish));
+    }
     pub fn cut(&mut self, from: usize, to: usize) {
         self.cuts.insert((from, to));
     }

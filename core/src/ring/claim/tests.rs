@@ -137,6 +137,7 @@ fn the_fallbacks_of_a_member_are_spread_over_the_others() {
         owners = claim(&owners, &apart(&ids(0..count)), 3).owners;
     }
     let topology = Topology {
+        users: Vec::new(),
         lineage: 0,
         epoch: crate::base::Epoch(1),
         next_member: 10,

@@ -105,7 +105,16 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
             mode: Mode::Available,
         });
     }
-    Ok(Topology { lineage, epoch, next_member, members, former: Vec::new(), partitions, keyspaces })
+    Ok(Topology {
+        lineage,
+        epoch,
+        next_member,
+        members,
+        former: Vec::new(),
+        partitions,
+        keyspaces,
+        users: Vec::new(),
+    })
 }
 
 pub(super) fn text(r: &mut Reader<'_>) -> Result<String, DecodeError> {
@@ -134,6 +143,7 @@ mod tests {
             mode: Mode::Available,
         };
         let topology = Topology {
+            users: Vec::new(),
             lineage: 7,
             epoch: Epoch(200),
             next_member: 1,

@@ -10,6 +10,11 @@ use alloc::vec::Vec;
 
 pub(super) fn encode(topology: &Topology, bytes: &mut Vec<u8>) {
     Writer(bytes).u8(Format(3).mark(MARK) as u8);
+    encode_rest(topology, bytes);
+}
+
+/// All but the first byte.
+pub(super) fn encode_rest(topology: &Topology, bytes: &mut Vec<u8>) {
     v2::encode_rest(topology, bytes);
     let mut w = Writer(bytes);
     let strong = || topology.named_keyspaces().filter(|keyspace| keyspace.mode == Mode::Strong);
