@@ -23,7 +23,7 @@ demo: web build ## A 5-node cluster on this machine with 171,075 cities in it, a
 
 .PHONY: test
 test: ## Everything that must hold
-	tests/tools/need.sh rust wasm-target bare-metal-target redis-cli venv node clients php promtool
+	tests/tools/need.sh rust wasm-target bare-metal-target redis-cli venv node clients php promtool faketime
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(MAKE) no-std

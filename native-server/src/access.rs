@@ -1,30 +1,123 @@
-//! Who may use this node: whoever knows its password, or everybody if it has none.
+//! Who may use this node: the cluster's users, and the password of `--password-file`.
 //!
-//! Clients say it with `AUTH` or `HELLO`. Over HTTP it comes as Basic or Bearer authorization, which browsers, scrapers and the
-//! command line all know.
+//! The cluster decides its [`Users`] with the topology, and [`Access`] holds those in force on this node. A client that has not
+//! logged in is the user `default` if that needs no password. `access` knows commands only by name, and no sockets.
+
+mod user;
+mod users;
+
+mod password;
+mod rule;
+
+#[cfg(test)]
+mod tests;
+
+pub use password::{Digest, random, read_password};
+pub use rule::{KeyUse, Rule, Secret, as_word};
+pub use user::User;
+pub use users::{Change, Users};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 
-/// The only user that there is.
-pub const USER: &str = "default";
-/// No password is longer.
-const BYTES_MAX: u64 = 4 << 10;
-/// How often the log tells of wrong passwords at most.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+/// The user that every cluster has.
+pub const DEFAULT: &str = "default";
+/// The scheme of the `Authorization` header between members.
+const MEMBER_SCHEME: &str = "Kvorum-Member";
+/// The name under which members act. No user can have it, because of the space.
+const MEMBER: &str = "another member";
+/// The log repeats a refusal only after this time.
+const LOG_EVERY: Duration = Duration::from_secs(60);
+/// Most different refusals that are logged in that time.
+const LOGGED_COUNT_MAX: usize = 100;
+/// Longest wait of a login for the slow hash.
+const LOGIN_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The password of a node, if it has one. Clones share it.
+/// The users in force on a node. Clones share them.
 #[derive(Clone, Default)]
-pub struct Access(Option<Arc<Guarded>>);
+pub struct Access(Arc<Parts>);
 
-struct Guarded {
-    file: PathBuf,
-    password: RwLock<Arc<[u8]>>,
-    told_at: Mutex<Option<Instant>>,
+#[derive(Default)]
+struct Parts {
+    file: Option<PathBuf>,
+    /// `--unlock-default-user`.
+    is_unlocked: bool,
+    state: RwLock<State>,
+    logged: Mutex<BTreeMap<String, Instant>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The content of the password file.
+    password: Option<Vec<u8>>,
+    /// What `users` was read from; `None` until the node has a topology.
+    text: Option<Vec<u8>>,
+    /// With `default` as it is on this node. Empty while `text` is `None`.
+    users: Users,
+}
+
+/// A name and a password, as a client gave them.
+#[derive(Debug, Clone)]
+pub struct Credentials {
+    name: Vec<u8>,
+    digest: Digest,
+}
+
+impl Credentials {
+    /// Keeps only the digest of the password.
+    pub fn new(name: &[u8], password: &[u8]) -> Credentials {
+        Credentials { name: name.into(), digest: Digest::of(password) }
+    }
+    /// What an `Authorization` header may mean. A bearer token is the password of `default`, or `USER:PASSWORD`.
+    fn in_header(header: &str) -> Vec<Credentials> {
+        let pair = |pair: &[u8]| {
+            let colon = pair.iter().position(|byte| *byte == b':')?;
+            Some(Credentials::new(&pair[..colon], &pair[colon + 1..]))
+        };
+        let (scheme, token) = header.split_once(' ').unwrap_or_default();
+        let token = token.trim().as_bytes();
+        match scheme.to_ascii_lowercase().as_str() {
+            "bearer" => {
+                pair(token).into_iter().chain([Credentials::new(DEFAULT.as_bytes(), token)]).collect()
+            }
+            "basic" => pair(&STANDARD.decode(token).unwrap_or_default()).into_iter().collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The `Authorization` header for a name and a password.
+pub fn basic_header(name: &str, password: &[u8]) -> String {
+    format!("Basic {}", STANDARD.encode([name.as_bytes(), b":", password].concat()))
+}
+
+/// The user that a client acts as.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Login {
+    /// With the rights that it had when it was last looked up.
+    pub user: Arc<User>,
+    /// The node did not know the cluster's users yet, which may refuse this client. It must not touch data.
+    pub is_provisional: bool,
+}
+
+/// Why a login failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoginError {
+    /// No enabled user has this name and password.
+    Wrong,
+    /// The node cannot tell yet: it does not know the users, or the slow hash has not run.
+    Undecided,
+}
+
+impl LoginError {
+    /// What a client is told of [`LoginError::Undecided`].
+    pub const UNDECIDED: &str =
+        "the password was not checked: this node is no member of a cluster yet, or too many logins wait";
 }
 
 /// No secret gets into a log.
@@ -35,141 +128,144 @@ impl fmt::Debug for Access {
 }
 
 impl Access {
-    /// Reads the password from a file; without one everybody may do everything.
-    pub fn read(file: Option<&Path>) -> Result<Access, String> {
-        let Some(file) = file else { return Ok(Access::default()) };
-        let password = RwLock::new(password_of(file)?.into());
-        Ok(Access(Some(Arc::new(Guarded { file: file.into(), password, told_at: Mutex::default() }))))
+    /// Reads the password file, if there is one. An unlocked node ignores the cluster's rules for `default`.
+    pub fn read(file: Option<&Path>, is_unlocked: bool) -> Result<Access, String> {
+        let access = Access(Arc::new(Parts { file: file.map(Into::into), is_unlocked, ..Parts::default() }));
+        access.renew().map(|()| access)
     }
-    /// Reads the file again. Who is known already stays so.
+    /// Reads the file again. Clients that are logged in stay so.
     pub fn renew(&self) -> Result<(), String> {
-        let Some(guarded) = &self.0 else { return Ok(()) };
-        let password = password_of(&guarded.file)?;
-        *guarded.password.write().unwrap_or_else(PoisonError::into_inner) = password.into();
+        let password = self.0.file.as_deref().map(read_password).transpose()?;
+        self.0.state.write().unwrap_or_else(PoisonError::into_inner).password = password;
         Ok(())
     }
-    /// Whether everybody may do everything.
+    /// Whether the node has a password file.
+    pub fn has_file(&self) -> bool {
+        self.0.file.is_some()
+    }
+    fn state(&self) -> RwLockReadGuard<'_, State> {
+        self.0.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+    /// Puts the users of a topology in force.
+    pub fn adopt(&self, text: &[u8]) -> Result<(), String> {
+        if self.state().text.as_deref() == Some(text) {
+            return Ok(());
+        }
+        let mut users = Users::decode(text).ok_or("the users of the cluster cannot be read")?;
+        users.inherit(&self.state().users);
+        if self.0.is_unlocked {
+            users.by_name.remove(DEFAULT);
+        }
+        users.by_name.insert(DEFAULT.into(), users.default_user(self.has_file()).into());
+        let mut state = self.0.state.write().unwrap_or_else(PoisonError::into_inner);
+        (state.text, state.users) = (Some(text.into()), users);
+        Ok(())
+    }
+    /// All users, by name.
+    pub fn users(&self) -> Vec<Arc<User>> {
+        self.state().users.iter().cloned().collect()
+    }
+    /// The user of that name.
+    pub fn user(&self, name: &[u8]) -> Option<Arc<User>> {
+        self.find(name).ok().map(|login| login.user)
+    }
+    fn find(&self, name: &[u8]) -> Result<Login, LoginError> {
+        let (state, name) = (self.state(), as_word(name).ok_or(LoginError::Wrong)?);
+        let is_provisional = state.text.is_none();
+        let user = match is_provisional {
+            true if name == DEFAULT => state.users.default_user(self.has_file()).into(),
+            true => return Err(LoginError::Undecided),
+            false => state.users.by_name.get(name).ok_or(LoginError::Wrong)?.clone(),
+        };
+        Ok(Login { user, is_provisional })
+    }
+    /// The login of a client that gave no password, if it needs none.
+    pub fn anonymous(&self) -> Option<Login> {
+        self.find(DEFAULT.as_bytes()).ok().filter(|login| login.user.is_on && login.user.takes_any_password)
+    }
+    /// Whether clients need no password.
     pub fn is_open(&self) -> bool {
-        self.0.is_none()
+        self.anonymous().is_some()
     }
-    fn password(&self) -> Option<Arc<[u8]>> {
-        let guarded = self.0.as_ref()?;
-        Some(guarded.password.read().unwrap_or_else(PoisonError::into_inner).clone())
-    }
-    /// Whether this is the password of that user. The log tells of a wrong one, and whose it was.
-    pub fn admits(&self, user: &[u8], password: &[u8], who: impl fmt::Display) -> bool {
-        let is_user = user == USER.as_bytes();
-        let is_right = self.password().is_none_or(|right| is_same(&right, password));
-        if !(is_user && is_right) {
-            self.tell(who);
+    /// The same login with today's rights; `None` if it has ended. As in Redis, it outlives `off` and a new password.
+    pub fn refresh(&self, login: &Login) -> Option<Login> {
+        if login.user.name == MEMBER {
+            return Some(login.clone());
         }
-        is_user && is_right
+        let fresh = self.find(login.user.name.as_bytes()).ok()?;
+        let user = &fresh.user;
+        let is_confirmed =
+            user.is_on && (user.takes_any_password || user.takes_password_file && self.has_file());
+        (user.id == login.user.id && (!login.is_provisional || is_confirmed)).then_some(fresh)
     }
-    fn tell(&self, who: impl fmt::Display) {
-        let Some(guarded) = &self.0 else { return };
-        let mut told_at = guarded.told_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if told_at.is_none_or(|at| at.elapsed() >= TELL_EVERY) {
-            *told_at = Some(Instant::now());
-            tracing::warn!("{who} gave a wrong user or password and was refused");
+    /// Checks a password, if that needs no slow hash.
+    pub fn log_in_now(&self, given: &Credentials) -> Result<Login, LoginError> {
+        let login = self.find(&given.name)?;
+        let user = &login.user;
+        let is_of_file = || self.state().password.as_deref().map(Digest::of) == Some(given.digest);
+        let recalls = |answer| user.passwords.iter().any(|hash| hash.recall(given.digest) == answer);
+        if !user.is_on {
+            Err(LoginError::Wrong)
+        } else if user.takes_any_password && !login.is_provisional
+            || user.takes_password_file && is_of_file()
+            || recalls(Some(true))
+        {
+            Ok(login)
+        } else if login.is_provisional || recalls(None) {
+            Err(LoginError::Undecided)
+        } else {
+            Err(LoginError::Wrong)
         }
     }
-    /// The same for the value of an `Authorization` header.
-    pub fn admits_header(&self, header: Option<&str>, who: impl fmt::Display) -> bool {
-        if self.is_open() {
-            return true;
+    /// Checks a password, with the slow hash if need be.
+    pub async fn log_in(&self, given: &Credentials) -> Result<Login, LoginError> {
+        let (known, login) = (self.log_in_now(given), self.find(&given.name)?);
+        if known != Err(LoginError::Undecided) || login.is_provisional {
+            return known;
         }
-        // Without a header a browser only asks whether it needs one.
-        let Some((scheme, said)) = header.and_then(|header| header.split_once(' ')) else { return false };
-        let said = said.trim();
-        if scheme.eq_ignore_ascii_case("bearer") {
-            return self.admits(USER.as_bytes(), said.as_bytes(), who);
+        let check = async {
+            for hash in &login.user.passwords {
+                if hash.check(given.digest).await {
+                    // The user may have changed meanwhile.
+                    return self.log_in_now(given);
+                }
+            }
+            Err(LoginError::Wrong)
+        };
+        tokio::time::timeout(LOGIN_TIME_MAX, check).await.unwrap_or(known)
+    }
+    /// The same for an `Authorization` header. A node that needs no password ignores a wrong one, which may be meant for a proxy.
+    pub async fn log_in_by_header(&self, header: &str) -> Result<Login, LoginError> {
+        let digest = |header: &str| Digest::of(header.as_bytes());
+        if self.member_header().as_deref().map(digest) == Some(digest(header)) {
+            let user = User::parse(MEMBER, 0, "on ~* +@all").expect("these are rules");
+            return Ok(Login { user: user.into(), is_provisional: false });
         }
-        let pair = STANDARD.decode(said).unwrap_or_default();
-        let colon = pair.iter().position(|byte| *byte == b':');
-        let (user, password) = colon.map_or((&pair[..], &[][..]), |at| (&pair[..at], &pair[at + 1..]));
-        scheme.eq_ignore_ascii_case("basic") && self.admits(user, password, who)
-    }
-    /// What this node says to another one of its cluster, or the command line to a node.
-    pub fn header(&self) -> Option<String> {
-        let password = self.password()?;
-        Some(format!("Basic {}", STANDARD.encode([USER.as_bytes(), b":", &password].concat())))
-    }
-}
-
-/// The first line of the file, which has no other.
-fn password_of(file: &Path) -> Result<Vec<u8>, String> {
-    use std::io::Read;
-    let failed = |why: &dyn fmt::Display| format!("--password-file {}: {why}", file.display());
-    let mut bytes = Vec::new();
-    let opened = std::fs::File::open(file).map_err(|error| failed(&error))?;
-    opened.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| failed(&error))?;
-    if bytes.len() as u64 > BYTES_MAX {
-        return Err(failed(&format!("a password has at most {BYTES_MAX} bytes")));
-    }
-    for end in [b'\n', b'\r'] {
-        bytes.pop_if(|last| *last == end);
-    }
-    if bytes.is_empty() || bytes.contains(&b'\n') {
-        return Err(failed(&"it holds the password on one line, and nothing else"));
-    }
-    Ok(bytes)
-}
-
-/// Whether two texts are the same, in a time that does not tell where they differ.
-fn is_same(one: &[u8], other: &[u8]) -> bool {
-    let differ = one.iter().zip(other).fold(0, |differ, (a, b)| std::hint::black_box(differ | (a ^ b)));
-    one.len() == other.len() && differ == 0
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn access(text: &[u8]) -> Result<Access, String> {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("password");
-        std::fs::write(&file, text).unwrap();
-        Access::read(Some(&file))
-    }
-
-    #[test]
-    fn a_password_is_the_one_line_of_its_file() {
-        for text in [&b"s3cret"[..], b"s3cret\n", b"s3cret\r\n"] {
-            let access = access(text).unwrap();
-            assert!(access.admits(b"default", b"s3cret", "a test"));
-            for (user, password) in
-                [("default", "s3cre"), ("default", "s3cret\n"), ("root", "s3cret"), ("", "")]
-            {
-                assert!(
-                    !access.admits(user.as_bytes(), password.as_bytes(), "a test"),
-                    "{user} {password:?}"
-                );
+        let mut error = LoginError::Wrong;
+        for given in Credentials::in_header(header) {
+            match self.log_in(&given).await {
+                Ok(login) => return Ok(login),
+                Err(LoginError::Undecided) => error = LoginError::Undecided,
+                Err(LoginError::Wrong) => {}
             }
         }
-        for text in [&b""[..], b"\n", b"a\nb\n", &[b'x'; 5_000]] {
-            assert!(access(text).is_err());
-        }
-        assert!(
-            Access::read(Some(Path::new("/nowhere")))
-                .is_err_and(|why| why.contains("--password-file /nowhere"))
-        );
-        assert_eq!(format!("{:?}", access(b"s3cret").unwrap()), "by password");
+        self.anonymous().ok_or(error)
     }
-
-    #[test]
-    fn http_has_two_ways_to_say_it() {
-        let access = access(b"a:b \xc3\xa9").unwrap();
-        let header = access.header().unwrap();
-        assert!(access.admits_header(Some(&header), "a test"));
-        assert!(access.admits_header(Some(&header.replace("Basic ", "basic  ")), "a test"));
-        for header in
-            [None, Some(""), Some("Basic"), Some("Basic ?"), Some("Basic ZGVmYXVsdA=="), Some("Digest a:b")]
-        {
-            assert!(!access.admits_header(header, "a test"), "{header:?}");
+    fn member_header(&self) -> Option<String> {
+        self.state().users.key.as_ref().map(|key| format!("{MEMBER_SCHEME} {key}"))
+    }
+    /// The `Authorization` header with which this node asks other members.
+    pub fn header(&self) -> Option<String> {
+        self.member_header().or_else(|| Some(basic_header(DEFAULT, self.state().password.as_deref()?)))
+    }
+    /// Logs a refusal, unless the same line was logged lately.
+    pub fn log_refusal(&self, line: String) {
+        let (mut logged, now) =
+            (self.0.logged.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        logged.retain(|_, at| now - *at < LOG_EVERY);
+        if logged.len() < LOGGED_COUNT_MAX && !logged.contains_key(&line) {
+            tracing::warn!("{line}");
+            logged.insert(line, now);
         }
-        let plain = super::tests::access(b"token").unwrap();
-        assert!(plain.admits_header(Some("Bearer token"), "a test"));
-        assert!(!plain.admits_header(Some("Bearer tokens"), "a test"));
-        assert!(Access::default().admits_header(None, "a test"), "who has no password is open");
     }
 }

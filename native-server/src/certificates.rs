@@ -37,6 +37,8 @@ pub struct Certificates(Option<Arc<Folder>>);
 #[derive(Debug)]
 struct Folder {
     path: PathBuf,
+    /// Redis clients have to show a certificate.
+    checks_clients: bool,
     parts: RwLock<Arc<Parts>>,
 }
 
@@ -45,6 +47,8 @@ struct Folder {
 struct Parts {
     /// Clients and browsers: they say who they are by a password.
     clients: Arc<ServerConfig>,
+    /// Clients that also have to show a certificate of the authority.
+    checked_clients: Arc<ServerConfig>,
     /// Nodes that connect to this one.
     nodes: Arc<ServerConfig>,
     /// Nodes that this one connects to.
@@ -53,10 +57,10 @@ struct Parts {
 
 impl Certificates {
     /// Reads a folder; without one nothing is encrypted.
-    pub fn read(folder: Option<&Path>) -> Result<Certificates, String> {
+    pub fn read(folder: Option<&Path>, checks_clients: bool) -> Result<Certificates, String> {
         let Some(path) = folder else { return Ok(Certificates::default()) };
         let parts = RwLock::new(Arc::new(Parts::read(path)?));
-        Ok(Certificates(Some(Arc::new(Folder { path: path.into(), parts }))))
+        Ok(Certificates(Some(Arc::new(Folder { path: path.into(), checks_clients, parts }))))
     }
     /// Reads the folder again, for connections that are made from now on.
     pub fn renew(&self) -> Result<(), String> {
@@ -77,9 +81,16 @@ impl Certificates {
         let parts = folder.parts.read().unwrap_or_else(PoisonError::into_inner).clone();
         begin(&parts).map(|connection| Some(Box::new(connection.into()))).map_err(io::Error::other)
     }
-    /// For a connection that a client has made; `None` if it is not to be encrypted.
-    pub fn of_client(&self) -> io::Result<Option<Box<Tls>>> {
+    /// For a connection to the admin port; `None` if it is not to be encrypted.
+    pub fn of_http(&self) -> io::Result<Option<Box<Tls>>> {
         self.begin(|parts| ServerConnection::new(parts.clients.clone()).map(Into::into))
+    }
+    /// The same of a Redis client.
+    pub fn of_client(&self) -> io::Result<Option<Box<Tls>>> {
+        if !self.0.as_ref().is_some_and(|folder| folder.checks_clients) {
+            return self.of_http();
+        }
+        self.begin(|parts| ServerConnection::new(parts.checked_clients.clone()).map(Into::into))
     }
     /// The same of another node.
     pub fn of_node(&self) -> io::Result<Option<Box<Tls>>> {
@@ -132,12 +143,16 @@ impl Parts {
             || ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let unusable = |why: Error| failed(NODE_KEY_FILE, &why);
         let clients = server().map_err(unusable)?.with_no_client_auth();
+        let checked = server().map_err(unusable)?.with_client_cert_verifier(verifier.0.clone());
         let nodes = server().map_err(unusable)?.with_client_cert_verifier(Arc::new(verifier));
         let calls =
             ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let calls = calls.map_err(unusable)?.with_root_certificates(roots);
         Ok(Parts {
             clients: Arc::new(clients.with_single_cert(chain.clone(), key.clone_key()).map_err(unusable)?),
+            checked_clients: Arc::new(
+                checked.with_single_cert(chain.clone(), key.clone_key()).map_err(unusable)?,
+            ),
             nodes: Arc::new(nodes.with_single_cert(chain.clone(), key.clone_key()).map_err(unusable)?),
             calls: Arc::new(calls.with_client_auth_cert(chain, key).map_err(unusable)?),
         })

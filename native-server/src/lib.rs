@@ -3,7 +3,8 @@
 //! The core decides; this crate performs. Read [`server`] first, which starts a node, then [`reactor`], the turn loop
 //! of the data path. [`resp`] and [`command`] are what clients speak, [`peer`] is what nodes speak, [`admin`] is HTTP
 //! for operators, and [`cli`] is the command line. All connections are a [`stream::Stream`], which [`certificates`] may
-//! encrypt; [`access`] has the node's password. [`engine`] drives one engine for embedded use.
+//! encrypt; [`access`] has the users, and [`tuning`] the settings that change while the node runs.
+//! [`engine`] drives one engine for embedded use.
 
 pub mod cli;
 pub mod server;
@@ -20,9 +21,12 @@ pub mod engine;
 
 pub mod access;
 pub mod certificates;
+pub mod tuning;
 
 pub mod clock;
 pub mod disk;
+mod glob;
+mod hex;
 pub mod keepalive;
 pub mod log;
 pub mod stream;

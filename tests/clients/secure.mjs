@@ -26,4 +26,15 @@ const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: Number(ports[1]) }
 for (let i = 0; i < 100; i += 1) assert.equal(await cluster.set(`ioc:${i}`, i), "OK");
 assert.equal(await cluster.get("ioc:99"), "99");
 await cluster.quit();
+
+// secure.py has made this user.
+const app = { username: "app", password: "app-secret" };
+for (const user of [
+  await createClient({ url: `rediss://127.0.0.1:${ports[1]}`, ...app, socket: { ca } }).connect(),
+  new Redis({ host: "127.0.0.1", port: Number(ports[2]), ...app, tls: { ca } }),
+]) {
+  assert.equal(await user.get("app:1"), "1");
+  await assert.rejects(user.get("js:tls"), /NOPERM/);
+  await user.quit();
+}
 console.log("node-redis and ioredis: TLS");

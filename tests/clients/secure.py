@@ -34,4 +34,18 @@ for refused, why in (
         raise SystemExit(f"not refused: {why}")
     except (redis.AuthenticationError, redis.ConnectionError) as error:
         assert why in str(error), error
+
+# The user that secure.mjs and redis-cli log in as, too.
+assert client.acl_setuser("app", enabled=True, passwords=["+app-secret"], categories=["+@all", "-@admin"], keys=["app:*"])
+assert client.acl_getuser("app")["keys"] == ["~app:*"]
+app = {"username": "app", "password": "app-secret", **secure}
+for user in (redis.Redis(port=ports[1], **app), RedisCluster("127.0.0.1", ports[2], **app)):
+    assert user.set("app:1", "1") and user.get("app:1") == b"1"
+    try:
+        user.get("py:tls")
+        raise SystemExit("not refused: a key of another user")
+    except redis.exceptions.NoPermissionError:
+        pass
+assert client.config_set("slowlog-log-slower-than", 0) and client.get("py:tls")
+assert any(entry["command"] == b"GET py:tls" for entry in client.slowlog_get())
 print("redis-py: TLS, plain and cluster")

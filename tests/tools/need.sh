@@ -29,6 +29,7 @@ for what in "$@"; do
       rustup target list --installed | grep -qx "$target" || rustup target add "$target"
       ;;
     node) has node || { echo "Node 20 is needed: see https://nodejs.org" >&2; exit 1; } ;;
+    faketime) has faketime || apt faketime ;;
     curl) has curl || apt curl ;;
     redis-cli) has redis-cli || apt redis-tools ;;
     redis-server)

@@ -5,7 +5,7 @@
 
 use super::keeper::SLOT_TOPOLOGY;
 use super::{Config, Control};
-use crate::base::{Epoch, Kept, MemberId, Reader};
+use crate::base::{Epoch, Kept, MemberId};
 use crate::ring::{Member, PartitionState, Topology, TopologyError};
 use alloc::{string::String, vec, vec::Vec};
 
@@ -31,8 +31,7 @@ impl Control {
     }
     /// Fills in the name and the addresses if `kept` holds such a topology, and says whether it does.
     pub fn name_restored(kept: &mut Kept, config: &Config) -> bool {
-        let bytes = kept[usize::from(SLOT_TOPOLOGY)].as_deref().unwrap_or_default();
-        let Ok(mut topology) = Topology::decode(&mut Reader::new(bytes)) else { return false };
+        let Some(mut topology) = Control::topology_kept(kept) else { return false };
         let Some(me) = topology.members.first_mut().filter(|me| me.name.is_empty()) else { return false };
         let Config { name, listen, admin, peer, .. } = config.clone();
         (me.name, me.listen, me.admin, me.peer) = (name, listen, admin, peer);

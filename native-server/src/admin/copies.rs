@@ -2,7 +2,7 @@
 //! Asking repairs nothing, unlike a read.
 
 use super::{Admin, percent};
-use crate::command::{from_hex, to_hex};
+use crate::hex::{from_hex, to_hex};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};

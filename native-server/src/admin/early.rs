@@ -48,7 +48,7 @@ impl Listener for Queue {
             let (tcp, address) = Listener::accept(&mut self.listener).await;
             keep_alive(&tcp);
             let _ = tcp.set_nodelay(true);
-            match self.certificates.of_client() {
+            match self.certificates.of_http() {
                 Ok(tls) => return (AsyncStream::accepted(tcp, tls), address),
                 Err(error) => tracing::warn!("{address} refused: {error}"),
             }
@@ -107,7 +107,7 @@ pub async fn answer_early(
     while !is_over(&told) {
         tokio::select! {
             () = ready(&mut told) => {}
-            came = listener.accept() => match came.and_then(|(tcp, address)| Ok((tcp, address, certificates.of_client()?))) {
+            came = listener.accept() => match came.and_then(|(tcp, address)| Ok((tcp, address, certificates.of_http()?))) {
                 Ok((tcp, address, tls)) => {
                     keep_alive(&tcp);
                     let stream = AsyncStream::accepted(tcp, tls);

@@ -3,9 +3,12 @@
 //! string-table entries, to which later events refer, and events about members, which a page must not miss.
 
 use super::Admin;
+use super::login::while_permitted;
 use super::sampling::{Sampler, Totals, is_always_kept};
+use crate::access::Login;
 use crate::clock::Clock;
 use crate::reactor::Events;
+use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
@@ -172,11 +175,12 @@ impl Drop for Listening {
 /// `GET /events`: a WebSocket. First one text message with a snapshot and a picture, then binary messages of records,
 /// packed u32 words in little-endian. A text message `{"dropped": n}` says that n batches were left out for a slow
 /// listener, and each second one tells how much there was and that one in `sampled` requests is handed on.
-pub async fn events(State(admin): State<Admin>, upgrade: WebSocketUpgrade) -> Response {
-    upgrade.on_upgrade(move |socket| async move {
-        // A listener that goes is no error.
-        let _ = stream(admin, socket).await;
-    })
+pub async fn events(
+    State(admin): State<Admin>,
+    Extension(login): Extension<Login>,
+    upgrade: WebSocketUpgrade,
+) -> Response {
+    upgrade.on_upgrade(move |socket| while_permitted(admin.clone(), login, stream(admin, socket)))
 }
 
 /// Sends a message to a listener that may have gone.

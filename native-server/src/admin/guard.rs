@@ -8,18 +8,6 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use std::net::IpAddr;
 
-/// Lets in who says the password, if there is one.
-pub async fn know(State(admin): State<Admin>, request: Request, next: Next) -> Response {
-    let said = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    if admin.shared.settings.access.admits_header(said, "somebody at the admin port") {
-        return next.run(request).await;
-    }
-    // Browsers ask for it when they see this.
-    let head = [(header::WWW_AUTHENTICATE, "Basic realm=\"Kvorum\", charset=\"UTF-8\"")];
-    let why = "this node wants a password: that of the user `default`, as Basic authorization, or by itself as Bearer\n";
-    (StatusCode::UNAUTHORIZED, head, why).into_response()
-}
-
 /// Refuses what a page of another origin made a browser send, which would say the password by itself.
 ///
 /// A name in `Host` other than those this node is known by is a rebound one; an `Origin` that is no member's admin

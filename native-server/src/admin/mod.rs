@@ -27,7 +27,9 @@ mod sampling;
 mod page;
 
 mod early;
+mod errands;
 mod guard;
+mod login;
 
 pub use early::answer_early;
 pub use events::Hub;
@@ -59,6 +61,8 @@ const END_PAUSE: Duration = Duration::from_millis(5);
 pub struct Admin {
     shared: Arc<Shared>,
     hub: Hub,
+    /// Held while the cluster decides a change of users for this node.
+    changing_users: Arc<tokio::sync::Mutex<()>>,
     differing: differing::Differing,
 }
 
@@ -95,9 +99,17 @@ pub fn start(
     let failed = |error: std::io::Error| format!("admin HTTP cannot be started: {error}");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
     let ((stop, mut stopped), (end, ended)) = (watch::channel(false), mpsc::channel());
+    let (sender, errands) = tokio::sync::mpsc::unbounded_channel();
+    shared.errands.get_or_init(|| sender);
     let serve = move || {
         let served = runtime.block_on(async {
-            let admin = Admin { shared: shared.clone(), hub, differing: Default::default() };
+            let admin = Admin {
+                shared: shared.clone(),
+                hub,
+                changing_users: Arc::default(),
+                differing: Default::default(),
+            };
+            tokio::spawn(errands::serve(admin.clone(), errands));
             tokio::spawn(refill::watch(admin.clone()));
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let certificates = shared.settings.certificates.clone();
@@ -138,8 +150,9 @@ fn router(admin: Admin) -> Router {
         .merge(keys())
         .nest("/keyspace/{number}", keys())
         .merge(shared)
+        .route_layer(axum::middleware::from_fn_with_state(admin.clone(), login::permit))
         .fallback(page::file)
-        .layer(axum::middleware::from_fn_with_state(admin.clone(), guard::know))
+        .layer(axum::middleware::from_fn_with_state(admin.clone(), login::identify))
         // Whoever watches over a node need not know its password.
         .route("/livez", get(async || "ok\n"))
         .route("/readyz", get(ready))

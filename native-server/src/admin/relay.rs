@@ -2,8 +2,11 @@
 //! reach no other: it has been told to trust this node's certificate only, and says the password only here.
 
 use super::events::send;
+use super::login::while_permitted;
 use super::{Admin, problem};
+use crate::access::Login;
 use crate::stream::AsyncStream;
+use axum::Extension;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri, header};
@@ -40,13 +43,11 @@ pub async fn picture(State(admin): State<Admin>, Path(name): Path<String>, uri: 
 pub async fn events(
     State(admin): State<Admin>,
     Path(name): Path<String>,
+    Extension(login): Extension<Login>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     match timeout(ANSWER_MAX, listen(&admin, &name)).await.ok().flatten() {
-        Some(member) => upgrade.on_upgrade(|page| async move {
-            // A page that goes is no error, nor is a member.
-            let _ = pass_on(member, page).await;
-        }),
+        Some(member) => upgrade.on_upgrade(|page| while_permitted(admin, login, pass_on(member, page))),
         None => silent(&name),
     }
 }

@@ -21,6 +21,7 @@ pub fn topology() -> Topology {
         next_member: 5,
         members: (0..5).map(|id| Member::new(MemberId(id), id.to_string(), id.into())).collect(),
         former: Vec::new(),
+        users: Vec::new(),
         partitions: vec![state; 64],
         keyspaces: Keyspace::with_strong(vec![available]),
     }

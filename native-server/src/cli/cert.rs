@@ -30,6 +30,8 @@ pub enum CertCommand {
     Ca(CaOptions),
     /// Make the certificate of a node, signed by that authority
     Node(NodeOptions),
+    /// Make the certificate of a Redis client, for nodes with --require-client-certs
+    Client(ClientOptions),
 }
 
 #[derive(Debug, Args)]
@@ -44,10 +46,24 @@ pub struct NodeOptions {
     /// Names and addresses by which clients and browsers reach the node; localhost is always one
     #[arg(value_name = "HOST", required = true)]
     hosts: Vec<String>,
+    #[command(flatten)]
+    signing: Signing,
+}
+
+#[derive(Debug, Args)]
+pub struct ClientOptions {
+    /// Name of the client; its files are client.NAME.crt and client.NAME.key
+    name: String,
+    #[command(flatten)]
+    signing: Signing,
+}
+
+#[derive(Debug, Args)]
+struct Signing {
     /// Folder of the authority
     #[arg(long, value_name = "DIR", default_value = "certs")]
     certs: PathBuf,
-    /// Folder for the node, to be given to it as --certs. By default that of the authority
+    /// Folder for the new files, which a node takes as --certs. By default that of the authority
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// For how long it is valid
@@ -59,6 +75,7 @@ pub fn run(command: &CertCommand) -> u8 {
     let made = match command {
         CertCommand::Ca(options) => make_ca(&options.certs),
         CertCommand::Node(options) => make_node(options),
+        CertCommand::Client(options) => make_client(options),
     };
     say(made, true)
 }
@@ -84,7 +101,6 @@ fn valid(params: &mut CertificateParams, days: u32) {
 }
 
 fn make_ca(folder: &Path) -> Result<String, String> {
-    let failed = |error: rcgen::Error| format!("no certificate could be made: {error}");
     for file in [CA_KEY_FILE, CA_FILE] {
         if folder.join(file).exists() {
             return Err(format!(
@@ -107,8 +123,59 @@ fn make_ca(folder: &Path) -> Result<String, String> {
     ))
 }
 
-fn make_node(options: &NodeOptions) -> Result<String, String> {
-    let NodeOptions { hosts, certs, out, days } = options;
+fn failed(error: rcgen::Error) -> String {
+    format!("no certificate could be made: {error}")
+}
+
+fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, String> {
+    let names = hosts.iter().map(String::as_str).chain(LOCAL_NAMES).chain([NODE_NAME]);
+    let names: Vec<String> = names.map(|name| name.trim_matches(['[', ']']).to_owned()).collect();
+    if let Some(odd) = names.iter().find(|name| !is_host(name)) {
+        return Err(format!(
+            "'{odd}' is no name or address of a machine: give it without a port, as n1.example or 10.0.0.1"
+        ));
+    }
+    let mut params = CertificateParams::new(names).map_err(failed)?;
+    params.distinguished_name = named(&hosts[0]);
+    params.extended_key_usages =
+        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    let out = sign(signing, params, [NODE_FILE, NODE_KEY_FILE])?;
+    // An authority that was made elsewhere may be called otherwise, and then nobody takes what was signed here.
+    Certificates::read(Some(out), false)?;
+    Ok(format!(
+        "{} is made, valid for {} days: kvorum server --certs {} …",
+        out.join(NODE_FILE).display(),
+        signing.days,
+        out.display()
+    ))
+}
+
+/// A client's certificate is valid for no host name, so no node takes it for a member's.
+fn make_client(ClientOptions { name, signing }: &ClientOptions) -> Result<String, String> {
+    if !(1..=64).contains(&name.len())
+        || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._@".contains(&byte))
+    {
+        return Err("the name of a client has 1 to 64 letters, digits and characters of - . _ @".into());
+    }
+    let mut params = CertificateParams::default();
+    params.distinguished_name = named(name);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    let (file, key_file) = (format!("client.{name}.crt"), format!("client.{name}.key"));
+    let out = sign(signing, params, [&file, &key_file])?;
+    Ok(format!(
+        "{} is made, valid for {} days: redis-cli --tls --cacert {CA_FILE} --cert {file} --key {key_file}",
+        out.join(&file).display(),
+        signing.days
+    ))
+}
+
+/// Writes a new key and its certificate, and returns their folder.
+fn sign<'a>(
+    signing: &'a Signing,
+    mut params: CertificateParams,
+    [file, key_file]: [&str; 2],
+) -> Result<&'a Path, String> {
+    let Signing { certs, out, days } = signing;
     let out = out.as_ref().unwrap_or(certs);
     let read = |file: &str| {
         let path = certs.join(file);
@@ -120,20 +187,7 @@ fn make_node(options: &NodeOptions) -> Result<String, String> {
         .map_err(|error| format!("{}: {error}", certs.join(CA_KEY_FILE).display()))?;
     let authority = ca();
     let issuer = Issuer::from_params(&authority, ca_key);
-    let names = hosts.iter().map(String::as_str).chain(LOCAL_NAMES).chain([NODE_NAME]);
-    let names: Vec<String> = names.map(|name| name.trim_matches(['[', ']']).to_owned()).collect();
-    let failed =
-        |error: rcgen::Error| format!("no certificate could be made for {}: {error}", hosts.join(", "));
-    if let Some(odd) = names.iter().find(|name| !is_host(name)) {
-        return Err(format!(
-            "'{odd}' is no name or address of a machine: give it without a port, as n1.example or 10.0.0.1"
-        ));
-    }
-    let mut params = CertificateParams::new(names).map_err(failed)?;
-    params.distinguished_name = named(&hosts[0]);
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages =
-        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     params.use_authority_key_identifier_extension = true;
     valid(&mut params, *days);
     let key = KeyPair::generate().map_err(failed)?;
@@ -142,15 +196,9 @@ fn make_node(options: &NodeOptions) -> Result<String, String> {
     if out != certs {
         write(out, CA_FILE, &ca_certificate, false)?;
     }
-    write(out, NODE_KEY_FILE, &key.serialize_pem(), true)?;
-    write(out, NODE_FILE, &certificate.pem(), false)?;
-    // An authority that was made elsewhere may be called otherwise, and then nobody takes what was signed here.
-    Certificates::read(Some(out))?;
-    Ok(format!(
-        "{} is made, valid for {days} days: kvorum server --certs {} …",
-        out.join(NODE_FILE).display(),
-        out.display()
-    ))
+    write(out, key_file, &key.serialize_pem(), true)?;
+    write(out, file, &certificate.pem(), false)?;
+    Ok(out)
 }
 
 fn is_host(name: &str) -> bool {
@@ -181,7 +229,7 @@ mod tests {
 
     fn node(certs: &Path, out: &Path, host: &str) -> Result<String, String> {
         let (certs, out) = (certs.to_owned(), Some(out.to_owned()));
-        make_node(&NodeOptions { hosts: vec![host.into()], certs, out, days: 1 })
+        make_node(&NodeOptions { hosts: vec![host.into()], signing: Signing { certs, out, days: 1 } })
     }
 
     #[test]
@@ -198,10 +246,12 @@ mod tests {
         }
         // Its own authority does not know it.
         std::fs::copy(theirs.join(CA_FILE), out.join(CA_FILE)).unwrap();
-        assert!(Certificates::read(Some(&out)).is_err_and(|why| why.contains("no node would take it")));
+        assert!(
+            Certificates::read(Some(&out), false).is_err_and(|why| why.contains("no node would take it"))
+        );
         // A key of another certificate.
         std::fs::copy(ours.join(CA_FILE), out.join(CA_FILE)).unwrap();
         std::fs::copy(ours.join(CA_KEY_FILE), out.join(NODE_KEY_FILE)).unwrap();
-        assert!(Certificates::read(Some(&out)).is_err_and(|why| why.contains(NODE_KEY_FILE)));
+        assert!(Certificates::read(Some(&out), false).is_err_and(|why| why.contains(NODE_KEY_FILE)));
     }
 }

@@ -1,7 +1,7 @@
 //! Requests to a node's admin port.
 
 use super::{AdminOptions, KeysOptions};
-use crate::access::Access;
+use crate::access::{DEFAULT, basic_header};
 use crate::admin::percent;
 use crate::certificates::{CA_FILE, provider};
 use serde::Deserialize;
@@ -76,7 +76,7 @@ impl Answer {
     /// What the node said was wrong.
     pub fn problem(&self) -> String {
         if self.status == 401 {
-            return "the node wants its password: give the file with --password-file or in KVORUM_PASSWORD_FILE".into();
+            return "the user or the password is wrong or missing: give --password-file and, if it is not `default`, --user".into();
         }
         let value: Result<serde_json::Value, _> = serde_json::from_slice(&self.body);
         let said = value.ok().and_then(|value| {
@@ -113,7 +113,9 @@ impl Client {
         let config = config.tls_config(tls.build());
         let base = options.url();
         let config = if is_here(&base) { config.proxy(None) } else { config };
-        let password = options.password_file.as_ref().and_then(Access::header);
+        let password = options.password_file.as_ref().map(|password| &password.0[..]);
+        let password = (password.is_some() || options.user != DEFAULT)
+            .then(|| basic_header(&options.user, password.unwrap_or_default()));
         Client { agent: config.build().into(), password, base, keyspace: String::new() }
     }
     fn said<E: std::fmt::Display>(&self, error: E) -> String {

@@ -2,6 +2,7 @@
 
 use super::settings::{Settings, settings_of, unknown_variables};
 use super::{Cli, Command, DONE, MISTAKE, complain, say};
+use crate::server::ServerOptions;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;
 use std::fmt::Write;
@@ -74,13 +75,13 @@ fn show(server: &clap::Command, settings: &Settings) -> u8 {
 }
 
 fn check(server: &clap::Command, settings: &Settings) -> u8 {
-    let line = [OsString::from("kvorum"), "server".into()].into_iter().chain(settings.flags.iter().cloned());
-    let options = match Cli::try_parse_from(line) {
-        Ok(Cli { command: Command::Server(options) }) => options,
-        Ok(_) => return MISTAKE,
+    let options = match options_of(settings) {
+        Ok(options) => options,
         Err(error) => return refuse(&error, settings),
     };
-    if let Err(why) = options.check().and_then(|addresses| options.check_seed(addresses)) {
+    if let Err(why) =
+        options.check().and_then(|addresses| options.check_seed(addresses)).and_then(|()| options.secrets())
+    {
         complain(why);
         return MISTAKE;
     }
@@ -91,6 +92,21 @@ fn check(server: &clap::Command, settings: &Settings) -> u8 {
         return MISTAKE;
     }
     say(Ok("no mistake was found".into()), false)
+}
+
+/// The settings of this running server, with its file as it is now.
+pub fn reread() -> Result<Box<ServerOptions>, String> {
+    let typed: Vec<OsString> = std::env::args_os().skip(2).collect();
+    let settings = Settings::gather(&server_command(), &typed, |name| std::env::var_os(name))?;
+    options_of(&settings).map_err(|error| error.to_string().lines().next().unwrap_or_default().into())
+}
+
+fn options_of(settings: &Settings) -> Result<Box<ServerOptions>, clap::Error> {
+    let line = [OsString::from("kvorum"), "server".into()].into_iter().chain(settings.flags.iter().cloned());
+    match Cli::try_parse_from(line)?.command {
+        Command::Server(options) => Ok(options),
+        _ => unreachable!("the line begins with `server`"),
+    }
 }
 
 /// Says what the parser says, and where the mistake is if it was not typed.

@@ -52,7 +52,7 @@ impl Target {
                 for (name, bytes) in [("key", key), ("value", value)] {
                     match std::str::from_utf8(bytes) {
                         Ok(text) => map.insert(name.into(), text.into()),
-                        Err(_) => map.insert(format!("{name}_hex"), crate::command::to_hex(bytes).into()),
+                        Err(_) => map.insert(format!("{name}_hex"), crate::hex::to_hex(bytes).into()),
                     };
                 }
                 if *expires_at_ms > 0 {

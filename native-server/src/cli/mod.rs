@@ -21,7 +21,7 @@ mod import;
 
 mod sim;
 
-use crate::access::Access;
+use crate::access::{DEFAULT, read_password};
 use crate::server::{
     CheckOptions, Failure, RecoverOptions, RestoreOptions, ServerOptions, check, recover, restore, serve,
 };
@@ -129,9 +129,12 @@ struct AdminOptions {
     /// Folder with the authority's certificate, if it is not a public one
     #[arg(long, value_name = "DIR", env = "KVORUM_CERTS", value_parser = Authority::read)]
     certs: Option<Authority>,
-    /// File with the node's password, if it has one
+    /// User to log in as
+    #[arg(long, value_name = "NAME", env = "KVORUM_USER", default_value = DEFAULT)]
+    user: String,
+    /// File with the password of that user, if it needs one
     #[arg(long, value_name = "FILE", env = "KVORUM_PASSWORD_FILE", value_parser = password)]
-    password_file: Option<Access>,
+    password_file: Option<Password>,
 }
 
 impl AdminOptions {
@@ -146,8 +149,18 @@ impl AdminOptions {
     }
 }
 
-fn password(file: &str) -> Result<Access, String> {
-    Access::read(Some(Path::new(file)))
+/// The content of a password file.
+#[derive(Clone)]
+struct Password(Vec<u8>);
+
+impl std::fmt::Debug for Password {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("(hidden)")
+    }
+}
+
+fn password(file: &str) -> Result<Password, String> {
+    read_password(Path::new(file)).map(Password)
 }
 
 /// Where keys are.
@@ -244,7 +257,7 @@ fn server(options: &ServerOptions) -> u8 {
         log.flush();
         std::process::abort();
     }));
-    let status = match serve(options) {
+    let status = match serve(options, config::reread) {
         Ok(()) => DONE,
         Err(failure) => {
             log.fatal(&format!("kvorum: {}", failure.message));

@@ -191,7 +191,7 @@ pub fn unknown_variables(server: &Command, names: impl Iterator<Item = String>) 
     let is_of_service =
         |name: &str| name.contains("_SERVICE_") || name.contains("_PORT_") || name.ends_with("_PORT");
     names
-        .filter(|name| name.starts_with("KVORUM_") && name != "KVORUM_ADMIN")
+        .filter(|name| name.starts_with("KVORUM_") && name != "KVORUM_ADMIN" && name != "KVORUM_USER")
         .filter(|name| !known.contains(name) && !is_of_service(name))
         .collect()
 }

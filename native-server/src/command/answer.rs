@@ -1,9 +1,10 @@
 //! Encodes the replies of shards as Redis clients expect them. An [`Answer`] is chosen when the command is planned and
 //! used when the reply comes. Refusals are encoded here too, with a code that tells "not done" from "outcome unknown".
 
-use super::arguments::{integer, to_hex};
+use super::arguments::integer;
 use super::bits;
 use super::strong::version_text;
+use crate::hex::to_hex;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;

@@ -104,19 +104,6 @@ pub fn ttl(ttl_ms: i64, now_ms: u64) -> Result<Expiry, Wrong> {
     at.map(Expiry::At).ok_or_else(|| wrong(why))
 }
 
-/// A byte string as lower-case hexadecimal digits: contexts survive a terminal that way.
-pub fn to_hex(bytes: &[u8]) -> String {
-    let digit = |nibble: u8| char::from_digit(u32::from(nibble), 16).unwrap_or('0');
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
-}
-
-/// What [`to_hex`] made; `None` for anything else.
-pub fn from_hex(text: &[u8]) -> Option<Vec<u8>> {
-    let (pairs, []) = text.as_chunks::<2>() else { return None };
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    pairs.iter().map(|[high, low]| Some((digit(*high)? << 4 | digit(*low)?) as u8)).collect()
-}
-
 /// The arguments as Redis repeats them behind an unknown command: at most about 128 bytes.
 pub fn quoted_beginning(args: Args<'_>) -> String {
     let mut text = String::new();
@@ -135,14 +122,6 @@ pub fn quoted_beginning(args: Args<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn hex_reads_back_and_anything_else_is_refused() {
-        let bytes: Vec<u8> = (0..=255).collect();
-        assert_eq!(from_hex(to_hex(&bytes).as_bytes()), Some(bytes));
-        assert_eq!(from_hex(b"abc"), None);
-        assert_eq!(from_hex(b"zz"), None);
-    }
 
     #[test]
     fn times_that_do_not_fit_are_refused() {

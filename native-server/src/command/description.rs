@@ -6,6 +6,7 @@
 //! commands that it has is in [`super::table`].
 
 use super::arguments::{integer, is};
+use super::{Spec, specs};
 use crate::resp::Args;
 use std::sync::OnceLock;
 
@@ -78,7 +79,7 @@ pub enum End {
 }
 
 /// In order of their names.
-fn all() -> &'static [Description] {
+pub fn all() -> &'static [Description] {
     static ALL: OnceLock<Vec<Description>> = OnceLock::new();
     ALL.get_or_init(|| {
         let lines = include_str!("described.txt").lines().filter(|line| !line.starts_with('#'));
@@ -145,6 +146,19 @@ pub fn description_in(args: Args<'_>) -> Option<&'static Description> {
     description_of(&full).filter(|_| args.len() > 1).or_else(|| description_of(args.get(0)))
 }
 
+/// The same for a supported command, without a search by name.
+pub fn description_for(spec: &Spec, args: Args<'_>) -> &'static Description {
+    static BY_VERB: OnceLock<Vec<(&Description, Vec<&Description>)>> = OnceLock::new();
+    let describe = |spec: &Spec| {
+        let command =
+            description_of(spec.name.as_bytes()).expect("a test shows that each command is described");
+        (command, subcommands_of(spec.name).collect())
+    };
+    let (command, subcommands) =
+        &BY_VERB.get_or_init(|| specs().iter().map(describe).collect())[spec.verb as usize];
+    subcommands.iter().find(|known| is(args.get(1), &known.name[spec.name.len() + 1..])).unwrap_or(command)
+}
+
 impl Description {
     /// Whether so many arguments (the name among them) are right.
     pub fn takes(&self, count: usize) -> bool {
@@ -207,7 +221,7 @@ impl KeySpec {
 
 #[cfg(test)]
 mod tests {
-    use super::super::table::{refused, specs};
+    use super::super::table::refused;
     use super::*;
     use crate::resp::{Limits, Parser, Step};
 

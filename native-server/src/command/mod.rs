@@ -3,7 +3,7 @@
 //! Read `table` first, the list of all commands, then `plan`, which decides what a command means. It is answered in one
 //! of three ways. [`local`] answers from what the thread knows. A command for one shard becomes an
 //! [`Op`](kvorum_core::data::Op) with an [`Answer`] that says how to encode the reply. A command that takes several
-//! requests becomes a [`Task`].
+//! requests becomes a [`Task`]. Logins and changes of users may wait for an [`Errand`]. [`rights`] is asked before all that.
 //!
 //! `command` knows no sockets and no threads.
 
@@ -19,20 +19,27 @@ mod strong;
 mod task;
 mod walk;
 
+mod acl;
+mod errand;
+mod login;
+pub mod rights;
+
 mod node;
 mod script;
 mod session;
+mod slow_log;
 mod transaction;
 
 mod description;
-mod glob;
 pub mod process;
 
 pub use answer::{Answer, Moment, refuse, words};
-pub use arguments::{from_hex, to_hex, ttl};
+pub use arguments::{Wrong, ttl};
+pub use errand::{Errand, ErrandDone};
 pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::{Plan, plan};
 pub use session::{ClientInfo, ReplyMode, Session};
+pub use slow_log::{SlowCommand, SlowLog, Summary};
 pub use table::{Spec, Support, Verb, find, specs};
 pub use task::{Task, TaskKind};
 pub use walk::{ScanWalk, place_of};

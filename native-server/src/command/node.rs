@@ -1,10 +1,11 @@
 //! What commands may ask about their node: its settings, its load, its view of the cluster and its clients. Commands
 //! ask through the trait [`NodeFacts`], so they also work on a node that is still reading its data.
 
-use super::ClientInfo;
+use super::{ClientInfo, SlowLog};
 use crate::access::Access;
 use crate::certificates::Certificates;
-use kvorum_core::base::{KeyspaceId, Micros};
+use crate::tuning::Tuning;
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
 use kvorum_core::message::Protocols;
 use kvorum_core::ring::View;
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// What does not change while the node runs.
+/// What a node is given at its start.
 #[derive(Debug, Clone)]
 pub struct NodeSettings {
     /// As `--name` says it; unique in the cluster.
@@ -31,10 +32,10 @@ pub struct NodeSettings {
     pub data_dir: String,
     /// Shards, each with a data thread. Fixed when the data folder is made.
     pub shard_count: u8,
-    /// Most client connections; more are refused. Fewer than `--max-connections` where the limit of open files is low.
-    pub connections_max: u32,
-    /// How long a client's request may take before it is answered as not done or in doubt.
-    pub request_time: Micros,
+    /// The settings that can change.
+    pub tuning: Arc<Tuning>,
+    /// Its slow commands.
+    pub slow_log: Arc<SlowLog>,
     /// After so long the others go on without a member that is down; `None`: never.
     pub away_max: Option<std::time::Duration>,
     /// Budget of memtables and block caches.

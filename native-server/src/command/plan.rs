@@ -3,14 +3,14 @@
 
 use super::answer::{Part, SiblingsOf};
 use super::arguments::{
-    Deadline, Wrong, arity_of, from_hex, integer, is, quoted_beginning, syntax, ttl, unknown_subcommand,
-    wrong,
+    Deadline, Wrong, arity_of, integer, is, quoted_beginning, syntax, ttl, unknown_subcommand, wrong,
 };
 use super::table::refusal_of;
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
 use super::{Answer, NodeFacts, Session, Spec, Task, TaskKind, Verb, find, local};
-use super::{bits, script, strong};
+use super::{Errand, acl, bits, login, rights, script, strong};
+use crate::hex::from_hex;
 use crate::resp::{Args, Limits, Parser, Protocol, Replies, Step};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
@@ -37,6 +37,8 @@ pub enum Plan {
     },
     /// Run this.
     Run(Box<Task>),
+    /// Wait for the admin thread to do this.
+    Wait(Box<Errand>),
 }
 
 impl From<local::Next> for Plan {
@@ -78,14 +80,13 @@ pub(super) fn plan_one(
         if is_http(args.get(0)) {
             return (None, Plan::HangUp);
         }
-        match session.is_known {
-            true => unknown(args, out),
-            false => refuse_stranger(out),
-        }
+        unknown(args, session, out);
         return (None, Plan::Answered);
     };
-    if !session.is_known && !spec.is_for_strangers() {
-        refuse_stranger(out);
+    if session.is_restricted()
+        && let Err(wrong) = rights::check(spec, args, session, node)
+    {
+        out.error(wrong.code, &wrong.message);
         return (Some(spec.verb), Plan::Answered);
     }
     let planned = if spec.takes(args.len()) {
@@ -106,13 +107,11 @@ fn is_http(word: &[u8]) -> bool {
     is(word, "post") || is(word, "host:")
 }
 
-/// In the words of Redis, by which clients know it.
-#[cold]
-fn refuse_stranger(out: &mut Replies<'_>) {
-    out.error("NOAUTH", "Authentication required.");
-}
-
-fn unknown(args: Args<'_>, out: &mut Replies<'_>) {
+fn unknown(args: Args<'_>, session: &Session, out: &mut Replies<'_>) {
+    if session.login().is_none() {
+        let wrong = rights::not_logged_in();
+        return out.error(wrong.code, &wrong.message);
+    }
     let name = &args.get(0)[..args.get(0).len().min(128)];
     let name = String::from_utf8_lossy(name);
     let message = match refusal_of(args.get(0)) {
@@ -147,6 +146,7 @@ fn plan_known(
         | Verb::Object
         | Verb::Memory
         | Verb::SlowLog
+        | Verb::Acl
         | Verb::Script
             if is(args.get(1), "help") =>
         {
@@ -174,6 +174,9 @@ fn plan_known(
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             script::plan(spec, args, session, node, now_ms, out)
         }
+        Verb::Auth => login::auth(args, session, node, out),
+        Verb::Hello => login::hello(args, session, node, out),
+        Verb::Acl => acl::plan(spec, args, session, node, out),
         _ => local::run(spec, args, session, node, out).map(Plan::from),
     }
 }
@@ -441,11 +444,7 @@ fn expire(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Resul
 }
 
 fn partition_count(node: &dyn NodeFacts) -> Result<u16, Wrong> {
-    let view = node.view().ok_or(Wrong {
-        code: "TRYAGAIN",
-        message: "not done, try again: this node is no member of a cluster yet".into(),
-    })?;
-    Ok(view.topology.partition_count())
+    Ok(node.view().ok_or_else(rights::no_member)?.topology.partition_count())
 }
 
 fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {

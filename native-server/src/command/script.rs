@@ -16,7 +16,8 @@ use ahead::{Ahead, Step};
 
 use super::arguments::{Wrong, integer, is, syntax, unknown_subcommand, wrong};
 use super::plan::plan_for_script;
-use super::{Moment, NodeFacts, Plan, Session, Spec, Task, TaskKind, Verb, find, strong};
+use super::{Moment, NodeFacts, Plan, Session, Spec, Task, TaskKind, Verb, find, rights, strong};
+use crate::access::User;
 use crate::resp::{Args, Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
@@ -30,6 +31,8 @@ pub struct Run {
     script: Arc<Script>,
     /// It has said so.
     is_read_only: bool,
+    /// The user whose rights its commands need, unless that has all. The key was checked with the call.
+    user: Option<Arc<User>>,
     key: Option<Bytes>,
     arguments: Vec<Bytes>,
     now_ms: u64,
@@ -95,11 +98,12 @@ pub fn plan(
     let run = Run {
         is_read_only: only_reads || script.is_read_only()?,
         script,
+        user: session.login().filter(|_| session.is_restricted()).map(|login| login.user.clone()),
         key: (keys == 1).then(|| Bytes::copy_from_slice(args.get(3))),
         arguments: args.from(3 + keys).iter().map(Bytes::copy_from_slice).collect(),
         now_ms,
         bytes_max: crate::resp::Limits::default().bulk_bytes_max,
-        until: Instant::now() + Duration::from_micros(node.settings().request_time.0),
+        until: Instant::now() + Duration::from_micros(node.settings().tuning.request_time().0),
         keyspace: session.keyspace,
         line: None,
         step: None,
@@ -195,9 +199,16 @@ impl Run {
         let (now_ms, key) = (self.now_ms, self.key.clone());
         let draft = |held| Draft::new(key.clone().unwrap_or_default(), held, now_ms, self.bytes_max);
         let (mut draft, mut is_astray) = (held.map(draft), false);
-        let mut call = |words: &[Vec<u8>]| match self.is_read_only && is_write(words) {
-            true => Said::Error(b"ERR Write commands are not allowed from read-only scripts.".to_vec()),
-            false => call(words, &mut draft, now_ms, &mut is_astray),
+        let mut call = |words: &[Vec<u8>]| {
+            if self.is_read_only && is_write(words) {
+                return Said::Error(b"ERR Write commands are not allowed from read-only scripts.".to_vec());
+            }
+            if let Some(Err(wrong)) =
+                self.user.as_ref().map(|user| rights::permit_named(user, &name_of(words)))
+            {
+                return Said::Error(format!("{} {}", wrong.code, wrong.message).into());
+            }
+            call(words, &mut draft, now_ms, &mut is_astray)
         };
         let (said, is_stopped) = lua::run(&self.script, key.as_slice(), &self.arguments, &mut call);
         self.said = said;
@@ -222,6 +233,14 @@ impl Run {
 /// What a script hears, and its client, that asks for another key than the one it has declared.
 const ASTRAY: &str =
     "ERR Script attempted to access a non local key: a script works on the one key that it declares";
+
+/// The name of a command as rights have it. `OBJECT` is the only one with subcommands that scripts can call.
+fn name_of(words: &[Vec<u8>]) -> Vec<u8> {
+    match words {
+        [name, _, ..] if is(name, "object") => words[..2].join(&b'|'),
+        _ => words.first().cloned().unwrap_or_default(),
+    }
+}
 
 fn is_write(words: &[Vec<u8>]) -> bool {
     words.first().and_then(|name| find(name)).is_some_and(|spec| spec.flags.starts_with("write"))

@@ -2,12 +2,15 @@
 //! `CLIENT REPLY`, a `MULTI`. [`ClientInfo`] is the part that other connections can see, with `CLIENT LIST`.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use super::transaction::{Queue, Watched};
+use super::{Verb, specs};
+use crate::access::{Access, DEFAULT, Login};
 use crate::resp::Protocol;
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::base::{KeyspaceId, Micros};
 
 /// What `CLIENT REPLY` asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -36,11 +39,16 @@ pub struct ClientInfo {
     pub since: Instant,
     /// What it said of itself.
     names: Mutex<Names>,
+    /// The number of its latest command in the table; none of the table's before the first.
+    last_verb: AtomicU8,
+    /// When that came, on the wall clock.
+    last_at_us: AtomicU64,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Names {
     name: String,
+    user: String,
     library: String,
     library_version: String,
     resp: u8,
@@ -51,7 +59,26 @@ impl ClientInfo {
     /// A client that has just come.
     pub fn new(id: u64, addr: SocketAddr, laddr: SocketAddr, thread: usize) -> ClientInfo {
         let names = Mutex::new(Names { resp: 2, ..Names::default() });
-        ClientInfo { id, addr, laddr, thread, since: Instant::now(), names }
+        ClientInfo {
+            id,
+            addr,
+            laddr,
+            thread,
+            since: Instant::now(),
+            names,
+            last_verb: u8::MAX.into(),
+            last_at_us: 0.into(),
+        }
+    }
+    /// Notes its latest command, and the time on the wall clock.
+    #[inline]
+    pub fn note_command(&self, verb: Option<Verb>, at: Micros) {
+        self.last_verb.store(verb.map_or(u8::MAX, |verb| verb as u8), Ordering::Relaxed);
+        self.last_at_us.store(at.0, Ordering::Relaxed);
+    }
+    /// The user that it is logged in as.
+    pub fn user(&self) -> String {
+        self.with(|names| names.user.clone())
     }
     fn with<T>(&self, use_names: impl FnOnce(&mut Names) -> T) -> T {
         use_names(&mut self.names.lock().unwrap_or_else(PoisonError::into_inner))
@@ -85,16 +112,17 @@ impl ClientInfo {
         self.with(|names| names.keyspace = keyspace.0);
     }
     /// As `CLIENT LIST` shows it.
-    pub fn line(&self) -> String {
-        let Names { name, library, library_version, resp, keyspace } = self.with(|names| names.clone());
+    pub fn line(&self, now_us: u64) -> String {
+        let age = self.since.elapsed().as_secs();
+        let idle = (now_us.saturating_sub(self.last_at_us.load(Ordering::Relaxed)) / 1_000_000).min(age);
+        let command =
+            specs().get(usize::from(self.last_verb.load(Ordering::Relaxed))).map_or("NULL", |spec| spec.name);
+        let Names { name, user, library, library_version, resp, keyspace } = self.with(|names| names.clone());
         format!(
-            "id={} addr={} laddr={} fd=0 name={name} age={} idle=0 flags=N db={keyspace} sub=0 psub=0 ssub=0 multi=-1 \
-             watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=NULL \
-             user=default redir=-1 resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
-            self.id,
-            self.addr,
-            self.laddr,
-            self.since.elapsed().as_secs(),
+            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags=N db={keyspace} sub=0 psub=0 ssub=0 multi=-1 \
+             watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
+             user={user} redir=-1 resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
+            self.id, self.addr, self.laddr,
         )
     }
 }
@@ -104,8 +132,10 @@ impl ClientInfo {
 pub struct Session {
     /// Shared with `CLIENT LIST`.
     pub info: Arc<ClientInfo>,
-    /// It has said the password, or there is none.
-    pub is_known: bool,
+    /// `None` until it has given a password that it needs.
+    login: Option<Login>,
+    /// Derived from `login`.
+    is_restricted: bool,
     /// The version it speaks.
     pub protocol: Protocol,
     /// Whether it wants answers.
@@ -119,16 +149,50 @@ pub struct Session {
 }
 
 impl Session {
-    /// A session that has just begun, of somebody who has to say who he is or not.
-    pub fn new(info: Arc<ClientInfo>, is_known: bool) -> Session {
-        Session {
+    /// A session that has just begun.
+    pub fn new(info: Arc<ClientInfo>, login: Option<Login>) -> Session {
+        let mut session = Session {
             info,
-            is_known,
+            login: None,
+            is_restricted: true,
             protocol: Protocol::V2,
             reply_mode: ReplyMode::On,
             keyspace: KeyspaceId(0),
             queue: None,
             watched: None,
+        };
+        session.set_login(login);
+        session
+    }
+    /// The user that it acts as.
+    #[inline]
+    pub fn login(&self) -> Option<&Login> {
+        self.login.as_ref()
+    }
+    /// Whether its commands have to be checked.
+    #[inline]
+    pub fn is_restricted(&self) -> bool {
+        self.is_restricted
+    }
+    /// Acts as this user from now on.
+    pub fn set_login(&mut self, login: Option<Login>) {
+        self.is_restricted =
+            login.as_ref().is_none_or(|login| login.is_provisional || !login.user.is_unrestricted());
+        self.info.with(|names| names.user = login.as_ref().map_or(DEFAULT, |login| &login.user.name).into());
+        self.login = login;
+    }
+    /// Takes up the present rights of its user. False if the login has ended, and the connection is to close.
+    pub fn refresh(&mut self, access: &Access) -> bool {
+        let Some(login) = &self.login else { return true };
+        let fresh = access.refresh(login);
+        // A client that came before the users were known can still log in.
+        let stays = fresh.is_some() || login.is_provisional;
+        if fresh != self.login {
+            self.set_login(fresh);
+            if let Some(queue) = &mut self.queue {
+                queue.is_outdated |= self.is_restricted;
+            }
         }
+        stays
     }
 }

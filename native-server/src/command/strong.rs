@@ -1,8 +1,9 @@
 //! Commands that read a value and decide what follows it. In a strong keyspace each is one step; an available one refuses them
 //! with `-NOAPSAFE`, because concurrent updates would be lost there.
 
-use super::arguments::{Wrong, from_hex, integer, is, not_an_integer, syntax, wrong};
+use super::arguments::{Wrong, integer, is, not_an_integer, syntax, wrong};
 use super::{Answer, NodeFacts, Plan, Session, Spec, Verb};
+use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::base::{Reader, Writer};
@@ -108,7 +109,7 @@ fn digest(text: &[u8]) -> Result<u64, Wrong> {
 pub fn version_text(version: Version) -> String {
     let mut bytes = Vec::new();
     version.encode(&mut Writer(&mut bytes));
-    super::to_hex(&bytes)
+    crate::hex::to_hex(&bytes)
 }
 
 fn read_version(text: &[u8]) -> Result<Version, Wrong> {

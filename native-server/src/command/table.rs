@@ -121,7 +121,8 @@ verbs! {
     Ping = "ping", -1, "fast loading stale", 0 0 0, "connection", Full, "Answers.";
     Echo = "echo", 2, "fast loading stale", 0 0 0, "connection", Full, "Answers the same.";
     Hello = "hello", -1, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Chooses the protocol version.";
-    Auth = "auth", -2, "noscript loading stale fast no_auth", 0 0 0, "connection", Differs("one user, default, with the password of --password-file"), "Authenticates.";
+    Auth = "auth", -2, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Authenticates.";
+    Acl = "acl", -2, "noscript stale", 0 0 0, "server", Differs("the cluster keeps the users; no selectors, LOG, LOAD or SAVE"), "Shows and changes users.";
     Quit = "quit", -1, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Closes the connection.";
     Reset = "reset", 1, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Makes the connection like new.";
     Select = "select", 2, "loading stale fast", 0 0 0, "connection", Differs("0, 1, which is strong, and those of `kvorum keyspace create`"), "Chooses the keyspace.";
@@ -131,9 +132,9 @@ verbs! {
     Asking = "asking", 1, "fast", 0 0 0, "cluster", Differs("changes nothing"), "Follows an ASK.";
     Cluster = "cluster", -2, "loading stale", 0 0 0, "cluster", Differs("views only; never MOVED"), "Shows the cluster.";
     Command = "command", -1, "loading stale", 0 0 0, "server", Full, "Describes the commands.";
-    Config = "config", -2, "admin noscript loading stale", 0 0 0, "server", Differs("a small table; SET takes what changes nothing"), "Shows settings.";
+    Config = "config", -2, "admin noscript loading stale", 0 0 0, "server", Differs("a small table; SET changes this node until its next start"), "Shows and changes settings.";
     Info = "info", -1, "loading stale", 0 0 0, "server", Full, "Describes the node.";
-    SlowLog = "slowlog", -2, "admin loading stale", 0 0 0, "server", Differs("always empty: /metrics has the times of requests"), "Lists slow commands.";
+    SlowLog = "slowlog", -2, "admin loading stale", 0 0 0, "server", Differs("times include the wait for replicas; values are left out"), "Lists slow commands.";
     Time = "time", 1, "loading stale fast", 0 0 0, "server", Full, "Returns the node's clock.";
     KvGet = "kv.get", -2, "readonly", 1 1 1, "kvorum", Full, "Returns all concurrent values: KV.GET key [R n] [WITHCONTEXT].";
     KvPut = "kv.put", -3, "write denyoom", 1 1 1, "kvorum", Full, "Writes: KV.PUT key value [CONTEXT c] [W n] [TTL ms].";
@@ -190,18 +191,7 @@ static REFUSED: &[(&str, &[&str])] = &[
     (NO_REPLICATION, &["sync", "psync", "replicaof", "slaveof", "replconf", "failover", "role"]),
     (
         NO_ADMIN,
-        &[
-            "latency",
-            "monitor",
-            "acl",
-            "module",
-            "debug",
-            "shutdown",
-            "save",
-            "bgsave",
-            "bgrewriteaof",
-            "lastsave",
-        ],
+        &["latency", "monitor", "module", "debug", "shutdown", "save", "bgsave", "bgrewriteaof", "lastsave"],
     ),
     (
         NO_TYPES,

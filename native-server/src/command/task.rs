@@ -2,10 +2,10 @@
 //! collects the replies in any order, and encodes one answer. It knows no shards and no connection.
 
 use super::answer::{Moment, refuse};
-use super::glob;
 use super::script;
 use super::transaction::Transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk};
+use crate::glob;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, PartitionId};

@@ -28,6 +28,8 @@ pub struct Queue {
     bytes: usize,
     /// One of them was refused: nothing will be done.
     is_broken: bool,
+    /// The rights that they were checked against have changed: nothing will be done.
+    pub(super) is_outdated: bool,
 }
 
 /// A key that a client watches, and its version, once that was read.
@@ -45,6 +47,13 @@ enum Step {
     Said(Vec<u8>),
     Ask(Op, Answer),
     Run(Box<Task>),
+}
+
+impl Queue {
+    /// The queue behind a `MULTI` that was refused. Clients send their commands without waiting for that answer.
+    pub(super) fn refused() -> Queue {
+        Queue { is_broken: true, ..Queue::default() }
+    }
 }
 
 fn abort(why: &str) -> Wrong {
@@ -81,7 +90,7 @@ pub fn gather(
                 Plan::Answered => Ok(Step::Said(said.clone())),
                 Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
                 Plan::Run(task) => Ok(Step::Run(task)),
-                plan @ (Plan::AnsweredAndClose | Plan::HangUp) => return Some((verb, plan)),
+                plan @ (Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => return Some((verb, plan)),
             }
         }
     };
@@ -148,6 +157,9 @@ fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
     let queue = session.queue.take().ok_or_else(|| wrong("EXEC without MULTI"))?;
     if queue.is_broken {
         return Err(abort("one of its commands was refused"));
+    }
+    if queue.is_outdated {
+        return Err(abort("the rights of the user have changed since MULTI"));
     }
     let is_one_step = |op: &Op| !matches!(op, Op::Explain { .. });
     let mut asked = queue.steps.iter().filter_map(|step| match step {

@@ -8,7 +8,7 @@ use super::left::Left;
 use super::standstill::Waited;
 use super::stats::Stats;
 use super::tasks::{UNHEARD, UNREAD};
-use crate::command::{Answer, Plan, ReplyMode, Session, refuse};
+use crate::command::{Answer, Plan, ReplyMode, Session, Summary, refuse};
 use crate::resp::{Parser, Protocol, Replies};
 use crate::stream::{ReadOutcome, Stream};
 use kvorum_core::base::{Micros, Now};
@@ -66,8 +66,12 @@ const KEPT_BYTES: usize = 16 << 10;
 pub struct Timing {
     /// The turn in which it was read.
     pub since: Micros,
-    /// Which kind.
-    pub family: Family,
+    /// Which kind; `None` if no shard was asked.
+    pub family: Option<Family>,
+    /// The place of its connection, for the slow log.
+    pub place: u32,
+    /// What the slow log shows of it.
+    pub summary: Summary,
 }
 
 /// Kinds of requests whose times are told apart.
@@ -226,11 +230,13 @@ pub struct Connection {
     writes: InFlight,
     /// What is read of it may have waited.
     pub waited: Option<Waited>,
+    /// The command that was parsed last.
+    pub latest: Summary,
     /// A command that waits for the writes before it.
     pub held: Option<Held>,
     /// Large values on their way to be written: sequence and bytes.
     pub large: Vec<(u32, usize)>,
-    /// A task is at work: nothing more is parsed.
+    /// A task or an errand is at work: nothing more is parsed.
     pub has_task: bool,
     /// It stopped with more to parse or read, because it must wait.
     pub is_stalled: bool,
@@ -307,6 +313,7 @@ impl Connection {
             reads: InFlight::default(),
             writes: InFlight::default(),
             waited: None,
+            latest: Summary::NONE,
             held: None,
             large: Vec::new(),
             has_task: false,
@@ -402,6 +409,11 @@ impl Connection {
             self.writes.end(hash);
         }
     }
+    /// Starts the clock for the command that was parsed last.
+    #[inline]
+    pub fn timing(&self, now: Now, place: usize, family: Option<Family>) -> Timing {
+        Timing { since: now.mono, family, place: place as u32, summary: self.latest }
+    }
     /// Puts a command behind the others and returns its sequence.
     #[inline]
     pub fn push(&mut self, pending: Pending) -> u32 {
@@ -446,26 +458,29 @@ impl Connection {
             ((), Plan::Answered)
         });
     }
-    /// Takes the answer of the command of that sequence; `say` words it. `None` for a command that is long gone.
+    /// Takes the answer of the command of that sequence; `say` words it, and its timing is added to `answered`. False for
+    /// a command that is long gone.
     #[inline]
     pub fn answer(
         &mut self,
         sequence: u32,
         limits: &Limits,
         stats: &Stats,
+        answered: &mut Vec<Timing>,
         say: impl FnOnce(Option<&Answer>, &mut Replies<'_>),
-    ) -> Option<Timing> {
+    ) -> bool {
         let index = sequence.wrapping_sub(self.base) as usize;
-        let pending = self.ring.get_mut(index)?;
+        let Some(pending) = self.ring.get_mut(index) else { return false };
         let (answer, timing, protocol, is_silent, effect, hash) = match pending {
             Pending::Asked { answer, timing, protocol, is_silent, effect, hash } => {
-                (Some(&*answer), *timing, *protocol, *is_silent, *effect, *hash)
+                (Some(&*answer), timing, *protocol, *is_silent, *effect, *hash)
             }
             Pending::Task { timing, protocol, is_silent } => {
-                (None, *timing, *protocol, *is_silent, Effect::None, 0)
+                (None, timing, *protocol, *is_silent, Effect::None, 0)
             }
-            Pending::Ready(_) => return None,
+            Pending::Ready(_) => return false,
         };
+        answered.push(*timing);
         // Nobody reads what a broken one is told.
         let is_silent = is_silent || self.is_broken;
         let say = |out: &mut Vec<u8>| {
@@ -500,7 +515,7 @@ impl Connection {
             self.note_answer(count, limits);
         }
         self.end(effect, hash);
-        Some(timing)
+        true
     }
     /// Fits the window to the size of answers, and cuts off a client for which too much is kept.
     #[inline]
@@ -584,14 +599,14 @@ impl Connection {
             let index = sequence.wrapping_sub(self.base) as usize;
             let is_read = matches!(self.ring.get(index), Some(Pending::Asked { effect: Effect::Read, .. }));
             let refusal = if is_read { UNREAD } else { UNHEARD };
-            self.answer(sequence, limits, stats, |_, out| refuse(&refusal, None, out));
+            self.answer(sequence, limits, stats, &mut Vec::new(), |_, out| refuse(&refusal, None, out));
         }
         self.flush();
     }
     /// Whether it is done with: broken, or closing with everything said.
     pub fn is_over(&self) -> bool {
         let is_said = self.ring.is_empty() && self.backlog() == 0;
-        self.is_broken || (self.is_closing && is_said && self.drain.is_none())
+        self.is_broken || (self.is_closing && is_said && !self.has_task && self.drain.is_none())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::standstill::Waited;
 use super::tasks::NOT_BEGUN;
-use crate::command::Session;
+use crate::command::{Errand, ErrandDone, Session};
 use crate::resp::Parser;
 use crate::stream::Stream;
 use kvorum_core::base::{KeyspaceId, Micros};
@@ -39,6 +39,20 @@ pub struct Guest {
     pub since: Micros,
 }
 
+/// The client that waits for an errand.
+#[derive(Debug, Clone, Copy)]
+pub struct Caller {
+    /// Its data thread.
+    pub thread: usize,
+    /// Its place among that thread's connections.
+    pub place: usize,
+    /// Its id, because another client may have taken the place.
+    pub id: u64,
+}
+
+/// Takes errands to the admin thread. Each client has one at most.
+pub type Errands = tokio::sync::mpsc::UnboundedSender<(Caller, Errand)>;
+
 /// What other threads want of a data thread.
 pub enum Mail {
     /// Replies to its requests, from a thread that drove another shard.
@@ -51,6 +65,8 @@ pub enum Mail {
     Peer(Stream, SocketAddr),
     /// Close the connection of the client of this id.
     Kill(u64),
+    /// The errand of a client has ended.
+    ErrandDone(Caller, ErrandDone),
     /// Requests of the admin port.
     Calls(Calls),
     /// For the control plane (thread 0 only).

@@ -41,7 +41,7 @@ pub use disk_hands::{DiskHands, IdleHands};
 pub use histogram::{BOUNDS_US, Histogram};
 pub use ids::THREAD_COUNT_MAX;
 pub use input::Input;
-pub use mailbox::{Calls, Guest, Mail, Mailbox};
+pub use mailbox::{Caller, Calls, Errands, Guest, Mail, Mailbox};
 pub use shared::{Events, Shared, Stage, ThreadCounters};
 pub use standstill::{Pulse, Waited, Watch};
 pub use stats::Stats;

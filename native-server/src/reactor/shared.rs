@@ -1,14 +1,14 @@
 //! What all threads of a node share: the clock, the settings, the shards, the mailboxes, the latest view, the counters,
 //! the list of clients, and whether the node is stopping.
 
-use super::{Family, Histogram, Mail, Mailbox, ShardCell, ShardMail, Stats, Watch};
+use super::{Errands, Family, Histogram, Mail, Mailbox, ShardCell, ShardMail, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
 use kvorum_core::data::{Counters, Refusal};
 use kvorum_core::ring::View;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 
 /// Takes the events of machines and threads while somebody listens.
 pub trait Events: Send + Sync {
@@ -97,6 +97,8 @@ pub struct Shared {
     pub mailboxes: Vec<Mailbox>,
     /// One for each data thread, by its number.
     pub counters: Vec<ThreadCounters>,
+    /// Set when the admin thread starts.
+    pub errands: OnceLock<Errands>,
     /// Errors by code, and the rate of commands.
     pub stats: Stats,
     /// Whether the node stood still, for those who ask from outside the data threads.
@@ -137,6 +139,7 @@ impl Shared {
             shards,
             mailboxes,
             counters,
+            errands: OnceLock::new(),
             stats: Stats::default(),
             watch: Watch::new(clock.now()),
             sync_times: Histogram::default(),
@@ -164,6 +167,10 @@ impl Shared {
     }
     /// Publishes a view to all threads.
     pub fn set_view(&self, view: Arc<View>) {
+        // First, so that no thread serves by this view with older rights.
+        if let Err(why) = self.settings.access.adopt(&view.topology.users) {
+            return self.fail(why);
+        }
         *self.view.write().unwrap_or_else(PoisonError::into_inner) = Some(view);
         self.view_version.fetch_add(1, Ordering::Release);
         self.mailboxes.iter().for_each(Mailbox::notify);

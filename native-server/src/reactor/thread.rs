@@ -4,7 +4,7 @@
 //! and clients. This file has the turn, the start and the end of a thread. The parts are in `thread/`: `clients` reads
 //! commands and starts them, `requests` passes requests to shards and takes their replies, `machines` drives control
 //! and the shards, and `peers` handles messages between nodes. `facts` answers what commands ask about the node.
-//! `large` and `unread` deal with large values and with clients that do not read their answers.
+//! `large` and `unread` deal with large values and with clients that do not read their answers, `users` with logins.
 
 mod clients;
 mod requests;
@@ -15,6 +15,7 @@ mod peers;
 mod facts;
 mod large;
 mod unread;
+mod users;
 
 use super::cell::ShardMail;
 use super::connection::{Connection, Limits, Timing};
@@ -25,7 +26,7 @@ use super::notices::ThreadNotices;
 use super::shared::{Shared, Stage, ThreadCounters, bump};
 use super::standstill::{Pulse, SLEEP_MAX, Waited};
 use super::tasks::{Running, TaskSlot};
-use crate::command::Task;
+use crate::command::{SlowCommand, Task};
 use crate::peer::{Greeting, Inbound, Links};
 use crate::resp::Limits as RespLimits;
 use kvorum_core::base::trace::Trace;
@@ -454,6 +455,7 @@ impl DataThread {
                         mark(&mut self.dirty, &mut connection.is_dirty, place);
                     }
                 }
+                Mail::ErrandDone(caller, done) => self.end_errand(shared, caller, done),
                 Mail::Calls(calls) => {
                     self.start_task(shared, now, Running::calls(calls), None, None);
                 }
@@ -474,7 +476,10 @@ impl DataThread {
 
     fn refresh_view(&mut self, shared: &Arc<Shared>, now: Now) {
         self.view_version = shared.view_version();
-        self.view = shared.view();
+        let before = std::mem::replace(&mut self.view, shared.view());
+        if before.map(|view| view.topology.epoch) != self.view.as_ref().map(|view| view.topology.epoch) {
+            self.refresh_logins(shared);
+        }
         if let Some(view) = &self.view {
             self.links.set_view(now.mono, view);
             self.trace.set_node(u32::from(view.me.0));
@@ -486,11 +491,22 @@ impl DataThread {
         if self.answered.is_empty() {
             return;
         }
-        let now = shared.clock.now().mono;
-        let times = &shared.counters[self.index].request_times;
-        for Timing { since, family } in self.answered.drain(..) {
-            times[family as usize].add_alone(now.since(since).0);
+        let (now, settings) = (shared.clock.now(), &shared.settings);
+        let (times, slow_time) = (&shared.counters[self.index].request_times, settings.tuning.slow_time());
+        for timing in &self.answered {
+            let time = now.mono.since(timing.since);
+            if let Some(family) = timing.family {
+                times[family as usize].add_alone(time.0);
+            }
+            if time >= slow_time
+                && let Some(connection) = &self.connections[timing.place as usize]
+            {
+                let client = connection.session.info.clone();
+                let command = SlowCommand { at: now.wall, time, summary: timing.summary, client };
+                settings.slow_log.add(command, settings.tuning.get().slow_count_max);
+            }
         }
+        self.answered.clear();
     }
 
     fn flush(&mut self, shared: &Arc<Shared>, now: Now) {

@@ -2,6 +2,9 @@
 //! give instead.
 
 use super::advertise::Advertise;
+use crate::access::Access;
+use crate::certificates::Certificates;
+use crate::tuning::Tunables;
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, Start};
@@ -87,8 +90,15 @@ pub struct ServerOptions {
     #[arg(long, default_value_t = 10_000, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub max_connections: u32,
     /// Milliseconds until a client is told that too few replicas have answered; keep it below the client's timeout
-    #[arg(long, default_value_t = 900, value_name = "MS", value_parser = clap::value_parser!(u32).range(50..=60_000))]
+    #[arg(long, default_value_t = 900, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::REQUEST_TIME_MS))]
     pub request_time: u32,
+    /// Commands that take so many microseconds go into the slow log; -1 for none
+    #[arg(long, default_value_t = 10_000, value_name = "MICROSECONDS", allow_negative_numbers = true,
+        value_parser = clap::value_parser!(i64).range(Tunables::SLOW_US))]
+    pub slowlog_log_slower_than: i64,
+    /// Most entries of the slow log
+    #[arg(long, default_value_t = 128, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(Tunables::SLOW_COUNT))]
+    pub slowlog_max_len: u32,
     /// After so long the others go on without a node that is down, and refill it when it is back: a number with s, m, h or d,
     /// or `never`
     #[arg(long, default_value = "1d", value_parser = AwayMax::parse, value_name = "TIME")]
@@ -106,12 +116,18 @@ pub struct ServerOptions {
     /// Folder with certificates, as `kvorum cert` makes them: all ports speak TLS then, and other nodes have to show theirs
     #[arg(long, value_name = "DIR")]
     pub certs: Option<PathBuf>,
+    /// Redis clients at --listen have to show a certificate of the authority, as `kvorum cert client` makes them
+    #[arg(long, requires = "certs")]
+    pub require_client_certs: bool,
     /// Another address for Redis clients, at which they speak without TLS
     #[arg(long, value_name = "ADDR", requires = "certs")]
     pub listen_plain: Option<String>,
-    /// File with the password that clients, the command line and the page have to give
+    /// File with the password of the user `default`, which clients, the command line and the page have to give
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
+    /// Give the user `default` all rights on this node, whatever ACL SETUSER made of it: for a lost password
+    #[arg(long)]
+    pub unlock_default_user: bool,
     /// Allow addresses other than loopback without a password or, between nodes, without certificates
     #[arg(long)]
     pub insecure_without_auth: bool,
@@ -206,6 +222,21 @@ pub struct Addresses {
 }
 
 impl ServerOptions {
+    /// The settings that can change while the node runs.
+    pub fn tunables(&self) -> Tunables {
+        Tunables {
+            log: self.log,
+            connections_max: self.max_connections,
+            request_time_ms: self.request_time,
+            slow_us: self.slowlog_log_slower_than,
+            slow_count_max: self.slowlog_max_len,
+        }
+    }
+    /// Reads the password and the certificates.
+    pub fn secrets(&self) -> Result<(Access, Certificates), String> {
+        let access = Access::read(self.password_file.as_deref(), self.unlock_default_user)?;
+        Ok((access, Certificates::read(self.certs.as_deref(), self.require_client_certs)?))
+    }
     /// What does not fit, in one sentence with what to do.
     pub fn check(&self) -> Result<Addresses, String> {
         let addresses = Addresses {

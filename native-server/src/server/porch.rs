@@ -126,7 +126,7 @@ async fn wait_on_clients(
             came = listener.accept() => {
                 let came = came.and_then(|(tcp, address)| Ok((AsyncStream::accepted(tcp, certificates.of_client()?), address)));
                 match came {
-                    Ok((stream, address)) if waiting.len() < settings.connections_max as usize => {
+                    Ok((stream, address)) if waiting.len() < settings.tuning.get().connections_max as usize => {
                         let id = COUNT.fetch_add(1, Ordering::Relaxed) + 1;
                         waiting.spawn(wait_on(stream, address, id, settings.clone(), told_to_each.clone()));
                     }
@@ -156,7 +156,7 @@ async fn wait_on(
     let _ = stream.set_nodelay(true);
     let own = stream.local_addr().unwrap_or(address);
     let facts = Early { settings, info: Arc::new(ClientInfo::new(id, address, own, 0)) };
-    let session = Session::new(facts.info.clone(), facts.settings.access.is_open());
+    let session = Session::new(facts.info.clone(), facts.settings.access.anonymous());
     let mut guest = Waiting { session, parser: Parser::default(), input: Vec::new() };
     let mut scratch = vec![0; SCRATCH_BYTES];
     let mut since = Micros(0);
@@ -174,15 +174,26 @@ async fn wait_on(
             break; // What has come is answered by the node itself.
         }
         let mut out = Vec::new();
-        let goes_on = guest.answer(&facts, &mut out);
+        let next = guest.answer(&facts, &mut out);
         stream.write_all(&out).await.ok()?;
-        if !goes_on {
-            return None;
+        match next {
+            Next::Read => {}
+            Next::Wait => drop(told.wait_for(Option::is_none).await),
+            Next::Close => return None,
         }
     }
     let Waiting { session, parser, input } = guest;
     drop(facts);
     Some(Guest { stream: stream.into_inner().ok()?, session, parser, input, since })
+}
+
+/// How a connection goes on.
+#[derive(Debug, PartialEq, Eq)]
+enum Next {
+    Read,
+    /// The next command is a login that only the node can check. It waits, because clients do not repeat a login.
+    Wait,
+    Close,
 }
 
 /// A client that has been answered so far.
@@ -194,11 +205,12 @@ struct Waiting {
 }
 
 impl Waiting {
-    /// Answers the whole commands in `input`; false when the connection is to end.
-    fn answer(&mut self, facts: &Early, out: &mut Vec<u8>) -> bool {
-        let (mut at, mut goes_on) = (0, true);
-        while goes_on && at < self.input.len() {
-            let limits = if self.session.is_known { Limits::default() } else { Limits::OF_STRANGERS };
+    /// Answers the whole commands in `input`.
+    fn answer(&mut self, facts: &Early, out: &mut Vec<u8>) -> Next {
+        let (mut at, mut next) = (0, Next::Read);
+        while next == Next::Read && at < self.input.len() {
+            let limits =
+                if self.session.login().is_some() { Limits::default() } else { Limits::OF_STRANGERS };
             match self.parser.parse(&self.input[at..], &limits) {
                 Step::More { consumed } => {
                     at += consumed;
@@ -206,8 +218,8 @@ impl Waiting {
                 }
                 Step::Nothing { consumed } => at += consumed,
                 Step::Command { consumed } => {
-                    goes_on = answer(self.parser.args(&self.input[at..]), &mut self.session, facts, out);
-                    at += consumed;
+                    next = answer(self.parser.args(&self.input[at..]), &mut self.session, facts, out);
+                    at += if next == Next::Wait { 0 } else { consumed };
                 }
                 Step::Oversize { consumed, .. } => {
                     at += consumed;
@@ -215,12 +227,12 @@ impl Waiting {
                 }
                 Step::Malformed(why) => {
                     Replies::new(out, self.session.protocol).error("ERR", &why);
-                    goes_on = false;
+                    next = Next::Close;
                 }
             }
         }
         self.input.drain(..at);
-        goes_on
+        next
     }
 }
 
@@ -229,7 +241,7 @@ fn loading(out: &mut Replies<'_>) {
     out.error("LOADING", "Redis is loading the dataset in memory");
 }
 
-fn answer(args: Args<'_>, session: &mut Session, facts: &Early, out: &mut Vec<u8>) -> bool {
+fn answer(args: Args<'_>, session: &mut Session, facts: &Early, out: &mut Vec<u8>) -> Next {
     let (start, before) = (out.len(), session.reply_mode);
     let mut replies = Replies::new(out, session.protocol);
     let known = find(args.get(0));
@@ -238,7 +250,7 @@ fn answer(args: Args<'_>, session: &mut Session, facts: &Early, out: &mut Vec<u8
         spec.verb == Verb::Ping || !spec.flags.split(' ').any(|flag| flag == "loading")
     };
     let planned = match known {
-        Some(spec) if session.is_known && needs_data(spec) => {
+        Some(spec) if session.login().is_some() && needs_data(spec) => {
             loading(&mut replies);
             Plan::Answered
         }
@@ -248,13 +260,15 @@ fn answer(args: Args<'_>, session: &mut Session, facts: &Early, out: &mut Vec<u8
             plan(args, session, facts, now_ms, &mut replies).1
         }
     };
-    if matches!(planned, Plan::Ask { .. } | Plan::Run(_)) {
-        loading(&mut replies);
+    match planned {
+        Plan::Ask { .. } | Plan::Run(_) => loading(&mut replies),
+        Plan::Wait(_) => return Next::Wait,
+        _ => {}
     }
     if silence(before, &mut session.reply_mode) {
         out.truncate(start);
     }
-    !matches!(planned, Plan::AnsweredAndClose | Plan::HangUp)
+    if matches!(planned, Plan::AnsweredAndClose | Plan::HangUp) { Next::Close } else { Next::Read }
 }
 
 /// What commands may ask about a node that has not read its data.
@@ -294,10 +308,18 @@ impl NodeFacts for Early {
 mod tests {
     use super::*;
     use crate::access::Access;
+    use crate::tuning::{Tunables, Tuning};
     use kvorum_core::message::Protocols;
     use std::time::Instant;
 
     fn settings(address: SocketAddr) -> NodeSettings {
+        let tunables = Tunables {
+            log: tracing::Level::INFO,
+            connections_max: 1_000,
+            request_time_ms: 900,
+            slow_us: -1,
+            slow_count_max: 0,
+        };
         NodeSettings {
             name: "n1".into(),
             store: 0,
@@ -307,8 +329,8 @@ mod tests {
             peer: address.to_string(),
             data_dir: "d".into(),
             shard_count: 1,
-            connections_max: 1_000,
-            request_time: Micros(0),
+            tuning: Tuning::new(tunables, 1_000).into(),
+            slow_log: Arc::default(),
             away_max: None,
             memory_bytes: 0,
             protocols: Protocols::ALL,
@@ -344,14 +366,14 @@ mod tests {
             info: Arc::new(ClientInfo::new(1, address, address, 0)),
         };
         let mut guest = Waiting {
-            session: Session::new(facts.info.clone(), true),
+            session: Session::new(facts.info.clone(), facts.settings.access.anonymous()),
             parser: Parser::default(),
             input: Vec::new(),
         };
         let mut says = |line: &str| {
             guest.input.extend_from_slice(line.as_bytes());
             let mut out = Vec::new();
-            assert!(guest.answer(&facts, &mut out));
+            assert_eq!(guest.answer(&facts, &mut out), Next::Read);
             String::from_utf8(out).unwrap()
         };
         for line in ["PING\r\n", "GET k\r\n", "SET k v\r\n", "DBSIZE\r\n"] {
@@ -361,5 +383,8 @@ mod tests {
         assert_eq!(says("CLIENT SETNAME early\r\n"), "+OK\r\n");
         // Half a command waits for the rest.
         assert_eq!((says("ECHO h").as_str(), says("i\r\n").as_str()), ("", "$2\r\nhi\r\n"));
+        guest.input = b"AUTH ann pw\r\nECHO hi\r\n".to_vec();
+        assert_eq!(guest.answer(&facts, &mut Vec::new()), Next::Wait);
+        assert!(guest.input.starts_with(b"AUTH"), "the node is to read the login itself");
     }
 }

@@ -21,6 +21,7 @@ use crate::reactor::{
     ClientSockets, ControlDriver, DataThread, DiskHands, Guest, IdleHands, Listeners, Mail, Mailbox,
     ShardCell, ShardDriver, ShardMail, Shared, Stage, WAKER,
 };
+use crate::tuning::Tuning;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard};
@@ -74,12 +75,19 @@ pub(super) fn random() -> Result<u64, String> {
     getrandom::u64().map_err(|error| format!("the system gives no random numbers: {error}"))
 }
 
+/// Reads flags, environment and file once more.
+pub type Reread = fn() -> Result<Box<ServerOptions>, String>;
+
 /// Runs a node until it is told to stop.
-pub fn serve(options: &ServerOptions) -> Result<(), Failure> {
+pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let mistake = |message| Failure { message, status: 2 };
     let addresses = options.check().map_err(mistake)?;
-    let access = Access::read(options.password_file.as_deref()).map_err(mistake)?;
-    let certificates = Certificates::read(options.certs.as_deref()).map_err(mistake)?;
+    let (access, certificates) = options.secrets().map_err(mistake)?;
+    if options.unlock_default_user {
+        tracing::warn!(
+            "--unlock-default-user: `default` may do everything on this node; start without the flag when you are done"
+        );
+    }
     if options.is_readable_by_others(addresses) {
         tracing::warn!("clients from other machines send the password and all data unencrypted: see --certs");
     }
@@ -89,7 +97,11 @@ pub fn serve(options: &ServerOptions) -> Result<(), Failure> {
         check_seed(options, addresses)?;
     }
     let running = Arc::new(OnceLock::new());
-    let signals = watch_signals(running.clone(), (access.clone(), certificates.clone()))?;
+    let signals = watch_signals(
+        running.clone(),
+        (access.clone(), certificates.clone()),
+        options.config.as_ref().map(|_| reread),
+    )?;
     let open_max = files::raise_limit();
     // Nothing is written before it is known that no older cluster takes this node for a member.
     let is_newborn = options.bootstrap && !options.data.join("node").exists();
@@ -97,7 +109,12 @@ pub fn serve(options: &ServerOptions) -> Result<(), Failure> {
     let sockets = Sockets::bind(addresses)?;
     let shard_count = early.as_ref().map_or(options.shards.unwrap_or(1), |data| data.shard_count);
     let shares = share_files(options, open_max, shard_count);
-    let mut settings = settings(options, &sockets, shares.clients, (access, certificates));
+    let mut settings = settings(
+        options,
+        &sockets,
+        FileShares::of(open_max, shard_count, u32::MAX).clients,
+        (access, certificates),
+    );
     let why = if is_newborn { LISTENING } else { READING };
     let plain = sockets.plain.as_ref();
     let porch = Porch::open(settings.clone(), &sockets.clients, plain, &sockets.admin, why)?;
@@ -121,6 +138,10 @@ pub fn serve(options: &ServerOptions) -> Result<(), Failure> {
     let seed = options.join.clone().filter(|_| !Control::was_member(&kept));
     if seed.is_some() {
         check_seed(options, addresses)?;
+    } else {
+        settings
+            .access
+            .adopt(&Control::topology_kept(&kept).map(|topology| topology.users).unwrap_or_default())?;
     }
     let control = ControlDriver::new(control(options, &settings, clock, kept)?, seed);
     let (hub, shared, polls, hands) = share(clock, settings, drivers)?;
@@ -241,7 +262,7 @@ impl Sockets {
 fn settings(
     options: &ServerOptions,
     sockets: &Sockets,
-    connections_max: u32,
+    connections_limit: u32,
     (access, certificates): Secrets,
 ) -> NodeSettings {
     let (advertised, own) = (options.advertise.as_ref(), advertise::own_addresses());
@@ -261,8 +282,8 @@ fn settings(
         peer: told(&sockets.peers, &options.peer, None),
         data_dir: options.data.display().to_string(),
         shard_count: options.shards.unwrap_or(1),
-        connections_max,
-        request_time: Micros::from_millis(u64::from(options.request_time)),
+        tuning: Tuning::new(options.tunables(), connections_limit).into(),
+        slow_log: Arc::default(),
         away_max: options.away_max.0,
         memory_bytes: options.memory.unwrap_or_else(memory::share),
         protocols: Protocols { newest: options.peer_protocol, ..Protocols::ALL },
@@ -510,24 +531,34 @@ fn close_shards(shared: &Arc<Shared>) {
 }
 
 /// The first SIGTERM or SIGINT ends the node in order, the second at once. While it still reads its data there is nothing
-/// to end: a start can be broken off anywhere. SIGHUP has secrets read again; a node without any ends, as most programs do.
+/// to end: a start can be broken off anywhere. SIGHUP has the secrets and the file of settings read again; a node without
+/// any of them ends, as most programs do.
 fn watch_signals(
     running: Arc<OnceLock<Arc<Shared>>>,
     (access, certificates): Secrets,
+    reread: Option<Reread>,
 ) -> Result<signal_hook::iterator::Handle, String> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
     let failed = |error: std::io::Error| format!("signals cannot be watched: {error}");
     let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT]).map_err(failed)?;
-    if !access.is_open() || certificates.is_on() {
+    if access.has_file() || certificates.is_on() || reread.is_some() {
         signals.add_signal(SIGHUP).map_err(failed)?;
     }
     let handle = signals.handle();
     let watch = move || {
         for signal in signals.forever() {
             if signal == SIGHUP {
-                match access.renew().and_then(|()| certificates.renew()) {
-                    Ok(()) => tracing::info!("password and certificates were read again"),
-                    Err(why) => tracing::error!("{why}; what was read before stays in force"),
+                let tune = reread.zip(running.get()).map_or(Ok(()), |(reread, shared)| {
+                    reread().map(|options| shared.settings.tuning.set(options.tunables()))
+                });
+                // One broken file does not hold the others back.
+                let failures: Vec<_> = [access.renew(), certificates.renew(), tune]
+                    .into_iter()
+                    .filter_map(Result::err)
+                    .collect();
+                failures.iter().for_each(|why| tracing::error!("{why}; what was read before stays in force"));
+                if failures.is_empty() {
+                    tracing::info!("settings, password and certificates were read again");
                 }
                 continue;
             }

@@ -2,7 +2,7 @@
 //! async code share it.
 
 use super::ReadOutcome;
-use rustls::{Connection, Error};
+use rustls::{CertificateError, Connection, Error};
 use std::io::{self, ErrorKind, Read, Write};
 
 /// Of somebody who ends the connection before it is encrypted, or sends something else.
@@ -13,6 +13,12 @@ fn said(error: Error) -> String {
     match error {
         Error::InvalidMessage(_) => NO_TLS.into(),
         Error::NoCertificatesPresented => "it shows no certificate".into(),
+        Error::InvalidCertificate(CertificateError::ExpiredContext { .. }) => {
+            "its certificate has expired".into()
+        }
+        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
+            "its certificate is from another authority".into()
+        }
         Error::InvalidCertificate(why) => format!("its certificate is refused: {why}"),
         Error::AlertReceived(alert) => {
             format!("it refuses the certificate of this node, or the connection: {alert:?}")

@@ -1,13 +1,14 @@
 //! Who may use a node: passwords, certificates, and what those hear who have neither.
 
 use kvorum_tests::http::{self, WebSocket};
-use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
-use kvorum_tests::wait::until;
+use kvorum_tests::wait::{until, until_true};
 use rustix::process::Signal;
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use super::stock_clients::{root, run};
 
@@ -189,6 +190,8 @@ fn stock_clients_speak_tls_and_strangers_hear_why_not() {
     let cli = |more: &[&str]| run("redis-cli", &[&["-p", ports[1], "--tls", "--cacert", &ca], more].concat());
     assert_eq!(cli(&["--no-auth-warning", "-a", PASSWORD, "set", "cli", "1"]).trim(), "OK");
     assert!(cli(&["get", "cli"]).contains("NOAUTH"));
+    let app = |key| cli(&["--no-auth-warning", "--user", "app", "--pass", "app-secret", "get", key]);
+    assert!(app("app:1").trim() == "1" && app("cli").contains("NOPERM"));
 
     // Without TLS there is a port of its own, and no other answers.
     let mut client = Client::connect(plain.parse().unwrap(), PATIENCE).unwrap();
@@ -209,5 +212,39 @@ fn stock_clients_speak_tls_and_strangers_hear_why_not() {
             if log.contains(why) { Ok(()) } else { Err(log) }
         });
         assert!(!status(&nodes).contains(name));
+    }
+}
+
+#[test]
+fn clients_with_a_foreign_or_expired_certificate_are_refused_and_logged_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let ours = certificates(folder.path(), "ours", "n1");
+    certificates(folder.path(), "theirs", "n1");
+    let mut node =
+        Node::new(folder.path(), "n1", &["--partitions", "64", "--certs", &ours, "--require-client-certs"]);
+    node.spawn(&["--bootstrap"]);
+    let run = |command: &mut Command, line: String| {
+        command.args(line.split(' ')).current_dir(&folder).output().unwrap()
+    };
+    for (name, authority, made) in
+        [("good", "ours", "+0d"), ("foreign", "theirs", "+0d"), ("old", "ours", "-2d")]
+    {
+        let line = format!("cert client {name} --certs {authority} --out . --days 1");
+        let made = run(Command::new("faketime").args(["-f", made]).arg(binary()), line);
+        assert!(made.status.success(), "{}", complaint(&made));
+    }
+    let pings = |name: Option<&str>| {
+        let shown =
+            name.map_or(String::new(), |name| format!(" --cert client.{name}.crt --key client.{name}.key"));
+        let line = format!("-p {} --tls --cacert ca.crt{shown} ping", node.listen.port());
+        run(&mut Command::new("redis-cli"), line).stdout.starts_with(b"PONG")
+    };
+    until_true(PATIENCE, "a client of the authority is served", || pings(Some("good")));
+    for (name, why) in
+        [(Some("old"), "has expired"), (Some("foreign"), "another authority"), (None, "shows no certificate")]
+    {
+        assert!(!pings(name) && !pings(name));
+        until_true(PATIENCE, why, || node.log().contains(why));
+        assert_eq!(node.log().matches(why).count(), 1);
     }
 }

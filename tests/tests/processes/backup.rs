@@ -269,6 +269,7 @@ fn nothing_that_is_half_done_or_damaged_is_used() {
     for (number, key) in (0..).zip(&keys) {
         ask(&mut client, &[b"SET", key, &bytes_of(number, 100_000)]);
     }
+    super::users::play(&mut client, "ACL SETUSER ann on >s3cret +ping");
     let mut new = Node::new(old.root(), "new", &[]);
     let (folder, data, url) = (old.root().join("backup"), new.data.clone(), old[0].url());
     let backup = ["backup", text(&folder), "--admin", &url];
@@ -305,6 +306,7 @@ fn nothing_that_is_half_done_or_damaged_is_used() {
         new.spawn(begin);
         new.wait_ready();
         assert!(contents(&new, 0, &keys) == contents(&old[0], 0, &keys));
+        super::users::play(&mut new.client(), "AUTH ann s3cret\n PING\n GET k -> NOPERM");
         new.kill();
     }
 }

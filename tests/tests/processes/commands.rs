@@ -186,6 +186,8 @@ fn options_are_taken_or_refused_as_in_redis() {
         ("GETRANGE none 0 -1", Reply::bulk("")),
         ("GETRANGE k 0 x", Reply::Error("ERR value is not an integer or out of range".into())),
         ("SUBSTR k 0 0", Reply::bulk("h")),
+        ("CONFIG SET slowlog-log-slower-than -1", Reply::ok()),
+        ("SLOWLOG RESET", Reply::ok()),
         ("SLOWLOG GET", Reply::Array(Vec::new())),
         ("SLOWLOG GET 10", Reply::Array(Vec::new())),
         ("SLOWLOG LEN", Reply::Integer(0)),

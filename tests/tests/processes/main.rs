@@ -14,7 +14,9 @@ mod keyspaces;
 mod pipelines;
 mod reads;
 mod strong;
+mod users;
 mod walks;
+mod watching;
 
 mod bad_input;
 mod cut_clients;

@@ -2,7 +2,7 @@
 
 use crate::admin::Entry;
 use crate::cli::export::EXPIRES_COLUMN;
-use crate::command::from_hex;
+use crate::hex::from_hex;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};

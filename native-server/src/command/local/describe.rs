@@ -5,8 +5,8 @@ use crate::command::arguments::{Wrong, arity_of, is, syntax, unknown_subcommand,
 use crate::command::description::{
     Begin, Description, End, KeySpec, description_in, description_of, subcommands_of,
 };
-use crate::command::glob;
 use crate::command::table::{Spec, Support, find, refusal_of, refused, specs};
+use crate::glob;
 use crate::resp::{Args, Replies};
 
 /// The mark of what is known and not done.

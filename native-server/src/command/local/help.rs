@@ -6,6 +6,7 @@ use crate::command::Verb;
 /// there is named.
 pub fn lines_of(verb: Verb) -> &'static [&'static str] {
     match verb {
+        Verb::Acl => ACL,
         Verb::Cluster => CLUSTER,
         Verb::Client => CLIENT,
         Verb::Config => CONFIG,
@@ -17,6 +18,27 @@ pub fn lines_of(verb: Verb) -> &'static [&'static str] {
         _ => &[],
     }
 }
+
+const ACL: &[&str] = &[
+    "CAT [<category>]",
+    "    List the categories, or the commands of one.",
+    "DELUSER <username> [<username> ...]",
+    "    Delete users on all nodes, and close their connections.",
+    "DRYRUN <username> <command> [<arg> ...]",
+    "    Return whether the user may run the command.",
+    "GENPASS [<bits>]",
+    "    Return a random password, of 256 bits by default.",
+    "GETUSER <username>",
+    "    Return the rules of a user.",
+    "LIST",
+    "    Return the rules of all users.",
+    "SETUSER <username> [<rule> ...]",
+    "    Create or change a user on all nodes.",
+    "USERS",
+    "    Return the names of all users.",
+    "WHOAMI",
+    "    Return the user of this connection.",
+];
 
 const CLUSTER: &[&str] = &[
     "COUNTKEYSINSLOT <slot>",
@@ -78,7 +100,7 @@ const CLIENT: &[&str] = &[
     "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
     "      Kill connections by type: all are normal.",
     "    * USER <username>",
-    "      Kill connections of that user: all are default.",
+    "      Kill connections of that user.",
     "LIST [options ...]",
     "    Return information about client connections of this node. Options:",
     "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
@@ -105,7 +127,7 @@ const CONFIG: &[&str] = &[
     "GET <pattern>",
     "    Return parameters matching the glob-like <pattern> and their values.",
     "SET <directive> <value>",
-    "    Accepted if <value> is the present one: settings are flags of kvorum server.",
+    "    Change loglevel, maxclients, request-time or slowlog-* on this node, until its next start.",
     "RESETSTAT",
     "    Reset statistics reported by the INFO command.",
 ];
@@ -140,9 +162,9 @@ const MEMORY: &[&str] = &[
 
 const SLOWLOG: &[&str] = &[
     "GET [<count>]",
-    "    Return an empty list: no slow commands are kept. /metrics has the times of requests.",
+    "    Return the latest slow commands of this node: 10 by default, all for -1.",
     "LEN",
-    "    Return 0.",
+    "    Return how many are kept.",
     "RESET",
-    "    Accepted: there is nothing to reset.",
+    "    Forget them.",
 ];

@@ -70,7 +70,7 @@ fn write_section(section: &str, node: &dyn NodeFacts, text: &mut String) {
         }
         "clients" => {
             line("connected_clients", &load.connections);
-            line("maxclients", &settings.connections_max);
+            line("maxclients", &settings.tuning.get().connections_max);
             line("blocked_clients", &0);
             line("tracking_clients", &0);
         }

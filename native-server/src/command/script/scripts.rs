@@ -74,7 +74,7 @@ struct Known {
 
 /// The name of a text.
 pub fn name_of(text: &[u8]) -> String {
-    crate::command::to_hex(&Sha1::digest(text))
+    crate::hex::to_hex(&Sha1::digest(text))
 }
 
 impl Scripts {

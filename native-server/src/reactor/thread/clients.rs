@@ -1,7 +1,7 @@
 //! The clients of a data thread: accepts connections, parses commands, starts what each command's plan says, and
 //! removes connections that are over.
 
-use super::super::connection::{Connection, Drain, Effect, Family, Held, Pending, Timing};
+use super::super::connection::{Connection, Drain, Effect, Family, Held, Pending};
 use super::super::ids::{CONNECTION_COUNT_MAX, Waiter, pack};
 use super::super::mailbox::{Guest, Mail};
 use super::super::shared::{Shared, bump};
@@ -61,7 +61,8 @@ impl DataThread {
         waited: Option<Waited>,
     ) {
         let count = shared.connection_count.load(Ordering::Relaxed);
-        if count >= shared.settings.connections_max as usize || self.connections.len() >= CONNECTION_COUNT_MAX
+        if count >= shared.settings.tuning.get().connections_max as usize
+            || self.connections.len() >= CONNECTION_COUNT_MAX
         {
             bump(&self.counters(shared).clients_rejected, 1);
             let _ = stream.write(b"-ERR max number of clients reached\r\n");
@@ -72,7 +73,7 @@ impl DataThread {
         let laddr = stream.local_addr().unwrap_or(address);
         let id = shared.connection_total.fetch_add(1, Ordering::Relaxed) + 1;
         let info = Arc::new(ClientInfo::new(id, address, laddr, self.index));
-        let session = Session::new(info, shared.settings.access.is_open());
+        let session = Session::new(info, shared.settings.access.anonymous());
         if let Some(connection) = self.register_client(shared, stream, session) {
             connection.waited = waited;
         }
@@ -80,7 +81,8 @@ impl DataThread {
 
     /// Goes on with a client that came before this thread ran.
     pub(super) fn add_guest(&mut self, shared: &Arc<Shared>, now: Now, guest: Guest) {
-        let Guest { stream, session, parser, input, since } = guest;
+        let Guest { stream, mut session, parser, input, since } = guest;
+        session.refresh(&shared.settings.access);
         if let Some(connection) = self.register_client(shared, stream, session) {
             connection.parser = parser;
             if !input.is_empty() {
@@ -169,7 +171,15 @@ impl DataThread {
                     let is_next = connection.may_parse(&self.limits);
                     connection.input.receive(&scratch[used..count], is_next);
                 }
-                Err(_) => {
+                Err(error) => {
+                    // Only TLS fails so.
+                    if error.kind() == ErrorKind::InvalidData {
+                        let address = connection.session.info.addr.ip();
+                        shared
+                            .settings
+                            .access
+                            .log_refusal(format!("no TLS connection with client {address}: {error}"));
+                    }
                     connection.is_broken = true;
                     mark(&mut self.dirty, &mut connection.is_dirty, place);
                 }
@@ -208,7 +218,8 @@ impl DataThread {
     ) -> usize {
         let mut at = 0;
         while at < bytes.len() && connection.may_parse(&self.limits) {
-            let limits = if connection.session.is_known { &self.resp_limits } else { &Limits::OF_STRANGERS };
+            let limits =
+                if connection.session.login().is_some() { &self.resp_limits } else { &Limits::OF_STRANGERS };
             match connection.parser.parse(&bytes[at..], limits) {
                 Step::More { consumed } => {
                     at += consumed;
@@ -239,6 +250,7 @@ impl DataThread {
                 }
             }
         }
+        connection.session.info.note_command(connection.latest.verb, now.wall);
         at
     }
 
@@ -256,8 +268,10 @@ impl DataThread {
         let (verb, what) =
             connection.plan(&shared.stats, |session, out| plan(args, session, &facts, now_ms, out));
         self.count(shared, verb);
+        connection.latest.set(verb, args);
         match what {
-            Plan::Answered => {}
+            Plan::Answered => self.answered.extend(verb.map(|_| connection.timing(now, place, None))),
+            Plan::Wait(errand) => self.begin_errand(shared, place, connection, *errand),
             Plan::AnsweredAndClose => connection.is_closing = true,
             Plan::HangUp => {
                 connection.is_broken = true;
@@ -323,7 +337,7 @@ impl DataThread {
         }
         let protocol = connection.session.protocol;
         let is_silent = connection.is_silent_now();
-        let timing = Timing { since: now.mono, family: Family::of(&op) };
+        let timing = connection.timing(now, place, Some(Family::of(&op)));
         let sequence = connection.push(Pending::Asked { answer, timing, protocol, is_silent, effect, hash });
         let large = large_bytes(&op);
         if large > 0 {
@@ -340,10 +354,9 @@ impl DataThread {
         for (place, sequence, task) in std::mem::take(&mut self.finished) {
             let Some(Some(connection)) = self.connections.get_mut(place as usize) else { continue };
             let view = self.view.as_deref();
-            let timing =
-                connection.answer(sequence, &self.limits, &shared.stats, |_, out| task.encode(view, out));
-            self.answered.extend(timing);
-            if timing.is_some() {
+            if connection.answer(sequence, &self.limits, &shared.stats, &mut self.answered, |_, out| {
+                task.encode(view, out)
+            }) {
                 connection.has_task = false;
                 after_answer(connection, place as usize, &self.limits, &mut self.dirty, &mut self.waiting);
             }

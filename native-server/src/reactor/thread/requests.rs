@@ -2,7 +2,7 @@
 //! told when a client has hung up, because nobody waits for its requests any more.
 
 use super::super::cell::ShardMail;
-use super::super::connection::{Connection, Effect, Family, Limits, Pending, Timing};
+use super::super::connection::{Connection, Effect, Family, Limits, Pending};
 use super::super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, pack, waiter_of};
 use super::super::left::Left;
 use super::super::shared::{Shared, bump};
@@ -26,7 +26,7 @@ impl DataThread {
         (keyspace, op): (KeyspaceId, Op),
         since: Option<Micros>,
     ) {
-        let deadline = now.mono + shared.settings.request_time + time_for(&op);
+        let deadline = now.mono + shared.settings.tuning.request_time() + time_for(&op);
         let request = Request { keyspace, deadline, since, op };
         let shard = match shared.shards.len() {
             1 => 0,
@@ -87,7 +87,7 @@ impl DataThread {
         let protocol = connection.session.protocol;
         let is_silent = connection.is_silent_now();
         let sequence = connection.push(Pending::Task {
-            timing: Timing { since: now.mono, family: Family::Other },
+            timing: connection.timing(now, place, Some(Family::Other)),
             protocol,
             is_silent,
         });
@@ -222,12 +222,17 @@ impl DataThread {
             Waiter::Client { connection: place, sequence } => {
                 let (moment, view) = (self.moment(now), self.view.as_deref());
                 let Some(Some(connection)) = self.connections.get_mut(place as usize) else { return };
-                let timing = connection.answer(sequence, &self.limits, &shared.stats, |answer, out| {
-                    if let Some(answer) = answer {
-                        answer.encode(&reply, moment, view, out);
-                    }
-                });
-                self.answered.extend(timing);
+                connection.answer(
+                    sequence,
+                    &self.limits,
+                    &shared.stats,
+                    &mut self.answered,
+                    |answer, out| {
+                        if let Some(answer) = answer {
+                            answer.encode(&reply, moment, view, out);
+                        }
+                    },
+                );
                 after_answer(connection, place as usize, &self.limits, &mut self.dirty, &mut self.waiting);
                 if !connection.large.is_empty() {
                     let over = connection.take_large(Some(sequence));

@@ -1,4 +1,4 @@
-//! Glob patterns as in Redis, for `KEYS`, `SCAN`, `CONFIG GET` and `COMMAND LIST`.
+//! Glob patterns as in Redis, for `KEYS`, `SCAN`, `CONFIG GET`, `COMMAND LIST` and the keys of users.
 
 /// Whether `text` matches a pattern as in Redis: `*`, `?`, `[a-z]`, `[^a]`, `\` before a literal.
 ///

@@ -1,0 +1,157 @@
+//! Passwords: the file that holds one, and the hashes that the cluster keeps.
+//!
+//! Redis' ACL rules give a password as text or as its SHA-256. So the cluster keeps a slow, salted hash of that SHA-256.
+//! A node pays for the slow hash until the right password has come once, and compares digests from then on.
+
+use crate::hex::{from_hex, to_hex};
+use ring::{digest, pbkdf2};
+use std::fmt;
+use std::num::NonZeroU32;
+use std::path::Path;
+use std::sync::OnceLock;
+use tokio::sync::{Mutex, Semaphore};
+
+/// Longest password file.
+const BYTES_MAX: u64 = 4 << 10;
+/// Names the function and its rounds in stored hashes. Stored: add, never change.
+const SCHEME: &str = "pbkdf2-sha256-200000";
+/// The first login of a user must end well within the one second that some clients wait.
+const ROUNDS: NonZeroU32 = NonZeroU32::new(200_000).expect("it is not 0");
+
+/// The SHA-256 of a password.
+#[derive(Clone, Copy)]
+pub struct Digest([u8; 32]);
+
+impl Digest {
+    /// Hashes a password.
+    pub fn of(password: &[u8]) -> Digest {
+        let hashed = digest::digest(&digest::SHA256, password);
+        Digest(hashed.as_ref().try_into().expect("SHA-256 has 32 bytes"))
+    }
+    /// Reads 64 hexadecimal digits.
+    pub fn parse(text: &str) -> Option<Digest> {
+        array(text).map(Digest)
+    }
+}
+
+impl PartialEq for Digest {
+    fn eq(&self, other: &Digest) -> bool {
+        is_same(&self.0, &other.0)
+    }
+}
+
+impl fmt::Debug for Digest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(hidden)")
+    }
+}
+
+/// A password as the cluster keeps it. Its text is `SCHEME:salt:hash`.
+#[derive(Debug)]
+pub struct Hash {
+    salt: [u8; 16],
+    hash: Digest,
+    /// The digest that matched, once one has.
+    known: OnceLock<Digest>,
+    /// Checks of one hash take turns, so a flood of logins as one user delays other users by one check only.
+    turn: Mutex<()>,
+}
+
+impl Hash {
+    /// Hashes with a new salt. Slow.
+    pub fn new(digest: Digest) -> Result<Hash, String> {
+        let salt = random()?;
+        Ok(Hash { salt, hash: derive(salt, digest), known: digest.into(), turn: Mutex::default() })
+    }
+    /// Reads its text.
+    pub fn parse(text: &str) -> Option<Hash> {
+        let (salt, hash) = text.strip_prefix(SCHEME)?.strip_prefix(':')?.split_once(':')?;
+        Some(Hash {
+            salt: array(salt)?,
+            hash: Digest::parse(hash)?,
+            known: OnceLock::new(),
+            turn: Mutex::default(),
+        })
+    }
+    /// Whether it is the hash of this digest, if that is known without the slow function.
+    pub fn recall(&self, digest: Digest) -> Option<bool> {
+        self.known.get().map(|known| *known == digest)
+    }
+    /// Whether it is the hash of this digest. May be slow.
+    pub fn matches(&self, digest: Digest) -> bool {
+        self.recall(digest).unwrap_or_else(|| self.note(digest, derive(self.salt, digest)))
+    }
+    /// The same on another thread. All logins together use one core at most.
+    pub async fn check(&self, digest: Digest) -> bool {
+        static CORES: Semaphore = Semaphore::const_new(1);
+        let _turn = self.turn.lock().await;
+        if let Some(is_right) = self.recall(digest) {
+            return is_right;
+        }
+        let (core, salt) = (CORES.acquire().await, self.salt);
+        // The permit goes with the work, which runs on even if the client stops waiting.
+        let derived = tokio::task::spawn_blocking(move || (derive(salt, digest), core)).await;
+        derived.is_ok_and(|(derived, _)| self.note(digest, derived))
+    }
+    fn note(&self, digest: Digest, derived: Digest) -> bool {
+        derived == self.hash && *self.known.get_or_init(|| digest) == digest
+    }
+}
+
+impl PartialEq for Hash {
+    fn eq(&self, other: &Hash) -> bool {
+        self.salt == other.salt && self.hash == other.hash
+    }
+}
+
+impl fmt::Display for Hash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{SCHEME}:{}:{}", to_hex(&self.salt), to_hex(&self.hash.0))
+    }
+}
+
+fn derive(salt: [u8; 16], digest: Digest) -> Digest {
+    let mut hash = [0; 32];
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ROUNDS, &salt, &digest.0, &mut hash);
+    Digest(hash)
+}
+
+fn array<const BYTES: usize>(text: &str) -> Option<[u8; BYTES]> {
+    from_hex(text.as_bytes())?.try_into().ok()
+}
+
+/// Random bytes that are fit for secrets.
+pub fn random<const BYTES: usize>() -> Result<[u8; BYTES], String> {
+    let mut bytes = [0; BYTES];
+    getrandom::fill(&mut bytes).map_err(|error| format!("the system gives no random numbers: {error}"))?;
+    Ok(bytes)
+}
+
+/// The first line of the file, which has no other.
+pub fn read_password(file: &Path) -> Result<Vec<u8>, String> {
+    use std::io::Read;
+    let failed = |why: &dyn fmt::Display| format!("--password-file {}: {why}", file.display());
+    let mut bytes = Vec::new();
+    let opened = std::fs::File::open(file).map_err(|error| failed(&error))?;
+    opened.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| failed(&error))?;
+    if bytes.len() as u64 > BYTES_MAX {
+        return Err(failed(&format!("a password has at most {BYTES_MAX} bytes")));
+    }
+    // Editors on Windows put a byte-order mark first.
+    if bytes.starts_with(b"\xef\xbb\xbf") {
+        bytes.drain(..3);
+    }
+    for end in [b'\n', b'\r'] {
+        bytes.pop_if(|last| *last == end);
+    }
+    if bytes.is_empty() || bytes.contains(&b'\n') {
+        return Err(failed(&"it holds the password on one line, and nothing else"));
+    }
+    Ok(bytes)
+}
+
+/// Whether two texts are the same, in a time that does not tell where they differ.
+fn is_same(one: &[u8], other: &[u8]) -> bool {
+    let differ = one.iter().zip(other).fold(0, |differ, (a, b)| std::hint::black_box(differ | (a ^ b)));
+    one.len() == other.len() && differ == 0
+}

@@ -1,0 +1,158 @@
+//! A user: its passwords, and the commands and keys that it may use.
+
+use super::password::Hash;
+use super::rule::{KeyUse, Rule, Secret};
+use crate::glob;
+use std::sync::Arc;
+
+/// Most passwords of a user: a wrong login may cost a slow hash for each.
+const PASSWORD_COUNT_MAX: usize = 8;
+
+/// A user of the cluster. A new one is disabled and may do nothing.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct User {
+    /// One word.
+    pub name: String,
+    /// Tells it from a deleted user of the same name, whose connections must not live on.
+    pub(super) id: u64,
+    pub(super) is_on: bool,
+    pub(super) takes_any_password: bool,
+    pub(super) takes_password_file: bool,
+    pub(super) passwords: Vec<Arc<Hash>>,
+    keys: Vec<(KeyUse, String)>,
+    /// Decides for commands that no entry of `commands` matches.
+    has_all_commands: bool,
+    /// The last entry that matches decides.
+    commands: Vec<(bool, String)>,
+}
+
+impl User {
+    pub(super) fn new(name: &str, id: u64) -> User {
+        User { name: name.into(), id, ..User::default() }
+    }
+    /// Reads what [`User::rules`] wrote.
+    pub(super) fn parse(name: &str, id: u64, rules: &str) -> Option<User> {
+        let mut user = User::new(name, id);
+        for word in rules.split(' ') {
+            user.apply(&Rule::parse(word.as_bytes()).ok()?).ok()?;
+        }
+        Some(user)
+    }
+    /// Applies a rule. Slow if it has a password that is not hashed yet.
+    pub(super) fn apply(&mut self, rule: &Rule) -> Result<(), String> {
+        match rule {
+            Rule::Enable(is_on) => self.is_on = *is_on,
+            Rule::AddPassword(secret) if self.find(secret).is_some() => {}
+            Rule::AddPassword(_) if self.passwords.len() >= PASSWORD_COUNT_MAX => {
+                return Err(format!("a user has at most {PASSWORD_COUNT_MAX} passwords"));
+            }
+            Rule::AddPassword(secret) => {
+                self.takes_any_password = false;
+                self.passwords.push(match secret {
+                    Secret::Digest(digest) => Hash::new(*digest)?.into(),
+                    Secret::Hash(hash) => hash.clone(),
+                });
+            }
+            Rule::RemovePassword(secret) => {
+                let at = self
+                    .find(secret)
+                    .ok_or("The password you are trying to remove from the user does not exist")?;
+                self.passwords.remove(at);
+            }
+            Rule::NoPass | Rule::ResetPass => {
+                (self.takes_any_password, self.takes_password_file) = (matches!(rule, Rule::NoPass), false);
+                self.passwords.clear();
+            }
+            Rule::PassFile => (self.takes_any_password, self.takes_password_file) = (false, true),
+            Rule::Keys(more, pattern) => match self.keys.iter_mut().find(|(_, known)| known == pattern) {
+                Some((allowed, _)) if allowed != more => *allowed = KeyUse::BOTH,
+                Some(_) => {}
+                None => self.keys.push((*more, pattern.clone())),
+            },
+            Rule::ResetKeys => self.keys.clear(),
+            Rule::Commands(is_allowed, name) if name == "@all" => {
+                self.has_all_commands = *is_allowed;
+                self.commands.clear();
+            }
+            Rule::Commands(is_allowed, name) => {
+                self.commands.retain(|(_, known)| known != name);
+                self.commands.push((*is_allowed, name.clone()));
+            }
+            Rule::Reset => *self = User::new(&self.name, self.id),
+            Rule::Ignored => {}
+        }
+        Ok(())
+    }
+    fn find(&self, secret: &Secret) -> Option<usize> {
+        self.passwords.iter().position(|known| match secret {
+            Secret::Digest(digest) => known.matches(*digest),
+            Secret::Hash(hash) => known == hash,
+        })
+    }
+
+    /// Whether it may run a command, named `get` or `config|get`, of these categories.
+    pub fn may_run(&self, command: &str, categories: &[&str]) -> bool {
+        let matches = |name: &str| match name.strip_prefix('@') {
+            Some(category) => categories.contains(&category),
+            None => command.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('|')),
+        };
+        self.commands
+            .iter()
+            .rfind(|(_, name)| matches(name))
+            .map_or(self.has_all_commands, |(is_allowed, _)| *is_allowed)
+    }
+    /// Whether it may use this key so.
+    pub fn may_use(&self, key: &[u8], wanted: KeyUse) -> bool {
+        self.keys
+            .iter()
+            .any(|(allowed, pattern)| allowed.covers(wanted) && glob::matches(pattern.as_bytes(), key))
+    }
+    /// Whether it may use every key so.
+    pub fn may_use_all(&self, wanted: KeyUse) -> bool {
+        self.keys.iter().any(|(allowed, pattern)| allowed.covers(wanted) && pattern == "*")
+    }
+    /// Whether it may change users, and thereby give itself any right.
+    pub fn is_admin(&self) -> bool {
+        self.may_run("acl|setuser", &["admin", "slow", "dangerous"])
+    }
+    /// Whether its commands need no check.
+    pub fn is_unrestricted(&self) -> bool {
+        self.has_all_commands && self.commands.is_empty() && self.may_use_all(KeyUse::BOTH)
+    }
+
+    /// `on` or `off`, and which passwords it takes beside its own.
+    pub fn flags(&self) -> Vec<String> {
+        let flags = [
+            ("on", self.is_on),
+            ("off", !self.is_on),
+            ("nopass", self.takes_any_password),
+            ("passfile", self.takes_password_file),
+        ];
+        flags.iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.to_string()).collect()
+    }
+    /// The hashes of its passwords.
+    pub fn hashes(&self) -> Vec<String> {
+        self.passwords.iter().map(ToString::to_string).collect()
+    }
+    /// Its rules about keys.
+    pub fn key_rules(&self) -> Vec<String> {
+        let rule = |(allowed, pattern): &(KeyUse, String)| match *allowed {
+            KeyUse::READ => format!("%R~{pattern}"),
+            KeyUse::WRITE => format!("%W~{pattern}"),
+            _ => format!("~{pattern}"),
+        };
+        self.keys.iter().map(rule).collect()
+    }
+    /// Its rules about commands.
+    pub fn command_rules(&self) -> Vec<String> {
+        let all = [(self.has_all_commands, "@all".into())];
+        let rule =
+            |(is_allowed, name): &(bool, String)| format!("{}{name}", if *is_allowed { '+' } else { '-' });
+        all.iter().chain(&self.commands).map(rule).collect()
+    }
+    /// The rules that make this user out of a new one.
+    pub fn rules(&self) -> String {
+        let hashes = self.hashes().iter().map(|hash| format!("#{hash}")).collect();
+        [self.flags(), hashes, self.key_rules(), self.command_rules()].concat().join(" ")
+    }
+}

@@ -1,0 +1,126 @@
+//! Logins and rights at the admin port. Each route needs the right to the Redis command that does the same, and a route
+//! that is not listed here needs an administrator.
+
+use super::{Admin, percent, problem};
+use crate::access::{KeyUse, Login, LoginError, User};
+use crate::command::Wrong;
+use crate::command::rights::{forbidden_key, no_member, permit_named};
+use axum::Extension;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use std::time::Duration;
+
+/// How often the rights of an open WebSocket are checked.
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+
+/// What a request needs.
+#[derive(Debug, PartialEq, Eq)]
+enum Need {
+    /// Figures about the cluster, without keys.
+    Figures,
+    /// Pictures and events, which show any key.
+    Inside,
+    /// A command on one key.
+    Key(&'static str, KeyUse, Vec<u8>),
+    /// Commands on all keys.
+    AllKeys(&'static [&'static str], KeyUse),
+    Admin,
+}
+
+impl Need {
+    fn of(method: &Method, path: &str) -> Need {
+        let within = path.strip_prefix("/keyspace/").and_then(|rest| rest.find('/').map(|at| &rest[at..]));
+        let path = within.unwrap_or(path).trim_start_matches('/');
+        let (route, rest) = path.split_once('/').unwrap_or((path, ""));
+        // The handler refuses a key that is not percent-encoded.
+        let key = || percent::decode(rest).unwrap_or_default();
+        match route {
+            "status" | "metrics" => Need::Figures,
+            "picture" | "events" | "copies" => Need::Inside,
+            "members" if matches!(rest.split_once('/'), Some((_, "picture" | "events"))) => Need::Inside,
+            "kv" if method == Method::PUT => Need::Key("set", KeyUse::WRITE, key()),
+            "kv" if method == Method::DELETE => Need::Key("del", KeyUse::WRITE, key()),
+            "kv" => Need::Key("get", KeyUse::READ, key()),
+            "bulk" => Need::AllKeys(&["set"], KeyUse::WRITE),
+            "scan" => Need::AllKeys(&["scan", "get"], KeyUse::READ),
+            _ => Need::Admin,
+        }
+    }
+    fn check(&self, user: &User) -> Result<(), Wrong> {
+        let (commands, has_keys): (&[&str], bool) = match self {
+            Need::Figures => (&["info"], true),
+            Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
+            Need::Key(command, wanted, key) => (std::slice::from_ref(command), user.may_use(key, *wanted)),
+            Need::AllKeys(commands, wanted) => (commands, user.may_use_all(*wanted)),
+            Need::Admin => (&["acl|setuser"], true),
+        };
+        commands.iter().try_for_each(|command| permit_named(user, command.as_bytes()))?;
+        if has_keys { Ok(()) } else { Err(forbidden_key()) }
+    }
+}
+
+/// Finds out which user sends a request, or refuses it.
+pub async fn identify(State(admin): State<Admin>, mut request: Request, next: Next) -> Response {
+    let access = &admin.shared.settings.access;
+    let given = request.headers().get(header::AUTHORIZATION);
+    let given = given.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+    match access.log_in_by_header(given.as_deref().unwrap_or_default()).await {
+        Ok(login) => {
+            request.extensions_mut().insert(login);
+            next.run(request).await
+        }
+        Err(LoginError::Undecided) => {
+            problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", LoginError::UNDECIDED.into())
+        }
+        Err(LoginError::Wrong) => {
+            // Without a header a browser only asks whether it needs one.
+            if given.is_some() {
+                access.log_refusal(
+                    "a client of the admin port gave a wrong user or password and was refused".into(),
+                );
+            }
+            let head = [(header::WWW_AUTHENTICATE, "Basic realm=\"Kvorum\", charset=\"UTF-8\"")];
+            let why = "log in with Basic authorization, or with `Bearer USER:PASSWORD`\n";
+            (StatusCode::UNAUTHORIZED, head, why).into_response()
+        }
+    }
+}
+
+/// Refuses a request for which its user lacks the right.
+pub async fn permit(
+    State(admin): State<Admin>,
+    Extension(login): Extension<Login>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let need = Need::of(request.method(), request.uri().path());
+    let (status, wrong) = match need.check(&login.user) {
+        Ok(()) if login.is_provisional && !matches!(need, Need::Figures | Need::Inside) => {
+            (StatusCode::SERVICE_UNAVAILABLE, no_member())
+        }
+        Ok(()) => return next.run(request).await,
+        Err(wrong) => {
+            let line = format!("user {} was refused at the admin port: {}", login.user.name, wrong.message);
+            admin.shared.settings.access.log_refusal(line);
+            (StatusCode::FORBIDDEN, wrong)
+        }
+    };
+    problem(status, wrong.code, wrong.message.into())
+}
+
+/// Runs a stream of events until it ends, or until its user loses the right to it. A listener that goes is no error.
+pub async fn while_permitted(admin: Admin, mut login: Login, stream: impl Future) {
+    let is_permitted = |login: &Login| Need::Inside.check(&login.user).is_ok();
+    let revoked = async {
+        while let Some(fresh) = admin.shared.settings.access.refresh(&login).filter(is_permitted) {
+            login = fresh;
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+    };
+    tokio::select! {
+        _ = stream => {}
+        () = revoked => {}
+    }
+}

@@ -1,0 +1,42 @@
+//! Commands that wait for work which no data thread may do: a slow password hash, or a decision of the cluster.
+//! The admin thread does it. Meanwhile no further command of that client is read.
+
+use super::arguments::Wrong;
+use super::login::{self, Hello};
+use super::{NodeFacts, Session};
+use crate::access::{Change, Credentials, Login, LoginError};
+use crate::resp::Replies;
+
+/// Work for the admin thread.
+#[derive(Debug)]
+pub enum Errand {
+    /// Check the password of an `AUTH`, or of a `HELLO` with these options.
+    LogIn(Credentials, Option<Hello>),
+    /// Have the cluster decide this.
+    ChangeUsers(Change),
+}
+
+/// How an errand ended.
+#[derive(Debug)]
+pub enum ErrandDone {
+    /// The password was checked.
+    Checked(Result<Login, LoginError>, Option<Hello>),
+    /// A user was made or changed.
+    Set,
+    /// So many users were deleted.
+    Deleted(usize),
+    /// The change was not done, or its outcome is unknown.
+    Failed(Wrong),
+}
+
+impl ErrandDone {
+    /// Answers the command that waited.
+    pub fn answer(self, session: &mut Session, node: &dyn NodeFacts, out: &mut Replies<'_>) {
+        match self {
+            ErrandDone::Checked(outcome, hello) => login::finish(outcome, hello, session, node, out),
+            ErrandDone::Set => out.ok(),
+            ErrandDone::Deleted(count) => out.integer(count as i64),
+            ErrandDone::Failed(wrong) => out.error(wrong.code, &wrong.message),
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! `CLIENT`: what a connection says about itself, the list of all connections, and closing them.
+
+use super::Next;
+use crate::command::arguments::{Wrong, arity_of, integer, is, syntax, unknown_subcommand, wrong};
+use crate::command::{ClientInfo, NodeFacts, ReplyMode, Session, Spec};
+use crate::resp::{Args, Replies};
+use std::sync::Arc;
+
+/// A name that fits a line of `CLIENT LIST`.
+pub fn client_name(bytes: &[u8]) -> Result<String, Wrong> {
+    if bytes.len() > 256 || bytes.iter().any(|byte| !(b'!'..=b'~').contains(byte)) {
+        return Err(wrong("Client names cannot contain spaces, newlines or special characters."));
+    }
+    Ok(String::from_utf8_lossy(bytes).into_owned())
+}
+
+pub fn client(
+    spec: &'static Spec,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<Next, Wrong> {
+    let word = args.get(1).to_ascii_lowercase();
+    match (word.as_slice(), args.len()) {
+        (b"id", 2) => out.integer(session.info.id as i64),
+        (b"info", 2) => out.verbatim(&(session.info.line(node.now_us()) + "\n")),
+        (b"getname", 2) => match session.info.name() {
+            name if name.is_empty() => out.null(),
+            name => out.bulk(name.as_bytes()),
+        },
+        (b"setname", 3) => {
+            session.info.set_name(client_name(args.get(2))?);
+            out.ok();
+        }
+        (b"setinfo", 4) => {
+            let text = client_name(args.get(3)).map_err(|_| {
+                wrong("lib-name or lib-ver cannot contain spaces, newlines or special characters.")
+            })?;
+            if is(args.get(2), "lib-name") {
+                session.info.set_library(text);
+            } else if is(args.get(2), "lib-ver") {
+                session.info.set_library_version(text);
+            } else {
+                let word = String::from_utf8_lossy(args.get(2)).into_owned();
+                return Err(wrong(format!("Unrecognized option '{word}'")));
+            }
+            out.ok();
+        }
+        (b"list", _) => list(args, node, out)?,
+        (b"kill", 3..) => return kill(args, session, node, out),
+        (b"reply", 3) => {
+            session.reply_mode = match args.get(2) {
+                mode if is(mode, "on") => ReplyMode::On,
+                mode if is(mode, "off") => ReplyMode::Off,
+                mode if is(mode, "skip") => ReplyMode::SkipNext,
+                _ => return Err(syntax()),
+            };
+            if session.reply_mode == ReplyMode::On {
+                out.ok();
+            }
+        }
+        (b"no-evict" | b"no-touch", 3) if is(args.get(2), "on") || is(args.get(2), "off") => out.ok(),
+        (b"no-evict" | b"no-touch", 3) => return Err(syntax()),
+        (b"maint_notifications", _) => out.ok(),
+        (b"tracking", 3..) if is(args.get(2), "off") => out.ok(),
+        (b"tracking", _) => {
+            return Err(wrong("CLIENT TRACKING is not supported: Kvorum sends no invalidations"));
+        }
+        (b"trackinginfo", 2) => {
+            out.map(3);
+            out.bulk(b"flags");
+            out.set(1);
+            out.bulk(b"off");
+            out.bulk(b"redirect");
+            out.integer(-1);
+            out.bulk(b"prefixes");
+            out.array(0);
+        }
+        (b"getredir", 2) => out.integer(-1),
+        (
+            b"id" | b"info" | b"getname" | b"setname" | b"setinfo" | b"kill" | b"reply" | b"no-evict"
+            | b"no-touch" | b"trackinginfo" | b"getredir",
+            _,
+        ) => {
+            return Err(arity_of(spec, &String::from_utf8_lossy(&word)));
+        }
+        _ => return Err(unknown_subcommand(spec, args)),
+    }
+    Ok(Next::GoOn)
+}
+
+/// Whether a client is one of those meant.
+type Filter = Box<dyn Fn(&ClientInfo) -> bool>;
+
+/// Whether `CLIENT … TYPE` of this word means the clients that there are: all are normal ones.
+fn is_normal_type(word: &[u8]) -> Result<bool, Wrong> {
+    let known = ["normal", "master", "replica", "slave", "pubsub"];
+    if !known.iter().any(|known| is(word, known)) {
+        return Err(wrong(format!("Unknown client type '{}'", String::from_utf8_lossy(word))));
+    }
+    Ok(is(word, "normal"))
+}
+
+fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), Wrong> {
+    let fits: Filter = match args.len() {
+        2 => Box::new(|_| true),
+        4 if is(args.get(2), "type") => {
+            let is_normal = is_normal_type(args.get(3))?;
+            Box::new(move |_| is_normal)
+        }
+        4.. if is(args.get(2), "id") => {
+            let ids: Result<Vec<i64>, Wrong> = args.from(3).iter().map(integer).collect();
+            let ids = ids.map_err(|_| wrong("Invalid client ID"))?;
+            Box::new(move |client| ids.contains(&(client.id as i64)))
+        }
+        _ => return Err(syntax()),
+    };
+    let mut text = String::new();
+    for client in node.clients().iter().filter(|client| fits(client)) {
+        text.push_str(&client.line(node.now_us()));
+        text.push('\n');
+    }
+    out.verbatim(&text);
+    Ok(())
+}
+
+/// Which clients `CLIENT KILL` means, and whether it spares who asks. As Redis does, each filter is judged before any client
+/// is looked at: a word that is none must not leave a filter that fits everybody.
+fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bool), Wrong> {
+    let mut skip_me = true;
+    let mut wanted: Vec<Filter> = Vec::new();
+    for at in (2..args.len()).step_by(2) {
+        if at + 1 >= args.len() {
+            return Err(syntax());
+        }
+        let (word, bytes) = (args.get(at), args.get(at + 1));
+        let value = String::from_utf8_lossy(bytes).into_owned();
+        if is(word, "id") {
+            let id = integer(bytes).ok().filter(|id| *id > 0);
+            let id = id.ok_or_else(|| wrong("client-id should be greater than 0"))?;
+            wanted.push(Box::new(move |client| client.id as i64 == id));
+        } else if is(word, "addr") {
+            wanted.push(Box::new(move |client| client.addr.to_string() == value));
+        } else if is(word, "laddr") {
+            wanted.push(Box::new(move |client| client.laddr.to_string() == value));
+        } else if is(word, "type") {
+            let is_normal = is_normal_type(bytes)?;
+            wanted.push(Box::new(move |_| is_normal));
+        } else if is(word, "user") {
+            if node.settings().access.user(bytes).is_none() {
+                return Err(wrong(format!("No such user '{value}'")));
+            }
+            wanted.push(Box::new(move |client| client.user() == value));
+        } else if is(word, "maxage") {
+            let secs = integer(bytes).map_err(|_| wrong("maxage is not an integer or out of range"))?;
+            if secs <= 0 {
+                return Err(wrong("maxage should be greater than 0"));
+            }
+            wanted.push(Box::new(move |client| client.since.elapsed().as_secs() as i64 >= secs));
+        } else if is(word, "skipme") && is(bytes, "yes") {
+            skip_me = true;
+        } else if is(word, "skipme") && is(bytes, "no") {
+            skip_me = false;
+        } else {
+            return Err(syntax());
+        }
+    }
+    Ok((wanted, skip_me))
+}
+
+fn kill(
+    args: Args<'_>,
+    session: &Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<Next, Wrong> {
+    let old_form = args.len() == 3;
+    let (wanted, skip_me) = if old_form {
+        let addr = String::from_utf8_lossy(args.get(2)).into_owned();
+        let fits: Filter = Box::new(move |client| client.addr.to_string() == addr);
+        (vec![fits], false)
+    } else {
+        kill_filters(args, node)?
+    };
+    let (mut count, mut me) = (0, false);
+    for client in node.clients() {
+        if wanted.iter().all(|fits| fits(&client)) {
+            if Arc::ptr_eq(&client, &session.info) {
+                if skip_me {
+                    continue;
+                }
+                me = true;
+            } else {
+                node.kill(&client);
+            }
+            count += 1;
+        }
+    }
+    match (old_form, count) {
+        (true, 0) => return Err(wrong("No such client")),
+        (true, _) => out.ok(),
+        (false, _) => out.integer(count),
+    }
+    Ok(if me { Next::Close } else { Next::GoOn })
+}

@@ -1,0 +1,139 @@
+//! `CONFIG`: the settings that Redis clients and tools look for, and those that can change while the node runs.
+
+use crate::command::arguments::{Wrong, arity_of, is, unknown_subcommand, wrong};
+use crate::command::rights::no_member;
+use crate::command::{NodeFacts, Spec};
+use crate::resp::{Args, Replies};
+use crate::tuning::Tunables;
+use kvorum_core::ring::Keyspace;
+use std::ops::RangeInclusive;
+use tracing::Level;
+
+fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
+    let settings = node.settings();
+    let port = settings.listen.rsplit(':').next().unwrap_or("0").to_owned();
+    let host = settings.listen.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
+    let view = node.view();
+    let keyspaces = view.as_ref().map_or(&[][..], |view| &view.topology.keyspaces);
+    let databases = keyspaces.last().map_or(Keyspace::STRONG, |last| last.id).0 + 1;
+    let fsync = match keyspaces.first().map(|keyspace| keyspace.durability) {
+        Some(kvorum_core::ring::Durability::Always) | None => "always",
+        Some(kvorum_core::ring::Durability::Interval) => "everysec",
+        Some(kvorum_core::ring::Durability::Memory) => "no",
+    };
+    let tuned = settings.tuning.get();
+    vec![
+        ("appendfsync", fsync.into()),
+        ("appendonly", "yes".into()),
+        ("bind", host),
+        ("cluster-enabled", "yes".into()),
+        ("databases", databases.to_string()),
+        ("dir", settings.data_dir.clone()),
+        ("loglevel", tuned.log.as_str().to_ascii_lowercase()),
+        ("maxclients", tuned.connections_max.to_string()),
+        ("maxmemory", "0".into()),
+        ("maxmemory-policy", "noeviction".into()),
+        ("notify-keyspace-events", String::new()),
+        ("port", port),
+        ("proto-max-bulk-len", crate::resp::Limits::default().bulk_bytes_max.to_string()),
+        ("request-time", tuned.request_time_ms.to_string()),
+        ("requirepass", if settings.access.is_open() { "" } else { "(hidden)" }.into()),
+        ("save", String::new()),
+        ("slowlog-log-slower-than", tuned.slow_us.to_string()),
+        ("slowlog-max-len", tuned.slow_count_max.to_string()),
+        ("tcp-keepalive", crate::keepalive::KEEPALIVE_SECONDS.to_string()),
+        ("timeout", "0".into()),
+    ]
+}
+
+pub fn config(spec: &Spec, args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), Wrong> {
+    if is(args.get(1), "get") && args.len() > 2 {
+        let fits = |name: &str| {
+            let patterns = args.from(2);
+            patterns.iter().any(|p| crate::glob::matches(&p.to_ascii_lowercase(), name.as_bytes()))
+        };
+        let found: Vec<_> = settings(node).into_iter().filter(|(name, _)| fits(name)).collect();
+        out.map(found.len());
+        for (name, value) in found {
+            out.bulk(name.as_bytes());
+            out.bulk(value.as_bytes());
+        }
+    } else if is(args.get(1), "set") && args.len() > 3 && args.len().is_multiple_of(2) {
+        set(args, node)?;
+        out.ok();
+    } else if is(args.get(1), "resetstat") && args.len() == 2 {
+        node.reset_stats();
+        out.ok();
+    } else if is(args.get(1), "rewrite") {
+        return Err(wrong("Kvorum does not write its file of settings: edit it, and send SIGHUP"));
+    } else if ["get", "set", "resetstat"].iter().any(|word| is(args.get(1), word)) {
+        return Err(arity_of(spec, &String::from_utf8_lossy(args.get(1)).to_ascii_lowercase()));
+    } else {
+        return Err(unknown_subcommand(spec, args));
+    }
+    Ok(())
+}
+
+/// `CONFIG SET`: changes all settings that it names, or none. A fixed setting can be set to the value that it has.
+fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), Wrong> {
+    let (known, tuning) = (settings(node), &node.settings().tuning);
+    tuning.change(|tuned: &mut Tunables| {
+        for at in (2..args.len()).step_by(2) {
+            let name = String::from_utf8_lossy(args.get(at)).to_ascii_lowercase();
+            let failed = |why: &str| {
+                wrong(format!("CONFIG SET failed (possibly related to argument '{name}') - {why}"))
+            };
+            let Some((_, value)) = known.iter().find(|(known, _)| *known == name) else {
+                return Err(wrong(format!(
+                    "Unknown option or number of arguments for CONFIG SET - '{name}'"
+                )));
+            };
+            if (2..at).step_by(2).any(|before| is(args.get(before), &name)) {
+                return Err(failed("duplicate parameter"));
+            }
+            if value.as_bytes() == args.get(at + 1) {
+                continue;
+            }
+            // The cluster's users are not known yet, and may forbid it.
+            node.view().ok_or_else(no_member)?;
+            let text = String::from_utf8_lossy(args.get(at + 1)).to_ascii_lowercase();
+            let number = |range: RangeInclusive<i64>| {
+                let number = text.parse().ok().filter(|number| range.contains(number));
+                number.ok_or_else(|| {
+                    failed(&format!(
+                        "argument must be between {} and {} inclusive",
+                        range.start(),
+                        range.end()
+                    ))
+                })
+            };
+            match name.as_str() {
+                "loglevel" => {
+                    tuned.log = level(&text)
+                        .ok_or_else(|| failed("argument must be error, warn, info, debug or trace"))?
+                }
+                "maxclients" => tuned.connections_max = number(1..=tuning.connections_limit.into())? as u32,
+                "request-time" => tuned.request_time_ms = number(Tunables::REQUEST_TIME_MS)? as u32,
+                "slowlog-log-slower-than" => tuned.slow_us = number(Tunables::SLOW_US)?,
+                "slowlog-max-len" => tuned.slow_count_max = number(Tunables::SLOW_COUNT)? as u32,
+                _ => {
+                    return Err(wrong(format!(
+                        "CONFIG SET failed - can't set '{name}': it is fixed while the server runs; \
+                         use the flags of `kvorum server`"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    })
+}
+
+/// A log level by Kvorum's name or by that of Redis.
+fn level(name: &str) -> Option<Level> {
+    match name {
+        "verbose" => Some(Level::DEBUG),
+        "notice" => Some(Level::INFO),
+        "warning" => Some(Level::WARN),
+        name => name.parse().ok(),
+    }
+}

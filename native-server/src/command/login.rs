@@ -1,0 +1,147 @@
+//! `AUTH` and `HELLO`: a client logs in, and chooses its protocol version.
+
+use super::arguments::{Wrong, integer, is, syntax, wrong};
+use super::local::{REDIS_VERSION, client_name};
+use super::{Errand, NodeFacts, Plan, Session};
+use crate::access::{Credentials, DEFAULT, Login, LoginError};
+use crate::resp::{Args, Protocol, Replies};
+
+/// What a `HELLO` changes once the client is logged in.
+#[derive(Debug)]
+pub struct Hello {
+    protocol: Protocol,
+    name: Option<String>,
+}
+
+/// `AUTH`.
+pub fn auth(
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<Plan, Wrong> {
+    let given = match args.len() {
+        2 if node.view().is_some() && node.settings().access.is_open() => {
+            return Err(wrong(
+                "AUTH <password> called without any password configured for the default user. Are you sure your \
+                 configuration is correct?",
+            ));
+        }
+        2 => Credentials::new(DEFAULT.as_bytes(), args.get(1)),
+        3 => Credentials::new(args.get(1), args.get(2)),
+        _ => return Err(syntax()),
+    };
+    Ok(log_in(given, None, session, node, out))
+}
+
+/// `HELLO`.
+pub fn hello(
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<Plan, Wrong> {
+    let mut protocol = session.protocol;
+    if args.len() > 1 {
+        let version =
+            integer(args.get(1)).map_err(|_| wrong("Protocol version is not an integer or out of range"))?;
+        protocol = match version {
+            2 => Protocol::V2,
+            3 => Protocol::V3,
+            _ => return Err(Wrong { code: "NOPROTO", message: "unsupported protocol version".into() }),
+        };
+    }
+    let mut at = 2;
+    let (mut name, mut given) = (None, None);
+    while at < args.len() {
+        if is(args.get(at), "auth") && at + 2 < args.len() {
+            given = Some(Credentials::new(args.get(at + 1), args.get(at + 2)));
+            at += 3;
+        } else if is(args.get(at), "setname") && at + 1 < args.len() {
+            name = Some(client_name(args.get(at + 1))?);
+            at += 2;
+        } else {
+            let word = String::from_utf8_lossy(args.get(at)).into_owned();
+            return Err(wrong(format!("Syntax error in HELLO option '{word}'")));
+        }
+    }
+    let hello = Hello { protocol, name };
+    if let Some(given) = given {
+        return Ok(log_in(given, Some(hello), session, node, out));
+    }
+    if session.login().is_none() {
+        let message = "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> \
+                       <pass> option can be used to authenticate the client and select the RESP protocol version at the same time";
+        return Err(Wrong { code: "NOAUTH", message: message.into() });
+    }
+    greet(hello, session, out);
+    Ok(Plan::Answered)
+}
+
+fn log_in(
+    given: Credentials,
+    hello: Option<Hello>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Plan {
+    let outcome = node.settings().access.log_in_now(&given);
+    if outcome == Err(LoginError::Undecided) {
+        return Plan::Wait(Box::new(Errand::LogIn(given, hello)));
+    }
+    finish(outcome, hello, session, node, out);
+    Plan::Answered
+}
+
+/// Answers a login. A client whose login fails stays the user that it was.
+pub fn finish(
+    outcome: Result<Login, LoginError>,
+    hello: Option<Hello>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) {
+    let access = &node.settings().access;
+    // The user may have changed while the outcome was on its way here.
+    match outcome.and_then(|login| access.refresh(&login).ok_or(LoginError::Wrong)) {
+        Ok(login) => {
+            session.set_login(Some(login));
+            match hello {
+                Some(hello) => greet(hello, session, out),
+                None => out.ok(),
+            }
+        }
+        Err(LoginError::Wrong) => {
+            access.log_refusal(format!(
+                "client {} gave a wrong user or password and was refused",
+                session.info.addr.ip()
+            ));
+            out.error("WRONGPASS", "invalid username-password pair or user is disabled.");
+        }
+        Err(LoginError::Undecided) => out.error("TRYAGAIN", LoginError::UNDECIDED),
+    }
+}
+
+fn greet(Hello { protocol, name }: Hello, session: &mut Session, out: &mut Replies<'_>) {
+    if let Some(name) = name {
+        session.info.set_name(name);
+    }
+    session.protocol = protocol;
+    session.info.set_protocol(protocol);
+    out.set_protocol(protocol);
+    out.map(7);
+    out.bulk(b"server");
+    out.bulk(b"redis");
+    out.bulk(b"version");
+    out.bulk(REDIS_VERSION.as_bytes());
+    out.bulk(b"proto");
+    out.integer(if protocol == Protocol::V3 { 3 } else { 2 });
+    out.bulk(b"id");
+    out.integer(session.info.id as i64);
+    out.bulk(b"mode");
+    out.bulk(b"cluster");
+    out.bulk(b"role");
+    out.bulk(b"master");
+    out.bulk(b"modules");
+    out.array(0);
+}

@@ -1,0 +1,90 @@
+//! Checks a command against the rights of the user that sends it. Categories and key positions come from `description`.
+
+use super::arguments::{Wrong, is};
+use super::description::{description_for, description_of};
+use super::transaction::Queue;
+use super::{NodeFacts, Session, Spec, Verb};
+use crate::access::{KeyUse, User};
+use crate::resp::Args;
+
+/// In the words of Redis, by which clients know it.
+pub fn not_logged_in() -> Wrong {
+    Wrong { code: "NOAUTH", message: "Authentication required.".into() }
+}
+
+/// The answer of a node that has no topology.
+pub fn no_member() -> Wrong {
+    Wrong { code: "TRYAGAIN", message: "not done, try again: this node is no member of a cluster yet".into() }
+}
+
+/// Refuses a command that this client may not run, and logs that.
+#[inline(never)] // Most clients are not restricted.
+pub fn check(spec: &Spec, args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<(), Wrong> {
+    if spec.is_for_strangers() {
+        return Ok(());
+    }
+    let (access, address) = (&node.settings().access, session.info.addr.ip());
+    let Some(login) = session.login() else {
+        access.log_refusal(format!("client {address} sent a command without logging in and was refused"));
+        return Err(not_logged_in());
+    };
+    if login.is_provisional && (spec.verb == Verb::Acl || !description_for(spec, args).is_keyless()) {
+        return Err(no_member());
+    }
+    let Err(wrong) = permit(&login.user, spec, args) else { return Ok(()) };
+    access.log_refusal(format!("client {address}, user {}, was refused: {}", login.user.name, wrong.message));
+    // A transaction that is refused does nothing, and ends where its client ends it.
+    match spec.verb {
+        Verb::Multi => session.queue = Some(Queue::refused()),
+        Verb::Exec | Verb::Discard => (session.queue, session.watched) = (None, None),
+        _ => {}
+    }
+    Err(wrong)
+}
+
+/// Whether the user may run this command on these keys.
+pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), Wrong> {
+    let command = description_for(spec, args);
+    if !user.may_run(command.name, &command.categories) {
+        return Err(forbidden(user, command.name));
+    }
+    // These show or compare the value, which their descriptions do not say.
+    let also_reads = match spec.verb {
+        Verb::Set => args
+            .from(3)
+            .iter()
+            .any(|option| ["get", "ifeq", "ifne", "ifdeq", "ifdne"].iter().any(|word| is(option, word))),
+        verb => verb == Verb::KvExplain,
+    };
+    // If the keys cannot be found, the arguments are wrong and the command itself says so.
+    for (index, keys) in command.keys_in(args).unwrap_or_default() {
+        let wanted = KeyUse {
+            reads: also_reads || keys.flags.contains(&"access"),
+            writes: keys.flags.iter().any(|flag| matches!(*flag, "insert" | "update" | "delete")),
+        };
+        if !user.may_use(args.get(index), wanted) {
+            return Err(forbidden_key());
+        }
+    }
+    Ok(())
+}
+
+/// Whether the user may run the command of that name, whatever its keys.
+pub fn permit_named(user: &User, name: &[u8]) -> Result<(), Wrong> {
+    match description_of(name) {
+        Some(command) if !user.may_run(command.name, &command.categories) => {
+            Err(forbidden(user, command.name))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn forbidden(user: &User, command: &str) -> Wrong {
+    let message = format!("User {} has no permissions to run the '{command}' command", user.name);
+    Wrong { code: "NOPERM", message: message.into() }
+}
+
+/// Does not name the key, because the log repeats it.
+pub fn forbidden_key() -> Wrong {
+    Wrong { code: "NOPERM", message: "No permissions to access a key".into() }
+}

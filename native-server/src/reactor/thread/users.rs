@@ -1,0 +1,48 @@
+//! What users mean for the clients of a data thread: errands of `AUTH` and `ACL`, and rights that change.
+
+use super::super::connection::Connection;
+use super::super::mailbox::{Caller, Errands};
+use super::super::shared::Shared;
+use super::facts::Facts;
+use super::requests::after_answer;
+use super::{DataThread, mark};
+use crate::command::{Errand, ErrandDone, Plan};
+
+impl DataThread {
+    /// Hands an errand to the admin thread. The client's next commands wait for its end.
+    #[cold]
+    pub(super) fn begin_errand(
+        &self,
+        shared: &Shared,
+        place: usize,
+        connection: &mut Connection,
+        errand: Errand,
+    ) {
+        let caller = Caller { thread: self.index, place, id: connection.session.info.id };
+        let send = |errands: &Errands| errands.send((caller, errand)).is_ok();
+        connection.has_task = true;
+        connection.is_broken |= !shared.errands.get().is_some_and(send);
+    }
+
+    pub(super) fn end_errand(&mut self, shared: &Shared, caller: Caller, done: ErrandDone) {
+        let found = self.connections[caller.place].as_mut();
+        let Some(connection) = found.filter(|connection| connection.session.info.id == caller.id) else {
+            return;
+        };
+        let facts = Facts { shared, view: self.view.as_ref() };
+        connection.plan(&shared.stats, |session, out| (done.answer(session, &facts, out), Plan::Answered));
+        connection.has_task = false;
+        after_answer(connection, caller.place, &self.limits, &mut self.dirty, &mut self.waiting);
+    }
+
+    /// Gives all clients the present rights of their users, and closes those of deleted users.
+    pub(super) fn refresh_logins(&mut self, shared: &Shared) {
+        for (place, connection) in self.connections.iter_mut().enumerate() {
+            let Some(connection) = connection else { continue };
+            if !connection.session.refresh(&shared.settings.access) {
+                connection.is_closing = true;
+                mark(&mut self.dirty, &mut connection.is_dirty, place);
+            }
+        }
+    }
+}
