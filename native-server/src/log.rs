@@ -68,11 +68,6 @@ pub fn set_level(level: Level) {
     }
 }
 
-/// The level in force; `INFO` before [`start`].
-pub fn level() -> Level {
-    FILTER.get().and_then(|filter| filter.clone_current()?.into_level()).unwrap_or(Level::INFO)
-}
-
 /// Formats a line that does not go through `tracing`, so that a JSON log contains nothing but JSON.
 fn direct_line(level: Level, message: &str) -> String {
     if FORMAT.get() != Some(&Format::Json) {
@@ -214,11 +209,11 @@ mod tests {
     fn the_level_changes_for_call_sites_that_have_run_before() {
         let enabled = || (tracing::enabled!(Level::WARN), tracing::enabled!(Level::DEBUG));
         start(Level::INFO, Format::Text);
-        assert_eq!((level(), enabled()), (Level::INFO, (true, false)));
+        assert_eq!(enabled(), (true, false));
         set_level(Level::DEBUG);
-        assert_eq!((level(), enabled()), (Level::DEBUG, (true, true)));
+        assert_eq!(enabled(), (true, true));
         set_level(Level::ERROR);
-        assert_eq!((level(), enabled()), (Level::ERROR, (false, false)));
+        assert_eq!(enabled(), (false, false));
     }
 
     #[test]

@@ -65,10 +65,12 @@ impl Tuning {
         change(&mut new).map(|()| self.store(&mut values, new))
     }
     fn store(&self, values: &mut Tunables, new: Tunables) {
+        if new.log != values.log {
+            crate::log::set_level(new.log);
+        }
         *values = Tunables { connections_max: new.connections_max.min(self.connections_limit), ..new };
         self.request_time_us.store(u64::from(new.request_time_ms) * 1_000, Ordering::Relaxed);
         self.slow_us.store(u64::try_from(new.slow_us).unwrap_or(u64::MAX), Ordering::Relaxed);
-        crate::log::set_level(new.log);
     }
     /// How long a request may take.
     #[inline]
