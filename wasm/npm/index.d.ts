@@ -466,6 +466,27 @@ export interface NodePicture {
   hints: HintPicture[];
   /** Each partition that it holds, with whether its tree differs from another owner's. */
   repair: { partition: number; differs: boolean; moving: boolean }[];
+  /**
+   * One of its hash trees: of a partition that differs, or else of the key that was asked for, or else any with data. Missing if
+   * there is none, or if no other owner runs.
+   */
+  tree?: TreePicture;
+}
+
+/** A node's hash tree of one partition, compared with that of another owner. */
+export interface TreePicture {
+  partition: number;
+  /** The other owner: one whose tree differs, if there is one. */
+  other: number;
+  /** In hexadecimal. */
+  root: string;
+  otherRoot: string;
+  /** All 32. "empty": neither node has a key there. */
+  branches: ("empty" | "same" | "differs")[];
+  /** The first branch that differs, or else the first with data. */
+  branch: number;
+  /** The 32 leaves of that branch. */
+  leaves: ("empty" | "same" | "differs")[];
 }
 
 export interface ShardPicture {

@@ -5,6 +5,7 @@ use super::shard::Shard;
 use super::stored::Stored;
 use crate::base::{KeyspaceId, MemberId, PartitionId};
 use crate::lsm::{self, BlockCache, ReadAnswer, ReadPlace};
+use crate::message::TreeSums;
 use crate::storage::Storage;
 use crate::version::Cell;
 use alloc::format;
@@ -136,6 +137,15 @@ pub struct Copies {
 }
 
 impl Shard {
+    /// The branches of a partition's tree in keyspace 0, or the leaves of one branch. `None` if this shard does not own
+    /// the partition, or is still rebuilding its tree.
+    pub fn tree_sums(&self, partition: PartitionId, branch: Option<u8>) -> Option<TreeSums> {
+        let is_owned = self.view.as_ref()?.owns(partition) && self.serves(partition);
+        (is_owned && self.store.rebuild.is_whole(partition)).then(|| match branch {
+            None => self.branch_sums(partition, KeyspaceId(0)),
+            Some(branch) => self.leaf_sums(partition, KeyspaceId(0), branch),
+        })
+    }
     /// A picture of it; with a key, of that key's way through the engine as well. Reads blocks as a look-up does.
     pub fn picture(&self, key: Option<&[u8]>, storage: &dyn Storage, cache: &mut BlockCache) -> ShardPicture {
         let partition_count = self.partition_count().unwrap_or(1);

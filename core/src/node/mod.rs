@@ -9,8 +9,8 @@ mod picture;
 
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
-    RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, WalkStep, actor_name, actors,
-    dot_text, key_picture, node_picture, suspicions,
+    RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
+    actors, dot_text, key_picture, node_picture, suspicions,
 };
 pub use route::{Addressee, Wanted, addressee, partition_of, shard_of, told, wanted};
 

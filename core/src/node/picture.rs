@@ -126,6 +126,29 @@ pub struct NodePicture {
     pub hints: Vec<HintPicture>,
     /// Each partition that it holds.
     pub repair: Vec<RepairPicture>,
+    /// One of its hash trees; simulated only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tree: Option<TreePicture>,
+}
+
+/// A node's hash tree of one partition in keyspace 0, compared with that of another owner.
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TreePicture {
+    /// Which partition.
+    pub partition: u16,
+    /// The other owner.
+    pub other: u32,
+    /// The node's root, in hexadecimal.
+    pub root: String,
+    /// The other owner's root.
+    pub other_root: String,
+    /// For each branch: "empty" on both nodes, "same" or "differs".
+    pub branches: Vec<&'static str>,
+    /// The first branch that differs, or else the first with data.
+    pub branch: u8,
+    /// For each leaf of that branch, as in `branches`.
+    pub leaves: Vec<&'static str>,
 }
 
 /// Hints for one member about one partition.
@@ -382,6 +405,7 @@ pub fn node_picture(
                 moving: !state.next.is_empty(),
             })
             .collect(),
+        tree: None,
     }
 }
 

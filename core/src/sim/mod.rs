@@ -36,6 +36,7 @@ mod run;
 mod verdict;
 
 mod picture;
+mod tree_picture;
 
 pub use checkers::{
     Act, Call, ControlChecker, FinalKey, HeldChecker, Needed, Order, QuorumChecker, inventions, lost_acks,

@@ -108,7 +108,7 @@ impl World {
         let state = self.state_of(host, "up");
         let Some((running, view)) = host.node.as_ref().and_then(|node| Some((node, node.view()?))) else {
             let (shards, hints, repair) = (Vec::new(), Vec::new(), Vec::new());
-            return Some(NodePicture { name, state, shards, hints, repair });
+            return Some(NodePicture { name, state, shards, hints, repair, tree: None });
         };
         let places = Places::named(view, &self.names());
         let mut caches = host.caches.clone();
@@ -120,7 +120,9 @@ impl World {
             shards.push(shard.picture(key, &host.disks[index], &mut caches[index]));
             hints.extend(shard.hint_counts());
         }
-        Some(node_picture(view, &places, state, &name, shards, &hints, &self.differing()))
+        let differing = self.differing();
+        let tree = self.tree_picture(node, key, &differing);
+        Some(NodePicture { tree, ..node_picture(view, &places, state, &name, shards, &hints, &differing) })
     }
     /// One key: where it lives, and all that is held of it anywhere. `None` before the cluster was born.
     pub fn key_picture(&self, key: &[u8]) -> Option<KeyPicture> {

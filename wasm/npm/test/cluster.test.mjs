@@ -205,6 +205,30 @@ test("a crashed owner is declared down by two reporters, its writes are hinted a
   });
 });
 
+test("a missed write shows in one branch and one leaf of the hash tree, until it is repaired", async () => {
+  await calm({}, async (cluster) => {
+    for (let index = 0; index < 100; index += 1) await cluster.client(0).put(`{k}${index}`, "v", { w: 3 });
+    const { walk, partition } = cluster.inspect({ key: "{k}0" });
+    const [first, , last] = walk.map(({ node }) => node);
+    const treeOf = (node) => cluster.inspect({ node }).tree;
+    const differences = ({ branches, leaves }) => [branches, leaves].map((level) => level.filter((state) => state === "differs").length);
+    const before = treeOf(first);
+    assert.deepEqual([before.partition, before.otherRoot, differences(before)], [partition, before.root, [0, 0]]);
+    assert.ok(before.branches.filter((state) => state === "same").length > 16);
+    cluster.fault.cut([last], [0, 1, 2, 3, 4].filter((node) => node !== last));
+    await cluster.client(first).put("{k}0", "missed");
+    const apart = treeOf(first);
+    assert.deepEqual([apart.other, apart.otherRoot, differences(apart)], [last, before.root, [1, 1]]);
+    assert.equal(apart.branches[apart.branch], "differs");
+    cluster.fault.heal();
+    cluster.run({ until: cluster.now + 20 * second });
+    assert.deepEqual([treeOf(last).root, differences(treeOf(last))], [apart.root, [0, 0]]);
+    cluster.fault.crash(last);
+    cluster.run({ until: cluster.now + second });
+    assert.equal(treeOf(last), undefined);
+  });
+});
+
 test("a wiped node starts with nothing, and is given its copies by the other owners", async () => {
   await calm({}, async (cluster) => {
     await cluster.client(0).put("k", "v", { w: 3 });
