@@ -101,22 +101,56 @@ const watched = (page) =>
     SECONDS * 1_000,
   );
 
+/** Milliseconds from the navigation to the first finished put, in a fresh profile. Slow motion is off: it delays on purpose. */
+async function firstPut(isNew) {
+  const before = (page) =>
+    page.addInitScript((isNew) => {
+      const until = async (isReached) => {
+        while (!isReached()) await new Promise((resolve) => setTimeout(resolve, 1));
+      };
+      window.firstPut = (async () => {
+        await until(() => window.kvorum?.scene.isLoading === false && (!isNew || document.querySelector("[data-act=run]") !== null));
+        const { scene, actions } = window.kvorum;
+        actions.setSlowMotion(false);
+        if (isNew) actions.lesson({ kind: "run" });
+        else actions.send();
+        await until(() => scene.requests[0]?.outcome === "done");
+        return performance.now();
+      })();
+    }, isNew);
+  const { page, close } = await open(browser, site.page, { motion: "no-preference", isNew, before });
+  const ms = await page.evaluate(() => window.firstPut);
+  await close();
+  return Math.round(ms);
+}
+
+for (const [name, isNew] of [["first visit, lesson 1", true], ["five nodes", false]]) {
+  const times = [];
+  for (let round = 0; round < 5; round++) times.push(await firstPut(isNew));
+  console.log(`first put done (${name}): median ${quantile(times, 0.5)} ms after the navigation began, of ${times.join(" ")}`);
+}
+
+// Each page is closed after its row, so that it takes no time from the next.
 const rows = {};
 {
-  const { page } = await open(browser, site.page, { motion: "no-preference" });
-  const done = await page.evaluate(async () => {
-    window.kvorum.actions.send();
-    while (window.kvorum.scene.requests[0]?.outcome !== "done") await new Promise((resolve) => setTimeout(resolve, 1));
-    return performance.now();
-  });
-  console.log(`first put done ${Math.round(done)} ms after the navigation began`);
+  const { page, close } = await open(browser, site.page, { motion: "no-preference" });
+  await act(page, "send");
+  rows["5 nodes, a put in slow motion"] = await measure(page);
+  await shows(page, () => window.kvorum.scene.requests[0]?.outcome === "done");
   for (const speed of [1, 100]) {
     await act(page, "setSpeed", speed);
     rows[`5 nodes at ${speed} x`] = await measure(page);
   }
+  await close();
+}
+{
+  const { page, close } = await open(browser, `${site.page}#lesson=repair`, { motion: "no-preference" });
+  for (const button of ["run", "next", "run", "next", "run"]) await page.locator(`[data-act=${button}]`).click();
+  rows["lesson with the hash tree at 1 x"] = await measure(page);
+  await close();
 }
 for (const slow of [0, 90]) {
-  const { page } = await open(browser, link({ nodes: 20, n: 3, r: 2, w: 2, resolve: "siblings" }), { motion: "no-preference" });
+  const { page, close } = await open(browser, link({ nodes: 20, n: 3, r: 2, w: 2, resolve: "siblings" }), { motion: "no-preference" });
   await page.evaluate(() => window.kvorum.run({ until: 4_000_000 }));
   const { picture } = await sceneOf(page);
   // Slow links keep messages on their way: gossip of twenty nodes is otherwise over before it is seen.
@@ -124,6 +158,7 @@ for (const slow of [0, 90]) {
   await act(page, "play");
   await shows(page, (us) => window.kvorum.scene.nowUs > us + 2_000_000, picture.nowUs);
   rows[`20 nodes, links ${slow} ms slow`] = await measure(page);
+  await close();
 }
 console.table(rows);
 await browser.close();
