@@ -71,6 +71,7 @@ const VIEWS = [
 const LESSONS = [
   { name: "lesson-dark", lesson: "cap", theme: "dark" },
   { name: "lesson-light-ko", lesson: "hint", theme: "light", language: "ko" },
+  { name: "hash-tree-dark", lesson: "repair", step: 1, theme: "dark" },
 ];
 
 /** A cut of both clusters: W 2 accepts the write, W 3 refuses it. */
@@ -149,11 +150,15 @@ try {
     await close();
     console.log(name);
   }
-  for (const { name, lesson, ...options } of chosen(LESSONS)) {
+  for (const { name, lesson, step = 0, ...options } of chosen(LESSONS)) {
     const { page, close } = await open(browser, `${site.page}#lesson=${lesson}`, options);
     await act(page, "setSlowMotion", false);
+    for (let done = 0; done < step; done++) {
+      await page.locator("[data-act=run]").click();
+      await page.locator("[data-act=next]").click();
+    }
     await page.locator("[data-act=run]").waitFor();
-    await page.getByRole("radio").first().check();
+    if ((await page.getByRole("radio").count()) > 0) await page.getByRole("radio").first().check();
     await page.locator("[data-act=run]").click();
     await shows(page, () => window.kvorum.scene.lesson.phase === "answered");
     await page.waitForTimeout(500);

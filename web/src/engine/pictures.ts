@@ -155,7 +155,7 @@ const shard = object<ShardPicture>({
   keyAt: orNull(amount),
 });
 
-export const nodePicture = object<NodePicture>({
+export const nodePicture = object<Omit<NodePicture, "tree">>({
   name: text,
   state: oneOf(STATES),
   shards: list(shard),

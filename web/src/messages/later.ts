@@ -89,6 +89,15 @@ export const later = {
   "inside.unstarted": "It has not been started yet.",
   "inside.waiting": "Its inside comes with the next picture.",
 
+  "tree.title": "Hash tree of partition {partition}",
+  "tree.nodes": "{own} and {other}",
+  "tree.label": "The root, its 32 branches, and the 32 leaves of one branch",
+  "tree.root": "root",
+  "tree.branches": "branches",
+  "tree.leaves": "leaves",
+  "tree.same": "The roots are equal, so both nodes hold the same data.",
+  "tree.differs": "The first difference is in branch {branch}, leaf {leaf}.",
+
   "place.memtable": "Memtable",
   "place.rows": "Row cache",
   "place.frozen": "Frozen memtable",
@@ -131,7 +140,6 @@ export const later = {
   "lane.downs": "{nodes} are down",
   "lane.ups": "{nodes} are back",
 
-  "verdict.badShort": "{checker} violated",
 
   "requests.count.one": "{count} so far",
   "requests.count.other": "{count} so far, newest first",
@@ -192,8 +200,8 @@ export const later = {
   "figure.promises": "asks for promises",
   "figure.tally": "Tally",
   "figure.ballot": "ballot {ballot}",
-  "figure.synced": "distinct nodes synced",
-  "figure.answered": "distinct nodes answered",
+  "figure.synced": "nodes synced",
+  "figure.answered": "nodes answered",
   "figure.votesOf": "{votes} of {needed}",
   "figure.votesDone": "{votes} of {needed}: done",
   "figure.votesAfter": "{votes}, after the answer",

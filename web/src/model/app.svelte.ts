@@ -393,11 +393,10 @@ class PageApp implements App {
     this.#toSimulated();
     const generation = this.#generation;
     this.#view = "cluster";
-    this.#draft = { ...this.#draft, through: 0, r: null, w: null };
     try {
       const { Lessons } = await import("./lessons/lessons.svelte.ts");
       if (generation !== this.#generation) return;
-      this.#lessons ??= new Lessons(this.#simulated, (open, done) => this.#onLesson(open, done));
+      this.#lessons ??= new Lessons(this.#simulated, (open, done) => this.#onLesson(open, done), (part) => this.actions.setDraft(part));
     } catch {
       if (generation !== this.#generation) return;
       if (!this.#simulated.hasBegun) this.#open(DEFAULT_WORLD);

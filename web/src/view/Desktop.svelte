@@ -30,7 +30,10 @@
     ...(ui.isShort ? [{ id: "time" as const, name: t("time.label") }] : []),
   ]);
   const isLecture = $derived(ui.isLecture && !ui.isShort);
-  const tab = $derived(tabs.some((one) => one.id === ui.tab) ? ui.tab : "key");
+  const isNarrow = $derived(ui.isNarrow || (scene.lesson !== null && ui.isLowForLesson && !isLecture));
+  /** A lesson that selects a node is about its inside. */
+  const usualTab = $derived(scene.lesson !== null && scene.selectedNode !== null ? "node" : "key");
+  const tab = $derived(tabs.some((one) => one.id === ui.tab) ? ui.tab : usualTab);
   const notPossible = $derived(scene.trouble && isPassing(scene.trouble) ? scene.trouble : null);
 </script>
 
@@ -42,7 +45,7 @@
   {#if scene.selectedNode === null}<NoNode />{:else}{#await import("./node/NodeColumn.svelte") then { default: NodeColumn }}<NodeColumn />{:catch}<PartMissing />{/await}{/if}
 {/snippet}
 
-<div class="app" class:narrow={ui.isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null} class:twofold={isTwofold}>
+<div class="app" class:narrow={isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null} class:twofold={isTwofold}>
   <Header />
   <main class="main" class:request={isRequest}>
     {#if isRequest}
@@ -60,7 +63,7 @@
   {#if isTwofold}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="right" aria-label={t("compare.hand")} tabindex="0">{#await import("./compare/BothHands.svelte") then { default: BothHands }}<BothHands />{:catch}<PartMissing />{/await}</aside>
-  {:else if !ui.isNarrow}
+  {:else if !isNarrow}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="left" aria-label={t(isRequest ? "requests.title" : "sheet.key")} tabindex="0">{@render keyColumn()}</aside>
     {#if !isRequest}
@@ -83,8 +86,10 @@
           {#await import("./dock/TimeLanes.svelte") then { default: TimeLanes }}<TimeLanes />{:catch}<PartMissing />{/await}
         {:else}
           <h1 class="hidden-text">{t("sheet.cluster")}</h1>
-          {#if scene.mode === "simulated" && (scene.picture?.nodes.length ?? 0) <= 12}<Matrix />{/if}
-          <section class="quorum"><Quorum /></section>
+          <div class="instruments">
+            {#if scene.mode === "simulated" && (scene.picture?.nodes.length ?? 0) <= 12}<div class="matrix"><Matrix /></div>{/if}
+            <Quorum />
+          </div>
           {#if scene.mode === "simulated"}<section><FaultKeys isRoomy /></section>{/if}
         {/if}
       </div>
@@ -189,9 +194,14 @@
     overflow: hidden auto;
     padding: 16px 24px;
   }
-  .quorum {
+  .matrix {
+    flex: 1;
+  }
+  .instruments {
     display: flex;
-    justify-content: flex-end;
+    flex-wrap: wrap;
+    gap: 12px;
+    justify-content: space-between;
   }
   /* What is shown is the last that came: only the clock still speaks. */
   .lost .main,

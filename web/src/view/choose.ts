@@ -10,7 +10,7 @@ export function chooseNode({ scene, actions, say }: ViewContext, node: number): 
     return false;
   }
   actions.selectNode(node);
-  say(t("say.selected", { node: nameIn(scene, node), state: stateName(summary.state) }));
+  say(t("say.selected", { node: nameIn(scene, node), state: stateName(summary) }));
   return true;
 }
 

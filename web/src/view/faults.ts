@@ -18,7 +18,10 @@ const SLOW_MS = 40;
 const LOSS_PERMILLE = 300;
 
 export function faultsOf(view: ViewContext): Fault[] {
-  const { scene, actions, say } = view;
+  return [...nodeFaults(view), ...networkFaults(view)];
+}
+
+function nodeFaults({ scene, actions, say }: ViewContext): Fault[] {
   const node = scene.selectedNode;
   const picture = scene.picture;
   const summary = node === null ? undefined : picture?.nodes[node];
@@ -30,7 +33,7 @@ export function faultsOf(view: ViewContext): Fault[] {
   const down = !summary.isRunning;
   const isCut = picture.cuts.some(([from, to]) => from === node || to === node);
   const [slow, loss] = [summary.slowMs > 0, summary.lossPermille > 0];
-  const faults: Fault[] = [
+  return [
     {
       id: "crash",
       label: t(down ? "faults.revive" : "faults.crash"),
@@ -72,24 +75,24 @@ export function faultsOf(view: ViewContext): Fault[] {
       },
     },
   ];
-  if (picture.nodes.length > 1) {
-    const hasCuts = picture.cuts.length > 0;
-    faults.push({
-      id: "halves",
-      label: t(hasCuts ? "faults.healAll" : "faults.halves"),
-      cap: "⇧C",
-      shortcut: "Shift+C",
-      act: () => {
-        if (hasCuts) {
-          actions.healAll();
-          say(t("say.healAll"));
-        } else {
-          cutInTwo(view, halvesAround(node, picture.nodes.length));
-        }
-      },
-    });
+}
+
+function networkFaults(view: ViewContext): Fault[] {
+  const { scene, actions, say } = view;
+  const { picture } = scene;
+  if (picture === null || picture.nodes.length < 2) {
+    return [];
   }
-  return faults;
+  const hasCuts = picture.cuts.length > 0;
+  const act = (): void => {
+    if (hasCuts) {
+      actions.healAll();
+      say(t("say.healAll"));
+    } else {
+      cutInTwo(view, halvesAround(scene.selectedNode ?? 0, picture.nodes.length));
+    }
+  };
+  return [{ id: "halves", label: t(hasCuts ? "faults.healAll" : "faults.halves"), cap: "⇧C", shortcut: "Shift+C", act }];
 }
 
 export function cutInTwo({ scene, actions, say }: ViewContext, { one, other }: Halves): void {

@@ -49,8 +49,10 @@ export function healthOf(nodes: readonly NodeSummary[]): { text: string; icon: "
   };
 }
 
-export function stateName(state: NodeState): string {
-  return lookUp(`state.${state}`, "state.up");
+export function stateName(node: NodeSummary): string {
+  if (hasLeft(node)) return t("state.left");
+  if (node.state === "joining" && !node.isRunning) return t("state.unstarted");
+  return lookUp(`state.${node.state}`, "state.up");
 }
 
 /** What is known of a node that is not simply up, and by whom: it stops first, is suspected then, and is Down when enough have said so. */
@@ -58,16 +60,16 @@ export function standingWords(scene: Scene, node: NodeSummary, index: number): s
   const reporters = list(namesIn(scene, node.reporters));
   switch (node.state) {
     case "down":
-      return reporters === "" ? stateName("down") : t("state.downBy", { reporters });
+      return reporters === "" ? stateName(node) : t("state.downBy", { reporters });
     case "stopped": {
       if (hasLeft(node)) return t("state.left");
       const suspects = (scene.picture?.suspicions ?? []).filter((one) => one.of === index && one.own).map((one) => one.by);
       return suspects.length === 0 ? t("state.stoppedUnknown") : t("state.stoppedSuspected", { suspects: list(namesIn(scene, suspects)) });
     }
     case "suspect":
-      return `${stateName(node.state)}, ${t("node.reports", { count: node.reporters.length, needed: node.reportersNeeded })}`;
+      return `${stateName(node)}, ${t("node.reports", { count: node.reporters.length, needed: node.reportersNeeded })}`;
     default:
-      return stateName(node.state);
+      return stateName(node);
   }
 }
 
@@ -113,4 +115,9 @@ export function bare(value: number, digits: number): string {
 
 export function shortDigest(digest: string): string {
   return (digest.slice(0, 12).match(/.{1,4}/g) ?? []).join(" ");
+}
+
+/** What a checker found, in words. Faults that the page offers can lose writes; the other checkers find bugs of the store. */
+export function brokenPromise(checker: string): string {
+  return t(checker === "C2" || checker === "C7" ? "verdict.lost" : "verdict.broken");
 }

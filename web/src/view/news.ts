@@ -2,7 +2,7 @@
 import { list, t } from "../messages/index.svelte.ts";
 import type { News } from "../model/news.ts";
 import type { Scene } from "../model/scene.ts";
-import { nameIn, namesIn } from "./names.ts";
+import { brokenPromise, nameIn, namesIn } from "./names.ts";
 
 export function sentenceOf(scene: Scene, news: News): string {
   switch (news.kind) {
@@ -23,6 +23,6 @@ export function sentenceOf(scene: Scene, news: News): string {
     case "connectionBack":
       return t("say.connectionBack", { address: news.address });
     case "violation":
-      return t("say.violation", { checker: news.checker });
+      return brokenPromise(news.checker);
   }
 }

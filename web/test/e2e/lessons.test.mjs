@@ -14,6 +14,19 @@ async function hurry(page) {
   await act(page, "setSpeed", 100);
 }
 
+/** The hash tree is in sight. If it differs, one branch and one leaf are marked. */
+async function checkTree(page, differs) {
+  const tree = page.locator(`[data-tree=${differs ? "differs" : "same"}]`);
+  await tree.locator("[data-level]").first().waitFor();
+  assert.deepEqual(await tree.locator(".differs[data-level]").evaluateAll((all) => all.map((one) => one.dataset.level)), differs ? ["branches", "leaves"] : []);
+  const isInSight = await tree.locator("svg").evaluate((svg) => {
+    const { x, y, width, height } = svg.getBoundingClientRect();
+    return svg.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+  });
+  assert(isInSight);
+  if (differs) assert.deepEqual(await violations(page), []);
+}
+
 /** Plays the open lesson to its end with the controls that a reader has. */
 async function play(page, name, predictsLast) {
   const { steps } = (await sceneOf(page)).lesson;
@@ -39,6 +52,11 @@ async function play(page, name, predictsLast) {
     const text = await panel.innerText();
     assert.doesNotMatch(text, /\{\w+\}/, name);
     if (prediction !== null) assert.match(text, prediction === result.truth ? /You were right|맞았어요/ : /You said|예상:/, name);
+    if (name === "repair" && step > 0) await checkTree(page, step === 1);
+    if (name === "promise" && step === 0) {
+      await page.getByText(/^(A write was lost|쓰기 유실)$/).first().waitFor();
+      assert.equal(await page.getByText("on its way", { exact: true }).count(), 0);
+    }
     if (step + 1 < steps) await panel.locator("[data-act=next]").click();
   }
 }
@@ -90,6 +108,7 @@ describe("an open lesson", { timeout: HANG_MS }, () => {
       await page.locator("[data-act=next]").waitFor();
       assert.deepEqual(await violations(page), [], "answered");
       assert.equal(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), true, "scrolls sideways");
+      assert((await page.locator("[data-fault], #tab-members").count()) > 0, "faults are beside the ring or under a tab");
       await close();
     });
   }
@@ -148,6 +167,10 @@ describe("a read that misses the last write", { timeout: HANG_MS }, () => {
     assert.deepEqual([old?.received.values, old?.received.newest], [["old"], ["new"]]);
     await act(page, "follow", old.number);
     assert.match(await page.locator("[data-received=old]").innerText(), /received: old\s+Old: the cluster already had: new/);
+    // The figure shows the lesson's R 1 and W 1, until they are changed there.
+    assert.match(await page.locator("[data-meaning]").innerText(), /may miss/);
+    await page.getByRole("group", { name: "Quorum of the keyspace" }).getByLabel("Acks that a write waits for, W").selectOption("3");
+    await page.locator("[data-meaning]", { hasText: "A read sees" }).waitFor();
     await close();
   });
 });

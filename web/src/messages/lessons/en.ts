@@ -5,6 +5,7 @@ export const words: LessonWords = {
   frame: {
     number: "Lesson {number} of {count}",
     step: "Step {step} of {steps}",
+    predict: "Choose an answer, then run it.",
     run: "Run it",
     show: "Show me",
     next: "Next",
@@ -19,7 +20,7 @@ export const words: LessonWords = {
     opening: "Preparing the cluster",
     running: "Watch the ring: this is the real store at work.",
     right: "You were right.",
-    wrong: "You said: {said}.",
+    wrong: "Not quite. You said: {said}.",
     playing: "You are on your own now. Do what you like with the cluster.",
     unexpected: "The cluster did something else than this lesson expects, so its last sentence would not be true here.",
   },
@@ -44,7 +45,7 @@ export const words: LessonWords = {
       title: "The sixth node",
       steps: [
         {
-          say: "Five servers, called nodes, share the data. The ring is cut into 64 partitions, and each key belongs to one. Every partition is kept by three nodes. Now a sixth node, f, joins.",
+          say: "Five servers, called nodes, share the data. The ring is cut into 64 partitions, and a key's hash picks one. Every partition is kept by three nodes. Now a sixth node, f, joins.",
           ask: "How much of the data has to move?",
           choices: ["About a sixth", "About half", "Nearly all"],
           close: "{percent}% moved ({moved} of {all} copies), all of it to f. If the node were simply the hash modulo the number of nodes, {modulo}% would have moved.",
@@ -70,7 +71,7 @@ export const words: LessonWords = {
           ask: "Can “milk” still be read?",
           choices: ["Yes", "No"],
           close: "{gone} of 3 copies are out of reach, and the client still received “{value}”.",
-          more: "Kill the third owner, d, and read again.",
+          more: "Try it: select the third owner, d, crash it, and send a get.",
         },
       ],
     },
@@ -78,7 +79,7 @@ export const words: LessonWords = {
       title: "Quorum",
       steps: [
         {
-          say: "Owner b is slow: each of its messages takes 100 ms longer. A write goes to all three owners. With W 2 the client has its answer as soon as two of them have stored it.",
+          say: "Owner b is slow: each of its messages takes 100 ms longer. A write goes to all three owners. The client gets its answer as soon as W of them have stored it: that is the quorum. Here W is 2.",
           ask: "How long does the write take?",
           choices: ["About 1 ms", "About 100 ms", "About 200 ms"],
           close: "{ms} ms. {nodes} were enough, so nobody waited for b.",
@@ -181,10 +182,14 @@ export const words: LessonWords = {
           close: "{nodes} keeps the hint for b.",
         },
         {
-          say: "Now c loses its whole disk, and the hint with it. Then b comes back. Nobody reads this key.",
+          say: "Now c loses its whole disk, and the hint with it. Then b comes back. Each owner keeps a tree of hashes over the keys of a partition, a Merkle tree.",
+          close: "The trees of b and {other} differ at the root, in {branches} of {all} branches, and there in {leaves} of {all} leaves. That leaf holds the cart.",
+        },
+        {
+          say: "Time is paused. b still has the old value, and no hint is left. Now time goes on, and nobody reads this key.",
           ask: "Who notices that b lacks the last write?",
           choices: ["Nobody", "The next reader", "The nodes themselves"],
-          close: "b has “{value}”, though nobody read it. Owners compare hashes of their partitions (Merkle trees) and send only what differs.",
+          close: "b has “{value}”, though nobody read it. Owners compare their trees from the root down and send only what differs. The roots are equal again.",
         },
       ],
     },

@@ -10,7 +10,7 @@ export interface StepWords {
 }
 
 type Frame =
-  | "number" | "step" | "run" | "show" | "next" | "nextLesson" | "end" | "back" | "again" | "repeat" | "close" | "list" | "done"
+  | "number" | "step" | "predict" | "run" | "show" | "next" | "nextLesson" | "end" | "back" | "again" | "repeat" | "close" | "list" | "done"
   | "opening" | "running" | "right" | "wrong" | "playing" | "unexpected";
 
 export interface LessonWords {

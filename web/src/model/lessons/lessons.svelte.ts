@@ -7,7 +7,7 @@
 import type { Goal, LookedUp, Reproduction } from "../../engine/protocol.ts";
 import type { Link } from "../link.ts";
 import { LESSON_NAMES, type LessonName } from "../lesson-names.ts";
-import type { LessonScene, Scene } from "../scene.ts";
+import type { Actions, LessonScene, Scene } from "../scene.ts";
 import type { Beginning } from "../simulated.svelte.ts";
 import { copies, quorum, ring, server } from "./beginning.ts";
 import { bloom } from "./storage.ts";
@@ -38,6 +38,7 @@ export class Lessons {
   readonly #world: World;
   /** Lets the page remember which lesson is open, and which are done. */
   readonly #onChange: (open: LessonName | null, done: LessonName | null) => void;
+  readonly #setDraft: Actions["setDraft"];
   #name: LessonName = "server";
   #step = 0;
   /** Where each step begins, as soon as that is known. */
@@ -45,9 +46,10 @@ export class Lessons {
   /** Counts what was asked for: what was begun for something earlier is dropped. */
   #turn = 0;
 
-  constructor(world: World, onChange: (open: LessonName | null, done: LessonName | null) => void) {
+  constructor(world: World, onChange: (open: LessonName | null, done: LessonName | null) => void, setDraft: Actions["setDraft"]) {
     this.#world = world;
     this.#onChange = onChange;
+    this.#setDraft = setDraft;
   }
 
   async open(name: LessonName): Promise<void> {
@@ -59,6 +61,7 @@ export class Lessons {
 
   close(): void {
     this.#turn += 1;
+    if (this.shown !== null && this.shown.phase !== "playing") this.#setDraft(draftOf([]));
     this.shown = null;
     this.#onChange(null, null);
   }
@@ -137,6 +140,7 @@ export class Lessons {
     const turn = ++this.#turn;
     this.#step = index;
     this.#show("opening", null);
+    this.#setDraft(draftOf(this.#lesson.slice(0, index + 1)));
     if (!(await this.#goTo(index, turn))) return;
     this.#show("asked", null);
   }
@@ -180,6 +184,13 @@ export class Lessons {
       downs: marks.flatMap((mark) => (mark.kind === "down" && mark.atUs >= sinceUs ? [mark] : [])),
     };
   }
+}
+
+/** The node, R and W of the last requests of these steps, so that the page shows the numbers that the lesson speaks of. */
+function draftOf(steps: Lesson): Partial<Scene["draft"]> {
+  const asks = steps.flatMap(({ moves }) => moves.flatMap(({ ask }) => ask ?? [])).reverse();
+  const last = (verb: string): Move["ask"] => asks.find((ask) => ask.verb === verb);
+  return { through: asks[0]?.through ?? 0, r: last("get")?.r ?? null, w: last("put")?.w ?? null };
 }
 
 /** A link as the page's own; `start` is the moment that it leads to. */

@@ -129,9 +129,24 @@ export const repair: Lesson = [
   },
   {
     node: B,
+    // It ends after b has rebuilt its trees, and before the owners next compare them.
+    moves: [wipe(0, C), start(500, B), wait(100)],
+    look: (seen) => {
+      const tree = seen.inside?.tree;
+      if (tree === undefined || tree.partition !== seen.key?.partition || hasB(seen) || keepersOf(seen).length > 0) return null;
+      const [branches, leaves] = [tree.branches, tree.leaves].map((level) => level.filter((state) => state === "differs").length);
+      return branches === 1 && leaves === 1 ? { truth: null, facts: { other: { nodes: [tree.other] }, branches, leaves, all: tree.branches.length } } : null;
+    },
+  },
+  {
+    node: B,
     says: 2,
-    moves: [wipe(0, C), start(500, B), wait(8_000)],
-    look: (seen) => (seen.requests.length > 0 ? null : { truth: hasB(seen) ? 2 : 0, facts: { value: seen.key?.siblings[0]?.value ?? "" } }),
+    moves: [wait(8_000)],
+    look: (seen) => {
+      const tree = seen.inside?.tree;
+      if (seen.requests.length > 0 || tree === undefined) return null;
+      return { truth: hasB(seen) && tree.root === tree.otherRoot ? 2 : 0, facts: { value: seen.key?.siblings[0]?.value ?? "" } };
+    },
   },
 ];
 

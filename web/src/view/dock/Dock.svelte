@@ -42,7 +42,7 @@
     flex: none;
   }
   .lesson {
-    --lesson-left: calc(var(--left) - 24px);
+    --lesson-left: max(168px, var(--left) - 24px);
     height: var(--lesson-height, 152px);
     padding: 4px 24px 8px;
   }

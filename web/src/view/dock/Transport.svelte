@@ -40,7 +40,8 @@
   </div>
   <span class="t20 b clock">{live ? wallClock(live.wallMs) : clock(scene.nowUs)}</span>
   {#if live}
-    <span class="m">{t("time.liveRate", { rate: Math.round(live.eventsPerSecond), sample: number(live.sampledOneIn) })}</span>
+    {@const rate = Math.round(live.eventsPerSecond)}
+    <span class="m">{live.sampledOneIn > 1 ? t("time.liveSample", { rate, sample: number(live.sampledOneIn) }) : t("time.liveRate", { rate })}</span>
     <span class="grow"></span>
     <span class="m">{t("time.delay")} <span class="c-ink">{t("time.clock", { seconds: decimal(live.lastEventMs / 1000, 1) })}</span></span>
   {:else}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { t, tn } from "../../messages/index.svelte.ts";
   import { useView } from "../context.ts";
-  import { clock, healthOf } from "../names.ts";
+  import { brokenPromise, clock, healthOf } from "../names.ts";
   import Icon from "../parts/Icon.svelte";
 
   const { scene } = useView();
@@ -27,7 +27,8 @@
     {#if scene.live}<span>{t("health.keys", { count: scene.live.keys })}</span>{/if}
     <span class="last">{t("health.checkers")}</span>
   {:else if violation}
-    <span class="chk whole c-down"><Icon name="down" role="down" />{t("verdict.bad", { checker: violation.checker, clock: clock(violation.atUs), text: violation.text })}</span>
+    <span class="chk c-down b"><Icon name="down" role="down" />{brokenPromise(violation.checker)}</span>
+    <span class="whole">{t("verdict.bad", { checker: violation.checker, clock: clock(violation.atUs), text: violation.text })}</span>
   {:else if verdict}
     <span class="chk"><Icon name="check" role="ink" /><b>{t("verdict.good")}</b></span>
     {#if verdict.isLossJudged}

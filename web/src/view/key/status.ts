@@ -23,7 +23,8 @@ export function statusOf(scene: Scene, key: KeyPicture, step: WalkStep, request:
   }
   const leg = request?.legs.find((one) => one.node === step.node && one.role === "owner");
   const hasVoted = request?.verb !== "get" && request?.votes.some((vote) => vote.node === step.node && !vote.hinted) === true;
-  const isUnderWay = leg !== undefined && isOpen(leg);
+  // A leg whose message was lost stays open for ever.
+  const isUnderWay = leg !== undefined && isOpen(leg) && (request?.outcome === "running" || leg.reachedUs !== null || scene.flights.some((flight) => flight.to === step.node && flight.request === request?.number));
   // Down for the others, but not for the one who asked it: each side of a cut believes that of the other.
   const node = scene.picture?.nodes[step.node];
   if (isDown(node?.state) && !(hasVoted && node?.isRunning === true)) {

@@ -7,6 +7,7 @@
   import type { LessonResult, LessonScene } from "../../model/scene.ts";
   import { useView } from "../context.ts";
   import { namesIn } from "../names.ts";
+  import HashTree from "../node/HashTree.svelte";
   import Icon from "../parts/Icon.svelte";
 
   let { lesson, isStacked = false }: { lesson: LessonScene; isStacked?: boolean } = $props();
@@ -86,25 +87,33 @@
           {/each}
         </fieldset>
       {/if}
-      {#if lesson.phase === "asked"}
-        <button type="button" class="primary" data-act="run" onclick={() => actions.lesson({ kind: "run" })}>{frame(step.ask === undefined ? "show" : "run")}</button>
-      {/if}
     </div>
     <div class="came-out">
+      <!-- In a sheet the node is under another tab. -->
+      {#if isStacked && lesson.name === "repair" && lesson.phase !== "asked" && scene.nodePicture?.tree && scene.selectedNode !== null}<HashTree tree={scene.nodePicture.tree} node={scene.selectedNode} />{/if}
       {#if isOver}
         <p>
           {#if lesson.prediction !== null}<b class="b">{isRight ? frame("right") : frame("wrong", { said: step.choices?.[lesson.prediction] ?? "" })}</b>{/if}
-          <span class="tick"><Icon name="check" role="owner" size={14} /></span> {closing}
+          {#if isRight || lesson.prediction === null}<span class="tick"><Icon name="check" role="owner" size={14} /></span>{/if}
+          {closing}
         </p>
         {#if step.more !== undefined}<p class="m">{step.more}</p>{/if}
       {:else if lesson.phase === "unexpected"}
         <p class="c-hint">{frame("unexpected")}</p>
       {:else if lesson.phase === "playing"}
         <p>{frame("playing")}</p>
+      {:else if lesson.phase === "asked" && step.ask !== undefined && !isStacked}
+        <p class="m">{frame("predict")}</p>
       {:else if isRunning}
         <p class="m">{frame(lesson.phase === "opening" ? "opening" : "running")}</p>
       {/if}
       <div class="buttons" bind:this={buttons}>
+        {#if lesson.phase === "asked"}
+          <button type="button" class="primary" data-act="run" onclick={() => actions.lesson({ kind: "run" })}>{frame(step.ask === undefined ? "show" : "run")}</button>
+        {:else if isRunning}
+          <!-- It keeps its place, so that a double click does not hit "Back". -->
+          <button type="button" class="primary" disabled>{frame(step.ask === undefined ? "show" : "run")}</button>
+        {/if}
         {#if isOver}
           <button type="button" class="primary" data-act="next" onclick={() => actions.lesson({ kind: isLast ? "close" : "next" })}>{frame(isLast ? "end" : isLastStep ? "nextLesson" : "next")}</button>
         {/if}
@@ -184,8 +193,8 @@
     display: inline-block;
     vertical-align: -1px;
   }
-  .asked .primary {
-    margin: 8px 0 2px 2px;
+  .primary:disabled {
+    opacity: 0.4;
   }
   .came {
     font-weight: 600;

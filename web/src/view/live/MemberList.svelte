@@ -17,7 +17,7 @@
     <li class="row">
       <Icon name={isDown(node.state) ? "down" : node.state === "suspect" ? "unknown" : "check"} role={bad ? "down" : "ink"} size={14} />
       <button type="button" class="b" aria-pressed={scene.selectedNode === index} onclick={() => chooseNode(view, index)}>{nameIn(scene, index)}</button>
-      <span class={bad ? "c-down" : "m"}>{scene.mode === "live" && !bad && node.listen ? node.listen : stateName(node.state)}</span>
+      <span class={bad ? "c-down" : "m"}>{scene.mode === "live" && !bad && node.listen ? node.listen : stateName(node)}</span>
       <span>{scene.live ? number(Math.round(scene.live.writesPerSecond[index] ?? 0)) : number(node.partitions)}</span>
     </li>
   {/each}

@@ -5,6 +5,7 @@
   import { useView } from "../context.ts";
   import { hasLeft, nameIn, stateName } from "../names.ts";
   import CommitLog from "./CommitLog.svelte";
+  import HashTree from "./HashTree.svelte";
   import Memtable from "./Memtable.svelte";
   import MoreToTry from "./MoreToTry.svelte";
   import NoNode from "./NoNode.svelte";
@@ -18,6 +19,8 @@
   const summary = $derived(scene.selectedNode === null ? null : (scene.picture?.nodes[scene.selectedNode] ?? null));
   const inside = $derived(scene.nodePicture);
   const shard = $derived(inside?.shards[Math.min(chosen, inside.shards.length - 1)] ?? null);
+  /** The lesson about trees shows the tree first, so that nobody has to scroll to it. */
+  const isTreeFirst = $derived(scene.lesson?.name === "repair");
   /** The followed put has just been synced here. */
   const isFresh = $derived.by(() => {
     const request = scene.requests.find((one) => one.number === scene.followed);
@@ -30,7 +33,7 @@
   {#if scene.selectedNode !== null && summary}
     <div class="head">
       <h1>{t("node.title", { node: nameIn(scene, scene.selectedNode) })}</h1>
-      <span class="m t12">{t("inside.facts", { state: hasLeft(summary) ? t("state.left") : stateName(summary.state), count: summary.partitions, total: scene.picture?.owners.length ?? 0 })}</span>
+      <span class="m t12">{t("inside.facts", { state: stateName(summary), count: summary.partitions, total: scene.picture?.owners.length ?? 0 })}</span>
     </div>
     {#if inside && inside.shards.length > 1}
       <div class="shards t12" role="group" aria-label={t("inside.shards")}>
@@ -40,6 +43,7 @@
       </div>
     {/if}
     {#if inside && shard && width > 0}
+      {#if inside.tree && isTreeFirst}<HashTree tree={inside.tree} node={scene.selectedNode} />{/if}
       <CommitLog log={shard.log} {width} {isFresh} />
       <Memtable memtable={shard.memtable} {width} />
       <Tables {shard} {width} keyName={scene.selectedKey} />
@@ -49,6 +53,7 @@
         <p class="t12 m none">{t("inside.noRead")}</p>
       {/if}
       <Repair node={inside} {width} />
+      {#if inside.tree && !isTreeFirst}<HashTree tree={inside.tree} node={scene.selectedNode} />{/if}
     {:else}
       <p class="m none">{t(summary.isRunning ? "inside.waiting" : hasLeft(summary) ? "inside.left" : summary.state === "joining" ? "inside.unstarted" : "inside.stopped")}</p>
     {/if}

@@ -13,9 +13,6 @@
     }
     const level = step.level ?? 0;
     const runs = runCounts[level] ?? 1;
-    if (step.answer === "notReached") {
-      return runs > 1 ? `L${String(level)}.${String(step.run ?? 0)}` : `L${String(level)}`;
-    }
     return runs > 1 ? t("place.tableRun", { level, run: runs - (step.run ?? 0) }) : t("place.table", { level });
   }
 

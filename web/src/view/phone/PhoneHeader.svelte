@@ -2,7 +2,7 @@
   import { languages, shown } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
-  import { healthOf } from "../names.ts";
+  import { brokenPromise, healthOf } from "../names.ts";
   import Icon from "../parts/Icon.svelte";
   import Logo from "../parts/Logo.svelte";
   import { ui } from "../ui.svelte.ts";
@@ -43,7 +43,7 @@
   {#if scene.mode === "live" && nodes.length > 0}
     <span class="chk t12" class:c-down={scene.live?.status === "lost"}><Icon name={health.icon} role={health.isGood ? "ink" : "down"} size={14} />{health.text}</span>
   {:else if violation}
-    <span class="chk t12 c-down"><Icon name="down" role="down" size={14} />{t("verdict.badShort", { checker: violation.checker })}</span>
+    <span class="chk t12 c-down"><Icon name="down" role="down" size={14} />{brokenPromise(violation.checker)}</span>
   {:else if scene.mode === "simulated" && scene.verdict}
     <span class="chk t12"><Icon name="check" role="ink" size={14} />{t("verdict.good")}</span>
   {/if}

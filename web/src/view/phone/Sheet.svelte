@@ -113,6 +113,9 @@
     z-index: 4;
     container-type: inline-size;
   }
+  .panel :global(.kbd) {
+    display: none;
+  }
   .panel :global(.ul),
   .panel :global(.look) {
     min-height: 44px;

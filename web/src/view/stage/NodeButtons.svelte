@@ -21,7 +21,7 @@
 
   function nameOf(index: number): string {
     const node = nodes[index];
-    const holes = { node: nameIn(scene, index), state: node === undefined ? "" : stateName(node.state) };
+    const holes = { node: nameIn(scene, index), state: node === undefined ? "" : stateName(node) };
     return node !== undefined && node.hints > 0 ? tn("node.buttonHints", node.hints, holes) : t("node.button", holes);
   }
 

@@ -15,8 +15,10 @@
   const half = $derived(isRoomy ? 24 : 20);
   const SEATS_MAX = 7;
   const RULES = ["siblings", "lww", "strong"] as const;
-  const space = $derived(scene.picture?.keyspace ?? { n: 3, r: 2, w: 2, resolve: "siblings" as const });
-  const rule = $derived(ruleOf(space));
+  const keyspace = $derived(scene.picture?.keyspace ?? { n: 3, r: 2, w: 2, resolve: "siblings" as const });
+  const rule = $derived(ruleOf(keyspace));
+  /** The next request uses the composer's R and W, if it has its own. */
+  const space = $derived(scene.mode === "live" || rule === "strong" ? keyspace : { n: keyspace.n, r: scene.draft.r ?? keyspace.r, w: scene.draft.w ?? keyspace.w });
   const gap = $derived(seatGap(space.n));
   const seats = $derived(Math.min(space.n, SEATS_MAX));
   const meets = $derived(space.r + space.w > space.n);
@@ -36,6 +38,7 @@
   function set(part: "n" | "r" | "w", value: number): void {
     const next = { n: space.n, r: space.r, w: space.w, [part]: value };
     if (actions.setKeyspace({ [part]: value })) {
+      if (part !== "n") actions.setDraft({ [part]: null });
       say(t("say.keyspace", next));
     }
   }

@@ -101,6 +101,8 @@
   const busy = $derived(walk?.stops.map((stop) => stop.angle) ?? []);
   /** The sentences of the matrix stand level with the ring's upper left. */
   const isWalkNear = $derived(busy.some((angle) => (angle % 360) > 245 && (angle % 360) < 325));
+  /** Without a cluster, the error message takes the place of the nodes. */
+  const hasNodes = $derived(scene.picture !== null || scene.trouble === null);
   const canCut = $derived(scene.mode === "simulated" && scene.picture !== null && !isCompact);
 
   function place(event: PointerEvent): Point {
@@ -159,7 +161,7 @@
       <Dial {layout} />
       {#if walk && !walk.isFanned}<WalkArcs {layout} {walk} {owners} step={360 / partitions} />{/if}
       <DialMarks {layout} {numerals} {held} {busy} />
-      <Links {layout} {points} part="mesh" />
+      {#if hasNodes}<Links {layout} {points} part="mesh" />{/if}
       {#if walk && key}{#key scene.selectedKey}<Walk {layout} {walk} {routes} {key} />{/key}{/if}
       <Links {layout} {points} part="marks" />
       {#if drag}<line x1={drag.from.x} y1={drag.from.y} x2={drag.to.x} y2={drag.to.y} stroke="var(--down)" stroke-width="1.4" stroke-dasharray="5 4" />{/if}
@@ -167,7 +169,7 @@
     <!-- Pointing at the stage is a second way to what the buttons and keys do. -->
     <div class="layer" role="presentation" onpointerdown={onDown} onpointermove={onMove} onpointerup={onUp} onpointercancel={() => (drag = null)}></div>
     <div class="pass"><Messages bind:this={messages} {layout} {points} /></div>
-    <svg class="layer pass" {width} {height} aria-hidden="true"><Stations {layout} {points} {busy} taken={walk?.taken ?? []} held={visited} {lines} /></svg>
+    {#if hasNodes}<svg class="layer pass" {width} {height} aria-hidden="true"><Stations {layout} {points} {busy} taken={walk?.taken ?? []} held={visited} {lines} /></svg>{/if}
     <NodeButtons {layout} {points} />
     {#if hasCorners && scene.picture}
       {#if hasMatrix}<div class="corner matrix"><Matrix room={matrixRoom(layout, nodeCount, isWalkNear)} /></div>{/if}

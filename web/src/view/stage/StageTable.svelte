@@ -28,7 +28,7 @@
       {#each nodes as node, index (node.name)}
         <tr class:on={scene.selectedNode === index}>
           <th scope="row"><button type="button" class="ul b" aria-pressed={scene.selectedNode === index} onclick={() => chooseNode(view, index)}>{nameIn(scene, index)}</button></th>
-          <td>{stateName(node.state)}</td>
+          <td>{stateName(node)}</td>
           <td class="r">{number(node.partitions)}</td>
           <td class="r">{number(node.keys)}</td>
           <td class="r">{number(node.hints)}</td>

@@ -53,7 +53,7 @@
       said.push({ text: t("stage.coordinator"), look: "b c-ink" });
     }
     if (node.state !== "up") {
-      said.push({ text: nodes.length > THINNED_MIN ? stateName(node.state) : standingWords(scene, node, index), look: node.state === "down" || node.state === "suspect" ? "c-down" : "c-muted" });
+      said.push({ text: nodes.length > THINNED_MIN ? stateName(node) : standingWords(scene, node, index), look: node.state === "down" || node.state === "suspect" ? "c-down" : "c-muted" });
     } else if (isBeyond(index)) {
       said.push({ text: t("stage.beyond"), look: "c-muted" });
     }
