@@ -129,6 +129,10 @@ pub fn run(o: &Opt) -> Report {
             Conn { s, node, out: vec![], off: 0, inb: vec![], pos: 0, pending: 0, t0: start, due: start }
         })
         .collect();
+    if tls.is_some() {
+        // An empty line tells the harness that the handshakes are over.
+        println!();
+    }
     let mut hist = hdrhistogram::Histogram::<u64>::new_with_bounds(1, 120_000_000, 3).unwrap();
     let mut errs: HashMap<String, u64> = HashMap::new();
     let (mut ops, mut misses, mut issued) = (0u64, 0u64, 0u64);
