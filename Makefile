@@ -85,14 +85,14 @@ publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-
 # musl, because a static glibc still loads shared libraries to look up host names.
 STATIC := $(shell uname -m)-unknown-linux-musl
 .PHONY: dist dist-check
-dist: web ## A static Linux binary with the page, a tarball, a .deb and the context of an image, into target/dist
+dist: web ## A static Linux binary with the page, a tarball, a .deb and the context of an image, into target/packages
 	tests/tools/need.sh musl dpkg-deb
 	CC_$(subst -,_,$(STATIC))=musl-gcc $(CARGO) build --profile dist --locked -p kvorum-server --target $(STATIC)
-	deploy/pack.sh target/$(STATIC)/dist/kvorum target/dist
+	deploy/pack.sh target/$(STATIC)/dist/kvorum target/packages
 dist-check: dist ## That binary in an empty root folder, and the .deb under systemd in a throw-away Debian; needs root or sudo
 	tests/tools/need.sh curl redis-cli ip debian-root
-	tests/dist/empty-root.sh target/dist/kvorum
-	tests/dist/deb.sh target/dist/kvorum_*.deb
+	tests/dist/empty-root.sh target/packages/kvorum
+	tests/dist/deb.sh target/packages/kvorum_*.deb
 
 .PHONY: soak-short soak
 soak-short: ## 300 seeds of the simulator, and 100 each with many pages, late trees, collection, and nodes that leave

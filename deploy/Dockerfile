@@ -1,4 +1,4 @@
-# make dist && docker build -t kvorum target/dist/image
+# make dist && docker build -t kvorum target/packages/image
 FROM scratch
 COPY kvorum /usr/bin/kvorum
 COPY LICENSES /LICENSES
