@@ -160,7 +160,7 @@ export const en = {
   "copy.storedAway": "stored, now away",
   "copy.same": "same",
   "copy.behind": "behind",
-  "copy.missing": "not there",
+  "copy.missing": "no value",
   "copy.skipped": "skipped",
   "copy.onItsWay": "on its way",
   "copy.unsynced": "not synced yet",

@@ -140,6 +140,8 @@ export interface LessonScene {
   number: number;
   step: number;
   steps: number;
+  /** The step shows the inside of a node. */
+  isAboutNode: boolean;
   /** `playing`: somebody did something else; `unexpected`: the cluster did not do what the closing sentence says. */
   phase: "opening" | "asked" | "running" | "answered" | "playing" | "unexpected";
   prediction: number | null;

@@ -31,8 +31,7 @@
   ]);
   const isLecture = $derived(ui.isLecture && !ui.isShort);
   const isNarrow = $derived(ui.isNarrow || (scene.lesson !== null && ui.isLowForLesson && !isLecture));
-  /** A lesson that selects a node is about its inside. */
-  const usualTab = $derived(scene.lesson !== null && scene.selectedNode !== null ? "node" : "key");
+  const usualTab = $derived(scene.lesson?.isAboutNode === true && scene.selectedNode !== null ? "node" : "key");
   const tab = $derived(tabs.some((one) => one.id === ui.tab) ? ui.tab : usualTab);
   const notPossible = $derived(scene.trouble && isPassing(scene.trouble) ? scene.trouble : null);
 </script>
@@ -76,6 +75,8 @@
       <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
       <div class="panel" id="panel" role={isRequest ? "group" : "tabpanel"} aria-labelledby={isRequest ? undefined : `tab-${tab}`} aria-label={isRequest ? t("requests.title") : undefined} tabindex="0">
         {#if isRequest || tab === "key"}
+          <!-- Lessons invite the reader to break a node and to watch the key. -->
+          {#if !isRequest && scene.lesson?.isAboutNode === false && scene.selectedNode !== null}<FaultKeys isRow />{/if}
           {@render keyColumn()}
         {:else if tab === "node"}
           {@render nodeColumn()}

@@ -113,6 +113,24 @@ describe("an open lesson", { timeout: HANG_MS }, () => {
     });
   }
 
+  it("keeps what it asks to try, and the way on, in sight in a low window", async () => {
+    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=copies`, { width: 1280, height: 720 });
+    await hurry(page);
+    for (const [shown, step, act] of [["asked", 0, "run"], ["answered", 0, "next"], ["asked", 1, "run"]]) {
+      await phase(page, shown, step);
+      await page.locator(`[data-act=${act}]`).click();
+    }
+    await phase(page, "answered", 1);
+    await page.locator("button.node").nth(3).click();
+    await page.locator("[data-fault=crash]").click();
+    await phase(page, "playing", 1);
+    await page.getByText("Then choose get and press Send.").waitFor();
+    assert.deepEqual(await violations(page), []);
+    await page.getByRole("button", { name: "Next lesson" }).click();
+    await phase(page, "asked", 0);
+    await close();
+  });
+
   it("is left to play, and goes back to its question and a step back", async () => {
     const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=copies`);
     await hurry(page);

@@ -29,7 +29,7 @@ export const words: LessonWords = {
       title: "One server",
       steps: [
         {
-          say: "This is one server with a key-value store. A shop writes what is in cart 42. Node a shows where the value goes: first into the commit log on the disk, then into the memtable in memory.",
+          say: "This server, node a, is a key-value store: put writes a value under a key, get reads it. A shop puts what is in cart 42. The value goes first into the commit log on the disk, then into the memtable, a table in memory.",
           close: "After {ms} ms the client was told “stored”: the value was on the disk by then.",
         },
         {
@@ -48,14 +48,14 @@ export const words: LessonWords = {
           say: "Five servers, called nodes, share the data. The ring is cut into 64 partitions, and a key's hash picks one. Every partition is kept by three nodes. Now a sixth node, f, joins.",
           ask: "How much of the data has to move?",
           choices: ["About a sixth", "About half", "Nearly all"],
-          close: "{percent}% moved ({moved} of {all} copies), all of it to f. If the node were simply the hash modulo the number of nodes, {modulo}% would have moved.",
-          more: "Select a node: its partitions are marked on the ring.",
+          close: "{percent}% moved ({moved} of {all} copies), all of it to f. Placing keys by hash modulo the number of nodes would have moved {modulo}%.",
+          more: "The ring shows only the first of each partition's three nodes.",
         },
         {
-          say: "Now b leaves for good. Before it ends, it hands over what it holds.",
+          say: "Now b leaves for good.",
           ask: "How much has to move this time?",
           choices: ["Only what b held", "About half", "Nearly all"],
-          close: "{moved} of {all} copies moved: those that b held, and no others. Moving little when nodes come and go is what consistent hashing is for.",
+          close: "{moved} of {all} copies moved: those that b held, and no others. Placing keys so that little moves is called consistent hashing.",
         },
       ],
     },
@@ -63,15 +63,15 @@ export const words: LessonWords = {
       title: "Three copies",
       steps: [
         {
-          say: "A client may ask any node. Here it asks c to store “milk”. c does not keep this key, so it hands the write on.",
+          say: "This is a new cluster of five nodes. A client may ask any of them. Here it asks c to store “milk”. c does not keep this key, so it hands the write on.",
           close: "{nodes} each have a copy. They are the owners of this key.",
         },
         {
           say: "Now two of the three owners die, first b, then a.",
           ask: "Can “milk” still be read?",
           choices: ["Yes", "No"],
-          close: "{gone} of 3 copies are out of reach, and the client still received “{value}”.",
-          more: "Try it: select the third owner, d, crash it, and send a get.",
+          close: "{gone} of 3 copies are out of reach, and the client still received “{value}”. Another node stood in for a dead owner.",
+          more: "Try it: select the third owner, d, and crash it. Then choose get and press Send.",
         },
       ],
     },
@@ -79,17 +79,17 @@ export const words: LessonWords = {
       title: "Quorum",
       steps: [
         {
-          say: "Owner b is slow: each of its messages takes 100 ms longer. A write goes to all three owners. The client gets its answer as soon as W of them have stored it: that is the quorum. Here W is 2.",
+          say: "Owner b becomes slow: every message to or from it takes 100 ms longer. A write goes to all three owners. The client gets its answer as soon as W of them have stored it: that is the quorum. Here W is 2.",
           ask: "How long does the write take?",
           choices: ["About 1 ms", "About 100 ms", "About 200 ms"],
-          close: "{ms} ms. {nodes} were enough, so nobody waited for b.",
+          close: "It took {ms} ms. {nodes} were enough, so nobody waited for b.",
         },
         {
-          say: "The same write with W 3: now all three owners have to answer.",
+          say: "A second write, with W 3: now all three owners have to answer.",
           ask: "How long does it take?",
           choices: ["About 1 ms", "About 100 ms", "About 200 ms"],
-          close: "{ms} ms: 100 to b and 100 back. A larger W waits for slower nodes; in return, more copies are safe when the client hears “stored”.",
-          more: "Send writes of your own with other values of W.",
+          close: "It took {ms} ms: 100 to b and 100 back. A larger W waits for slower nodes; in return, more copies are safe when the client hears “stored”.",
+          more: "Try it: set W to 1 and press Send.",
         },
       ],
     },

@@ -133,7 +133,7 @@ export class Lessons {
 
   #show(phase: LessonScene["phase"], prediction: number | null, result: LessonScene["result"] = null): void {
     const number = LESSON_NAMES.indexOf(this.#name) + 1;
-    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, phase, prediction, result };
+    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: this.#current()?.node !== undefined, phase, prediction, result };
   }
 
   async #pose(index: number): Promise<void> {
@@ -186,11 +186,11 @@ export class Lessons {
   }
 }
 
-/** The node, R and W of the last requests of these steps, so that the page shows the numbers that the lesson speaks of. */
+/** The node, value, R and W of the last requests of these steps, so that the page shows the numbers that the lesson speaks of. */
 function draftOf(steps: Lesson): Partial<Scene["draft"]> {
   const asks = steps.flatMap(({ moves }) => moves.flatMap(({ ask }) => ask ?? [])).reverse();
   const last = (verb: string): Move["ask"] => asks.find((ask) => ask.verb === verb);
-  return { through: asks[0]?.through ?? 0, r: last("get")?.r ?? null, w: last("put")?.w ?? null };
+  return { value: last("put")?.value ?? "milk", through: asks[0]?.through ?? 0, r: last("get")?.r ?? null, w: last("put")?.w ?? null };
 }
 
 /** A link as the page's own; `start` is the moment that it leads to. */

@@ -30,6 +30,8 @@
   const isLastStep = $derived(lesson.step + 1 === lesson.steps);
   const isLast = $derived(isLastStep && lesson.number === LESSON_NAMES.length);
   const isOver = $derived(lesson.phase === "answered");
+  /** The reader has seen the result and now plays with the cluster. */
+  const isTrying = $derived(lesson.phase === "playing" && lesson.result !== null);
   /** In a sheet there is room for all choices, or for what came out. */
   const isChoiceShown = (index: number): boolean => !isStacked || lesson.phase === "asked" || lesson.phase === "opening" || index === lesson.prediction || (isOver && index === lesson.result?.truth);
   let buttons = $state<HTMLElement>();
@@ -102,6 +104,7 @@
         <p class="c-hint">{frame("unexpected")}</p>
       {:else if lesson.phase === "playing"}
         <p>{frame("playing")}</p>
+        {#if isTrying && step.more !== undefined}<p class="m">{step.more}</p>{/if}
       {:else if lesson.phase === "asked" && step.ask !== undefined && !isStacked}
         <p class="m">{frame("predict")}</p>
       {:else if isRunning}
@@ -114,11 +117,11 @@
           <!-- It keeps its place, so that a double click does not hit "Back". -->
           <button type="button" class="primary" disabled>{frame(step.ask === undefined ? "show" : "run")}</button>
         {/if}
-        {#if isOver}
+        {#if isOver || (isTrying && isLastStep)}
           <button type="button" class="primary" data-act="next" onclick={() => actions.lesson({ kind: isLast ? "close" : "next" })}>{frame(isLast ? "end" : isLastStep ? "nextLesson" : "next")}</button>
         {/if}
         {#if lesson.phase === "playing" || lesson.phase === "unexpected" || isOver}
-          <button type="button" class={lesson.phase === "playing" ? "primary" : "ul"} data-act="again" onclick={() => actions.lesson({ kind: "again" })}>{frame(isOver ? "repeat" : "again")}</button>
+          <button type="button" class={lesson.phase === "playing" && !(isTrying && isLastStep) ? "primary" : "ul"} data-act="again" onclick={() => actions.lesson({ kind: "again" })}>{frame(isOver ? "repeat" : "again")}</button>
         {/if}
         {#if lesson.step > 0 || lesson.number > 1}
           <button type="button" class="ul" data-act="back" onclick={() => actions.lesson({ kind: "back" })}>{frame("back")}</button>

@@ -5,13 +5,13 @@
   import { faultsOf } from "../faults.ts";
   import { nameIn } from "../names.ts";
 
-  let { isRoomy = false }: { isRoomy?: boolean } = $props();
+  let { isRoomy = false, isRow = false }: { isRoomy?: boolean; isRow?: boolean } = $props();
   const view = useView();
   const faults = $derived(faultsOf(view));
   const selected = $derived(view.scene.selectedNode);
 </script>
 
-<div class="faults t12" class:roomy={isRoomy} role="group" aria-labelledby="faults-title">
+<div class="faults t12" class:roomy={isRoomy} class:in-row={isRow} role="group" aria-labelledby="faults-title">
   <b id="faults-title" class="b">{selected === null ? t("faults.none") : t("faults.title", { node: nameIn(view.scene, selected) })}</b>
   {#each faults as fault (fault.id)}
     <button type="button" onclick={fault.act} aria-keyshortcuts={fault.shortcut} data-fault={fault.id} title={fault.id === "halves" ? t("stage.drawCut") : undefined}>
@@ -39,6 +39,12 @@
   button:hover span:first-child {
     text-decoration: underline;
     text-underline-offset: 3px;
+  }
+  .in-row {
+    flex-flow: row wrap;
+    align-items: baseline;
+    column-gap: 16px;
+    margin-bottom: 8px;
   }
   .roomy {
     align-items: stretch;
