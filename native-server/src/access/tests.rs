@@ -111,3 +111,12 @@ fn the_last_rule_that_matches_a_command_decides() {
         assert_eq!(User::parse("ann", 1, &user.rules()), Some(user));
     }
 }
+
+#[test]
+fn a_node_without_the_password_file_does_not_open_a_cluster_that_has_users() {
+    let (forgetful, mut users) = (Access::default(), Users::default());
+    users.apply(1, &Change::Set("ann".into(), Vec::new()), true).unwrap();
+    forgetful.adopt(&users.encode().unwrap()).unwrap();
+    assert!(!forgetful.is_open());
+    assert_eq!(forgetful.log_in_now(&given("default", "")), Err(LoginError::Wrong));
+}

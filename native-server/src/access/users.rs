@@ -30,7 +30,7 @@ pub enum Change {
     Delete(Vec<String>),
 }
 
-/// The users that the cluster has decided. `default` is among them only if it was changed.
+/// The users that the cluster has decided. `default` is among them once it differs from that of a node without a password.
 #[derive(Clone, Default)]
 pub struct Users {
     pub(super) key: Option<String>,
@@ -107,6 +107,10 @@ impl Users {
         };
         if !can_manage(&self.default_user(has_file)) && !self.iter().any(|user| can_manage(user)) {
             return Err("no user would be left that can log in and run ACL SETUSER; make one first".into());
+        }
+        if has_file {
+            // From now on a node that is started without the file is closed too.
+            self.by_name.insert(DEFAULT.into(), self.default_user(true).into());
         }
         self.key.get_or_insert(to_hex(&random::<32>()?));
         self.changes.push_back(id);

@@ -1,15 +1,19 @@
 //! Logins and rights at the admin port. Each route needs the right to the Redis command that does the same, and a route
 //! that is not listed here needs an administrator.
 
+use super::early::Queue;
 use super::{Admin, percent, problem};
 use crate::access::{KeyUse, Login, LoginError, User};
 use crate::command::Wrong;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
 use axum::Extension;
-use axum::extract::{Request, State};
+use axum::extract::connect_info::Connected;
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use axum::serve::IncomingStream;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// How often the rights of an open WebSocket are checked.
@@ -61,8 +65,23 @@ impl Need {
     }
 }
 
+/// Where a connection comes from, for the log.
+#[derive(Debug, Clone, Copy)]
+pub struct Remote(IpAddr);
+
+impl Connected<IncomingStream<'_, Queue>> for Remote {
+    fn connect_info(stream: IncomingStream<'_, Queue>) -> Remote {
+        Remote(stream.remote_addr().ip())
+    }
+}
+
 /// Finds out which user sends a request, or refuses it.
-pub async fn identify(State(admin): State<Admin>, mut request: Request, next: Next) -> Response {
+pub async fn identify(
+    State(admin): State<Admin>,
+    ConnectInfo(Remote(address)): ConnectInfo<Remote>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let access = &admin.shared.settings.access;
     let given = request.headers().get(header::AUTHORIZATION);
     let given = given.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
@@ -77,9 +96,8 @@ pub async fn identify(State(admin): State<Admin>, mut request: Request, next: Ne
         Err(LoginError::Wrong) => {
             // Without a header a browser only asks whether it needs one.
             if given.is_some() {
-                access.log_refusal(
-                    "a client of the admin port gave a wrong user or password and was refused".into(),
-                );
+                access
+                    .log_refusal(format!("client {address} gave a wrong user or password at the admin port"));
             }
             let head = [(header::WWW_AUTHENTICATE, "Basic realm=\"Kvorum\", charset=\"UTF-8\"")];
             let why = "log in with Basic authorization, or with `Bearer USER:PASSWORD`\n";
@@ -91,6 +109,7 @@ pub async fn identify(State(admin): State<Admin>, mut request: Request, next: Ne
 /// Refuses a request for which its user lacks the right.
 pub async fn permit(
     State(admin): State<Admin>,
+    ConnectInfo(Remote(address)): ConnectInfo<Remote>,
     Extension(login): Extension<Login>,
     request: Request,
     next: Next,
@@ -102,7 +121,10 @@ pub async fn permit(
         }
         Ok(()) => return next.run(request).await,
         Err(wrong) => {
-            let line = format!("user {} was refused at the admin port: {}", login.user.name, wrong.message);
+            let line = format!(
+                "client {address}, user {}, was refused at the admin port: {}",
+                login.user.name, wrong.message
+            );
             admin.shared.settings.access.log_refusal(line);
             (StatusCode::FORBIDDEN, wrong)
         }

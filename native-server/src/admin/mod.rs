@@ -114,7 +114,7 @@ pub fn start(
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let certificates = shared.settings.certificates.clone();
             let listener = early::Queue { waiting, listener, certificates };
-            axum::serve(listener, router(admin))
+            axum::serve(listener, router(admin).into_make_service_with_connect_info::<login::Remote>())
                 .with_graceful_shutdown(async move {
                     let _ = stopped.wait_for(|is_stopped| *is_stopped).await;
                 })

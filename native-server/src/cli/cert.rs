@@ -185,6 +185,10 @@ fn sign<'a>(
     let (ca_key, ca_certificate) = (read(CA_KEY_FILE)?, read(CA_FILE)?);
     let ca_key = KeyPair::from_pem(&ca_key)
         .map_err(|error| format!("{}: {error}", certs.join(CA_KEY_FILE).display()))?;
+    let is_other = std::fs::read_to_string(out.join(CA_FILE)).is_ok_and(|found| found != ca_certificate);
+    if is_other && out.join(CA_KEY_FILE).exists() {
+        return Err(format!("{} holds another authority: give another --out", out.display()));
+    }
     let authority = ca();
     let issuer = Issuer::from_params(&authority, ca_key);
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -241,6 +245,7 @@ mod tests {
         make_ca(&theirs).unwrap();
         assert!(make_ca(&ours).is_err_and(|why| why.contains("and stays")));
         assert!(node(&ours, &out, "n1:7379").is_err_and(|why| why.contains("without a port")));
+        assert!(node(&ours, &theirs, "n1").is_err_and(|why| why.contains("another authority")));
         for host in ["n1.example", "10.0.0.1", "[fd00::1]"] {
             node(&ours, &out, host).unwrap();
         }

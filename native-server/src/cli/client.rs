@@ -118,6 +118,10 @@ impl Client {
             .then(|| basic_header(&options.user, password.unwrap_or_default()));
         Client { agent: config.build().into(), password, base, keyspace: String::new() }
     }
+    /// The node's address without a password that may be in it.
+    fn shown(&self) -> &str {
+        self.base.rsplit_once('@').map_or(&self.base, |(_, address)| address)
+    }
     fn said<E: std::fmt::Display>(&self, error: E) -> String {
         let error = error.to_string();
         if error.contains("uri too long") {
@@ -128,16 +132,19 @@ impl Client {
         if error.contains("certificate") {
             return format!(
                 "{}: {error}; --certs names the folder with the `ca.crt` by which its certificate is checked",
-                self.base
+                self.shown()
             );
         }
         if error.contains("http parse fail") {
             return format!(
                 "{} does not speak HTTP: if it speaks TLS, give --certs, or https:// before its address",
-                self.base
+                self.shown()
             );
         }
-        format!("{} does not answer: {error}; is a node running there? --admin names another one", self.base)
+        format!(
+            "{} does not answer: {error}; is a node running there? --admin names another one",
+            self.shown()
+        )
     }
     fn read(
         &self,

@@ -79,9 +79,7 @@ fn check(server: &clap::Command, settings: &Settings) -> u8 {
         Ok(options) => options,
         Err(error) => return refuse(&error, settings),
     };
-    if let Err(why) =
-        options.check().and_then(|addresses| options.check_seed(addresses)).and_then(|()| options.secrets())
-    {
+    if let Err(why) = options.check_ahead() {
         complain(why);
         return MISTAKE;
     }

@@ -182,7 +182,12 @@ fn said_by_file(arg: &Arg, value: Value) -> Result<Vec<OsString>, String> {
 
 fn read(path: &Path) -> Result<Table, String> {
     let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    text.parse().map_err(|error| format!("{}: {error}", path.display()))
+    // The parser's own text quotes the line, which may hold a password.
+    text.parse().map_err(|error: toml::de::Error| {
+        let before = text.bytes().take(error.span().map_or(0, |span| span.start));
+        let line = 1 + before.filter(|byte| *byte == b'\n').count();
+        format!("{}: TOML parse error at line {line}: {}", path.display(), error.message())
+    })
 }
 
 /// Variables that look like settings and are none. Kubernetes makes some for each service, named after it.

@@ -99,6 +99,9 @@ fn is_category(name: &str) -> bool {
 }
 
 fn name(bytes: &[u8]) -> Result<String, Wrong> {
+    if matches!(bytes, [b'>' | b'<' | b'#', ..]) {
+        return Err(wrong("the name of the user is missing before its password"));
+    }
     let name = as_word(bytes).filter(|name| name.len() <= NAME_BYTES_MAX);
     name.map(Into::into).ok_or_else(|| {
         wrong(format!(

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Frame, Hello, PeerMessage, frame_bytes, split_frame};
 use kvorum_core::ring::View;
+use std::net::SocketAddr;
 
 /// Bytes read from one peer in one turn; the rest waits for the next.
 const TURN_BYTES: usize = 1 << 20;
@@ -17,7 +18,7 @@ pub struct Inbound {
     /// Its bytes, as they come.
     pub stream: Stream,
     /// For the log.
-    pub address: String,
+    pub address: SocketAddr,
     input: Vec<u8>,
     hello: Option<Hello>,
     sender: Sender,
@@ -38,7 +39,7 @@ pub struct Received {
 
 impl Inbound {
     /// A peer that has just connected.
-    pub fn new(stream: Stream, address: String) -> Inbound {
+    pub fn new(stream: Stream, address: SocketAddr) -> Inbound {
         Inbound { stream, address, input: Vec::new(), hello: None, sender: Sender::Stranger, judged_at: 0 }
     }
     /// Its name, once it has said it.

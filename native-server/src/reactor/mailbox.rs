@@ -5,7 +5,7 @@ use super::tasks::NOT_BEGUN;
 use crate::command::{Errand, ErrandDone, Session};
 use crate::resp::Parser;
 use crate::stream::Stream;
-use kvorum_core::base::{KeyspaceId, Micros};
+use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::data::{Op, Reply, RequestId};
 use mio::Waker;
 use std::net::SocketAddr;
@@ -48,6 +48,8 @@ pub struct Caller {
     pub place: usize,
     /// Its id, because another client may have taken the place.
     pub id: u64,
+    /// When it asked.
+    pub since: Now,
 }
 
 /// Takes errands to the admin thread. Each client has one at most.

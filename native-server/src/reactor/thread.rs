@@ -174,6 +174,8 @@ pub struct DataThread {
     /// Since when the node stops, and nothing more is read from clients.
     stops_at: Option<Micros>,
     links_due: Micros,
+    /// When it next looks for clients that have not logged in.
+    strangers_due: Micros,
     /// Somebody waits to be accepted, and there was no room. The sockets tell of those only that come later.
     accept_at: Option<Micros>,
     /// What the log was told.
@@ -247,6 +249,7 @@ impl DataThread {
             trace: Trace::default(),
             stops_at: None,
             links_due: Micros(0),
+            strangers_due: Micros(0),
             accept_at: None,
             notices: ThreadNotices::default(),
             draining: Vec::new(),
@@ -307,6 +310,9 @@ impl DataThread {
         }
         if !self.unread.is_empty() {
             self.look_at_unread(shared, now);
+        }
+        if self.strangers_due <= now.mono {
+            self.close_strangers(shared, now);
         }
         if self.links_due <= now.mono {
             self.wake_links(shared, now);

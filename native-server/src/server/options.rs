@@ -232,6 +232,24 @@ impl ServerOptions {
             slow_count_max: self.slowlog_max_len,
         }
     }
+    /// Finds what would make a start fail, without opening a port or the data folder.
+    pub fn check_ahead(&self) -> Result<(), String> {
+        let addresses = self.check()?;
+        self.check_seed(addresses)?;
+        let Addresses { listen, plain, admin, peer } = addresses;
+        let mut seen = std::collections::BTreeSet::new();
+        let mut all = [listen, admin, peer].into_iter().chain(plain);
+        if let Some(twice) = all.find(|address| address.port() != 0 && !seen.insert(*address)) {
+            return Err(format!("{twice} is given twice: each port needs an address of its own"));
+        }
+        if self.data.is_file() {
+            return Err(format!("--data {} is a file, not a folder", self.data.display()));
+        }
+        if self.data.try_exists().is_ok_and(|exists| !exists) && self.start(0).is_none() {
+            return Err("a new data folder needs --bootstrap or --join".into());
+        }
+        self.secrets().map(drop)
+    }
     /// Reads the password and the certificates.
     pub fn secrets(&self) -> Result<(Access, Certificates), String> {
         let access = Access::read(self.password_file.as_deref(), self.unlock_default_user)?;

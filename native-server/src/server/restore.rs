@@ -77,7 +77,7 @@ pub fn restore(options: &RestoreOptions) -> Result<String, Failure> {
     let root = root.display();
     Ok(format!(
         "{root} is restored.\n{}\nStart this node without --join: kvorum server --data {root} --name NAME\nThen start the \
-         other nodes with empty data folders and --join.",
+         other nodes with empty data folders and --join. A backup has no --password-file and no --certs: give them again.",
         backup.manifest
     ))
 }

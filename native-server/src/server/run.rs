@@ -558,7 +558,10 @@ fn watch_signals(
                     .collect();
                 failures.iter().for_each(|why| tracing::error!("{why}; what was read before stays in force"));
                 if failures.is_empty() {
-                    tracing::info!("settings, password and certificates were read again");
+                    tracing::info!(
+                        "password, certificates, log level, request time, most connections and the slow log's limits were read again; \
+                         other settings need a restart"
+                    );
                 }
                 continue;
             }

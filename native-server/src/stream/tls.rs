@@ -2,7 +2,7 @@
 //! async code share it.
 
 use super::ReadOutcome;
-use rustls::{CertificateError, Connection, Error};
+use rustls::{AlertDescription, CertificateError, Connection, Error};
 use std::io::{self, ErrorKind, Read, Write};
 
 /// Of somebody who ends the connection before it is encrypted, or sends something else.
@@ -20,6 +20,9 @@ fn said(error: Error) -> String {
             "its certificate is from another authority".into()
         }
         Error::InvalidCertificate(why) => format!("its certificate is refused: {why}"),
+        Error::AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError) => {
+            "it does not trust the authority of this node's certificate".into()
+        }
         Error::AlertReceived(alert) => {
             format!("it refuses the certificate of this node, or the connection: {alert:?}")
         }

@@ -135,6 +135,26 @@ fn the_admin_port_wants_the_password_for_all_but_health() {
     assert!(told.status.success(), "{}", complaint(&told));
 }
 
+#[test]
+fn clients_that_never_log_in_lock_no_user_out() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = guarded(folder.path());
+    let logs_in =
+        |client: &mut Client| client.ask(&["AUTH", PASSWORD]).is_ok_and(|reply| reply == Reply::ok());
+    let (mut stranger, mut user) = (node.client(), node.client());
+    assert!(logs_in(&mut user));
+    assert_eq!(user.ask(&["CONFIG", "SET", "maxclients", "2"]).unwrap(), Reply::ok());
+    until_true(PATIENCE, "there is room", || logs_in(&mut node.client()));
+    assert!(stranger.is_closed() && logs_in(&mut user));
+}
+
+#[test]
+fn an_error_does_not_repeat_the_password_in_an_address() {
+    let said =
+        complaint(&kvorum(&["status", "--admin", &format!("http://default:s3cret@{}", free_address())]));
+    assert!(said.contains("does not answer") && !said.contains("s3cret"), "{said}");
+}
+
 /// The certificates of an authority for one node.
 fn certificates(root: &Path, authority: &str, name: &str) -> String {
     let (certs, out) = (root.join(authority), root.join(format!("{authority}-{name}")));

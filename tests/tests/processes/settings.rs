@@ -51,6 +51,9 @@ fn a_mistake_in_the_settings_is_found_before_a_node_meets_it() {
     let whole = ["check", "--data", "d", "--name", "n", "--bootstrap", "--config", path];
     for (text, variables, status, said) in [
         ("n = 3", &[][..], 0, "no mistake"),
+        ("admin = \"127.0.0.1:7379\"", &[], 2, "given twice"),
+        ("password-file = \"/nowhere\"", &[], 2, "/nowhere"),
+        ("n = 3\npassword = s3cret", &[], 2, "line 2"),
         ("n = 99", &[], 2, "--n comes from"),
         ("listn = \"127.0.0.1:1\"", &[], 2, "`listn` is no setting"),
         ("listen = ", &[], 2, "line 1"),
@@ -62,6 +65,7 @@ fn a_mistake_in_the_settings_is_found_before_a_node_meets_it() {
         write(&file, text).unwrap();
         let found = config(&whole, variables);
         assert!(found.0 == Some(status) && found.1.contains(said), "{text} {variables:?}: {found:?}");
+        assert!(!found.1.contains("s3cret"));
     }
     std::fs::remove_file(&file).unwrap();
     let (status, said) = config(&whole, &[]);

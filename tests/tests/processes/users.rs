@@ -118,6 +118,7 @@ fn a_change_with_a_mistake_changes_nothing_and_a_listed_user_can_be_made_again()
          ACL SETUSER a\tb on -> ERR
          ACL SETUSER default off -> ERR
          ACL DELUSER ann default -> ERR
+         ACL SETUSER >s3cret on -> ERR
          ACL GENPASS 0 -> ERR
          ACL CAT nosuch -> ERR",
     );

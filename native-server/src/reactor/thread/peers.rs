@@ -54,7 +54,7 @@ impl DataThread {
             tracing::warn!("a peer could not be registered: {error}");
             return;
         }
-        let inbound = Some(Box::new(Inbound::new(stream, address.to_string())));
+        let inbound = Some(Box::new(Inbound::new(stream, address)));
         match self.inbounds.get_mut(place) {
             Some(free) => *free = inbound,
             None => self.inbounds.push(inbound),
@@ -103,7 +103,11 @@ impl DataThread {
             }
             Err(why) => {
                 if !why.is_empty() {
-                    tracing::warn!("peer {} ({}) refused: {why}", inbound.address, inbound.name());
+                    shared.settings.access.log_refusal(format!(
+                        "peer {} ({}) refused: {why}",
+                        inbound.address.ip(),
+                        inbound.name()
+                    ));
                 }
             }
         }

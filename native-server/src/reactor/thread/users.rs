@@ -7,8 +7,36 @@ use super::facts::Facts;
 use super::requests::after_answer;
 use super::{DataThread, mark};
 use crate::command::{Errand, ErrandDone, Plan};
+use kvorum_core::base::{Micros, Now};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// How long a client that has not logged in keeps its place on a node that is full.
+const STRANGER_TIME_MAX: Duration = Duration::from_secs(3);
+/// How often a thread looks for such clients.
+const STRANGERS_EVERY: Micros = Micros::from_secs(1);
 
 impl DataThread {
+    /// Closes clients that have not logged in while no place is free, so that they cannot lock the users out.
+    #[cold]
+    pub(super) fn close_strangers(&mut self, shared: &Shared, now: Now) {
+        self.strangers_due = now.mono + STRANGERS_EVERY;
+        if shared.connection_count.load(Ordering::Relaxed)
+            < shared.settings.tuning.get().connections_max as usize
+        {
+            return;
+        }
+        for (place, connection) in self.connections.iter_mut().enumerate() {
+            let Some(connection) = connection else { continue };
+            if connection.session.login().is_none()
+                && connection.session.info.since.elapsed() >= STRANGER_TIME_MAX
+            {
+                connection.is_broken = true;
+                mark(&mut self.dirty, &mut connection.is_dirty, place);
+            }
+        }
+    }
+
     /// Hands an errand to the admin thread. The client's next commands wait for its end.
     #[cold]
     pub(super) fn begin_errand(
@@ -18,7 +46,8 @@ impl DataThread {
         connection: &mut Connection,
         errand: Errand,
     ) {
-        let caller = Caller { thread: self.index, place, id: connection.session.info.id };
+        let caller =
+            Caller { thread: self.index, place, id: connection.session.info.id, since: shared.clock.now() };
         let send = |errands: &Errands| errands.send((caller, errand)).is_ok();
         connection.has_task = true;
         connection.is_broken |= !shared.errands.get().is_some_and(send);
@@ -31,6 +60,7 @@ impl DataThread {
         };
         let facts = Facts { shared, view: self.view.as_ref() };
         connection.plan(&shared.stats, |session, out| (done.answer(session, &facts, out), Plan::Answered));
+        self.answered.push(connection.timing(caller.since, caller.place, None));
         connection.has_task = false;
         after_answer(connection, caller.place, &self.limits, &mut self.dirty, &mut self.waiting);
     }
