@@ -3,6 +3,8 @@
 # Given are only rustup with a stable toolchain, Node 20 and Python 3.
 
 CARGO ?= cargo
+# For code that runs for seconds or not at all: optimizing it takes minutes.
+UNOPTIMIZED := --config profile.dev.opt-level=0
 BIN := target/release/kvorum
 SEEDS ?= 0..10000
 WITHIN ?= 500
@@ -28,19 +30,19 @@ test: ## Everything that must hold
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(MAKE) no-std
 	$(CARGO) test --workspace --locked --exclude kvorum-tests
-	$(CARGO) test -p kvorum-tests --locked --test tidy
+	$(CARGO) test -p kvorum-tests --profile quick --locked --test tidy
 	$(MAKE) web build soak-short sabotage-recorded wasm-test page-test
 	$(CARGO) test -p kvorum-tests --profile quick --locked --test '*' -- --test-threads 1
 
 .PHONY: no-std
 no-std: ## The core builds without std, for WASM and for bare metal
-	$(CARGO) build -p kvorum-core --locked --no-default-features --target wasm32-unknown-unknown
-	$(CARGO) build -p kvorum-core --locked --no-default-features --target thumbv7em-none-eabihf
+	$(CARGO) build $(UNOPTIMIZED) -p kvorum-core --locked --no-default-features --target wasm32-unknown-unknown
+	$(CARGO) build $(UNOPTIMIZED) -p kvorum-core --locked --no-default-features --target thumbv7em-none-eabihf
 
 .PHONY: wasm wasm-test npm npm-check publish wasm-bench
 wasm: ## The module and its bindings, quickly, into wasm/npm/dist
 	tests/tools/need.sh wasm-target node npm-package
-	$(CARGO) run --quiet --locked -p kvorum-xtask -- bindgen
+	$(CARGO) run $(UNOPTIMIZED) --quiet --locked -p kvorum-xtask -- bindgen
 wasm-test: build wasm ## The package: its tests in Node, its types, the same digests in a page and a worker, stores in a browser
 	tests/tools/need.sh chromium
 	cd wasm/npm && npm run --silent test && npm run --silent test:types && npm run --silent test:browser && npm run --silent test:opfs && npm run --silent test:bundled
