@@ -1,3 +1,5 @@
+//! Tests of passwords, logins and rules, without a node.
+
 use super::*;
 
 fn access(text: &[u8]) -> Result<Access, String> {
