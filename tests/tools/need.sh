@@ -96,9 +96,9 @@ for what in "$@"; do
       # Only for `make npm`. wasm-bindgen-cli must be of the library's very version; its own lock file names crates that
       # some registries do not have, so it goes without. Both run for seconds, so they are not optimized.
       version=$(sed -n 's/^wasm-bindgen = "=\(.*\)"$/\1/p' Cargo.toml)
-      [ -x .tools/cargo/bin/wasm-pack ] || cargo install --debug --quiet --root .tools/cargo wasm-pack --version 0.15.1
+      [ -x .tools/cargo/bin/wasm-pack ] || CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo install --quiet --root .tools/cargo wasm-pack --version 0.15.1
       .tools/cargo/bin/wasm-bindgen --version 2>/dev/null | grep -qx "wasm-bindgen $version" ||
-        cargo install --debug --quiet --root .tools/cargo wasm-bindgen-cli --version "$version"
+        CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo install --quiet --root .tools/cargo wasm-bindgen-cli --version "$version"
       ;;
     *) echo "need.sh: nobody knows how to get \`$what\`" >&2; exit 2 ;;
   esac
