@@ -49,11 +49,14 @@ export function browserLiveParts(): LiveParts {
   };
 }
 
+/** A node that answers later is taken for a static host. A new TLS connection on a busy machine can take over a second. */
+const SERVING_MS_MAX = 3_000;
+
 /** The address of the node that served this page, if one did. */
 export async function servingNode(page: { protocol: string; host: string; href: string }): Promise<string | null> {
   if (!page.protocol.startsWith("http")) return null;
   try {
-    const response = await fetch(new URL("./status?local=1", page.href), { signal: AbortSignal.timeout(1_000), cache: "no-store" });
+    const response = await fetch(new URL("./status?local=1", page.href), { signal: AbortSignal.timeout(SERVING_MS_MAX), cache: "no-store" });
     const value: unknown = response.ok ? await response.json() : null;
     return isRecord(value) && typeof value["name"] === "string" && typeof value["epoch"] === "number" ? page.host : null;
   } catch {
