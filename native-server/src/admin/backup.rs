@@ -27,7 +27,7 @@ const OPEN_FILES_MAX: usize = 4;
 
 const STOPPING: &str = "the node is stopping";
 
-/// Who is asked; this node if nobody is named.
+/// The member to ask; by default this node.
 #[derive(Debug, Deserialize)]
 pub struct Asked {
     member: Option<String>,

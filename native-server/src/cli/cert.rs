@@ -140,7 +140,7 @@ fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, Str
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let out = sign(signing, params, [NODE_FILE, NODE_KEY_FILE])?;
-    // An authority that was made elsewhere may be called otherwise, and then nobody takes what was signed here.
+    // An authority from another tool may have a different name. Nodes would then refuse this certificate.
     Certificates::read(Some(out), false)?;
     Ok(format!(
         "{} is made, valid for {} days: kvorum server --certs {} …",

@@ -189,7 +189,7 @@ fn all_nodes_have_the_same_users_through_races_crashes_and_joins() {
         !String::from_utf8_lossy(&told.stdout).contains("no answer")
     });
 
-    // A lost password locks nobody out for good, and a minority never says that it has changed a user.
+    // The flag restores access without a password. With the other nodes paused, a change must not be answered OK.
     cluster.nodes[0].kill();
     cluster.nodes[1..].iter().for_each(|node| node.signal(Signal::STOP));
     cluster.nodes[0].spawn(&["--unlock-default-user"]);
