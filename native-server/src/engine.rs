@@ -5,6 +5,8 @@
 //! thread that finds no sync under way leads one for all that wait, and the queue stays open meanwhile. Flushes and
 //! compactions run on threads of their own.
 
+mod readers;
+
 use crate::disk::Disk;
 use bytes::Bytes;
 use kvorum_core::base::Sabotage;
@@ -12,6 +14,7 @@ use kvorum_core::lsm::{
     Batch, BlockCache, Db, Error, KEY_BYTES_MAX, Lookup, Options, Recovery, ScanRange, Ticket,
 };
 use kvorum_core::storage::StorageError;
+use readers::Readers;
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -25,6 +28,8 @@ const SLICE_BYTES: u64 = 4 << 20;
 const PAGE_BYTES: u32 = 1 << 20;
 /// Most records of a page.
 const PAGE_COUNT: usize = 4096;
+/// How often a read is tried: a table that somebody else has deleted stays missing.
+const READ_COUNT_MAX: u32 = 16;
 /// How often an engine that refuses writes for lack of space tries again.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
@@ -71,7 +76,7 @@ struct Inner {
     /// There may be a job.
     due: Condvar,
     /// For reads that miss memory.
-    reader: Mutex<(Disk, BlockCache)>,
+    readers: Readers,
     /// For those who lead a sync.
     disk: Mutex<Disk>,
     /// After so many bytes a background thread looks for a job: a small part of a memtable.
@@ -92,6 +97,17 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(|_| std::process::abort())
 }
 
+/// Repeats a read whose tables a compaction has removed meanwhile.
+fn on_current_tables<T>(read: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
+    for _ in 1..READ_COUNT_MAX {
+        match read() {
+            Err(Error::Superseded) => {}
+            result => return result,
+        }
+    }
+    read()
+}
+
 fn io(error: StorageError) -> Error {
     Error::Io(error)
 }
@@ -101,14 +117,13 @@ impl Engine {
     /// [`Error::FormatTooNew`], as in a node's data folder, and left as it is.
     pub fn open(dir: impl AsRef<Path>, options: &EngineOptions) -> Result<Engine, Error> {
         let mut disk = Disk::open(dir).map_err(io)?;
-        let mut cache = BlockCache::new(options.cache_bytes);
         let engine_options = Options {
             memtable_bytes: options.memtable_bytes,
             filter_bits: options.filter_bits,
             sabotage: Sabotage::NONE,
             ..Options::default()
         };
-        let (db, recovery) = Db::open(&mut disk, &mut cache, engine_options)?;
+        let (db, recovery) = Db::open(&mut disk, &mut BlockCache::new(0), engine_options)?;
         let state = State {
             db,
             disk: disk.clone(),
@@ -122,7 +137,7 @@ impl Engine {
             state: Mutex::new(state),
             ended: Condvar::new(),
             due: Condvar::new(),
-            reader: Mutex::new((disk.clone(), cache)),
+            readers: Readers::new(&disk, options.cache_bytes),
             disk: Mutex::new(disk.clone()),
             look_bytes: u64::from(options.memtable_bytes) / 64,
         });
@@ -155,15 +170,15 @@ impl Engine {
     }
     /// Looks a key up; `found` sees its value. Returns whether it is there.
     pub fn get(&self, key: &[u8], found: &mut dyn FnMut(&[u8])) -> Result<bool, Error> {
-        let lookup = lock(&self.inner.state).db.get(key);
-        let value = match lookup {
-            Lookup::Found(value) => Some(value),
-            Lookup::Absent => None,
-            Lookup::OnDisk(read) => {
-                let (disk, cache) = &mut *lock(&self.inner.reader);
-                read.run(disk, cache).result?
+        let readers = &self.inner.readers;
+        let value = on_current_tables(|| {
+            let lookup = lock(&self.inner.state).db.get(key);
+            match lookup {
+                Lookup::Found(value) => Ok(Some(value)),
+                Lookup::Absent => Ok(None),
+                Lookup::OnDisk(read) => read.run_shared(&*readers.disk(), readers).result,
             }
-        };
+        })?;
         if let Some(value) = &value {
             found(value);
         }
@@ -182,11 +197,10 @@ impl Engine {
             let limit = (limit - visited).min(PAGE_COUNT) as u32;
             let range =
                 ScanRange { from, to: self.end.clone(), limit, bytes_max: PAGE_BYTES, reverse: false };
-            let scan = lock(&self.inner.state).db.scan(range);
-            let page = {
-                let (disk, cache) = &mut *lock(&self.inner.reader);
-                scan.run(disk, cache)?
-            };
+            let page = on_current_tables(|| {
+                let scan = lock(&self.inner.state).db.scan(range.clone());
+                scan.run_shared(&*self.inner.readers.disk(), &self.inner.readers)
+            })?;
             for (key, value) in &page.entries {
                 visit(key, value);
             }
@@ -437,6 +451,39 @@ mod tests {
         assert_eq!(visited, 3);
         assert_eq!(keys, [b"2:00499".to_vec(), b"2:00501".to_vec(), b"2:00502".to_vec()]);
         assert_eq!(engine.scan(b"", usize::MAX, &mut |_, _| {}).unwrap(), 3_999);
+    }
+
+    #[test]
+    fn threads_read_every_key_while_compactions_replace_its_tables() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = Engine::open(dir.path(), &EngineOptions { cache_bytes: 64 << 10, ..small() }).unwrap();
+        let keys = || (0..2_000u32).map(|index| (index * 7_919 % 2_000).to_be_bytes());
+        let fill = || keys().for_each(|key| engine.put(&key, &key.repeat(25)).unwrap());
+        fill();
+        std::thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| {
+                    for _ in 0..5 {
+                        keys().for_each(|key| assert_eq!(value_of(&engine, &key), Some(key.repeat(25))));
+                        assert_eq!(engine.scan(b"", usize::MAX, &mut |_, _| {}), Ok(2_000));
+                    }
+                });
+            }
+            (0..10).for_each(|_| fill());
+        });
+    }
+
+    #[test]
+    fn log_segments_grow_with_the_store() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = Engine::open(dir.path(), &EngineOptions::default()).unwrap();
+        let largest_after = |count: u32| {
+            (0..count).for_each(|_| engine.put(b"key", &[7; 100_000]).unwrap());
+            engine.settle().unwrap();
+            std::fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).max()
+        };
+        assert_eq!(largest_after(1), Some(2 << 20));
+        assert!(largest_after(150) > Some(2 << 20));
     }
 
     #[test]

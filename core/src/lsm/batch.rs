@@ -103,6 +103,7 @@ impl<'a> Ops<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> Ops<'a> {
         Ops(Reader::new(bytes))
     }
+    #[inline]
     pub(super) fn next(&mut self) -> Result<Option<Op>, DecodeError> {
         let reader = &mut self.0;
         if reader.remaining() == 0 {

@@ -8,7 +8,7 @@
 //! All keys of a block start with its prefix. A tag is one byte of a key's hash: a point look-up scans the tags and
 //! compares about one key. Index blocks have no tags. Offsets are counted from the first entry.
 
-use super::entry::{Kind, LARGE_BYTES, key_hash};
+use super::entry::{Kind, LARGE_BYTES, compare, key_hash};
 use crate::base::{Reader, Writer, varint_len};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -208,7 +208,7 @@ impl Block {
             u16::from_le_bytes([at[0], at[1]]) as usize
         }
     }
-    #[inline]
+    #[cfg_attr(not(target_arch = "wasm32"), inline(always))] // A search then decodes keys only.
     pub(super) fn entry(&self, index: usize) -> BlockEntry<'_> {
         let start = self.entries as usize + self.offset(index);
         let end = self.entries as usize + self.offset(index + 1);
@@ -242,7 +242,7 @@ impl Block {
     pub(super) fn lower_bound(&self, key: &[u8]) -> usize {
         let prefix = self.prefix();
         let head = &key[..key.len().min(prefix.len())];
-        match head.cmp(prefix) {
+        match compare(head, prefix) {
             Ordering::Less => 0,
             Ordering::Greater => self.count(),
             Ordering::Equal => {
@@ -250,7 +250,7 @@ impl Block {
                 let (mut low, mut high) = (0, self.count());
                 while low < high {
                     let middle = low + (high - low) / 2;
-                    if self.entry(middle).suffix < suffix {
+                    if compare(self.entry(middle).suffix, suffix).is_lt() {
                         low = middle + 1;
                     } else {
                         high = middle;

@@ -1,12 +1,13 @@
 //! A cache for blocks of tables.
 //!
 //! It evicts by the clock algorithm: a hand goes round the slots and takes the first one that was not used since it
-//! last came by.
+//! last came by. Large tables keep their index and filter blocks themselves, and borrow room for them from the cache.
 
 use super::block::Block;
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
-use core::hash::{BuildHasherDefault, Hasher};
+use core::hash::{BuildHasher, BuildHasherDefault, Hasher};
+use core::sync::atomic::{AtomicUsize, Ordering};
 use hashbrown::HashMap;
 
 /// Bookkeeping of a cached block.
@@ -35,6 +36,54 @@ pub(super) struct CacheKey {
     pub(super) space: u32,
     pub(super) table: u64,
     pub(super) offset: u64,
+}
+
+/// Several caches with a lock each, for threads that read at the same time. No lock is held while a file is read.
+pub trait CacheShards {
+    /// Calls `work` with one of the caches: always the same one for the same `hash`.
+    fn with(&self, hash: u32, work: &mut dyn FnMut(&mut BlockCache));
+}
+
+/// The cache that a read uses.
+pub(super) enum Cache<'a> {
+    None,
+    Own(&'a mut BlockCache),
+    Shared(&'a dyn CacheShards),
+}
+
+impl Cache<'_> {
+    /// Calls `work` with the cache for that block, if there is one.
+    #[inline]
+    pub(super) fn with<T>(
+        &mut self,
+        key: CacheKey,
+        mut work: impl FnMut(&mut BlockCache) -> Option<T>,
+    ) -> Option<T> {
+        match self {
+            Cache::None => None,
+            Cache::Own(cache) => work(cache),
+            Cache::Shared(shards) => {
+                // The map inside a cache uses the lowest and the highest bits.
+                let hash = BuildHasherDefault::<PlaceHasher>::new().hash_one(key) >> 32;
+                let mut result = None;
+                shards.with(hash as u32, &mut |cache| result = work(cache));
+                result
+            }
+        }
+    }
+}
+
+/// A part of a cache's budget that a table uses. Dropping it gives it back.
+#[derive(Debug)]
+pub(super) struct Loan {
+    bytes: usize,
+    total: Arc<AtomicUsize>,
+}
+
+impl Drop for Loan {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -71,6 +120,8 @@ struct Slot {
 pub struct BlockCache {
     bytes_max: u64,
     bytes: u64,
+    /// Bytes of all loans.
+    lent: Arc<AtomicUsize>,
     slots: Vec<Slot>,
     /// Looked up only: its order reaches nothing.
     places: HashMap<CacheKey, u32, BuildHasherDefault<PlaceHasher>>,
@@ -85,6 +136,7 @@ impl BlockCache {
         BlockCache {
             bytes_max: bytes,
             bytes: 0,
+            lent: Arc::default(),
             slots: Vec::new(),
             places: HashMap::default(),
             hand: 0,
@@ -118,17 +170,34 @@ impl BlockCache {
     }
     pub(super) fn insert(&mut self, key: CacheKey, content: Cached) {
         let bytes = content.bytes();
-        if bytes > self.bytes_max || self.places.contains_key(&key) {
+        if bytes > self.room() || self.places.contains_key(&key) {
             return;
         }
-        while self.bytes + bytes > self.bytes_max {
-            self.evict();
-        }
+        self.make_room(bytes);
         self.bytes += bytes;
         self.places.insert(key, self.slots.len() as u32);
         self.slots.push(Slot { key, content, is_used: false });
     }
-    /// Forgets what `is_gone` names.
+    /// Lends room for a block that its table keeps. A quarter of the budget always stays for other blocks.
+    pub(super) fn lend(&mut self, bytes: usize) -> Option<Loan> {
+        let bytes = bytes + SLOT_BYTES as usize;
+        if bytes as u64 + self.bytes_max / 4 > self.room() {
+            return None;
+        }
+        self.make_room(bytes as u64);
+        self.lent.fetch_add(bytes, Ordering::Relaxed);
+        Some(Loan { bytes, total: self.lent.clone() })
+    }
+    /// The budget without what is lent.
+    fn room(&self) -> u64 {
+        self.bytes_max.saturating_sub(self.lent.load(Ordering::Relaxed) as u64)
+    }
+    fn make_room(&mut self, bytes: u64) {
+        while self.bytes > self.room().saturating_sub(bytes) {
+            self.evict();
+        }
+    }
+    /// Forgets all blocks but those that `is_kept` names.
     pub(super) fn retain(&mut self, is_kept: impl Fn(&CacheKey) -> bool) {
         let mut index = 0;
         while index < self.slots.len() {
@@ -186,5 +255,19 @@ mod tests {
         assert_eq!(cache.slots.len(), 1);
         cache.insert(key(5000), Cached::Filter(Bytes::from(alloc::vec![0; 10_000])));
         assert!(cache.get(key(5000)).is_none(), "larger than the cache");
+    }
+
+    #[test]
+    fn loans_count_against_the_budget_until_they_are_dropped() {
+        let mut cache = BlockCache::new(8 * (100 + SLOT_BYTES));
+        let fill = |cache: &mut BlockCache| {
+            (0..20).for_each(|offset| cache.insert(key(offset), Cached::Filter(alloc::vec![0; 100].into())));
+            cache.slots.len()
+        };
+        assert_eq!(fill(&mut cache), 8);
+        let loans: Vec<Loan> = core::iter::from_fn(|| cache.lend(100)).collect();
+        assert_eq!((loans.len(), cache.slots.len(), fill(&mut cache)), (6, 2, 2));
+        drop(loans);
+        assert_eq!(fill(&mut cache), 8);
     }
 }

@@ -17,7 +17,6 @@
 use super::{
     Batch, Error, Event, Job, JobDone, LogDone, LogPicture, LogSync, LogSyncDone, LogWrite, Lookup, Options,
     ReadDone, Recovery, Scan, ScanRange, TableRead, Ticket,
-    batch::{Op, Ops},
     cache::BlockCache,
     entry::{Kind, LARGE_BYTES},
     event::Events,
@@ -160,14 +159,14 @@ impl Db {
         }
         self.refused_count = 0;
         let (bytes, new_number) = (batch.as_bytes(), || self.upkeep.next_number());
-        let (ticket, applied) = if bytes.len() < LARGE_BYTES {
-            (self.log.append(bytes, new_number), self.active.apply(bytes))
+        let (ticket, stored) = if bytes.len() < LARGE_BYTES {
+            (self.log.append(bytes, new_number), self.active.store(bytes))
         } else {
-            let (ticket, stored) = self.log.append_large(bytes, new_number);
-            (ticket, self.active.apply_shared(&stored))
+            let (ticket, shared) = self.log.append_large(bytes, new_number);
+            (ticket, self.active.share(shared))
         };
-        assert!(applied.is_ok(), "a batch reads back what its own methods wrote");
-        self.write_rows(bytes);
+        let applied = self.active.apply_stored(stored, &mut self.rows);
+        self.removals += applied.expect("a batch reads back what its own methods wrote");
         if bytes.len() >= LARGE_BYTES || self.rows.is_lent() {
             self.rows.lend(self.unplanned_bytes(), 2 * bytes.len() as u64);
         }
@@ -186,26 +185,6 @@ impl Db {
         }
         let planned = 2 * u64::from(self.options.memtable_bytes);
         if largest == 0 { 0 } else { taken.saturating_sub(planned) + largest * LARGE_COPIES }
-    }
-    fn write_rows(&mut self, batch: &[u8]) {
-        let mut ops = Ops::new(batch);
-        while let Ok(Some(op)) = ops.next() {
-            match op {
-                Op::Write { kind, key, key_len, end } => {
-                    let (key, value) = batch[key..end].split_at(key_len);
-                    let hash = self.active.hash(key);
-                    match kind {
-                        Kind::Live | Kind::Dead => self.rows.put(key, hash, value),
-                        Kind::Deleted => self.rows.remove(key, hash),
-                    }
-                }
-                Op::DeleteRange { from, from_len, end } => {
-                    let (from, to) = batch[from..end].split_at(from_len);
-                    self.rows.remove_range(&Bytes::copy_from_slice(from), &Bytes::copy_from_slice(to));
-                    self.removals += 1;
-                }
-            }
-        }
     }
     fn on_refused(&mut self) {
         self.refused_count += 1;
@@ -271,6 +250,7 @@ impl Db {
     // --- reading ---
 
     /// The hash by which a key is found in memory: for [`Db::touch`].
+    #[inline]
     pub fn hash(&self, key: &[u8]) -> u64 {
         self.active.hash(key)
     }

@@ -6,7 +6,7 @@
 
 use super::{
     Error, Options,
-    cache::BlockCache,
+    cache::{BlockCache, Cache},
     compaction::MergePlan,
     entry::Kind,
     error::final_failure,
@@ -138,8 +138,14 @@ impl From<Error> for JobError {
 }
 
 impl Job {
-    pub(super) fn flush(memtable: Arc<Memtable>, numbers: Range<u64>, options: Arc<Options>) -> Job {
-        let writer = RunWriter::new(numbers, options.clone(), 0, memtable.ranges.clone());
+    pub(super) fn flush(
+        memtable: Arc<Memtable>,
+        numbers: Range<u64>,
+        is_packed: bool,
+        options: Arc<Options>,
+    ) -> Job {
+        let writer =
+            RunWriter { is_packed, ..RunWriter::new(numbers, options.clone(), 0, memtable.ranges.clone()) };
         Job { task: Task::Flush(Box::new(Flush { memtable, position: None, writer })), options }
     }
     pub(super) fn compact(plan: Arc<MergePlan>, numbers: Range<u64>, options: Arc<Options>) -> Job {
@@ -155,8 +161,13 @@ impl Job {
     ) -> Job {
         Job { task: Task::Install { place, record, replace }, options }
     }
-    pub(super) fn prepare(number: u64, recycled: Option<u64>, manifest: u64, options: Arc<Options>) -> Job {
-        Job { task: Task::Prepare { number, bytes: options.segment_bytes(), recycled, manifest }, options }
+    pub(super) fn prepare(
+        (number, bytes): (u64, u64),
+        recycled: Option<u64>,
+        manifest: u64,
+        options: Arc<Options>,
+    ) -> Job {
+        Job { task: Task::Prepare { number, bytes, recycled, manifest }, options }
     }
     pub(super) fn remove(files: Vec<FileId>, manifest: u64, options: Arc<Options>) -> Job {
         Job { task: Task::Remove { files, manifest }, options }
@@ -297,6 +308,7 @@ impl Flush {
                 self.position = Some(position);
                 return Ok(None);
             }
+            self.memtable.look_ahead(position);
             let (key, value) = (slot.key(), slot.value_slice());
             self.writer.push(storage, key, slot.kind, value)?;
             done += (key.len() + value.len()) as u64;
@@ -315,7 +327,7 @@ impl Compaction {
     ) -> Result<Option<Vec<Table>>, JobError> {
         let plan = &self.plan;
         // No cache: a compaction reads each block once and would only push out what clients read.
-        let mut loader = Loader { storage: &*storage, cache: None, space: self.space };
+        let mut loader = Loader { storage: &*storage, cache: Cache::None, space: self.space };
         let mut merge = match self.merge.take() {
             Some(merge) => merge,
             None => {
@@ -332,7 +344,7 @@ impl Compaction {
                 self.merge = Some(merge);
                 return Ok(None);
             }
-            merge.load(&mut Loader { storage: &*storage, cache: None, space: self.space })?;
+            merge.load(&mut Loader { storage: &*storage, cache: Cache::None, space: self.space })?;
             let (key, kind, value) = (merge.key().unwrap_or_default(), merge.kind(), merge.value_slice());
             let is_dropped = (kind == Kind::Deleted && plan.is_last())
                 || (kind == Kind::Dead && options.sabotage.is(Bug::TombstoneDroppedEarly));
@@ -340,7 +352,7 @@ impl Compaction {
                 self.writer.push(storage, key, kind, value)?;
             }
             done += (key.len() + value.len()) as u64 + 1;
-            merge.next(&mut Loader { storage: &*storage, cache: None, space: self.space })?;
+            merge.next(&mut Loader { storage: &*storage, cache: Cache::None, space: self.space })?;
         }
         Ok(Some(self.writer.finish(storage)?))
     }
@@ -352,6 +364,8 @@ struct RunWriter {
     numbers: Range<u64>,
     options: Arc<Options>,
     level: u8,
+    /// Whether blocks are compressed.
+    is_packed: bool,
     table: Option<TableWriter>,
     done: Vec<Table>,
     /// What the run removes from older ones; each table gets its part.
@@ -367,6 +381,7 @@ impl RunWriter {
             numbers,
             options,
             level,
+            is_packed: true,
             table: None,
             done: Vec::new(),
             ranges,
@@ -380,9 +395,7 @@ impl RunWriter {
             None => {
                 let number = self.numbers.next().unwrap_or(self.numbers.end);
                 let bits = filter_bits(&self.options, self.level);
-                // What is flushed is soon merged: it would be packed for one reading.
-                let is_packed = self.level > 0;
-                let table = TableWriter::create(storage, number, &self.options, bits, is_packed)?;
+                let table = TableWriter::create(storage, number, &self.options, bits, self.is_packed)?;
                 self.created.push(number);
                 Ok(table)
             }

@@ -5,7 +5,7 @@
 //!             ▲ open meanwhile: the next group forms while the disk works
 //! ```
 //!
-//! Segments are files of fixed size, made ahead by a job and used in order of their numbers; a record never straddles
+//! Segments are files of a set size, made ahead by a job and used in order of their numbers; a record never straddles
 //! two. A large batch has a record and a buffer of its own, which the memtable shares.
 //!
 //! A write that fails for lack of space, or of a file descriptor, keeps everything it carried: nothing more is taken, the
@@ -20,6 +20,12 @@ use bytes::Bytes;
 
 /// A record is closed when it has this many bytes, unless a single batch has more.
 const RECORD_BYTES: usize = 1 << 20;
+
+/// Size of the segment that opening makes, at most: filling a whole one with zeros would be most of a start.
+pub(super) const FIRST_SEGMENT_BYTES_MAX: u64 = 2 << 20;
+
+/// A segment is about so many times as large as what was written before it. In few steps, because each costs its zeros.
+const SEGMENT_GROWTH: u64 = 8;
 
 /// A buffer above this is given back.
 const SPARE_BYTES_MAX: usize = 1 << 20;
@@ -176,6 +182,8 @@ struct OpenRecord {
 #[derive(Debug, Clone)]
 pub(super) struct Log {
     segment_bytes: u64,
+    /// Bytes written since the engine was opened.
+    written_bytes: u64,
     issued: u64,
     written: u64,
     synced: u64,
@@ -223,6 +231,7 @@ impl Log {
             kept.into_iter().map(|(number, last, bytes)| Segment { number, last, bytes, bytes_max: bytes });
         Log {
             segment_bytes,
+            written_bytes: 0,
             issued: last,
             written: last,
             synced: last,
@@ -400,6 +409,7 @@ impl Log {
         match result {
             Ok(()) => {
                 self.shortage = None;
+                self.written_bytes += write.bytes();
                 self.written = self.written.max(write.through);
                 if write.is_synced {
                     self.synced = self.synced.max(write.through);
@@ -461,11 +471,11 @@ impl Log {
     }
 
     /// Takes a segment that was made ahead; gives it back if it is too late to use it in order.
-    pub(super) fn add_ready(&mut self, number: u64) -> Result<(), u64> {
+    pub(super) fn add_ready(&mut self, number: u64, bytes: u64) -> Result<(), u64> {
         if number < self.newest {
             return Err(number);
         }
-        self.ready.push_back((number, self.segment_bytes));
+        self.ready.push_back((number, bytes));
         Ok(())
     }
     /// The first segment that holds tickets beyond `flushed`: what a manifest has to name.
@@ -498,9 +508,12 @@ impl Log {
         let used = self.segments.iter().filter(|segment| segment.bytes > 0);
         used.map(|segment| (segment.number, segment.bytes)).collect()
     }
-    /// Size of the segments that are made ahead.
-    pub(super) fn segment_bytes(&self) -> u64 {
-        self.segment_bytes
+    /// Size of the next segment that is made ahead. It is filled with zeros, so segments grow with what the log has taken.
+    pub(super) fn next_segment_bytes(&self) -> u64 {
+        (SEGMENT_GROWTH * self.written_bytes)
+            .next_power_of_two()
+            .max(FIRST_SEGMENT_BYTES_MAX)
+            .min(self.segment_bytes)
     }
     /// Whether a write or a sync in flight may still touch the segment.
     pub(super) fn is_in_flight(&self, number: u64) -> bool {

@@ -15,15 +15,16 @@ mod tree;
 
 use super::{
     batch::{Op, Ops},
-    entry::Kind,
+    entry::{Kind, TOUCH_COUNT, touch},
+    hash_index::HashIndex,
     ranges::Ranges,
+    rows::Rows,
 };
 use crate::base::DecodeError;
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use once_cell::race::OnceBox;
 pub(super) use slots::Slot;
-use smallvec::SmallVec;
 use tree::Tree;
 
 /// Bytes of an arena chunk, unless the memtable is smaller or a batch larger.
@@ -76,6 +77,8 @@ impl Memtable {
     pub(super) fn successor(&self, memtable_bytes: u32) -> Memtable {
         let mut next = Memtable::new(memtable_bytes, self.tree.hash_seed);
         next.tree.keeps_order = self.scans > SCANS_WITHOUT_ORDER;
+        // It will hold about as many records, and an index that grows is built again each time.
+        next.tree.index = HashIndex::with_room(self.tree.index.len());
         next
     }
     /// The hash by which the record of a key is found in this memtable.
@@ -105,42 +108,70 @@ impl Memtable {
     /// Applies the changes of a batch in order. An error leaves those before it applied.
     pub(super) fn apply(&mut self, batch: &[u8]) -> Result<(), DecodeError> {
         let stored = self.store(batch);
-        self.apply_stored(&stored)
+        self.apply_stored(stored, &mut Rows::default()).map(drop)
     }
-    /// The same, for bytes that it need not copy.
-    pub(super) fn apply_shared(&mut self, batch: &Bytes) -> Result<(), DecodeError> {
+    /// Counts a batch whose bytes it shares with the log.
+    pub(super) fn share(&mut self, batch: Bytes) -> Bytes {
         self.arena_bytes += batch.len() as u64;
         self.largest = self.largest.max(batch.len() as u64);
-        self.apply_stored(batch)
+        batch
     }
-    fn apply_stored(&mut self, stored: &Bytes) -> Result<(), DecodeError> {
+    /// Applies a batch from [`Memtable::store`] or [`Memtable::share`], and keeps `rows` up to date in the same pass. Returns how
+    /// many ranges it removed.
+    pub(super) fn apply_stored(&mut self, mut rest: Bytes, rows: &mut Rows) -> Result<u64, DecodeError> {
         if self.sorted.get().is_some() {
             self.sorted = OnceBox::new();
         }
-        let mut ops = Ops::new(stored);
-        while let Some(op) = ops.next()? {
+        let mut range_count = 0;
+        while let Some(op) = Ops::new(&rest).next()? {
             match op {
                 Op::Write { kind, key, key_len, end } => {
+                    // The last record takes over the reference to the arena: most batches have only one.
+                    let mut bytes =
+                        if end == rest.len() { core::mem::take(&mut rest) } else { rest.split_to(end) };
+                    bytes.advance(key);
+                    let (key, value) = bytes.split_at(key_len);
+                    let hash = self.hash(key);
+                    match kind {
+                        Kind::Live | Kind::Dead => rows.put(key, hash, value),
+                        Kind::Deleted => rows.remove(key, hash),
+                    }
                     self.removals += u64::from(kind == Kind::Deleted);
-                    let bytes = stored.slice(key..end);
-                    self.tree.insert(Slot { bytes, key_len: key_len as u32, kind, is_out: false });
+                    self.tree.insert(Slot { bytes, key_len: key_len as u32, kind, is_out: false }, hash);
                 }
                 Op::DeleteRange { from, from_len, end } => {
-                    let (from, to) =
-                        (stored.slice(from..from + from_len), stored.slice(from + from_len..end));
+                    let (from, to) = (rest.slice(from..from + from_len), rest.slice(from + from_len..end));
+                    rest.advance(end);
+                    // Copies, because rows outlive the arena.
+                    rows.remove_range(&Bytes::copy_from_slice(&from), &Bytes::copy_from_slice(&to));
+                    range_count += 1;
                     self.removals += 1;
                     self.tree.remove_range(&from, &to);
                     self.ranges.insert(from, to);
                 }
             }
         }
-        Ok(())
+        Ok(range_count)
     }
     /// Loads the records of keys with these hashes: see [`super::Db::touch`].
     pub(super) fn touch(&self, hashes: &[u64]) -> u64 {
-        let numbers: SmallVec<[u32; 32]> =
-            hashes.iter().filter_map(|hash| self.tree.index.find(*hash, |_| true)).collect();
-        numbers.into_iter().fold(0, |seen, number| seen ^ u64::from(self.tree.slots.at(number).key_len))
+        let seen = self.tree.index.touch(hashes);
+        let slots = hashes.iter().filter_map(|hash| self.tree.index.find(*hash as u32, |_| true));
+        slots.fold(seen, |seen, number| seen ^ u64::from(*self.tree.slots.key(number).first().unwrap_or(&0)))
+    }
+    /// Every so many positions, loads the records that follow: in order of key they lie all over the arena.
+    #[inline]
+    pub(super) fn look_ahead(&self, position: Position) {
+        let Some((leaf, index)) = position.filter(|(_, index)| (*index as usize).is_multiple_of(TOUCH_COUNT))
+        else {
+            return;
+        };
+        let numbers = self.sorted().unwrap_or(&self.tree.leaves[leaf as usize].numbers);
+        let mut records = [&[][..]; TOUCH_COUNT];
+        for (record, number) in records.iter_mut().zip(&numbers[index as usize..]) {
+            *record = &self.tree.slots.at(*number).bytes;
+        }
+        core::hint::black_box(touch(&records));
     }
     /// The record of `key`, whose [`Memtable::hash`] is `hash`.
     #[inline]
@@ -262,14 +293,14 @@ impl Memtable {
             count += 1;
             position = self.next(position);
         }
-        if count != self.tree.index.0.len() as u64 {
+        if count != self.tree.index.len() as u64 {
             return Err("memtable index has a record that is not in order");
         }
         if count == self.tree.count { Ok(()) } else { Err("memtable count is not that of its records") }
     }
 
     /// Copies `bytes` into the arena.
-    fn store(&mut self, bytes: &[u8]) -> Bytes {
+    pub(super) fn store(&mut self, bytes: &[u8]) -> Bytes {
         if self.arena.capacity() < bytes.len() {
             let capacity = self.chunk_bytes.max(bytes.len());
             self.arena = BytesMut::with_capacity(capacity);

@@ -3,7 +3,7 @@
 
 use super::{
     Error,
-    entry::{Kind, key_prefix},
+    entry::{Kind, compare, key_prefix},
     memtable::{Memtable, Position, Slot},
     ranges::Ranges,
     table::{Loader, TableCursor},
@@ -281,7 +281,7 @@ impl Merge {
         let (head, tail) = self.sources.split_at_mut(at + 1);
         let current = &mut head[at];
         for other in tail {
-            if !other.is_done && other.prefix == current.prefix && other.key == current.key {
+            if !other.is_done && other.prefix == current.prefix && compare(&other.key, &current.key).is_eq() {
                 other.step(loader, self.is_reverse)?;
                 self.looked_at += 1;
             }
@@ -299,7 +299,7 @@ impl Merge {
                 }
                 let is_better = best.is_none_or(|best| {
                     let best = &self.sources[best];
-                    let order = source.prefix.cmp(&best.prefix).then_with(|| source.key.cmp(&best.key));
+                    let order = source.prefix.cmp(&best.prefix).then_with(|| compare(&source.key, &best.key));
                     if self.is_reverse { order.is_gt() } else { order.is_lt() }
                 });
                 if is_better {

@@ -32,6 +32,7 @@ mod recover;
 mod rewrite;
 
 mod entry;
+mod hash_index;
 mod memtable;
 mod ranges;
 mod rows;
@@ -59,8 +60,9 @@ mod picture;
 mod tests;
 
 pub use batch::{BATCH_BYTES_MAX, Batch, KEY_BYTES_MAX};
-pub use cache::BlockCache;
+pub use cache::{BlockCache, CacheShards};
 pub use db::{Db, Stats};
+pub(crate) use entry::TOUCH_COUNT;
 pub use error::Error;
 pub use event::{Event, ReadStep};
 pub use job::{Job, JobDone, JobKind};

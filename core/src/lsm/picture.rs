@@ -1,6 +1,6 @@
 //! An engine as the page shows it: sizes and bounds of its parts, and the way of one key through them.
 
-use super::cache::BlockCache;
+use super::cache::{BlockCache, Cache};
 use super::db::Db;
 use super::entry::{Kind, key_hash};
 use super::event::ReadStep;
@@ -172,7 +172,7 @@ impl Db {
         for memtable in frozen.into_iter().rev() {
             is_done = add(ReadPlace::Frozen, in_memory(memtable));
         }
-        let mut loader = Loader { storage, cache: Some(cache), space: self.cache_space() };
+        let mut loader = Loader { storage, cache: Cache::Own(cache), space: self.cache_space() };
         for (level, runs) in (0..).zip(self.shape().levels()) {
             for (number, run) in runs.iter().enumerate() {
                 let found = run.table_of(key);

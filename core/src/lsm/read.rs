@@ -2,7 +2,7 @@
 
 use super::{
     Error, Event,
-    cache::BlockCache,
+    cache::{BlockCache, Cache, CacheShards},
     entry::{Kind, key_hash},
     table::{self, Loader},
     version::Version,
@@ -47,6 +47,13 @@ pub struct ReadDone {
 impl TableRead {
     /// Finishes the read.
     pub fn run(&self, storage: &dyn Storage, cache: &mut BlockCache) -> ReadDone {
+        self.finish(storage, Cache::Own(cache))
+    }
+    /// The same with a cache that threads share.
+    pub fn run_shared(&self, storage: &dyn Storage, cache: &dyn CacheShards) -> ReadDone {
+        self.finish(storage, Cache::Shared(cache))
+    }
+    fn finish(&self, storage: &dyn Storage, cache: Cache<'_>) -> ReadDone {
         let mut events = Vec::new();
         let result = self.look(storage, cache, &mut events);
         ReadDone { result, events, removals: self.removals }
@@ -54,10 +61,10 @@ impl TableRead {
     fn look(
         &self,
         storage: &dyn Storage,
-        cache: &mut BlockCache,
+        cache: Cache<'_>,
         events: &mut Vec<Event>,
     ) -> Result<Option<Bytes>, Error> {
-        let mut loader = Loader { storage, cache: Some(cache), space: self.space };
+        let mut loader = Loader { storage, cache, space: self.space };
         let hash = key_hash(&self.key);
         for run in self.version.runs() {
             let Some(table) = run.table_of(&self.key) else { continue };

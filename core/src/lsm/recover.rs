@@ -12,7 +12,7 @@ use super::{
     Error, Options,
     error::final_failure,
     frame::SegmentBytes,
-    log::log_file,
+    log::{FIRST_SEGMENT_BYTES_MAX, log_file},
     manifest::{self, CURRENT, InstallError, NUMBER_MAX, Place, State, manifest_file},
     memtable::{Frozen, Memtable},
     record::Record,
@@ -22,9 +22,6 @@ use crate::base::BTreeSet;
 use crate::base::{Bug, Format, Reader};
 use crate::storage::{FileId, FileKind, Storage};
 use alloc::{sync::Arc, vec::Vec};
-
-/// Size of the segment that opening makes, at most: filling a whole one with zeros would be most of a start.
-const FIRST_SEGMENT_BYTES_MAX: u64 = 2 << 20;
 
 /// What opening found, beside the engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -10,14 +10,13 @@
 //! Rows lie in chunks, each cut into slots of one size, so that a new value of about the size of the old one is written in
 //! its place. The chunk that was filled first goes first, unless most of what it holds was read since.
 
-use super::entry::spread;
+use super::entry::{TOUCH_COUNT, touch};
+use super::hash_index::HashIndex;
 use super::ranges::Ranges;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::{Bytes, BytesMut};
 use core::ops::Range;
-use hashbrown::HashTable;
-use smallvec::SmallVec;
 
 /// Bytes before the key.
 const HEAD_BYTES: usize = 12;
@@ -26,7 +25,7 @@ const STEP_BYTES: usize = 16;
 /// A chunk has at most so many slots, for its number and that of a slot share 32 bits.
 const SLOT_BITS: u32 = 12;
 /// Chunks that can be numbered.
-const CHUNK_COUNT_MAX: usize = 1 << (32 - SLOT_BITS);
+const CHUNK_COUNT_MAX: usize = (1 << (32 - SLOT_BITS)) - 1;
 /// Size of a chunk, unless there is room for few.
 const CHUNK_BYTES_MAX: usize = 64 << 10;
 /// Rows larger than this part of a chunk have one of their own.
@@ -37,9 +36,6 @@ const ROW_PART: u64 = 16;
 const ROW_BYTES_MAX: u64 = 256 << 10;
 /// Values are handed out as slices of buffers of this size.
 const HANDED_BYTES: usize = 32 << 10;
-/// What the processor loads at once, and how much of a row is loaded ahead of its use.
-const LINE_BYTES: usize = 64;
-const LINES_TOUCHED: usize = 5;
 /// Length of the key of a slot without a row.
 const FREE: u32 = u32::MAX;
 
@@ -71,9 +67,9 @@ impl Chunk {
 /// The parts of a slot; `None` if it holds no row.
 #[inline]
 fn parts(slot: &[u8]) -> Option<(u32, Range<usize>, Range<usize>)> {
-    let word =
-        |at: usize| slot.get(at..at + 4).and_then(|word| word.first_chunk().copied()).map(u32::from_le_bytes);
-    let (half, key_len, value_len) = (word(0)?, word(4)?, word(8)?);
+    let (words, _) = slot.first_chunk::<HEAD_BYTES>()?.as_chunks();
+    let word = |at: usize| u32::from_le_bytes(words[at]);
+    let (half, key_len, value_len) = (word(0), word(1), word(2));
     if key_len == FREE {
         return None;
     }
@@ -108,13 +104,6 @@ impl Place {
     }
 }
 
-/// Takes a row out of the index.
-fn unlink(index: &mut HashTable<(u32, Place)>, half: u32, place: Place) {
-    if let Ok(found) = index.find_entry(spread(half), |(_, other)| *other == place) {
-        found.remove();
-    }
-}
-
 /// See the module.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rows {
@@ -123,8 +112,8 @@ pub(super) struct Rows {
     /// How far the limit is below `bytes_max` for now.
     lent: u64,
     chunk_bytes: usize,
-    /// Looked up only: its order reaches nothing.
-    index: HashTable<(u32, Place)>,
+    /// Places of rows.
+    index: HashIndex,
     chunks: Vec<Chunk>,
     /// Numbers of chunks that are not in use.
     unused: Vec<u32>,
@@ -148,7 +137,7 @@ impl Rows {
     }
     /// Bytes of its chunks and its index.
     pub(super) fn bytes(&self) -> u64 {
-        self.bytes + (self.index.capacity() * 10) as u64
+        self.bytes + self.index.bytes()
     }
     /// The newest value of `key`, if there is a row of it.
     #[inline]
@@ -170,19 +159,14 @@ impl Rows {
     }
     /// Loads the rows of keys with these hashes: see [`super::Db::touch`].
     pub(super) fn touch(&self, hashes: &[u64]) -> u64 {
-        let place = |hash: &u64| {
-            let half = *hash as u32;
-            self.index.find(spread(half), |(other, _)| *other == half).map(|(_, place)| *place)
-        };
-        // The index for all of them first.
-        let places: SmallVec<[Place; 32]> = hashes.iter().filter_map(place).collect();
-        let mut seen = 0;
-        for place in places {
-            let slot = self.chunks[place.chunk()].slot(place.slot());
-            let lines = slot.iter().step_by(LINE_BYTES).take(LINES_TOUCHED);
-            seen ^= lines.fold(0, |seen, byte| seen ^ u64::from(*byte));
+        let seen = self.index.touch(hashes);
+        let mut rows = [&[][..]; TOUCH_COUNT];
+        for (row, hash) in rows.iter_mut().zip(hashes) {
+            if let Some(place) = self.index.find(*hash as u32, |_| true).map(Place) {
+                *row = self.chunks[place.chunk()].slot(place.slot());
+            }
         }
-        seen
+        seen ^ touch(&rows)
     }
     /// Whether there is a row of `key`. Counts as no use of it.
     pub(super) fn holds(&self, key: &[u8], hash: u64) -> bool {
@@ -214,7 +198,7 @@ impl Rows {
         let chunk = &mut self.chunks[place.chunk()];
         chunk.used += 1;
         write_row(chunk.slot_mut(place.slot()), half, key, value);
-        self.index.insert_unique(spread(half), (half, place), |(half, _)| spread(*half));
+        self.index.insert(half, place.0);
     }
     /// `value` was read from a table: the newest one, unless a removed range covers it by now.
     pub(super) fn remember(&mut self, key: &[u8], hash: u64, value: &[u8]) {
@@ -230,7 +214,7 @@ impl Rows {
     }
     /// All keys of a range are removed.
     pub(super) fn remove_range(&mut self, from: &Bytes, to: &Bytes) {
-        if !self.index.is_empty() {
+        if self.index.len() > 0 {
             self.removed.insert(from.clone(), to.clone());
             self.swept = 0;
         }
@@ -276,14 +260,15 @@ impl Rows {
 
     #[inline]
     fn find(&self, key: &[u8], half: u32) -> Option<Place> {
-        let is_it = |(other, place): &(u32, Place)| {
+        let is_it = |number| {
+            let place = Place(number);
             let slot = self.chunks[place.chunk()].slot(place.slot());
-            *other == half && parts(slot).is_some_and(|(_, at, _)| slot[at] == *key)
+            parts(slot).is_some_and(|(_, at, _)| slot[at] == *key)
         };
-        self.index.find(spread(half), is_it).map(|(_, place)| *place)
+        self.index.find(half, is_it).map(Place)
     }
     fn remove_at(&mut self, place: Place, half: u32) {
-        unlink(&mut self.index, half, place);
+        self.index.remove(half, place.0);
         let chunk = &mut self.chunks[place.chunk()];
         chunk.used -= 1;
         chunk.slot_mut(place.slot())[4..8].copy_from_slice(&FREE.to_le_bytes());
@@ -355,7 +340,7 @@ impl Rows {
         let (slots, steps) = (chunk.slot_count(), chunk.slot_bytes / STEP_BYTES);
         for slot in 0..slots {
             if let Some((half, ..)) = parts(chunk.slot(slot)) {
-                unlink(&mut self.index, half, Place::new(number, slot));
+                self.index.remove(half, Place::new(number, slot).0);
             }
         }
         if (chunk.used as usize) < slots

@@ -3,8 +3,8 @@
 
 use super::{
     Error,
-    cache::BlockCache,
-    entry::Kind,
+    cache::{BlockCache, Cache, CacheShards},
+    entry::{Kind, compare},
     memtable::{Memtable, Slot},
     merge::{Merge, Source, Start},
     table::Loader,
@@ -16,6 +16,9 @@ use bytes::{Bytes, BytesMut};
 
 /// Keys of a page are put together in pieces of this size: they are not whole in their blocks.
 const KEYS_BYTES: usize = 2048;
+
+/// A page begins with room for at most so many records.
+const RESERVED_COUNT_MAX: u32 = 128;
 
 /// Makes keys of a page, many with one allocation.
 struct Keys(BytesMut);
@@ -117,13 +120,22 @@ impl Scan {
     }
     /// Finishes the read.
     pub fn run(&self, storage: &dyn Storage, cache: &mut BlockCache) -> Result<ScanPage, Error> {
+        self.finish(storage, Cache::Own(cache))
+    }
+    /// The same with a cache that threads share.
+    pub fn run_shared(&self, storage: &dyn Storage, cache: &dyn CacheShards) -> Result<ScanPage, Error> {
+        self.finish(storage, Cache::Shared(cache))
+    }
+    fn finish(&self, storage: &dyn Storage, cache: Cache<'_>) -> Result<ScanPage, Error> {
         let range = &self.range;
         let mut page = ScanPage::default();
         if range.from >= range.to {
             return Ok(page);
         }
-        let mut loader = Loader { storage, cache: Some(cache), space: self.space };
-        let mut sources = self.memory.clone();
+        let mut loader = Loader { storage, cache, space: self.space };
+        let mut sources = Vec::with_capacity(self.memory.len() + self.version.runs().count());
+        sources.extend_from_slice(&self.memory);
+        page.entries.reserve(range.limit.min(RESERVED_COUNT_MAX) as usize);
         let runs = self.version.runs().filter(|run| run.overlaps(&range.from, &range.to));
         sources.extend(runs.cloned().map(Source::run));
         let start = if range.reverse { Start::Before(&range.to) } else { Start::From(&range.from) };
@@ -131,7 +143,8 @@ impl Scan {
         let looked_at_max = (u64::from(range.limit) * LOOKED_AT_FACTOR).max(LOOKED_AT_MIN);
         let (mut bytes, mut keys) = (0u64, Keys(BytesMut::new()));
         while let Some(key) = merge.key() {
-            let is_outside = if range.reverse { key < &range.from[..] } else { key >= &range.to[..] };
+            let is_outside =
+                if range.reverse { key < &range.from[..] } else { compare(key, &range.to).is_ge() };
             if is_outside {
                 break;
             }

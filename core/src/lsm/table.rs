@@ -12,10 +12,11 @@
 //!  footer:       magic u64 ┼ 1 u32 ┼ zero u32 ┼ meta offset u64 ┼ meta length u32 ┼ zero u32 ┼ xxh3 u64
 //! ```
 //!
-//! A look-up reads top index, filter, index block and data block, all through the cache; the filter says no for most
+//! A look-up reads top index, filter, index block and data block (see `index`); the filter says no for most
 //! keys that are not there. Records of a table beat the ranges that it removes (see `ranges`).
 
 mod cursor;
+mod index;
 mod writer;
 
 pub(super) use cursor::TableCursor;
@@ -24,7 +25,7 @@ pub(super) use writer::TableWriter;
 use super::{
     Error, ReadStep,
     block::Block,
-    cache::{BlockCache, CacheKey, Cached},
+    cache::{Cache, CacheKey, Cached},
     entry::{Kind, key_hash},
     filter,
     ranges::Ranges,
@@ -80,6 +81,7 @@ pub(super) struct Table {
     pub(super) ranges: Ranges,
     /// `len` 0: the table has no records.
     pub(super) top: Handle,
+    pub(super) kept: index::KeptBlocks,
 }
 
 impl Table {
@@ -101,7 +103,7 @@ impl Table {
 /// Reads blocks, through a cache if there is one.
 pub(super) struct Loader<'a> {
     pub(super) storage: &'a dyn Storage,
-    pub(super) cache: Option<&'a mut BlockCache>,
+    pub(super) cache: Cache<'a>,
     pub(super) space: u32,
 }
 
@@ -111,31 +113,33 @@ impl Loader<'_> {
     }
     pub(super) fn block(&mut self, table: &Table, handle: Handle) -> Result<Block, Error> {
         let key = self.key(table, handle);
-        if let Some(Cached::Block(block)) = self.cache.as_mut().and_then(|cache| cache.get(key)) {
-            return Ok(block.clone());
+        if let Some(Cached::Block(block)) = self.cached(key) {
+            return Ok(block);
         }
         let bytes = self.read(table, handle)?;
         let block = Block::new(bytes).map_err(|what| table.corruption(handle.offset, what))?;
-        if let Some(cache) = &mut self.cache {
-            cache.insert(key, Cached::Block(block.clone()));
-        }
+        self.remember(key, Cached::Block(block.clone()));
         Ok(block)
     }
-    /// Calls `look` on a filter without taking it out of the cache.
-    fn filter_may_hold(&mut self, table: &Table, handle: Handle, hash: u64) -> Result<bool, Error> {
+    /// A filter; an empty one, which allows every key, if the table has none.
+    fn filter(&mut self, table: &Table, handle: Handle) -> Result<Bytes, Error> {
         if handle.len == 0 {
-            return Ok(true);
+            return Ok(Bytes::new());
         }
         let key = self.key(table, handle);
-        if let Some(Cached::Filter(bits)) = self.cache.as_mut().and_then(|cache| cache.get(key)) {
-            return Ok(filter::may_hold(bits, hash));
+        if let Some(Cached::Filter(bits)) = self.cached(key) {
+            return Ok(bits);
         }
-        let bytes = self.read(table, handle)?;
-        let answer = filter::may_hold(&bytes, hash);
-        if let Some(cache) = &mut self.cache {
-            cache.insert(key, Cached::Filter(bytes));
-        }
-        Ok(answer)
+        let bits = self.read(table, handle)?;
+        self.remember(key, Cached::Filter(bits.clone()));
+        Ok(bits)
+    }
+    fn cached(&mut self, key: CacheKey) -> Option<Cached> {
+        self.cache.with(key, |cache| cache.get(key).cloned())
+    }
+    fn remember(&mut self, key: CacheKey, content: Cached) {
+        let mut content = Some(content);
+        self.cache.with(key, |cache| content.take().map(|content| cache.insert(key, content)));
     }
     /// Reads, verifies and decompresses.
     pub(super) fn read(&mut self, table: &Table, handle: Handle) -> Result<Bytes, Error> {
@@ -209,18 +213,17 @@ pub(super) fn get(
     if table.top.len == 0 {
         return Ok(None);
     }
-    let top = loader.block(table, table.top)?;
+    let top = table.top_block(loader)?;
     let at = top.lower_bound(key);
     if at == top.count() {
         return Ok(None);
     }
-    let (index, filter) = top_handles(table, &top, at)?;
-    if !loader.filter_may_hold(table, filter, hash)? {
+    if !table.may_hold(loader, &top, at, hash)? {
         note(ReadStep::FilterNo);
         return Ok(None);
     }
     note(ReadStep::FilterYes);
-    let index = loader.block(table, index)?;
+    let index = table.index_block(loader, &top, at)?;
     let at = index.lower_bound(key);
     if at == index.count() {
         return Ok(None);
@@ -251,7 +254,7 @@ fn data_entry(table: &Table, index: &Block, at: usize) -> Result<(Handle, Option
 impl Table {
     /// Reads the whole table and checks what its blocks say against one another.
     pub(super) fn verify(&self, storage: &dyn Storage) -> Result<(), Error> {
-        let mut loader = Loader { storage, cache: None, space: 0 };
+        let mut loader = Loader { storage, cache: Cache::None, space: 0 };
         read_footer(storage, self)?;
         if self.top.len == 0 {
             return Ok(());
@@ -261,6 +264,7 @@ impl Table {
         for top_at in 0..top.count() {
             let (index_handle, filter_handle) = top_handles(self, &top, top_at)?;
             let index = loader.block(self, index_handle)?;
+            let bits = loader.filter(self, filter_handle)?;
             for index_at in 0..index.count() {
                 let handle = data_handle(self, &index, index_at)?;
                 let data = loader.block(self, handle)?;
@@ -272,7 +276,7 @@ impl Table {
                     if last.as_ref().is_some_and(|last| *last >= key) {
                         return Err(self.corruption(handle.offset, "keys out of order"));
                     }
-                    if !loader.filter_may_hold(self, filter_handle, key_hash(&key))? {
+                    if !filter::may_hold(&bits, key_hash(&key)) {
                         return Err(self.corruption(filter_handle.offset, "a filter that denies a key"));
                     }
                     last = Some(key.clone());

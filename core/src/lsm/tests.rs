@@ -7,6 +7,7 @@ mod events;
 mod faults;
 mod files;
 mod golden;
+mod index;
 mod lying;
 mod model;
 mod older;

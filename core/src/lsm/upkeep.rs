@@ -25,6 +25,10 @@ use crate::storage::{FileId, StorageError};
 use alloc::{sync::Arc, vec::Vec};
 use core::ops::Range;
 
+/// Flushes compress once the last level is this large. In a smaller store, reading fast matters more than writing less. Small
+/// in tests, so that both kinds occur.
+const PACKED_FLUSH_BYTES: u64 = if cfg!(test) { 16 << 10 } else { 128 << 20 };
+
 /// See the module. [`Upkeep::check`] says which fields can be set together.
 #[derive(Debug, Clone)]
 pub(super) struct Upkeep {
@@ -43,8 +47,8 @@ pub(super) struct Upkeep {
     /// The last ticket of the memtable that is being flushed.
     flushing: Option<Stage<u64>>,
     compacting: Option<Stage<Arc<MergePlan>>>,
-    /// The number of the log segment that is being made ahead: only while none is ready.
-    preparing: Option<u64>,
+    /// Number and size of the log segment that is being made ahead: only while none is ready.
+    preparing: Option<(u64, u64)>,
     is_removing: bool,
     /// Files that the manifest no longer names.
     trash: Vec<FileId>,
@@ -186,7 +190,7 @@ impl Upkeep {
         let mut edit = self.pending.take()?;
         if let Some(flushed) = edit.flushed {
             // Decided here, when the edit goes out: what it names must still be right when it is durable.
-            let next_number = self.preparing.unwrap_or(self.number_next);
+            let next_number = self.preparing.map_or(self.number_next, |(number, _)| number);
             edit.log_first = Some(log.first_needed(flushed, next_number));
         }
         let is_large = self.place.offset > MANIFEST_BYTES_MAX.max(self.manifest_bytes * 2);
@@ -212,9 +216,9 @@ impl Upkeep {
         }
         let recycled = self.trash_logs.iter().position(|number| !log.is_in_flight(*number));
         let recycled = recycled.map(|at| self.trash_logs.remove(at));
-        let number = self.next_number();
-        self.preparing = Some(number);
-        Some(Job::prepare(number, recycled, self.place.manifest, self.options.clone()))
+        let segment = (self.next_number(), log.next_segment_bytes());
+        self.preparing = Some(segment);
+        Some(Job::prepare(segment, recycled, self.place.manifest, self.options.clone()))
     }
     fn remove(&mut self, log: &Log) -> Option<Job> {
         // An install that replaces the manifest might remove the one that the job syncs.
@@ -246,7 +250,8 @@ impl Upkeep {
         let Frozen { table, last } = oldest?;
         self.flushing = Some(Stage::Working(*last));
         let numbers = self.reserve(table.bytes());
-        Some(Job::flush(table.clone(), numbers, self.options.clone()))
+        let is_packed = self.state.version.level_bytes(LEVEL_LAST) >= PACKED_FLUSH_BYTES;
+        Some(Job::flush(table.clone(), numbers, is_packed, self.options.clone()))
     }
     /// Numbers for the tables that this many bytes make.
     fn reserve(&mut self, bytes: u64) -> Range<u64> {
@@ -341,9 +346,9 @@ impl Upkeep {
             }
             (JobKind::Install, JobOutput::Installed(place)) => return Ok(self.on_installed(place, log)),
             (JobKind::Prepare, _) => {
-                let Some(number) = self.preparing.take() else { return Ok(None) };
-                match log.add_ready(number) {
-                    Ok(()) => self.edit(made((number, log.segment_bytes()))),
+                let Some((number, bytes)) = self.preparing.take() else { return Ok(None) };
+                match log.add_ready(number, bytes) {
+                    Ok(()) => self.edit(made((number, bytes))),
                     Err(late) => self.trash_logs.push(late),
                 }
             }
@@ -409,7 +414,10 @@ impl Upkeep {
         if self.number_next < self.state.number_next || self.run_next < self.state.run_next {
             return Err("numbers went back");
         }
-        let given = [self.preparing, self.installing.as_ref().and_then(|installing| installing.manifest)];
+        let given = [
+            self.preparing.map(|(number, _)| number),
+            self.installing.as_ref().and_then(|installing| installing.manifest),
+        ];
         if given.into_iter().flatten().chain([self.place.manifest]).any(|number| number >= self.number_next) {
             return Err("a file has a number that was not given yet");
         }

@@ -113,6 +113,7 @@ pub(super) fn decode_table(reader: &mut Reader<'_>) -> Result<Table, DecodeError
         to: Bytes::copy_from_slice(reader.bytes()?),
         ranges: Ranges::decode(reader)?,
         top: Handle::decode(reader)?,
+        kept: Default::default(),
     };
     if table.from >= table.to {
         return Err(reader.error("a table's first key before its end"));

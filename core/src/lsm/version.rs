@@ -10,6 +10,7 @@
 //! Within a run tables do not overlap. What lies above, or further to the front of a level, is newer.
 
 use super::{
+    entry::compare,
     ranges::Ranges,
     table::{Table, table_file},
 };
@@ -33,8 +34,8 @@ impl Run {
     /// The table whose bounds hold `key`.
     #[inline]
     pub(super) fn table_of(&self, key: &[u8]) -> Option<&Arc<Table>> {
-        let index = self.tables.partition_point(|table| &table.to[..] <= key);
-        self.tables.get(index).filter(|table| &table.from[..] <= key)
+        let index = self.tables.partition_point(|table| compare(&table.to, key).is_le());
+        self.tables.get(index).filter(|table| compare(&table.from, key).is_le())
     }
     pub(super) fn overlaps(&self, from: &[u8], to: &[u8]) -> bool {
         let index = self.tables.partition_point(|table| &table.to[..] <= from);

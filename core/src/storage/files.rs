@@ -16,8 +16,9 @@ use std::{
 /// Most files that one handle keeps open, if nobody says otherwise. A shard reads few tables at a time; reopening one costs
 /// microseconds.
 const OPEN_FILE_COUNT_MAX: usize = 128;
-/// Zeros are written in pieces of this size when space is reserved.
-const ZERO_BYTES: usize = 1 << 20;
+/// Zeros are written in pieces of this size when space is reserved. Linux caches a file in units as large as the writes that
+/// made it, and every later write and sync walks a whole unit.
+const ZERO_BYTES: usize = 32 << 10;
 const ENOSPC: i32 = 28;
 const EDQUOT: i32 = 122;
 const ENOMEM: i32 = 12;

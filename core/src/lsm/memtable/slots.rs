@@ -1,10 +1,9 @@
-//! The records of a memtable, by number: where they lie, and the number of each key.
+//! The records of a memtable, by number.
 
 use crate::base::Order;
-use crate::lsm::entry::{Kind, key_prefix, spread};
+use crate::lsm::entry::{Kind, compare, key_prefix};
 use alloc::vec::Vec;
 use bytes::Bytes;
-use hashbrown::HashTable;
 
 /// Slots that are allocated at once: a vector of all would be copied whenever it grows.
 const SLOT_CHUNK_COUNT: usize = 1 << 10;
@@ -92,11 +91,11 @@ impl Slots {
                 found.push((*prefix, number));
             }
         }
-        let compare = |(prefix, number): &(u64, u32), (other_prefix, other): &(u64, u32)| {
-            let order = prefix.cmp(other_prefix).then_with(|| self.key(*number).cmp(self.key(*other)));
+        let order = |(prefix, number): &(u64, u32), (other_prefix, other): &(u64, u32)| {
+            let order = prefix.cmp(other_prefix).then_with(|| compare(self.key(*number), self.key(*other)));
             if reverse { order.reverse() } else { order }
         };
-        found.order_first_by(limit, compare);
+        found.order_first_by(limit, order);
         found.into_iter().take(limit).map(|(_, number)| number).collect()
     }
 }
@@ -110,30 +109,6 @@ fn push_chunked<T>(chunks: &mut Vec<Vec<T>>, item: T) {
             let mut chunk = Vec::with_capacity(SLOT_CHUNK_COUNT);
             chunk.push(item);
             chunks.push(chunk);
-        }
-    }
-}
-
-/// Slot numbers by hash of key. Half of the hash is kept beside them, so that growing reads no keys and few wrong slots
-/// are looked at. Looked up only: its order reaches nothing.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Index(pub(super) HashTable<(u32, u32)>);
-
-impl Index {
-    #[inline]
-    pub(super) fn find(&self, hash: u64, is_it: impl Fn(u32) -> bool) -> Option<u32> {
-        let half = hash as u32;
-        let found = self.0.find(spread(half), |(other, number)| *other == half && is_it(*number));
-        found.map(|(_, number)| *number)
-    }
-    pub(super) fn insert(&mut self, hash: u64, number: u32) {
-        let half = hash as u32;
-        self.0.insert_unique(spread(half), (half, number), |(half, _)| spread(*half));
-    }
-    pub(super) fn remove(&mut self, hash: u64, number: u32) {
-        let half = hash as u32;
-        if let Ok(found) = self.0.find_entry(spread(half), |(_, other)| *other == number) {
-            found.remove();
         }
     }
 }

@@ -4,9 +4,9 @@
 //! follows few pointers. Leaves are linked both ways, so that scans need no stack.
 
 use super::Position;
-use super::slots::{Index, Slot, Slots};
+use super::slots::{Slot, Slots};
 use crate::base::checksum_seeded;
-use crate::lsm::entry::key_prefix;
+use crate::lsm::{entry::key_prefix, hash_index::HashIndex};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::{cmp::Ordering, ops::Range};
@@ -28,7 +28,7 @@ pub(super) struct Tree {
     inners: Vec<Inner>,
     pub(super) leaves: Vec<Leaf>,
     pub(super) slots: Slots,
-    pub(super) index: Index,
+    pub(super) index: HashIndex,
     pub(super) hash_seed: u64,
     pub(super) count: u64,
     /// So many slots, the first ones, are in leaves; the others wait.
@@ -120,7 +120,7 @@ impl Default for Tree {
             inners: Vec::new(),
             leaves: alloc::vec![leaf],
             slots: Slots::default(),
-            index: Index::default(),
+            index: HashIndex::default(),
             hash_seed: 0,
             count: 0,
             hung: 0,
@@ -183,7 +183,7 @@ impl Tree {
     /// The number of the slot of `key`.
     #[inline]
     pub(super) fn find(&self, key: &[u8], hash: u64) -> Option<u32> {
-        self.index.find(hash, |number| self.slots.key(number) == key)
+        self.index.find(hash as u32, |number| self.slots.key(number) == key)
     }
     pub(super) fn lower_bound(&self, key: &[u8]) -> (u32, u32) {
         let leaf = self.leaf_of(key);
@@ -212,14 +212,13 @@ impl Tree {
         Some((leaf, index - 1))
     }
 
-    pub(super) fn insert(&mut self, slot: Slot) {
-        let hash = self.hash(slot.key());
+    pub(super) fn insert(&mut self, slot: Slot, hash: u64) {
         if let Some(number) = self.find(slot.key(), hash) {
             *self.slots.at_mut(number) = slot;
             return;
         }
         let number = self.slots.push(slot);
-        self.index.insert(hash, number);
+        self.index.insert(hash as u32, number);
         self.count += 1;
         if self.keeps_order && self.hung == number {
             self.hang_some(1);
@@ -314,7 +313,7 @@ impl Tree {
     }
 
     fn take_out(&mut self, number: u32) {
-        self.index.remove(checksum_seeded(self.slots.key(number), self.hash_seed), number);
+        self.index.remove(self.hash(self.slots.key(number)) as u32, number);
         self.slots.at_mut(number).is_out = true;
         self.count -= 1;
     }

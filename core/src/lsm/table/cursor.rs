@@ -1,6 +1,6 @@
 //! A cursor over the records of one table, in both directions. It loads index and data blocks as it comes to them.
 
-use super::{Handle, Loader, Table, data_entry, top_handles};
+use super::{Handle, Loader, Table, data_entry};
 use crate::lsm::{
     Error,
     block::Block,
@@ -36,12 +36,12 @@ impl TableCursor {
         if table.top.len == 0 {
             return Ok(None);
         }
-        let top = loader.block(table, table.top)?;
+        let top = table.top_block(loader)?.into_owned();
         let top_at = top.lower_bound(key);
         if top_at == top.count() {
             return Ok(None);
         }
-        let index = loader.block(table, top_handles(table, &top, top_at)?.0)?;
+        let index = table.index_block(loader, &top, top_at)?.into_owned();
         let index_at = index.lower_bound(key);
         if index_at == index.count() {
             return Err(table.corruption(table.top.offset, "an index that ends before its top index says"));
@@ -77,9 +77,9 @@ impl TableCursor {
         if table.top.len == 0 {
             return Ok(None);
         }
-        let top = loader.block(table, table.top)?;
+        let top = table.top_block(loader)?.into_owned();
         let Some(top_at) = top.count().checked_sub(1) else { return Ok(None) };
-        let index = loader.block(table, top_handles(table, &top, top_at)?.0)?;
+        let index = table.index_block(loader, &top, top_at)?.into_owned();
         let Some(index_at) = index.count().checked_sub(1) else { return Ok(None) };
         let (data, large) = data_block(loader, table, &index, index_at)?;
         let data_at = data.count();
@@ -110,8 +110,7 @@ impl TableCursor {
                 if self.top_at >= self.top.count() {
                     return Ok(false);
                 }
-                let handle = top_handles(&self.table, &self.top, self.top_at)?.0;
-                self.index = loader.block(&self.table, handle)?;
+                self.index = self.table.index_block(loader, &self.top, self.top_at)?.into_owned();
                 self.index_at = 0;
             }
             if self.index_at < self.index.count() {
@@ -135,8 +134,7 @@ impl TableCursor {
                     return Ok(false);
                 }
                 self.top_at -= 1;
-                let handle = top_handles(&self.table, &self.top, self.top_at)?.0;
-                self.index = loader.block(&self.table, handle)?;
+                self.index = self.table.index_block(loader, &self.top, self.top_at)?.into_owned();
                 self.index_at = self.index.count();
             }
             self.index_at -= 1;

@@ -209,6 +209,7 @@ impl TableWriter {
             to,
             ranges,
             top,
+            kept: Default::default(),
         };
         self.scratch.clear();
         v0::encode_table(&table, &mut Writer(&mut self.scratch));

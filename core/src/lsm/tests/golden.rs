@@ -83,7 +83,11 @@ fn dump(disk: &MemoryDisk, rig: &Rig<MemoryDisk>, file: FileId) -> String {
         FileKind::Table => {
             let table = rig.db.tables().find(|table| table.number == file.number).unwrap();
             let top = table.top;
-            let mut loader = super::super::table::Loader { storage: disk, cache: None, space: 0 };
+            let mut loader = super::super::table::Loader {
+                storage: disk,
+                cache: crate::lsm::cache::Cache::None,
+                space: 0,
+            };
             let top_block = loader.block(&table, top).unwrap();
             for at in 0..top_block.count() {
                 let mut reader = Reader::new(top_block.slice(top_block.entry(at).value));

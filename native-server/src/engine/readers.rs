@@ -1,0 +1,47 @@
+//! The cache and the open files for reads of tables. Both come in shards, so that threads seldom wait for each other.
+
+use super::lock;
+use crate::disk::Disk;
+use kvorum_core::lsm::{BlockCache, CacheShards};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard};
+
+const CACHE_COUNT_MAX: u64 = 16;
+/// A small cache has fewer shards, because a block has to fit into one.
+const CACHE_BYTES_MIN: u64 = 1 << 20;
+/// So many threads can read files at once, each with at most so many open: together half of the usual limit of 1,024.
+const DISK_COUNT: usize = 8;
+const OPEN_COUNT_MAX: usize = 64;
+
+/// A lock that shares no cache line with another one.
+#[repr(align(128))]
+struct Shard<T>(Mutex<T>);
+
+pub(super) struct Readers {
+    caches: Vec<Shard<BlockCache>>,
+    disks: [Shard<Disk>; DISK_COUNT],
+}
+
+impl Readers {
+    pub(super) fn new(disk: &Disk, cache_bytes: u64) -> Readers {
+        let count = (cache_bytes / CACHE_BYTES_MIN).clamp(1, CACHE_COUNT_MAX);
+        let mut disk = disk.clone();
+        disk.set_open_max(OPEN_COUNT_MAX);
+        Readers {
+            caches: (0..count).map(|_| Shard(Mutex::new(BlockCache::new(cache_bytes / count)))).collect(),
+            disks: std::array::from_fn(|_| Shard(Mutex::new(disk.clone()))),
+        }
+    }
+    /// The open files of this thread.
+    pub(super) fn disk(&self) -> MutexGuard<'_, Disk> {
+        static THREAD_COUNT: AtomicUsize = AtomicUsize::new(0);
+        thread_local!(static THREAD: usize = THREAD_COUNT.fetch_add(1, Ordering::Relaxed));
+        lock(&self.disks[THREAD.with(|thread| thread % DISK_COUNT)].0)
+    }
+}
+
+impl CacheShards for Readers {
+    fn with(&self, hash: u32, work: &mut dyn FnMut(&mut BlockCache)) {
+        work(&mut lock(&self.caches[hash as usize % self.caches.len()].0));
+    }
+}
