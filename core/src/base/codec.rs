@@ -99,19 +99,16 @@ pub const fn varint_len(value: u64) -> usize {
 pub struct Reader<'a> {
     bytes: &'a [u8],
     offset: usize,
-    /// What `bytes` is a part of, if large values may share its memory.
+    /// What `bytes` is a part of, if values may share its memory.
     owner: Option<&'a Bytes>,
 }
-
-/// Shorter values are copied, because each would keep all of the memory that it was read from.
-const SHARED_BYTES_MIN: usize = 256 << 10;
 
 impl<'a> Reader<'a> {
     /// Reads `bytes` from their start.
     pub fn new(bytes: &'a [u8]) -> Reader<'a> {
         Reader { bytes, offset: 0, owner: None }
     }
-    /// The same for a part of `owner`, whose memory large values may share, see [`Reader::owned`].
+    /// The same for a part of `owner`, whose memory values may share, see [`Reader::owned`].
     pub fn within(owner: Option<&'a Bytes>, bytes: &'a [u8]) -> Reader<'a> {
         Reader { bytes, offset: 0, owner }
     }
@@ -178,8 +175,18 @@ impl<'a> Reader<'a> {
     /// A LEB128 number of at most ten bytes.
     #[inline]
     pub fn varint(&mut self) -> Result<u64, DecodeError> {
-        let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
+        match self.bytes.get(self.offset) {
+            Some(byte @ ..0x80) => {
+                self.offset += 1;
+                Ok(u64::from(*byte))
+            }
+            _ => self.long_varint(),
+        }
+    }
+    #[inline]
+    fn long_varint(&mut self) -> Result<u64, DecodeError> {
+        let (mut value, mut shift) = (0u64, 0);
+        while shift < 64 {
             let byte = self.u8()?;
             let low = u64::from(byte & 0x7f);
             if shift == 63 && low > 1 {
@@ -189,6 +196,7 @@ impl<'a> Reader<'a> {
             if byte & 0x80 == 0 {
                 return Ok(value);
             }
+            shift += 7;
         }
         Err(self.error("a number of at most ten bytes"))
     }
@@ -204,13 +212,13 @@ impl<'a> Reader<'a> {
         let length = usize::try_from(length).map_err(|_| self.error("a length that fits memory"))?;
         self.raw(length)
     }
-    /// The same, to be kept.
+    /// The same, to be kept. They hold all of their owner in memory: copy what is kept for long.
     #[inline]
     pub fn owned(&mut self) -> Result<Bytes, DecodeError> {
         let bytes = self.bytes()?;
         match self.owner {
-            Some(owner) if bytes.len() >= SHARED_BYTES_MIN => Ok(owner.slice_ref(bytes)),
-            _ => Ok(Bytes::copy_from_slice(bytes)),
+            Some(owner) => Ok(owner.slice_ref(bytes)),
+            None => Ok(Bytes::copy_from_slice(bytes)),
         }
     }
     /// A varint count of items that each take at least `item_bytes_min` bytes: a count that the remaining bytes

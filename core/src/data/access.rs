@@ -4,7 +4,7 @@
 //! once. Otherwise it waits here, and so does whatever wants the same key in the meantime: all of it goes on in the
 //! order in which it came, so that each access sees what the one before it wrote.
 //!
-//! This file only keeps the order. `shard` asks memory and the disk, and hands the value to the part that wants it.
+//! This file only keeps the order. `fetch` asks memory and the disk, and hands the value to the part that wants it.
 
 use super::key;
 use super::waits::Decided;

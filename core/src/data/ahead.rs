@@ -2,75 +2,117 @@
 //!
 //! Most of a small request's time is spent waiting for memory: the index, the row, the record and the tree of a key that was
 //! not used lately are each a miss of the caches, and one leads to the next. Those of different keys do not depend on each
-//! other, so here they overlap.
+//! other, so here they overlap. The engine keys that this takes are kept for the requests.
 
 use super::client::{Op, Request};
 use super::io::Input;
-use super::key::push_cell_key;
+use super::key::{place_in, push_cell_key};
 use super::shard::Shard;
 use crate::base::{KeyspaceId, PartitionId};
-use crate::message::DataMessage;
+use crate::lsm::TOUCH_COUNT;
+use crate::message::{DataMessage, StrongMessage};
 use alloc::vec::Vec;
-use smallvec::SmallVec;
+use bytes::Bytes;
 
-/// So many inputs are looked at together: what is loaded for more might be gone from the caches before it is used.
-const AHEAD_COUNT: usize = 32;
+/// Longer keys are left out: whoever holds one engine key holds the buffer of all.
+const KEY_BYTES_MAX: usize = 128;
 
 /// With fewer there is little to overlap.
 const WORTH_COUNT: usize = 4;
+
+/// The engine keys of the next inputs, in one buffer.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Ahead {
+    keys: Bytes,
+    /// Their lengths, and 0 behind the last one.
+    lengths: [u8; TOUCH_COUNT],
+    taken: usize,
+}
+
+impl Ahead {
+    /// The next engine key, if it is that of `key`.
+    #[inline]
+    fn take(&mut self, keyspace: KeyspaceId, key: &[u8]) -> Option<(PartitionId, Bytes)> {
+        let length = usize::from(*self.lengths.get(self.taken)?);
+        let place = place_in(&self.keys[..length]).filter(|it| it.keyspace == keyspace && it.key == key)?;
+        self.taken += 1;
+        Some((place.partition, self.keys.split_to(length)))
+    }
+}
 
 /// A key that will be looked up, and whether it will be written.
 type Wanted<'a> = (KeyspaceId, &'a [u8], bool);
 
 /// The key that a request is about.
+#[inline]
 pub fn wanted_by(request: &Request) -> Option<Wanted<'_>> {
     Some((request.keyspace, request.op.key()?, !matches!(request.op, Op::Get { .. })))
 }
 
 /// The key that a message of another node is about.
+#[inline]
 pub fn wanted_by_input(input: &Input) -> Option<Wanted<'_>> {
-    match input {
-        Input::Message { message: DataMessage::Write(write), .. } => Some((write.keyspace, &write.key, true)),
-        Input::Message { message: DataMessage::Read(read), .. } => Some((read.keyspace, &read.key, false)),
+    let Input::Message { message, .. } = input else { return None };
+    match message {
+        DataMessage::Write(write) => Some((write.keyspace, &write.key, true)),
+        DataMessage::Read(read) => Some((read.keyspace, &read.key, false)),
+        DataMessage::Strong(StrongMessage::Vote(vote)) => Some((vote.keyspace, &vote.key, true)),
+        DataMessage::Strong(StrongMessage::Change(change)) => Some((change.keyspace, &change.key, true)),
+        DataMessage::Strong(StrongMessage::Look(look)) => Some((look.keyspace, &look.key, false)),
         _ => None,
     }
 }
 
 impl Shard {
     /// To be called before each input of a turn is handled: `done` were before it, and it is the first of the `rest`. Every so
-    /// often, loads what the next ones need. Changes nothing.
+    /// often, loads what the next ones need. Changes no outcome.
     #[inline]
     pub fn look_ahead<'a, T>(
-        &self,
+        &mut self,
         done: usize,
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
     ) {
-        if done.is_multiple_of(AHEAD_COUNT) && rest.len() >= WORTH_COUNT {
-            self.touch(rest.iter().take(AHEAD_COUNT).filter_map(key_of));
+        if done.is_multiple_of(TOUCH_COUNT) && rest.len() >= WORTH_COUNT {
+            self.touch(rest.iter().take(TOUCH_COUNT).filter_map(key_of));
         }
     }
-    fn touch<'a>(&self, keys: impl Iterator<Item = Wanted<'a>>) {
-        let mut found: SmallVec<[u64; AHEAD_COUNT]> = SmallVec::new();
-        let mut written: SmallVec<[u64; AHEAD_COUNT]> = SmallVec::new();
-        let mut places: SmallVec<[(PartitionId, KeyspaceId, u32); AHEAD_COUNT]> = SmallVec::new();
-        let mut engine_key = Vec::with_capacity(64);
-        for (keyspace, key, is_write) in keys {
-            let (partition, hash) = self.place(key);
-            engine_key.clear();
-            push_cell_key(&mut engine_key, partition, keyspace, hash, key);
-            let hash_there = self.store.db().hash(&engine_key);
-            found.push(hash_there);
+    fn touch<'a>(&mut self, wanted: impl Iterator<Item = Wanted<'a>>) {
+        // Without a view, partitions are not known yet.
+        let Some(view) = &self.view else { return };
+        let (mut found, mut written, mut lengths) = ([0; TOUCH_COUNT], [0; TOUCH_COUNT], [0; TOUCH_COUNT]);
+        let mut places = [(PartitionId(0), KeyspaceId(0), 0); TOUCH_COUNT];
+        let (mut count, mut written_count, mut seen) = (0, 0, 0);
+        let mut keys = Vec::with_capacity(32 * TOUCH_COUNT);
+        for (keyspace, key, is_write) in wanted.filter(|(_, key, _)| key.len() <= KEY_BYTES_MAX) {
+            let ((partition, hash), start) = (self.place(key), keys.len());
+            push_cell_key(&mut keys, partition, keyspace, hash, key);
+            found[count] = self.store.db().hash(&keys[start..]);
+            lengths[count] = (keys.len() - start) as u8;
             if is_write {
-                written.push(hash_there);
-                places.push((partition, keyspace, hash));
+                (written[written_count], places[written_count]) = (found[count], (partition, keyspace, hash));
+                written_count += 1;
             }
+            count += 1;
+            seen ^= view
+                .partition(partition)
+                .and_then(|state| state.owners.first())
+                .map_or(0, |id| u64::from(id.0));
         }
-        let mut seen = self.store.db().touch(&found, &written);
-        for (partition, keyspace, hash) in places {
-            seen ^= self.store.trees.get(partition, keyspace).map_or(0, |tree| tree.touch(hash));
+        if count == 0 {
+            return;
+        }
+        seen ^= self.store.db().touch(&found[..count], &written[..written_count]);
+        for (partition, keyspace, hash) in &places[..written_count] {
+            seen ^= self.store.trees.get(*partition, *keyspace).map_or(0, |tree| tree.touch(*hash));
         }
         // The compiler would leave out loads whose result is not used.
         core::hint::black_box(seen);
+        self.ahead = Ahead { keys: keys.into(), lengths, taken: 0 };
+    }
+    /// The partition and the engine key for the input that is being handled.
+    #[inline]
+    pub(super) fn take_cell_key(&mut self, keyspace: KeyspaceId, key: &[u8]) -> (PartitionId, Bytes) {
+        self.ahead.take(keyspace, key).unwrap_or_else(|| self.cell_key(keyspace, key))
     }
 }

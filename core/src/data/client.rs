@@ -117,9 +117,18 @@ pub enum Op {
 
 impl Op {
     /// The largest value that it brings, in bytes.
+    #[inline]
     pub fn value_bytes(&self) -> usize {
         match self {
+            Op::Get { .. } => 0,
             Op::Put { value, .. } => value.len(),
+            _ => self.update_bytes(),
+        }
+    }
+    /// Apart, because a function that calls itself is not inlined.
+    #[inline(never)]
+    fn update_bytes(&self) -> usize {
+        match self {
             Op::Update { update, .. } => update.values().map(Bytes::len).max().unwrap_or(0),
             Op::Together { ops, .. } => ops.iter().map(Op::value_bytes).max().unwrap_or(0),
             _ => 0,

@@ -24,13 +24,11 @@ impl Shard {
     pub(super) fn decides_alone(&self, partition: PartitionId, purpose: Purpose, needed: u8) -> bool {
         let Some(view) = &self.view else { return false };
         let Some(state) = view.partition(partition) else { return false };
-        if !state.next.is_empty() || !state.owners.contains(&view.me) || !view.is_usable(view.me) {
-            return false;
-        }
-        match purpose {
+        let is_enough = match purpose {
             Purpose::Write => state.owners.len() == 1,
             Purpose::Read => (needed <= 1 || state.owners.len() == 1) && !self.is_behind(partition),
-        }
+        };
+        is_enough && state.next.is_empty() && state.owners.contains(&view.me) && view.is_usable(view.me)
     }
     /// What is held, if memory tells and nothing waits for it.
     #[inline]
@@ -135,11 +133,7 @@ impl Shard {
         cell_key: &Bytes,
     ) -> bool {
         let Some(held) = self.at_hand(cell_key) else { return false };
-        let cell = match held.map(|bytes| Cell::decode(&bytes)) {
-            Some(Err(_)) => return false,
-            Some(Ok(cell)) => Some(cell),
-            None => None,
-        };
+        let Ok(cell) = held.as_ref().map(Cell::decode).transpose() else { return false };
         if self.trace.on() {
             let (id, me) = (self.op_id(), u32::from(self.me().0));
             self.trace_started(id, Asker::Client(request), Verb::Read, partition, [1, 0], key);

@@ -87,15 +87,15 @@ impl Shard {
     pub(super) fn begin_get(&mut self, client: Client, wanted: Wanted, key: Bytes, r: Option<u8>) {
         let Client { id: request, keyspace, deadline, .. } = client;
         let Some(r) = r.or_else(|| self.keyspace(keyspace).map(|keyspace| keyspace.r)) else { return };
-        let (partition, cell_key) = self.cell_key(keyspace, &key);
+        let (partition, cell_key) = self.take_cell_key(keyspace, &key);
         if wanted == Wanted::Read
             && self.decides_alone(partition, Purpose::Read, r)
             && self.get_directly(request, partition, &key, &cell_key)
         {
             return;
         }
-        let Some(view) = self.view.clone() else { return };
-        let Some(plan) = Plan::new(&view, partition, r, Purpose::Read, self.config.sabotage) else { return };
+        let Some(view) = &self.view else { return };
+        let Some(plan) = Plan::new(view, partition, r, Purpose::Read, self.config.sabotage) else { return };
         let (reachable, needed) = (plan.tally.possible(), plan.tally.needed());
         if plan.tally.verdict() == Verdict::Lost && wanted != Wanted::Explain {
             return self.refuse_get(request, wanted, Refusal::ClusterDown { reachable, needed });

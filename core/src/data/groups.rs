@@ -16,8 +16,8 @@ pub(super) fn partitions_of(
     topology: &Topology,
     group: u8,
 ) -> impl Iterator<Item = (PartitionId, &PartitionState)> {
-    let all = (0..).map(PartitionId).zip(&topology.partitions);
-    all.skip(usize::from(group)).step_by(usize::from(ShardIndex::COUNT_MAX))
+    let numbers = (usize::from(group)..topology.partitions.len()).step_by(usize::from(ShardIndex::COUNT_MAX));
+    numbers.map(|number| (PartitionId(number as u16), &topology.partitions[number]))
 }
 
 impl Shard {

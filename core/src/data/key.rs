@@ -51,6 +51,7 @@ pub(super) fn cell_key(partition: PartitionId, keyspace: KeyspaceId, hash: u32, 
     Bytes::from(bytes)
 }
 /// The same, appended.
+#[inline]
 pub(super) fn push_cell_key(
     bytes: &mut Vec<u8>,
     partition: PartitionId,
@@ -62,11 +63,10 @@ pub(super) fn push_cell_key(
     bytes.extend_from_slice(key);
 }
 
+#[inline]
 fn push_place(bytes: &mut Vec<u8>, column: u8, partition: PartitionId, keyspace: KeyspaceId, hash: u32) {
-    bytes.push(column);
-    bytes.extend_from_slice(&partition.0.to_be_bytes());
-    bytes.push(keyspace.0);
-    bytes.extend_from_slice(&hash.to_be_bytes());
+    let ([p0, p1], [h0, h1, h2, h3]) = (partition.0.to_be_bytes(), hash.to_be_bytes());
+    bytes.extend_from_slice(&[column, p0, p1, keyspace.0, h0, h1, h2, h3]);
 }
 
 /// The engine key of the hint for `target` about the cell of that engine key.

@@ -12,7 +12,7 @@
 //! - the replica: `replica` answers reads and merges writes, `returned` holds back the answers of a node that was away;
 //! - repair sends cells to be merged elsewhere: `handoff`, `transfer`, `compare`, and read repair in `get`;
 //! - `rounds` and `agree` find out through which time all owners are `repaired`, and `collect` removes what was dead by then;
-//! - small parts that the others use: `access`, `actors`, `ahead`, `groups`, `ops`, `page`, `peers`, `timers`, `waits`;
+//! - small parts that the others use: `access`, `actors`, `ahead`, `fetch`, `groups`, `ops`, `page`, `peers`, `timers`, `waits`;
 //! - views from outside: `audit`, `census`, `picture`, `told`;
 //! - for the server only: `backup` reads and merges stored copies, and `loader` fills a new shard with them.
 
@@ -54,6 +54,7 @@ mod transfer;
 mod access;
 mod actors;
 mod ahead;
+mod fetch;
 mod ops;
 mod page;
 mod peers;

@@ -138,7 +138,7 @@ impl Shard {
         let seen = context.as_ref().map_or(Micros(0), |context| Micros::from_millis(context.hlc.millis()));
         let (context, since) = (context.map(|context| context.seen), since.map(|since| since.max(seen)));
         let Some(default_w) = self.keyspace(keyspace).map(|keyspace| keyspace.w) else { return };
-        let (partition, cell_key) = self.cell_key(keyspace, &key);
+        let (partition, cell_key) = self.take_cell_key(keyspace, &key);
         let spec = PutSpec {
             partition,
             keyspace,
@@ -203,9 +203,9 @@ impl Shard {
     }
     /// Sees a put to its quorum from here.
     pub(super) fn coordinate_put(&mut self, asker: Asker, spec: PutSpec) {
-        let Some(view) = self.view.clone() else { return };
+        let Some(view) = &self.view else { return };
         let partition = spec.partition;
-        let Some(plan) = Plan::new(&view, partition, spec.w, Purpose::Write, self.config.sabotage) else {
+        let Some(plan) = Plan::new(view, partition, spec.w, Purpose::Write, self.config.sabotage) else {
             return;
         };
         let (reachable, needed) = (plan.tally.possible(), plan.tally.needed());

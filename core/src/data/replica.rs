@@ -25,11 +25,11 @@ impl Shard {
     pub(super) fn on_read(&mut self, from: MemberId, partition: PartitionId, read: &Read) {
         let Read { op, epoch, keyspace, target, ref key } = *read;
         self.saw_epoch(from, epoch);
-        let (own_partition, cell_key) = self.cell_key(keyspace, key);
+        let (own_partition, cell_key) = self.take_cell_key(keyspace, key);
         if own_partition != partition {
             return;
         }
-        let Some(view) = self.view.clone() else { return };
+        let Some(view) = &self.view else { return };
         let engine_key = match target {
             Some(target) if !view.owns(partition) => super::key::hint_key(target, &cell_key),
             None if !view.owns(partition) => {
@@ -64,11 +64,11 @@ impl Shard {
     pub(super) fn on_write(&mut self, from: MemberId, partition: PartitionId, write: Write) {
         let Write { op, epoch, keyspace, reason, key, cell } = write;
         self.saw_epoch(from, epoch);
-        let (own_partition, cell_key) = self.cell_key(keyspace, &key);
+        let (own_partition, cell_key) = self.take_cell_key(keyspace, &key);
         if own_partition != partition || self.keyspace(keyspace).is_none() {
             return; // A peer of another Q: the handshake lets none in.
         }
-        let Some(view) = self.view.clone() else { return };
+        let Some(view) = &self.view else { return };
         let under = match reason {
             Reason::Repair | Reason::Owner { .. } => None,
             Reason::Client | Reason::Hint { .. } | Reason::Handoff => Some(epoch),
@@ -144,6 +144,7 @@ impl Shard {
         let taken = self.taken(held.as_ref().map(|held| &held.cell), &incoming);
         let new = match &held {
             None => Held { bytes: cell, cell: incoming },
+            Some(held) if incoming.replaces(&held.cell) => Held { bytes: cell, cell: incoming },
             Some(held) if held.bytes == cell => held.clone(),
             Some(held) => {
                 let merged = held.cell.merge(&incoming, resolve, self.config.sabotage);

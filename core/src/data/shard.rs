@@ -4,7 +4,7 @@
 //! all of its fields: the split is by topic, not by ownership. Two mechanisms connect them:
 //!
 //! - An operation that waits for peers is a value in `ops`, under the number that its messages carry.
-//! - Whatever needs a stored value calls `access` with a [`Then`], which is done at once if memory knows the value, else
+//! - Whatever needs a stored value calls `access` (`fetch.rs`) with a `Then`, which is done at once if memory knows the value, else
 //!   after a disk read. `access.rs` keeps the order of those that wait.
 //!
 //! Only two decisions are made here: `admit` refuses requests beyond a limit, and `poll` says when a log write is
@@ -14,9 +14,10 @@
 //! and `direct.rs` (this node decides alone). Reads are in `get.rs`, repair in `handoff.rs`, `transfer.rs` and
 //! `compare.rs`, and the engine is behind `store.rs`.
 
-use super::access::{Accesses, Then};
+use super::access::Accesses;
 use super::actors::Actors;
 use super::agree::{Agreeing, Agreements};
+use super::ahead::Ahead;
 use super::census::{CENSUS_EVERY, Census};
 use super::client::Client;
 use super::collect::Collection;
@@ -34,8 +35,7 @@ use super::put::PutOp;
 use super::returned::Returned;
 use super::rounds::Rounds;
 use super::scan::{CountOp, ScanOp};
-use super::store::{Held, Store};
-use super::stored::Stored;
+use super::store::Store;
 use super::strong::{AskOp, LookOp, Strong};
 use super::timers::{Timer, Timers};
 use super::transfer::{PullOp, Transfer};
@@ -44,14 +44,12 @@ use super::{Op, Refusal, Reply, Request, RequestId};
 use crate::base::BTreeMap;
 use crate::base::trace::Trace;
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, hash_key};
-use crate::lsm::{self, Lookup};
+use crate::lsm;
 use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX, RefusedWhy, WriteAnswer};
 use crate::ring::{Durability, Keyspace, Mode, PartitionState, View, partition_of_key};
 use crate::storage::Storage;
-use crate::value::RECORD_MARK;
 use crate::version::Stamp;
 use alloc::collections::VecDeque;
-use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -111,6 +109,7 @@ pub struct Shard {
     pub(super) strong: Strong,
     pub(super) ops: Ops,
     pub(super) accesses: Accesses,
+    pub(super) ahead: Ahead,
     /// Counts from another number at each start, so that an answer to an earlier life meets nobody.
     next_op: OpId,
     /// Range reads that are out, by work id.
@@ -171,6 +170,7 @@ impl Shard {
             agreements: Agreements::default(),
             ops: Ops::default(),
             accesses: Accesses::default(),
+            ahead: Ahead::default(),
             scans: BTreeMap::new(),
             next_work: 1,
             out: VecDeque::new(),
@@ -190,10 +190,9 @@ impl Shard {
     }
     /// Takes what happened.
     pub fn handle(&mut self, now: Now, input: Input) {
-        let last = core::mem::replace(&mut self.now, now);
-        self.notice_standstill(last);
+        self.begin_input(now);
         match input {
-            Input::Request { id, request } => self.on_request(id, request),
+            Input::Request { id, request } => return self.request(now, id, request),
             Input::HungUp { first, last } => self.on_hung_up(first, last),
             Input::Message { from, partition, message } => self.on_message(from, partition, message),
             Input::View(view) => self.on_view(view),
@@ -214,18 +213,39 @@ impl Shard {
             }
             Input::Wake => {}
         }
+        self.end_input();
+    }
+    /// [`Shard::handle`] for an [`Input::Request`], without copying the request into one.
+    pub fn request(&mut self, now: Now, id: RequestId, request: Request) {
+        self.begin_input(now);
+        self.on_request(id, request);
+        self.end_input();
+    }
+    #[inline]
+    fn begin_input(&mut self, now: Now) {
+        // The inputs of a turn share their time.
+        if now != self.now {
+            let last = core::mem::replace(&mut self.now, now);
+            self.notice_standstill(last);
+        }
+    }
+    #[inline(always)] // A few tests, for every request.
+    fn end_input(&mut self) {
         self.run_timers();
-        self.run_loopback();
+        if !self.loopback.is_empty() {
+            self.run_loopback();
+        }
         if self.trace.on() {
             let events = self.store.db_mut().take_events();
             self.trace_engine(events);
         }
     }
     /// What to do next; drain until `None`.
+    #[inline]
     pub fn poll(&mut self) -> Option<Output> {
-        if let Some(output) = self.out.pop_front() {
-            return Some(output);
-        }
+        if self.out.is_empty() { self.poll_engine() } else { self.out.pop_front() }
+    }
+    fn poll_engine(&mut self) -> Option<Output> {
         // Nothing else waits: what this turn wrote leaves as one append.
         let is_synced = self.waits.wants_sync() || self.sync_due;
         let always =
@@ -404,8 +424,7 @@ impl Shard {
     }
     fn on_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
         // Before the first view nothing is known, not even who this node is: peers ask again.
-        let Some(view) = self.view.clone() else { return };
-        if view.partition(partition).is_none() {
+        if self.state_of(partition).is_none() {
             return;
         }
         // What would begin another operation waits for its sender's patience; what ends one is always welcome.
@@ -508,6 +527,7 @@ impl Shard {
         let db = self.store.db();
         let (written, synced) = (db.written(), db.synced());
         let failed = db.failed();
+        self.strong.unsynced.trim(synced);
         while let Some(waiter) = self.waits.take_done(written, synced) {
             self.on_waiter(waiter);
         }
@@ -544,9 +564,16 @@ impl Shard {
             Waiter::Kept(_) | Waiter::Merged { .. } | Waiter::Round { .. } => {} // The write failed: there is nothing to report.
         }
     }
+    #[inline]
     fn run_timers(&mut self) {
-        let ops = &self.ops;
+        let (ops, now) = (&self.ops, self.now.mono);
         self.timers.trim(|op| !ops.contains_key(&op));
+        if self.timers.may_be_due(now) || self.waits.next_at().is_some_and(|at| at <= now) {
+            self.run_due_timers();
+        }
+    }
+    #[inline(never)]
+    fn run_due_timers(&mut self) {
         for (request, op) in self.waits.take_expired(self.now.mono) {
             self.leave_in_doubt(request, op);
         }
@@ -612,129 +639,10 @@ impl Shard {
             _ => {}
         }
     }
+    #[inline(never)]
     fn run_loopback(&mut self) {
         while let Some((partition, message)) = self.loopback.pop_front() {
             self.on_message(self.me(), partition, message);
-        }
-    }
-
-    // --- access to cells ---
-
-    /// Does `then` with the value under `engine_key`, now or when the disk has told it.
-    pub(super) fn access(&mut self, engine_key: Bytes, then: Then) {
-        if self.accesses.is_waiting_for(&engine_key) {
-            return self.accesses.add(engine_key, then);
-        }
-        let found = self.store.get(&engine_key);
-        if !matches!(found, Lookup::OnDisk(_)) {
-            self.trace_memory_read();
-        }
-        match found {
-            Lookup::Found(bytes) => self.proceed(&engine_key, Some(bytes), then),
-            Lookup::Absent => self.proceed(&engine_key, None, then),
-            Lookup::OnDisk(read) => {
-                self.accesses.add(engine_key.clone(), then);
-                self.read(engine_key, read);
-            }
-        }
-    }
-    fn read(&mut self, engine_key: Bytes, read: lsm::TableRead) {
-        let id = self.work_id();
-        self.accesses.begin_read(id, engine_key);
-        self.out.push_back(Output::Work { id, work: Work::Read(read) });
-    }
-    fn on_read_done(&mut self, engine_key: &Bytes, done: lsm::ReadDone) {
-        let lookup = self.store.get(engine_key);
-        if !self.store.db().is_current(&done)
-            && let Lookup::OnDisk(read) = lookup
-        {
-            // The same question to the tables of now.
-            return self.read(engine_key.clone(), read);
-        }
-        let result = done.result;
-        if let Err(error) = &result {
-            self.out.push_back(Output::Unreadable { engine_key: None, error: error.clone() });
-        }
-        if let (Lookup::OnDisk(_), Ok(Some(value))) = (&lookup, &result) {
-            self.store.db_mut().remember(engine_key, value);
-        }
-        for then in self.accesses.take(engine_key) {
-            // Written meanwhile, by the access before this one: then memory knows.
-            let value = match self.store.get(engine_key) {
-                Lookup::Found(bytes) => Ok(Some(bytes)),
-                Lookup::Absent => Ok(None),
-                Lookup::OnDisk(_) => result.clone(),
-            };
-            match value {
-                Ok(value) => self.proceed(engine_key, value, then),
-                Err(_) => self.abandon(engine_key, then),
-            }
-        }
-    }
-    fn proceed(&mut self, engine_key: &Bytes, value: Option<Bytes>, then: Then) {
-        match then {
-            Then::AnswerRead { to, partition, op, epoch } => {
-                self.answer_read(to, partition, op, epoch, value);
-            }
-            Then::OwnRead { op } => {
-                self.on_read_vote(self.me(), op, value);
-            }
-            Then::SpreadAfterAll(decided) => self.spread_after_all(decided, value),
-            Then::SendRepair { to, partition } => self.send_repair(to, partition, engine_key, value),
-            Then::DeliverNote { hint_key, target } => self.deliver_note(hint_key, target, engine_key, value),
-            Then::DropHint { sent } => self.drop_hint(engine_key, value, sent),
-            Then::KeepHint { cell, ack } => self.keep_hint(engine_key, value, cell, ack),
-            Then::Merge { cell, ack, .. } if cell.first() == Some(&RECORD_MARK) => {
-                self.merge_record(engine_key, value, &cell, ack);
-            }
-            Then::Vote { to, partition, op, since, question } => {
-                self.vote(engine_key, value, (to, partition, op, since), question);
-            }
-            Then::Propose => self.resume_proposing(engine_key, value),
-            Then::Look { to, partition, op, is_whole } => {
-                self.show(engine_key, value, (to, partition, op), is_whole);
-            }
-            Then::Merge { cell, ack, through } => match value.map(Held::decode).transpose() {
-                Ok(held) => self.merge(engine_key, held, cell, ack, through),
-                Err(_) => self.abandon(engine_key, Then::Merge { cell, ack, through }),
-            },
-            Then::GiveDot { op } => match value.map(Held::decode).transpose() {
-                Ok(held) => self.give_dot(op, engine_key, held),
-                Err(_) => self.abandon(engine_key, Then::GiveDot { op }),
-            },
-            Then::Collect => {
-                if let Some(Ok(held)) = value.as_ref().map(Stored::decode) {
-                    self.collect(engine_key, held);
-                }
-            }
-        }
-    }
-    /// The disk could not tell, or told what is no cell.
-    fn abandon(&mut self, engine_key: &Bytes, then: Then) {
-        let refused = WriteAnswer::Refused(RefusedWhy::Storage);
-        match then {
-            Then::AnswerRead { to, partition, op, .. } => {
-                let answer = crate::message::ReadAnswer::Refused(RefusedWhy::Storage);
-                self.send(to, partition, DataMessage::ReadAnswer { op, answer });
-            }
-            Then::OwnRead { op } => self.on_read_refused(self.me(), op, RefusedWhy::Storage),
-            Then::Merge { ack, .. } | Then::KeepHint { ack, .. } => {
-                let cell_key = key::cell_of_hint(engine_key).map_or(engine_key.clone(), |found| found.1);
-                if let Some(place) = key::place_of(&cell_key) {
-                    self.acknowledge_now(place.partition, ack, refused);
-                }
-            }
-            Then::GiveDot { op } => {
-                self.refuse_put(op, Refusal::Storage("the cell cannot be read".to_string()))
-            }
-            Then::SpreadAfterAll(decided) => self.leave_in_doubt(decided.request, decided.op),
-            Then::Collect => self.collect_later(engine_key),
-            Then::Vote { to, partition, op, .. } => {
-                self.tell_vote(to, partition, op, Err(RefusedWhy::Storage));
-            }
-            Then::Propose => self.resume_proposing(engine_key, None),
-            Then::Look { to, partition, op, .. } => self.tell_unseen(to, partition, op, RefusedWhy::Storage),
-            Then::DropHint { .. } | Then::DeliverNote { .. } | Then::SendRepair { .. } => {}
         }
     }
 
@@ -782,6 +690,7 @@ impl Shard {
         }
     }
     /// Does what `waiter` waits for once everything written so far is as durable as `until` says.
+    #[inline]
     pub(super) fn wait(&mut self, until: Until, waiter: Waiter) {
         let ticket = self.store.last();
         let db = self.store.db();
@@ -804,7 +713,7 @@ impl Shard {
         self.next_op += 1;
         self.next_op
     }
-    fn work_id(&mut self) -> u64 {
+    pub(super) fn work_id(&mut self) -> u64 {
         self.next_work += 1;
         self.next_work
     }
@@ -815,6 +724,7 @@ impl Shard {
         self.scans.insert(id, (range, what));
         self.out.push_back(Output::Work { id, work: Work::Scan(scan) });
     }
+    #[inline]
     pub(super) fn place(&self, key: &[u8]) -> (PartitionId, u32) {
         let count = self.view.as_ref().map_or(1, |view| view.topology.partition_count());
         (partition_of_key(key, count), (hash_key(key) >> 32) as u32)
@@ -823,6 +733,7 @@ impl Shard {
         let (partition, hash) = self.place(key);
         (partition, key::cell_key(partition, keyspace, hash, key))
     }
+    #[inline]
     pub(super) fn send(&mut self, to: MemberId, partition: PartitionId, message: DataMessage) {
         if to == self.me() {
             self.loopback.push_back((partition, message));
@@ -833,6 +744,7 @@ impl Shard {
     pub(super) fn push(&mut self, output: Output) {
         self.out.push_back(output);
     }
+    #[inline]
     pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
         self.out.push_back(Output::Reply { id, reply });
     }

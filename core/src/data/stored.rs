@@ -30,8 +30,8 @@ impl Stored {
         match self {
             Stored::Cell(cell) => Weight { sum: cell.digest(seed), until_ms: cell.lives_until_ms() },
             Stored::Record(record) => {
-                let until_ms = record.content().map_or(u64::MAX, |content| {
-                    content.held().map_or(0, |held| held.ends_ms.map_or(u64::MAX, |ends| ends.max(1)))
+                let until_ms = record.held().map_or(u64::MAX, |held| {
+                    held.map_or(0, |held| held.ends_ms.map_or(u64::MAX, |ends| ends.max(1)))
                 });
                 Weight { sum: record.sum(seed), until_ms }
             }
@@ -42,9 +42,8 @@ impl Stored {
         match self {
             Stored::Cell(cell) => cell.collectable_at(),
             Stored::Record(record) => {
-                let content = record.content().ok()?;
                 let may_end =
-                    content.held().is_none_or(|held| held.ends_ms.is_some_and(|ends| ends >> 48 == 0));
+                    record.held().ok()?.is_none_or(|held| held.ends_ms.is_some_and(|ends| ends >> 48 == 0));
                 may_end.then(|| record.newest())
             }
         }
@@ -85,8 +84,7 @@ impl Stored {
             Stored::Cell(cell) => Some(cell),
             Stored::Record(record) => {
                 record.accepted()?;
-                let content = record.content().ok()?;
-                Some(content.held().map_or_else(
+                Some(record.held().ok()?.as_ref().map_or_else(
                     || {
                         let dot = Dot { actor: Default::default(), counter: 1 };
                         Cell::first(Sibling {

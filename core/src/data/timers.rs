@@ -38,10 +38,13 @@ pub(super) struct Timers {
     deadlines: VecDeque<(Micros, u64)>,
     hedges: VecDeque<(Micros, u64)>,
     others: BTreeMap<(Micros, Timer), ()>,
+    /// No timer is earlier.
+    earliest: Micros,
 }
 
 impl Timers {
     pub fn set(&mut self, at: Micros, timer: Timer) {
+        self.earliest = self.earliest.min(at);
         let lane = match timer {
             Timer::Deadline(_) => &mut self.deadlines,
             Timer::Hedge(_) => &mut self.hedges,
@@ -58,6 +61,7 @@ impl Timers {
         }
     }
     /// Drops the timers at the head of the lanes whose operation is over.
+    #[inline]
     pub fn trim(&mut self, is_over: impl Fn(u64) -> bool) {
         for lane in [&mut self.deadlines, &mut self.hedges] {
             while lane.front().is_some_and(|(_, op)| is_over(*op)) {
@@ -68,6 +72,11 @@ impl Timers {
     pub fn next_at(&self) -> Option<Micros> {
         let lanes = [self.deadlines.front(), self.hedges.front()].into_iter().flatten().map(|first| first.0);
         lanes.chain(self.others.first_key_value().map(|(first, ())| first.0)).min()
+    }
+    /// A quick test for each input: `false` if none is due.
+    #[inline]
+    pub fn may_be_due(&self, now: Micros) -> bool {
+        self.earliest <= now
     }
     /// Takes one that is due.
     pub fn take_due(&mut self, now: Micros) -> Option<Timer> {
@@ -86,6 +95,7 @@ impl Timers {
         let ((at, timer), ()) = self.others.first_key_value()?;
         let (at, timer) = (*at, *timer);
         if at > now {
+            self.earliest = self.next_at().unwrap_or(at);
             return None;
         }
         self.others.pop_first();
@@ -116,6 +126,7 @@ mod tests {
         }
         due.sort();
         assert_eq!(due, [Timer::Deadline(1), Timer::Deadline(2), Timer::Hedge(1), Timer::Tend]);
+        assert!(timers.may_be_due(Micros(9)));
         timers.trim(|op| op == 3);
         assert_eq!(timers.next_at(), None);
     }

@@ -17,7 +17,7 @@ pub struct Seat {
 }
 
 /// A set of seats of which `needed` must vote.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct VoteSet {
     /// One for each owner.
     pub seats: SmallVec<[Seat; 4]>,
@@ -25,6 +25,13 @@ pub struct VoteSet {
     pub needed: u8,
     /// Votes that only a sabotaged build counts.
     forged: u8,
+}
+
+impl Clone for VoteSet {
+    fn clone(&self) -> VoteSet {
+        // A copy of bytes; what `derive` writes clones seat by seat.
+        VoteSet { seats: SmallVec::from_slice(&self.seats), ..*self }
+    }
 }
 
 impl VoteSet {

@@ -151,7 +151,7 @@ impl Content {
     /// Its bytes.
     pub fn to_bytes(&self) -> Bytes {
         let size = self.held.as_ref().map_or(0, |held| held.bytes.len());
-        let mut bytes = Vec::with_capacity(64 + size);
+        let mut bytes = Vec::with_capacity(128 + size);
         let mut w = Writer(&mut bytes);
         w.u8(u8::from(self.held.is_some()));
         if let Some(held) = &self.held {
@@ -171,26 +171,45 @@ impl Content {
     /// Reads what [`Content::to_bytes`] wrote, from bytes that may be anything. Values are slices of `bytes`.
     pub fn decode(bytes: &Bytes) -> Result<Content, DecodeError> {
         let mut r = Reader::within(Some(bytes), bytes);
-        let mut content = Content::default();
-        match r.u8()? {
-            0 => {}
-            1 => {
-                if r.u8()? != STRING {
-                    return Err(r.error("a known type of value"));
-                }
-                content.held = Some(Held::decode(&mut r)?);
-            }
-            _ => return Err(r.error("the content of a register")),
-        }
-        content.forgotten = Hlc(r.u64()?);
+        let (held, forgotten) = (read_held(&mut r)?, Hlc(r.u64()?));
+        let mut done = SmallVec::new();
         for _ in 0..r.count(17)? {
             let (actor, stamp) = (Actor(r.u64()?), Hlc(r.u64()?));
             let count = r.count(1)?;
-            let outcomes = (0..count).map(|_| Outcome::decode(&mut r)).collect::<Result<_, _>>()?;
-            content.done.push(Done { actor, stamp, outcomes });
+            let mut outcomes = Vec::with_capacity(count.min(1 << 10));
+            for _ in 0..count {
+                outcomes.push(Outcome::decode(&mut r)?);
+            }
+            done.push(Done { actor, stamp, outcomes });
         }
         r.finish()?;
-        Ok(content)
+        Ok(Content { held, done, forgotten })
+    }
+    /// Fails where [`Content::decode`] does, and keeps nothing.
+    pub fn check(bytes: &Bytes) -> Result<(), DecodeError> {
+        let mut r = Reader::within(Some(bytes), bytes);
+        read_held(&mut r)?;
+        r.u64()?;
+        for _ in 0..r.count(17)? {
+            r.u128()?;
+            for _ in 0..r.count(1)? {
+                Outcome::decode(&mut r)?;
+            }
+        }
+        r.finish()
+    }
+    /// Reads the value only.
+    pub fn decode_held(bytes: &Bytes) -> Result<Option<Held>, DecodeError> {
+        read_held(&mut Reader::within(Some(bytes), bytes))
+    }
+}
+
+fn read_held(r: &mut Reader<'_>) -> Result<Option<Held>, DecodeError> {
+    match r.u8()? {
+        0 => Ok(None),
+        1 if r.u8()? == STRING => Held::decode(r).map(Some),
+        1 => Err(r.error("a known type of value")),
+        _ => Err(r.error("the content of a register")),
     }
 }
 

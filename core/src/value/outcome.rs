@@ -87,6 +87,7 @@ impl Outcome {
         let one = |_| r.u8().and_then(|kind| Outcome::decode_one(kind, r));
         Ok(Outcome::All(Some((0..count).map(one).collect::<Result<_, _>>()?)))
     }
+    #[inline]
     fn decode_one(kind: u8, r: &mut Reader<'_>) -> Result<Outcome, DecodeError> {
         Ok(match kind {
             kind @ 0..=1 => Outcome::Done { existed: kind == 1 },

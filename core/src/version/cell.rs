@@ -110,7 +110,11 @@ impl Cell {
         self.top().stamp
     }
     /// The sibling of the greatest (stamp, dot), tombstone or expired or not.
+    #[inline]
     pub fn top(&self) -> &Sibling {
+        if let [only] = &self.siblings[..] {
+            return only;
+        }
         let top = self.siblings.iter().max_by_key(|sibling| sibling.rank());
         top.expect("a cell holds at least one sibling")
     }
@@ -180,16 +184,24 @@ impl Cell {
         self.siblings.iter().any(|sibling| sibling.stamp == stamp)
     }
     /// The cell after a put. `self` must not hinder it.
+    #[inline]
     pub fn put(&self, sibling: Sibling, cover: Cover<'_>, resolve: Resolve) -> Merged {
         let mut context = self.context.clone();
-        let mut siblings = SmallVec::new();
-        if let Cover::Context(seen) = cover {
-            context.join(seen);
-            siblings.extend(self.siblings.iter().filter(|held| !seen.covers(held.dot)).cloned());
-        }
         context.add(sibling.dot);
+        let Cover::Context(seen) = cover else {
+            let siblings = SmallVec::from_buf([sibling]);
+            return Merged { cell: Cell { context, siblings }, discarded: 0, collisions: 0 };
+        };
+        context.join(seen);
+        let mut siblings: SmallVec<_> =
+            self.siblings.iter().filter(|held| !seen.covers(held.dot)).cloned().collect();
         siblings.push(sibling);
         Cell::settled(context, siblings, resolve)
+    }
+    /// Whether it is one new write that has seen all of `older`. Their merge is then this cell.
+    pub fn replaces(&self, older: &Cell) -> bool {
+        matches!(&self.siblings[..], [only] if !older.context.covers(only.dot))
+            && self.context.covers_all(&older.context)
     }
     /// What both know together.
     pub fn merge(&self, other: &Cell, resolve: Resolve, sabotage: Sabotage) -> Merged {

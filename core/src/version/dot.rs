@@ -41,7 +41,8 @@ pub struct Dot {
 #[derive(Debug, PartialEq, Eq, Default)]
 pub struct VersionVector {
     /// Sorted by actor, each once, counters above 0.
-    entries: SmallVec<[(Actor, u64); 2]>,
+    /// Four fit without an allocation: the actor of the first write, and those of three owners.
+    entries: SmallVec<[(Actor, u64); 4]>,
 }
 
 impl Clone for VersionVector {
@@ -118,8 +119,8 @@ impl VersionVector {
     pub(super) fn index_of(&self, actor: Actor) -> Option<usize> {
         self.find(actor).ok()
     }
-    /// The actor at `index`.
-    pub(super) fn actor_at(&self, index: usize) -> Option<Actor> {
-        self.entries.get(index).map(|entry| entry.0)
+    /// The entry at `index`.
+    pub(super) fn entry_at(&self, index: usize) -> Option<Dot> {
+        self.entries.get(index).map(|(actor, counter)| Dot { actor: *actor, counter: *counter })
     }
 }

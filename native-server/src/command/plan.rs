@@ -124,7 +124,7 @@ fn unknown(args: Args<'_>, session: &Session, out: &mut Replies<'_>) {
     out.error("ERR", &message);
 }
 
-#[inline]
+#[inline(always)] // A plan is large, and each call that returns it copies it.
 fn plan_known(
     spec: &'static Spec,
     args: Args<'_>,
@@ -138,6 +138,18 @@ fn plan_known(
     {
         return plan;
     }
+    plan_other(spec, args, session, node, now_ms, out)
+}
+
+/// A command that does not begin with its keys.
+fn plan_other(
+    spec: &'static Spec,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    out: &mut Replies<'_>,
+) -> Result<Plan, Wrong> {
     match spec.verb {
         Verb::Cluster
         | Verb::Client

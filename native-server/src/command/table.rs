@@ -340,6 +340,14 @@ const NAME_BYTES_MAX: usize = 16;
 /// The command of that name in any case.
 #[inline(always)] // For every command.
 pub fn find(name: &[u8]) -> Option<&'static Spec> {
+    match name {
+        b"GET" | b"get" => Some(&SPECS[Verb::Get as usize]),
+        b"SET" | b"set" => Some(&SPECS[Verb::Set as usize]),
+        _ => look_up(name),
+    }
+}
+
+fn look_up(name: &[u8]) -> Option<&'static Spec> {
     static INDEX: OnceLock<[u8; INDEX_SIZE]> = OnceLock::new();
     let index = INDEX.get_or_init(|| {
         let mut index = [u8::MAX; INDEX_SIZE];

@@ -20,6 +20,8 @@ pub struct Inbound {
     /// For the log.
     pub address: SocketAddr,
     input: Vec<u8>,
+    /// Size of the frame that `input` begins with; 0 if its header has not been read yet.
+    awaited: usize,
     hello: Option<Hello>,
     sender: Sender,
     judged_at: u64,
@@ -40,7 +42,15 @@ pub struct Received {
 impl Inbound {
     /// A peer that has just connected.
     pub fn new(stream: Stream, address: SocketAddr) -> Inbound {
-        Inbound { stream, address, input: Vec::new(), hello: None, sender: Sender::Stranger, judged_at: 0 }
+        Inbound {
+            stream,
+            address,
+            input: Vec::new(),
+            awaited: 0,
+            hello: None,
+            sender: Sender::Stranger,
+            judged_at: 0,
+        }
     }
     /// Its name, once it has said it.
     pub fn name(&self) -> &str {
@@ -62,18 +72,11 @@ impl Inbound {
                 Ok(ReadOutcome::End) => return Err(String::new()),
                 Ok(ReadOutcome::Bytes(count)) => {
                     budget = budget.saturating_sub(count);
-                    if self.input.is_empty() {
-                        let used =
-                            self.frames(&scratch[..count], None, me, (view, view_version), &mut take)?;
-                        self.keep(&scratch[used..count]);
-                    } else {
-                        self.input.extend_from_slice(&scratch[..count]);
-                        if self.input.len() >= frame_bytes(&self.input) {
-                            let input = Bytes::from(std::mem::take(&mut self.input));
-                            let used =
-                                self.frames(&input, Some(&input), me, (view, view_version), &mut take)?;
-                            self.keep(&input[used..]);
-                        }
+                    self.input.extend_from_slice(&scratch[..count]);
+                    if self.input.len() >= self.awaited {
+                        let input = Bytes::from(std::mem::take(&mut self.input));
+                        let used = self.frames(&input, me, (view, view_version), &mut take)?;
+                        self.keep(&input[used..]);
                     }
                 }
                 Err(error) => return Err(error.to_string()),
@@ -83,14 +86,14 @@ impl Inbound {
     }
     /// Keeps the beginning of a frame, with room for all of it.
     fn keep(&mut self, rest: &[u8]) {
-        self.input.reserve_exact(frame_bytes(rest).max(rest.len()));
+        self.awaited = frame_bytes(rest);
+        self.input.reserve_exact(self.awaited.max(rest.len()));
         self.input.extend_from_slice(rest);
     }
-    /// Hands on the whole messages that `bytes` begin with. Large values in them share the memory of `owner`, if there is one.
+    /// Hands on the whole messages that `bytes` begin with. Keys and values in them share its memory.
     fn frames(
         &mut self,
-        bytes: &[u8],
-        owner: Option<&Bytes>,
+        bytes: &Bytes,
         me: &Greeting,
         (view, view_version): (Option<&View>, u64),
         take: &mut impl FnMut(Received),
@@ -112,7 +115,7 @@ impl Inbound {
                 self.sender = view.map_or(Sender::Stranger, |view| sender(hello, view));
             }
             let message =
-                PeerMessage::decode_within(owner, frame.payload).map_err(|error| error.to_string())?;
+                PeerMessage::decode_within(Some(bytes), frame.payload).map_err(|error| error.to_string())?;
             let from = match self.sender {
                 Sender::Member(member) => Some(member),
                 Sender::Stranger => None,

@@ -439,7 +439,7 @@ impl DataThread {
             match mail {
                 Mail::Replies(replies) => {
                     for (id, reply) in replies {
-                        self.on_reply(shared, now, id, reply);
+                        self.on_reply(shared, now, id, &reply);
                     }
                 }
                 Mail::Client(stream, address, waited) => {

@@ -320,10 +320,22 @@ fn malformed(what: &str) -> Step {
 /// A decimal number up to CR LF.
 #[inline]
 fn number(bytes: &[u8], from: usize) -> Number {
-    // Most counts and lengths have one digit.
-    if let Some([digit @ b'0'..=b'9', b'\r', b'\n']) = bytes.get(from..from + 3) {
-        return Number::Is(i64::from(digit - b'0'), from + 3);
+    // Most counts and lengths have up to three digits.
+    let digit = |byte: &u8| i64::from(byte - b'0');
+    match bytes.get(from..) {
+        Some([a @ b'0'..=b'9', b'\r', b'\n', ..]) => Number::Is(digit(a), from + 3),
+        Some([a @ b'0'..=b'9', b @ b'0'..=b'9', b'\r', b'\n', ..]) => {
+            Number::Is(digit(a) * 10 + digit(b), from + 4)
+        }
+        Some([a @ b'0'..=b'9', b @ b'0'..=b'9', c @ b'0'..=b'9', b'\r', b'\n', ..]) => {
+            Number::Is(digit(a) * 100 + digit(b) * 10 + digit(c), from + 5)
+        }
+        _ => long_number(bytes, from),
     }
+}
+
+#[inline(never)]
+fn long_number(bytes: &[u8], from: usize) -> Number {
     let mut position = from;
     let mut value = 0i64;
     let negative = bytes.get(position) == Some(&b'-');

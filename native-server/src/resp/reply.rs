@@ -132,9 +132,18 @@ impl<'a> Replies<'a> {
     }
     #[inline]
     fn header(&mut self, kind: u8, count: usize) {
-        self.out.push(kind);
-        push_decimal(self.out, count as u64);
-        self.out.extend_from_slice(b"\r\n");
+        // Headers of a known length are written without a loop or a call.
+        let digit = |unit: usize| b'0' + (count / unit % 10) as u8;
+        match count {
+            0..10 => self.out.extend_from_slice(&[kind, digit(1), b'\r', b'\n']),
+            10..100 => self.out.extend_from_slice(&[kind, digit(10), digit(1), b'\r', b'\n']),
+            100..1_000 => self.out.extend_from_slice(&[kind, digit(100), digit(10), digit(1), b'\r', b'\n']),
+            _ => {
+                self.out.push(kind);
+                push_decimal(self.out, count as u64);
+                self.out.extend_from_slice(b"\r\n");
+            }
+        }
     }
 }
 
@@ -161,6 +170,13 @@ mod tests {
         let mut out = Vec::new();
         say(&mut Replies::new(&mut out, protocol));
         String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn a_header_has_its_count_in_decimal() {
+        for count in 0..1_100 {
+            assert_eq!(said(Protocol::V2, |out| out.array(count)), format!("*{count}\r\n"));
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 use super::StrongKey;
 use crate::base::trace::{Answered, Ended, Kind, Verb};
-use crate::base::{BTreeMap, Bug, MemberId, Micros, Order, PartitionId};
+use crate::base::{BTreeMap, Bug, MemberId, Members, Micros, Order, PartitionId};
 use crate::data::client::Client;
 use crate::data::key::Place;
 use crate::data::late::{MAY_BE_OLD, YOUNG};
@@ -189,15 +189,15 @@ impl Shard {
     }
     /// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
     /// other's way. A silent owner is left out while another one answers: it may carry the request out and never say so.
-    fn proposers(&self, partition: PartitionId) -> Vec<MemberId> {
-        let Some(view) = &self.view else { return Vec::new() };
-        let Some(state) = view.partition(partition) else { return Vec::new() };
+    fn proposers(&self, partition: PartitionId) -> Members {
+        let Some(view) = &self.view else { return Members::new() };
+        let Some(state) = view.partition(partition) else { return Members::new() };
         let new = state.next.iter().filter(|member| !state.owners.contains(member));
         let usable = state.owners.iter().chain(new).copied().filter(|owner| view.is_usable(*owner));
-        let mut proposers: Vec<MemberId> = usable.collect();
+        let mut proposers: Members = usable.collect();
         let is_heard = |member: &MemberId| *member == view.me || view.liveness_of(*member) == Liveness::Up;
         if proposers.iter().any(is_heard) {
-            proposers.retain(is_heard);
+            proposers.retain(|member| is_heard(member));
         }
         proposers.order_by_key(|member| self.peers.is_slow(*member, self.now.mono));
         proposers

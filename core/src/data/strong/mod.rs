@@ -83,8 +83,8 @@ impl Shard {
     pub(super) fn is_strong(&self, keyspace: KeyspaceId) -> bool {
         self.keyspace(keyspace).is_some_and(|keyspace| keyspace.mode == Mode::Strong)
     }
-    pub(super) fn strong_key(&self, keyspace: KeyspaceId, key: Bytes) -> StrongKey {
-        let (partition, cell_key) = self.cell_key(keyspace, &key);
+    pub(super) fn strong_key(&mut self, keyspace: KeyspaceId, key: Bytes) -> StrongKey {
+        let (partition, cell_key) = self.take_cell_key(keyspace, &key);
         StrongKey { partition, keyspace, key, cell_key }
     }
     /// Since when a partition has its owners.

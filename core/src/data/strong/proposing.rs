@@ -19,8 +19,9 @@ use crate::register::{Proposer, Step};
 use crate::ring::Liveness;
 use crate::value::{Content, Outcome, Request, Update};
 use crate::version::{Actor, Hlc};
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 /// Shortest pause after a vote that another proposer was faster in.
 const PAUSE: Micros = Micros::from_millis(5);
@@ -29,9 +30,12 @@ const COURTESY: Micros = Micros::from_millis(300);
 /// How much later than its time is over a request is still taken: by this node's clock, which may differ from its stamp's.
 const LATE_MS_MAX: u64 = 4_000;
 
+/// What to ask whom.
+type Questions = SmallVec<[(MemberId, Question<Bytes>); 3]>;
+
 /// Keys for which this node proposes, by engine key.
 #[derive(Debug, Clone, Default)]
-pub(in crate::data) struct Proposing(BTreeMap<Bytes, Proposal>);
+pub(in crate::data) struct Proposing(BTreeMap<Bytes, Box<Proposal>>);
 
 /// The work of a proposer on one key.
 #[derive(Debug, Clone)]
@@ -114,11 +118,11 @@ impl Shard {
                 proposer,
                 content: Content::default(),
                 through: Hlc(0),
-                waiting: Vec::new(),
-                proposed: Vec::new(),
+                waiting: Vec::with_capacity(1),
+                proposed: Vec::with_capacity(1),
                 own: Own::Unseen,
             };
-            self.strong.proposing.0.insert(cell_key.clone(), proposal);
+            self.strong.proposing.0.insert(cell_key.clone(), Box::new(proposal));
         }
         let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { return };
         let is_twin = |known: &Asked| (known.actor, known.stamp) == (actor, stamp);
@@ -171,7 +175,7 @@ impl Shard {
             let (heard, needed) = voters.within_reach(answers);
             heard >= needed
         });
-        let questions: Vec<(MemberId, Question<Bytes>)> = if proposal.proposer.holds_promise() && is_heard {
+        let questions: Questions = if proposal.proposer.holds_promise() && is_heard {
             let content = self.apply(cell_key);
             let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
             proposal.proposer.go_on(now, content).collect()
@@ -185,7 +189,7 @@ impl Shard {
             let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
             proposal.through = Hlc(0);
             proposal.proposer.on_round(round.0);
-            let questions: Vec<_> = proposal.proposer.start(now, me, electorate).collect();
+            let questions: Questions = proposal.proposer.start(now, me, electorate).collect();
             if let Some((_, Question::Prepare(ballot))) = questions.first() {
                 self.store.clock.observe(Hlc(ballot.round));
             }
@@ -256,7 +260,7 @@ impl Shard {
             self.trace_vote(op, asker, Verb::Write, partition, &key);
         }
     }
-    fn ask_voters(&mut self, cell_key: &Bytes, questions: Vec<(MemberId, Question<Bytes>)>) {
+    fn ask_voters(&mut self, cell_key: &Bytes, questions: Questions) {
         let Some(proposal) = self.strong.proposing.0.get(cell_key) else { return };
         let StrongKey { partition, keyspace, key, .. } = proposal.key.clone();
         let (op, since, wake_at) = (proposal.op, proposal.since, proposal.proposer.wake_at());
@@ -367,7 +371,7 @@ impl Shard {
         if proposal.waiting.is_empty() && proposal.proposed.is_empty() {
             proposal.proposer.reset();
         }
-        let questions: Vec<(MemberId, Question<Bytes>)> = proposal.proposer.tick(now).collect();
+        let questions: Questions = proposal.proposer.tick(now).collect();
         let is_busy = proposal.proposer.is_busy();
         for asked in over {
             let answer = if asked.may_be_done { ChangeAnswer::InDoubt } else { ChangeAnswer::NoQuorum(0) };

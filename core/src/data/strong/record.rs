@@ -11,7 +11,7 @@ use crate::base::MemberId;
 use crate::base::{DecodeError, Reader, Writer, checksum_seeded};
 use crate::message::Ballot;
 use crate::register::{Acceptor, Proposal};
-use crate::value::{Content, RECORD_MARK};
+use crate::value::{Content, Held, RECORD_MARK};
 use crate::version::{Hlc, Stamp};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -32,6 +32,10 @@ impl Record {
     /// What it holds; blank if nothing.
     pub fn content(&self) -> Result<Content, DecodeError> {
         self.0.accepted().map_or(Ok(Content::default()), |held| Content::decode(&held.value))
+    }
+    /// The value in it, ended or not.
+    pub fn held(&self) -> Result<Option<Held>, DecodeError> {
+        self.0.accepted().map_or(Ok(None), |held| Content::decode_held(&held.value))
     }
     /// The same without a promise: what owners that agree have in common. `None` if it has accepted nothing.
     pub fn agreed(&self) -> Option<Record> {
@@ -89,14 +93,14 @@ impl Record {
         let mut accepted = None;
         if flags & 2 != 0 {
             let (ballot, step) = (Ballot::decode(&mut r)?, r.varint_u32()?);
-            accepted = Some(Proposal { ballot, step, value: bytes.slice(r.offset()..) });
+            let value = bytes.slice(r.offset()..);
+            Content::check(&value)?;
+            accepted = Some(Proposal { ballot, step, value });
         } else {
             r.finish()?;
         }
         let ballot = accepted.as_ref().map(|held| held.ballot).unwrap_or_default();
-        let record = Record(Acceptor::new(promised.unwrap_or(ballot).max(ballot), accepted));
-        record.content()?;
-        Ok(record)
+        Ok(Record(Acceptor::new(promised.unwrap_or(ballot).max(ballot), accepted)))
     }
 }
 

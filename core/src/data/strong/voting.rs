@@ -1,8 +1,8 @@
 //! An owner's part: it promises, accepts, and tells what it holds. No answer leaves before what it speaks of is as durable as
 //! the keyspace asks.
 
-use super::{Record, StrongKey};
-use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, PartitionId};
+use super::Record;
+use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, PartitionId, checksum};
 use crate::data::access::{Ack, Then};
 use crate::data::replica::refusal_of;
 use crate::data::shard::Shard;
@@ -18,14 +18,20 @@ use bytes::Bytes;
 /// Contents that take so long that a second proposer may come in between.
 const LARGE: usize = 16 << 10;
 
-/// Records whose latest change may not be durable, by engine key. A reader is shown them once they are.
+/// Records whose latest change may not be durable, by the hash of their engine key. A reader is shown them once they
+/// are. Keys with the same hash only wait for each other.
 #[derive(Debug, Clone, Default)]
-pub(in crate::data) struct Unsynced(BTreeMap<Bytes, Ticket>);
+pub(in crate::data) struct Unsynced {
+    tickets: BTreeMap<u64, Ticket>,
+    trimmed: Ticket,
+}
 
 impl Unsynced {
     /// Forgets what is durable by now.
     pub fn trim(&mut self, durable: Ticket) {
-        self.0.retain(|_, ticket| *ticket > durable);
+        if core::mem::replace(&mut self.trimmed, durable) < durable {
+            self.tickets.retain(|_, ticket| *ticket > durable);
+        }
     }
 }
 
@@ -39,7 +45,7 @@ impl Shard {
         keyspace: KeyspaceId,
         key: &Bytes,
     ) -> Result<Bytes, RefusedWhy> {
-        let StrongKey { partition: own, cell_key, .. } = self.strong_key(keyspace, key.clone());
+        let (own, cell_key) = self.take_cell_key(keyspace, key);
         let is_owner = self.view.as_ref().is_some_and(|view| view.owns(partition));
         let known = self.since(partition);
         if since > known {
@@ -146,7 +152,7 @@ impl Shard {
     ) -> Result<(), RefusedWhy> {
         let written = self.store.put_record(self.now, cell_key, held, new);
         let ticket = written.map_err(|error| refusal_of(&error))?;
-        self.strong.unsynced.0.insert(cell_key.clone(), ticket);
+        self.strong.unsynced.tickets.insert(checksum(cell_key), ticket);
         Ok(())
     }
     /// Sends it once the record under `cell_key` is as durable as its keyspace asks.
@@ -161,7 +167,7 @@ impl Shard {
             crate::data::key::place_in(cell_key).map_or(Until::Synced, |place| self.until(place.keyspace));
         let db = self.store.db();
         let durable = if until == Until::Synced { db.synced() } else { db.written() };
-        match self.strong.unsynced.0.get(cell_key) {
+        match self.strong.unsynced.tickets.get(&checksum(cell_key)) {
             Some(ticket) if *ticket > durable && !self.config.sabotage.is(Bug::VoteBeforeSync) => {
                 self.wait(until, Waiter::Strong { to, partition, message: alloc::boxed::Box::new(message) });
             }

@@ -4,6 +4,7 @@
 mod alone;
 mod world;
 
+mod ahead;
 mod get;
 mod put;
 mod scan;

@@ -139,4 +139,8 @@ fn bytes_that_are_no_content_are_refused() {
     for length in 0..bytes.len() {
         assert!(Content::decode(&bytes.slice(..length)).is_err());
     }
+    for (at, flipped) in crate::base::tests::flipped(&bytes) {
+        let flipped = Bytes::from(flipped);
+        assert_eq!(Content::check(&flipped).is_ok(), Content::decode(&flipped).is_ok(), "bit {at}");
+    }
 }

@@ -93,6 +93,22 @@ fn merge_is_commutative_associative_and_idempotent() {
 }
 
 #[test]
+fn a_cell_that_replaces_another_is_their_merge() {
+    let mut count = 0;
+    for (seed, resolve) in (0..40).zip([Resolve::Lww, Resolve::Siblings].into_iter().cycle()) {
+        let cells = history(seed, resolve);
+        for new in &cells {
+            for old in cells.iter().filter(|old| new.replaces(old)) {
+                let same = Merged { cell: new.clone(), discarded: 0, collisions: 0 };
+                assert_eq!(old.merge(new, resolve, Sabotage::NONE), same, "seed {seed}");
+                count += 1;
+            }
+        }
+    }
+    assert!(count > 1_000, "only {count} pairs");
+}
+
+#[test]
 fn cells_read_back_and_damaged_bytes_never_panic() {
     for seed in 0..60 {
         let mut random = Random::new(seed);

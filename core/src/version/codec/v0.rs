@@ -50,7 +50,8 @@ pub(super) fn encode(cell: &Cell, bytes: &mut Vec<u8>) {
 
 /// Reads on behind the first byte; `r` reads `bytes`.
 pub(super) fn decode(mut r: Reader<'_>, bytes: &Bytes) -> Result<Cell, DecodeError> {
-    let mut context = VersionVector::new();
+    let mut cell = Cell { context: VersionVector::new(), siblings: SmallVec::new() };
+    let Cell { context, siblings } = &mut cell;
     for _ in 0..r.count(9)? {
         let dot = Dot { actor: Actor(r.u64()?), counter: r.varint()? };
         if !context.push_sorted(dot) {
@@ -58,12 +59,13 @@ pub(super) fn decode(mut r: Reader<'_>, bytes: &Bytes) -> Result<Cell, DecodeErr
         }
     }
     let count = r.count(13)?;
-    let mut siblings = SmallVec::new();
-    siblings.reserve(count);
+    // A single sibling that its context covers needs no further check.
+    let mut is_checked = count == 1;
     for _ in 0..count {
         let index = r.varint_u32()? as usize;
-        let Some(actor) = context.actor_at(index) else { return Err(r.error("a sibling's actor")) };
-        let dot = Dot { actor, counter: r.varint()? };
+        let Some(seen) = context.entry_at(index) else { return Err(r.error("a sibling's actor")) };
+        let dot = Dot { actor: seen.actor, counter: r.varint()? };
+        is_checked &= dot.counter <= seen.counter;
         let stamp = read_stamp(&mut r)?;
         let kind = r.u8()?;
         if kind & !(TOMBSTONE | MARKED | ENDS) != 0 || kind & (MARKED | ENDS) == ENDS {
@@ -84,8 +86,9 @@ pub(super) fn decode(mut r: Reader<'_>, bytes: &Bytes) -> Result<Cell, DecodeErr
     }
     let end = r.error("a cell that holds together");
     r.finish()?;
-    let cell = Cell { context, siblings };
-    cell.check().map_err(|_| end)?;
+    if !is_checked {
+        cell.check().map_err(|_| end)?;
+    }
     Ok(cell)
 }
 

@@ -152,8 +152,8 @@ impl DataThread {
             if self.stops_at.is_some() && connection.drain.is_none() {
                 connection.stream.pause();
             }
-            let may_read = connection.may_parse(&self.limits) || self.may_read_ahead(&connection, before);
-            if !connection.stream.is_readable() || !may_read || budget == 0 {
+            let may_read = || connection.may_parse(&self.limits) || self.may_read_ahead(&connection, before);
+            if !connection.stream.is_readable() || !may_read() || budget == 0 {
                 break;
             }
             match connection.stream.read(&mut scratch) {
@@ -168,8 +168,10 @@ impl DataThread {
                         true => self.parse(shared, now, place, &mut connection, &scratch[..count]),
                         false => 0,
                     };
-                    let is_next = connection.may_parse(&self.limits);
-                    connection.input.receive(&scratch[used..count], is_next);
+                    if used < count {
+                        let is_next = connection.may_parse(&self.limits);
+                        connection.input.receive(&scratch[used..count], is_next);
+                    }
                 }
                 Err(error) => {
                     // Only TLS fails so.
@@ -320,6 +322,7 @@ impl DataThread {
     }
 
     #[allow(clippy::too_many_arguments)] // Whom, what and when; the hash of its key is at hand already.
+    #[inline(always)] // Saves copies of the request.
     pub(super) fn ask(
         &mut self,
         shared: &Arc<Shared>,

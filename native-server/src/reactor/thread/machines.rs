@@ -129,14 +129,10 @@ impl DataThread {
         }
         let mut replies = std::mem::take(&mut self.replies);
         let is_done = replies.is_empty();
-        for (id, reply) in replies.drain(..) {
-            let thread = thread_of(id);
-            if thread == self.index {
-                self.on_reply(shared, now, id, reply);
-            } else if let Some(remote) = self.remote_replies.get_mut(thread) {
-                remote.push((id, reply));
-            }
+        for (id, reply) in &replies {
+            self.on_reply(shared, now, *id, reply);
         }
+        replies.clear();
         self.replies = replies;
         for (thread, remote) in self.remote_replies.iter_mut().enumerate() {
             if !remote.is_empty() {
@@ -158,7 +154,7 @@ impl DataThread {
         for index in 0.. {
             driver.shard.look_ahead(index, requests.as_slice(), |(_, request)| wanted_by(request));
             let Some((id, request)) = requests.next() else { break };
-            driver.shard.handle(now, Input::Request { id, request });
+            driver.shard.request(now, id, request);
             if driver.is_traced && index % INPUTS_TRACED == 0 {
                 hand_on_events(shared, driver);
             }
@@ -169,7 +165,17 @@ impl DataThread {
         }
         while let Some(output) = driver.shard.poll() {
             match output {
-                Output::Reply { id, reply } => self.replies.push((id, reply)),
+                Output::Reply { id, reply } => {
+                    let thread = thread_of(id);
+                    let replies = if thread == self.index {
+                        Some(&mut self.replies)
+                    } else {
+                        self.remote_replies.get_mut(thread)
+                    };
+                    if let Some(replies) = replies {
+                        replies.push((id, reply));
+                    }
+                }
                 Output::Send { to, partition, message } => {
                     let message = PeerMessage::Data { partition, message };
                     let id = self.next_message_id();

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 impl DataThread {
     /// Leaves a request for its shard.
-    #[inline]
+    #[inline(always)] // Saves copies of the request.
     pub(super) fn request(
         &mut self,
         shared: &Arc<Shared>,
@@ -207,8 +207,8 @@ impl DataThread {
     }
 
     #[inline]
-    pub(super) fn on_reply(&mut self, shared: &Arc<Shared>, now: Now, id: RequestId, reply: Reply) {
-        match &reply {
+    pub(super) fn on_reply(&mut self, shared: &Arc<Shared>, now: Now, id: RequestId, reply: &Reply) {
+        match reply {
             Reply::Refused(refusal) => self.count_refusal(shared, now, refusal),
             Reply::Read(read) => {
                 let is_hit =
@@ -229,7 +229,7 @@ impl DataThread {
                     &mut self.answered,
                     |answer, out| {
                         if let Some(answer) = answer {
-                            answer.encode(&reply, moment, view, out);
+                            answer.encode(reply, moment, view, out);
                         }
                     },
                 );
@@ -240,7 +240,7 @@ impl DataThread {
                 }
             }
             Waiter::Task { task, life, number } => {
-                self.on_task_reply(shared, now, task, life, number, reply);
+                self.on_task_reply(shared, now, task, life, number, reply.clone());
             }
         }
     }
