@@ -237,6 +237,39 @@ mod tests {
     }
 
     #[test]
+    fn two_nodes_read_all_that_was_sent_before_they_wait_for_an_event() {
+        let folder = tempfile::tempdir().unwrap();
+        make_ca(folder.path()).unwrap();
+        node(folder.path(), folder.path(), "n1").unwrap();
+        let certificates = Certificates::read(Some(folder.path()), false).unwrap();
+        let [mut sender, mut reader] =
+            [certificates.to_node(), certificates.of_node()].map(|tls| tls.unwrap().unwrap());
+        let (mut near, mut far) = mio::net::UnixStream::pair().unwrap();
+        while !(sender.greet(&mut near).unwrap() & reader.greet(&mut far).unwrap()) {}
+        let mut random = kvorum_core::base::Random::new(1);
+        for _ in 0..200 {
+            let (mut sent, mut received) = (Vec::new(), Vec::new());
+            let mut room = vec![0; random.between(1_000, 70_000) as usize];
+            // The second part arrives while the first one is half read.
+            for read_count in [random.below(3), u64::MAX] {
+                let part: Vec<u8> = (0..random.below(40_000)).map(|at| (at % 251) as u8).collect();
+                assert_eq!(sender.write(&mut near, &part).unwrap(), part.len());
+                sent.extend(part);
+                for _ in 0..read_count {
+                    let (outcome, has_more) = reader.read(&mut far, &mut room).unwrap();
+                    if let crate::stream::ReadOutcome::Bytes(count) = outcome {
+                        received.extend_from_slice(&room[..count]);
+                    }
+                    if !has_more {
+                        break;
+                    }
+                }
+            }
+            assert!(received == sent, "{} of {} bytes", received.len(), sent.len());
+        }
+    }
+
+    #[test]
     fn nodes_of_one_authority_know_each_other_and_no_others() {
         let folder = tempfile::tempdir().unwrap();
         let (ours, theirs, out) = (folder.path().join("a"), folder.path().join("b"), folder.path().join("n"));

@@ -3,7 +3,7 @@
 
 use super::ReadOutcome;
 use rustls::{AlertDescription, CertificateError, Connection, Error};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, IoSlice, Read, Write};
 
 /// Of somebody who ends the connection before it is encrypted, or sends something else.
 const NO_TLS: &str = "it does not speak TLS: does it run with --certs?";
@@ -34,6 +34,7 @@ fn said(error: Error) -> String {
 #[derive(Debug)]
 pub struct Tls {
     connection: Connection,
+    inbox: Inbox,
     /// Bytes that were looked at and not taken.
     seen: Vec<u8>,
     /// Bytes at the beginning of what is written that are encrypted already, and have not all left.
@@ -51,23 +52,63 @@ enum Received {
     End,
 }
 
-/// A socket that notes when it has given all that it had.
-struct Noting<'a, S> {
-    socket: &'a mut S,
-    is_empty: bool,
+/// Bytes taken at once from a socket that has much. By itself, rustls takes 4 KiB.
+const READ_BYTES: usize = 32 << 10;
+
+/// Encrypted bytes between the socket and rustls. Holds memory only while the socket has much.
+#[derive(Debug, Default)]
+struct Inbox {
+    bytes: Vec<u8>,
+    taken: usize,
+    /// The last read of the socket got all that it asked for.
+    has_more: bool,
 }
 
-impl<S: Read> Read for Noting<'_, S> {
+/// A socket as rustls reads it.
+struct Reading<'a, S>(&'a mut S, &'a mut Inbox);
+
+impl<S: Read> Read for Reading<'_, S> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let count = self.socket.read(into)?;
-        self.is_empty = count < into.len();
+        let Reading(socket, inbox) = self;
+        if inbox.bytes.is_empty() {
+            if !std::mem::take(&mut inbox.has_more) {
+                return socket.read(into).inspect(|count| inbox.has_more = *count == into.len());
+            }
+            let mut bytes = vec![0; READ_BYTES];
+            let count = socket.read(&mut bytes)?;
+            bytes.truncate(count);
+            **inbox = Inbox { bytes, taken: 0, has_more: count == READ_BYTES };
+        }
+        let count = (&inbox.bytes[inbox.taken..]).read(into)?;
+        inbox.taken += count;
+        if inbox.taken == inbox.bytes.len() {
+            inbox.bytes = Vec::new();
+        }
         Ok(count)
+    }
+}
+
+/// A socket as rustls writes it: a single record goes by `send`, which costs less than `writev`.
+struct Writing<'a, S>(&'a mut S);
+
+impl<S: Write> Write for Writing<'_, S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        match slices {
+            [only] => self.0.write(only),
+            _ => self.0.write_vectored(slices),
+        }
+    }
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
     }
 }
 
 impl From<Connection> for Tls {
     fn from(connection: Connection) -> Tls {
-        Tls { connection, seen: Vec::new(), encrypted: 0 }
+        Tls { connection, inbox: Inbox::default(), seen: Vec::new(), encrypted: 0 }
     }
 }
 
@@ -86,11 +127,16 @@ impl Tls {
     }
     /// Takes what has come from the socket. An answer of the handshake leaves at once, and so does the reason why it has failed.
     fn receive<S: Read + Write>(&mut self, socket: &mut S) -> io::Result<Received> {
-        let mut noting = Noting { socket: &mut *socket, is_empty: false };
+        // Buffered bytes say nothing about the socket: more may have come since, and its event may be over.
+        let is_fresh = self.inbox.bytes.is_empty();
         let received = loop {
-            match self.connection.read_tls(&mut noting) {
+            match self.connection.read_tls(&mut Reading(socket, &mut self.inbox)) {
                 Ok(0) => break Received::End,
-                Ok(_) => break Received::Some { is_empty: noting.is_empty },
+                Ok(_) => {
+                    break Received::Some {
+                        is_empty: is_fresh && self.inbox.bytes.is_empty() && !self.inbox.has_more,
+                    };
+                }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break Received::Nothing,
                 Err(error) => return Err(error),
@@ -152,7 +198,7 @@ impl Tls {
     /// Sends what is encrypted; false if the socket does not take all of it now.
     pub fn send<S: Write>(&mut self, socket: &mut S) -> io::Result<bool> {
         while self.connection.wants_write() {
-            match self.connection.write_tls(socket) {
+            match self.connection.write_tls(&mut Writing(socket)) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
