@@ -14,13 +14,16 @@ import peers  # noqa: E402
 
 MARKER = "<!-- Below: written by hand, kept by tests/peers/report.py. -->"
 
-# Stages of lsm-peers with the most CPU time per operation, as a multiple of fjall's, that is aimed at.
+# Stages of lsm-peers with the most CPU time per operation, as a multiple of RocksDB's, that is aimed at.
 CPU_TARGETS = {
-    "fillrandom": 1.5,
-    "readrandom hot (in cache)": 1.5,
-    "readrandom cold (8 MiB cache)": 1.5,
-    "seekrandom (scan 100)": 1.5,
+    "fillrandom": 0.47,
+    "readrandom hot (in cache)": 0.39,
+    "readrandom cold (8 MiB cache)": 0.65,
+    "readrandom 2 threads": 0.55,
+    "readmissing": 0.7,
+    "seekrandom (scan 100)": 0.6,
 }
+WRITTEN_TARGET = 1.1
 
 
 def first_line(*argv):
@@ -37,10 +40,11 @@ def environment():
     redis = re.search(r"v=(\S+)", first_line("redis-server", "--version"))
     valkey = re.search(r"v=(\S+)", first_line("valkey-server", "--version"))
     etcd = re.search(r"(\d\S+)", first_line("etcd", "--version"))
-    for name, found in (("Redis", redis), ("Valkey", valkey), ("etcd", etcd)):
+    rocksdb = re.search(r"([\d.]+)", first_line("dpkg-query", "-W", "-f=${Version}", "librocksdb-dev"))
+    for name, found in (("Redis", redis), ("Valkey", valkey), ("etcd", etcd), ("RocksDB", rocksdb)):
         if found:
             versions.append(f"{name} {found.group(1)}")
-    lock = open(os.path.join(HERE, "lsm-peers/Cargo.lock")).read()
+    lock = open(os.path.join(HERE, "lsm-peers/system-rocksdb/Cargo.lock")).read()
     for name in ("fjall", "redb"):
         locked = re.search(rf'name = "{name}"\nversion = "(.+)"', lock)
         versions.append(f"{name} {locked.group(1)}")
@@ -49,9 +53,17 @@ def environment():
             f"{', '.join(versions)}; load average {os.getloadavg()[2]:.1f} over the last 15 minutes, the bench itself included.")
 
 
+def engine_run(name):
+    """The command of a run of lsm-peers, and the first table that it printed; empty if there was no run."""
+    path = os.path.join(HERE, "lsm-peers/data", name)
+    if not os.path.exists(path + ".md"):
+        return "", ""
+    return open(path + ".command").read().strip(), open(path + ".md").read().split("\n\n")[0]
+
+
 def engine_rows(table):
-    """{(workload, engine): {column: number}} of the first table that lsm-peers prints."""
-    lines = table.split("\n\n")[0].splitlines()
+    """{(workload, engine): {column: number}} of such a table."""
+    lines = table.split("\n")
     names = [cell.strip() for cell in lines[0].strip("|").split("|")]
     rows = {}
     for line in lines[2:]:
@@ -60,12 +72,16 @@ def engine_rows(table):
     return rows
 
 
-def engine_targets(rows):
+def engine_targets(rows, written):
     for stage, at_most in CPU_TARGETS.items():
-        own, peer = rows.get((stage, "kvorum")), rows.get((stage, "fjall"))
+        own, peer = rows.get((stage, "kvorum")), rows.get((stage, "rocksdb"))
         if own and peer:
             ratio = own["CPU us/op"] / peer["CPU us/op"]
-            yield f"Engine against fjall, CPU µs/op: {stage}", f"≤ {at_most} ×", f"{ratio:.2f} × ({own['CPU us/op']:.2f} and {peer['CPU us/op']:.2f} µs)", ratio <= at_most
+            yield f"Engine against RocksDB, CPU µs/op: {stage}", f"≤ {at_most} ×", f"{ratio:.2f} × ({own['CPU us/op']:.2f} and {peer['CPU us/op']:.2f} µs)", ratio <= at_most
+    if written:
+        own, peer = (written["fillrandom + settle", engine]["write amp"] for engine in ("kvorum", "rocksdb"))
+        yield ("Engine against RocksDB: bytes written for each byte put, 10 million keys", f"≤ {WRITTEN_TARGET} ×",
+               f"{own / peer:.2f} × ({own:.2f} and {peer:.2f})", own <= WRITTEN_TARGET * peer)
     own, peer = rows.get(("fillsync 16 threads", "kvorum")), rows.get(("fillsync 16 threads", "fjall"))
     if own and peer:
         ratio = own["ops/s"] / peer["ops/s"]
@@ -89,19 +105,17 @@ def conclusion(rows):
         three.append(f"{spread(ratios['three-interval'])} times as many as Redis Cluster, which keeps two copies of a key where Kvorum keeps three")
     if three:
         yield f"Three nodes serve, for each CPU-second, {', and '.join(three)}."
-    tls = ratios.get("one-tls", []) + ratios.get("three-tls", [])
-    if tls:
-        yield f"With TLS, Kvorum serves {spread(tls)} times as many requests for each CPU-second as without."
-    both = [(own["CPU us/op"], rows[stage, "fjall"]["CPU us/op"]) for (stage, engine), own in rows.items() if engine == "kvorum" and (stage, "fjall") in rows]
-    if both:
-        yield f"The storage engine takes less CPU time than fjall in {sum(own < peer for own, peer in both)} of {len(both)} workloads."
+    stages = [stage for stage, engine in rows if engine == "kvorum"]
+    if stages:
+        rocksdb, fjall = (sum(rows[stage, "kvorum"]["CPU us/op"] < rows[stage, peer]["CPU us/op"] for stage in stages if "CPU us/op" in rows[stage, peer])
+                          for peer in ("rocksdb", "fjall"))
+        yield f"The storage engine takes less CPU time than RocksDB in {rocksdb} of {len(stages)} workloads, and less than fjall in {fjall}."
 
 
 def main(path):
-    table_path = os.path.join(HERE, "lsm-peers/data/table.md")
-    table = open(table_path).read() if os.path.exists(table_path) else ""
-    rows = engine_rows(table) if table else {}
-    targets = [*peers.targets(), *engine_targets(rows)]
+    (command, table), (_, written) = engine_run("table"), engine_run("written")
+    rows = engine_rows(table)
+    targets = [*peers.targets(), *engine_targets(rows, engine_rows(written))]
     missed = [what for what, _, _, is_met in targets if not is_met]
     why = " [Why the others are missed](#why-targets-are-missed)" if missed else ""
     out = [
@@ -122,11 +136,10 @@ def main(path):
         peers.report(), "",
     ]
     if table:
-        command = open(os.path.join(HERE, "lsm-peers/data/command")).read().strip()
         out += ["## Storage engines in one process", "",
                 f"`{command}` in `tests/peers/lsm-peers`. Its README says what is equal and what cannot be. Figures are medians of the rounds. Compare CPU µs/op first.", "",
                 table.strip(), ""]
-    out += ["## Run it again", "", "```sh", "make bench                        # short, about 15 minutes", "ALL=1 make bench                  # every peer that is installed",
+    out += ["## Run it again", "", "```sh", "make bench                        # short, about 20 minutes", "ALL=1 make bench                  # every peer that is installed",
             "ONLY=servers tests/peers/bench.sh # or ONLY=engines", "```", ""]
     kept = ""
     if os.path.exists(path):

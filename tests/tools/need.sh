@@ -39,6 +39,7 @@ for what in "$@"; do
     etcd)
       has etcd || { apt etcd-server; as_root service etcd stop >/dev/null 2>&1 || true; }
       ;;
+    rocksdb) dpkg -s librocksdb-dev libclang-dev >/dev/null 2>&1 || apt librocksdb-dev libclang-dev ;;
     promtool)
       # Unpacked, not installed: before Debian 13 it is part of a package that starts a server.
       if [ ! -x .tools/promtool ]; then

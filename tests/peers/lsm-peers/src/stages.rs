@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// The groups of stages, in the order in which they run; each is one child process.
+/// The groups of stages, in the order in which they run; each is one child process. The group `fill`, which is the
+/// first stage of `random`, runs only when it is named.
 pub const GROUPS: &[&str] = &["seq", "random", "mixed", "sync", "crash-write", "crash-read"];
 
 const COLD_CACHE: usize = 8 << 20;
@@ -26,6 +27,7 @@ impl Run<'_> {
         match name {
             "seq" => self.seq(),
             "random" => self.random(),
+            "fill" => self.fill_random()?.0.close(),
             "mixed" => self.mixed(),
             "sync" => self.sync(),
             "crash-write" => self.crash_write(),
@@ -103,16 +105,21 @@ impl Run<'_> {
         db.close()
     }
 
-    fn random(&self) -> Result<()> {
-        let n = self.args.keys;
-        let reads = self.args.reads.min(n);
+    fn fill_random(&self) -> Result<(Box<dyn Engine>, PathBuf)> {
         let dir = fresh(&self.dir.join("random"))?;
         let db = self.open(&dir, &Settings::DEFAULT)?;
-        let order = Permutation::new(n, 1);
+        let order = Permutation::new(self.args.keys, 1);
         let db = self.fill("fillrandom", db, &dir, |db, i| {
             let at = order.at(i);
             db.put(&key(at), &value(at, 1))
         })?;
+        Ok((db, dir))
+    }
+
+    fn random(&self) -> Result<()> {
+        let n = self.args.keys;
+        let reads = self.args.reads.min(n);
+        let (db, dir) = self.fill_random()?;
 
         // Hot: a contiguous range of half the cache, read once before the clock starts.
         let hot = (Settings::DEFAULT.cache_bytes as u64 / 2 / USER_BYTES).min(n);

@@ -1,4 +1,4 @@
-//! Kvorum's engine as a library: `kvorum_server::engine` drives `kvorum_core::lsm` over files. Blocks are always LZ4.
+//! Kvorum's engine as a library: `kvorum_server::engine` drives `kvorum_core::lsm` over files.
 
 use crate::engine::{Engine, Result, Settings};
 use kvorum_server::engine::{self, EngineOptions};

@@ -176,7 +176,6 @@ pub fn run(o: &Opt) -> Report {
         if dead == cs.len() {
             break;
         }
-        let mut next_due: Option<Instant> = None;
         for c in cs.iter_mut() {
             if c.pending > 0 || c.pos == usize::MAX {
                 continue;
@@ -185,7 +184,6 @@ pub fn run(o: &Opt) -> Report {
                 continue;
             }
             if gap.is_some() && c.due > now {
-                next_due = Some(next_due.map_or(c.due, |d: Instant| d.min(c.due)));
                 continue;
             }
             c.out.clear();
@@ -243,9 +241,8 @@ pub fn run(o: &Opt) -> Report {
             };
             flush(c);
         }
-        let to = next_due
-            .map(|d| d.saturating_duration_since(Instant::now()))
-            .unwrap_or(Duration::from_millis(100));
+        // epoll rounds a wait up to a millisecond, which would count as latency: a paced client does not sleep.
+        let to = if gap.is_some() { Duration::ZERO } else { Duration::from_millis(100) };
         let _ = poll.poll(&mut events, Some(to));
         for e in events.iter() {
             let c = &mut cs[e.token().0];
