@@ -11,7 +11,7 @@ use crate::disk::Disk;
 use bytes::Bytes;
 use kvorum_core::base::Sabotage;
 use kvorum_core::lsm::{
-    Batch, BlockCache, Db, Error, KEY_BYTES_MAX, Lookup, Options, Recovery, ScanRange, Ticket,
+    Batch, BlockCache, Db, Error, JobKind, KEY_BYTES_MAX, Lookup, Options, Recovery, ScanRange, Ticket,
 };
 use kvorum_core::storage::StorageError;
 use readers::Readers;
@@ -382,6 +382,9 @@ impl Inner {
                 }
             }
         };
+        if done.kind() == JobKind::Remove {
+            self.readers.close_files();
+        }
         let mut state = lock(&self.state);
         state.running_jobs -= 1;
         state.db.on_job(done);

@@ -56,7 +56,7 @@ def environment():
 def engine_run(name):
     """The command of a run of lsm-peers, and the first table that it printed; empty if there was no run."""
     path = os.path.join(HERE, "lsm-peers/data", name)
-    if not os.path.exists(path + ".md"):
+    if not os.path.exists(path + ".command"):
         return "", ""
     return open(path + ".command").read().strip(), open(path + ".md").read().split("\n\n")[0]
 
@@ -94,7 +94,7 @@ def spread(ratios):
 
 def conclusion(rows):
     """What the figures say, in a sentence for each kind of peer that was measured."""
-    ratios = {match.name: [peers.ratio_of(row)[0] for row in result["rows"]] for match, result in peers.results()}
+    ratios = {match.name: [peers.ratio_of(row)[0] for row in result["rows"] if row["at_least"]] for match, result in peers.results()}
     redis = ratios.get("one-interval", []) + ratios.get("one-always", [])
     if redis:
         yield f"For each CPU-second, one node serves {spread(redis)} times as many requests as Redis with the same durability."

@@ -120,8 +120,8 @@ struct Slot {
 pub struct BlockCache {
     bytes_max: u64,
     bytes: u64,
-    /// Bytes of all loans.
-    lent: Arc<AtomicUsize>,
+    /// Bytes of all loans; `None` if it gives none.
+    lent: Option<Arc<AtomicUsize>>,
     slots: Vec<Slot>,
     /// Looked up only: its order reaches nothing.
     places: HashMap<CacheKey, u32, BuildHasherDefault<PlaceHasher>>,
@@ -136,13 +136,18 @@ impl BlockCache {
         BlockCache {
             bytes_max: bytes,
             bytes: 0,
-            lent: Arc::default(),
+            lent: None,
             slots: Vec::new(),
             places: HashMap::default(),
             hand: 0,
             hits: 0,
             misses: 0,
         }
+    }
+    /// The same, and tables may keep their index and filter blocks within its budget. For the cache that serves an engine's
+    /// reads. Not for simulations: their clones share tables, and would change each other's reads.
+    pub fn lending(bytes: u64) -> BlockCache {
+        BlockCache { lent: Some(Arc::default()), ..BlockCache::new(bytes) }
     }
     /// Bytes in it now.
     pub fn bytes(&self) -> u64 {
@@ -184,13 +189,15 @@ impl BlockCache {
         if bytes as u64 + self.bytes_max / 4 > self.room() {
             return None;
         }
+        let total = self.lent.clone()?;
         self.make_room(bytes as u64);
-        self.lent.fetch_add(bytes, Ordering::Relaxed);
-        Some(Loan { bytes, total: self.lent.clone() })
+        total.fetch_add(bytes, Ordering::Relaxed);
+        Some(Loan { bytes, total })
     }
     /// The budget without what is lent.
     fn room(&self) -> u64 {
-        self.bytes_max.saturating_sub(self.lent.load(Ordering::Relaxed) as u64)
+        self.bytes_max
+            .saturating_sub(self.lent.as_ref().map_or(0, |lent| lent.load(Ordering::Relaxed) as u64))
     }
     fn make_room(&mut self, bytes: u64) {
         while self.bytes > self.room().saturating_sub(bytes) {
@@ -259,7 +266,7 @@ mod tests {
 
     #[test]
     fn loans_count_against_the_budget_until_they_are_dropped() {
-        let mut cache = BlockCache::new(8 * (100 + SLOT_BYTES));
+        let mut cache = BlockCache::lending(8 * (100 + SLOT_BYTES));
         let fill = |cache: &mut BlockCache| {
             (0..20).for_each(|offset| cache.insert(key(offset), Cached::Filter(alloc::vec![0; 100].into())));
             cache.slots.len()

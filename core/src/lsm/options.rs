@@ -47,7 +47,7 @@ impl Options {
         self.filter_bits = self.filter_bits.min(24);
         self
     }
-    /// Size of a log segment: about a memtable, so that a flush frees about a segment.
+    /// Largest size of a log segment: about a memtable, so that a flush frees about a segment.
     pub(super) fn segment_bytes(&self) -> u64 {
         u64::from(self.memtable_bytes).next_multiple_of(4096).max(16 << 10)
     }

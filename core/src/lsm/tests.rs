@@ -32,7 +32,7 @@ pub(super) struct Rig<S> {
 
 impl<S: Storage> Rig<S> {
     pub(super) fn open(mut disk: S, options: &Options) -> Result<(Rig<S>, Recovery), (Error, S)> {
-        let mut cache = BlockCache::new(64 << 10);
+        let mut cache = BlockCache::lending(64 << 10);
         match Db::open(&mut disk, &mut cache, options.clone()) {
             Ok((db, recovery)) => Ok((Rig { disk, cache, db }, recovery)),
             Err(error) => Err((error, disk)),

@@ -92,7 +92,7 @@ impl PeerMessage {
     pub fn decode(bytes: &[u8]) -> Result<PeerMessage, DecodeError> {
         PeerMessage::decode_within(None, bytes)
     }
-    /// The same for a part of `owner`, whose memory a large value of the message shares.
+    /// The same for a part of `owner`, whose memory the keys and values of the message share.
     pub fn decode_within(owner: Option<&Bytes>, bytes: &[u8]) -> Result<PeerMessage, DecodeError> {
         let mut r = Reader::within(owner, bytes);
         let message = match r.u8()? {

@@ -9,8 +9,8 @@ use std::sync::{Mutex, MutexGuard};
 const CACHE_COUNT_MAX: u64 = 16;
 /// A small cache has fewer shards, because a block has to fit into one.
 const CACHE_BYTES_MIN: u64 = 1 << 20;
-/// So many threads can read files at once, each with at most so many open: together half of the usual limit of 1,024.
-const DISK_COUNT: usize = 8;
+/// So many threads can read files at once, each with at most so many open: together a quarter of the usual limit of 1,024.
+const DISK_COUNT: usize = 4;
 const OPEN_COUNT_MAX: usize = 64;
 
 /// A lock that shares no cache line with another one.
@@ -28,8 +28,15 @@ impl Readers {
         let mut disk = disk.clone();
         disk.set_open_max(OPEN_COUNT_MAX);
         Readers {
-            caches: (0..count).map(|_| Shard(Mutex::new(BlockCache::new(cache_bytes / count)))).collect(),
+            caches: (0..count).map(|_| Shard(Mutex::new(BlockCache::lending(cache_bytes / count)))).collect(),
             disks: std::array::from_fn(|_| Shard(Mutex::new(disk.clone()))),
+        }
+    }
+    /// Closes all files. Those that were removed keep their space while a thread that reads no more has them open.
+    pub(super) fn close_files(&self) {
+        for disk in &self.disks {
+            let mut disk = lock(&disk.0);
+            *disk = disk.clone();
         }
     }
     /// The open files of this thread.

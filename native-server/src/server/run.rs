@@ -328,7 +328,7 @@ fn open_shards(
         let broken = |error: &EngineError| cannot_open(&folder, error);
         let mut disk = Disk::open(&folder).map_err(|error| broken(&EngineError::Io(error)))?;
         disk.set_open_max(open_max);
-        let mut cache = BlockCache::new(cache_bytes);
+        let mut cache = BlockCache::lending(cache_bytes);
         let config = ShardConfig {
             shard: ShardIndex(index),
             shard_count: data.shard_count,

@@ -5,7 +5,7 @@ use super::*;
 /// How often the cache is asked when 1,000 keys of one table are read for the second time.
 fn cache_look_ups(cache_bytes: u64) -> u64 {
     let (mut rig, _) = Rig::open(MemoryDisk::new(), &Options::default()).expect("an empty disk opens");
-    rig.cache = BlockCache::new(cache_bytes);
+    rig.cache = BlockCache::lending(cache_bytes);
     let keys = || (0..1_000u32).map(u32::to_be_bytes);
     let mut batch = Batch::new();
     keys().for_each(|key| batch.put(&key, &key, false));
