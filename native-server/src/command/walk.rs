@@ -196,7 +196,8 @@ impl RandomWalk {
     /// Takes the page of that number.
     pub fn on_page(&mut self, number: u32, page: Page) {
         self.in_flight -= 1;
-        self.looked_at = self.looked_at.saturating_add(page.looked_at.max(PARTITION_LOOK));
+        // Empty partitions count for nothing, or a walk over few keys would end before its second round.
+        self.looked_at = self.looked_at.saturating_add(page.looked_at);
         let (partition, is_second) = (PartitionId(number as u16), number >> 16 != 0);
         let end = if is_second { self.hash() } else { u32::MAX };
         let is_new = |hash: u32| !is_second || hash < end;

@@ -103,6 +103,12 @@ fn any_key_may_be_the_random_one() {
     for key in 0..10 {
         assert_eq!(client.ask(&["SET", &format!("k{key}"), "v"]).unwrap(), Reply::ok());
     }
-    let seen: BTreeSet<_> = (0..300).map(|_| client.ask(&["RANDOMKEY"]).unwrap().text().unwrap()).collect();
+    let drawn: Vec<_> = (0..1_000).map(|_| client.ask(&["RANDOMKEY"]).unwrap().text().unwrap()).collect();
+    let seen: BTreeSet<_> = drawn.iter().collect();
     assert_eq!(seen.len(), 10, "{seen:?}");
+    for key in seen {
+        // 100 are expected, and 40 is six standard deviations fewer.
+        let count = drawn.iter().filter(|other| *other == key).count();
+        assert!(count >= 40, "{key} came {count} times");
+    }
 }
