@@ -116,7 +116,7 @@ sabotage-recorded: ## Every named bug at its recorded seed, and 50 seeds without
 	$(SABOTAGE) recorded tests/data/sabotage.txt --more 50
 
 .PHONY: bench
-bench: build ## Figures against peers, in 20 minutes; ALL=1 for all peers; writes docs/bench.md
+bench: build ## Figures against peers, short; ALL=1 for all peers; writes docs/bench.md
 	tests/tools/need.sh redis-server redis-cli etcd rocksdb
 	tests/peers/bench.sh
 

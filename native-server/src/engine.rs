@@ -28,7 +28,7 @@ const SLICE_BYTES: u64 = 4 << 20;
 const PAGE_BYTES: u32 = 1 << 20;
 /// Most records of a page.
 const PAGE_COUNT: usize = 4096;
-/// How often a read is tried: a table that somebody else has deleted stays missing.
+/// Most attempts for one read. Without a limit, a table file that another program deleted would cause an endless loop.
 const READ_COUNT_MAX: u32 = 16;
 /// How often an engine that refuses writes for lack of space tries again.
 const RETRY_EVERY: Duration = Duration::from_secs(1);

@@ -139,7 +139,7 @@ def main(path):
         out += ["## Storage engines in one process", "",
                 f"`{command}` in `tests/peers/lsm-peers`. Its README says what is equal and what cannot be. Figures are medians of the rounds. Compare CPU µs/op first.", "",
                 table.strip(), ""]
-    out += ["## Run it again", "", "```sh", "make bench                        # short, about 20 minutes", "ALL=1 make bench                  # every peer that is installed",
+    out += ["## Run it again", "", "```sh", "make bench                        # the short list", "ALL=1 make bench                  # every peer that is installed",
             "ONLY=servers tests/peers/bench.sh # or ONLY=engines", "```", ""]
     kept = ""
     if os.path.exists(path):

@@ -14,7 +14,7 @@ use crate::message::{DataMessage, StrongMessage};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// Longer keys are left out: whoever holds one engine key holds the buffer of all.
+/// The look-ahead skips longer keys. The keys of a batch share one buffer, which stays allocated while any of them is in use.
 const KEY_BYTES_MAX: usize = 128;
 
 /// With fewer there is little to overlap.

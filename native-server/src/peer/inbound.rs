@@ -20,8 +20,6 @@ pub struct Inbound {
     /// For the log.
     pub address: SocketAddr,
     input: Vec<u8>,
-    /// Size of the frame that `input` begins with; 0 if its header has not been read yet.
-    awaited: usize,
     hello: Option<Hello>,
     sender: Sender,
     judged_at: u64,
@@ -42,15 +40,7 @@ pub struct Received {
 impl Inbound {
     /// A peer that has just connected.
     pub fn new(stream: Stream, address: SocketAddr) -> Inbound {
-        Inbound {
-            stream,
-            address,
-            input: Vec::new(),
-            awaited: 0,
-            hello: None,
-            sender: Sender::Stranger,
-            judged_at: 0,
-        }
+        Inbound { stream, address, input: Vec::new(), hello: None, sender: Sender::Stranger, judged_at: 0 }
     }
     /// Its name, once it has said it.
     pub fn name(&self) -> &str {
@@ -72,8 +62,10 @@ impl Inbound {
                 Ok(ReadOutcome::End) => return Err(String::new()),
                 Ok(ReadOutcome::Bytes(count)) => {
                     budget = budget.saturating_sub(count);
+                    // 0 for a new frame, so that a wrong header is refused at once.
+                    let awaited = frame_bytes(&self.input);
                     self.input.extend_from_slice(&scratch[..count]);
-                    if self.input.len() >= self.awaited {
+                    if self.input.len() >= awaited {
                         let input = Bytes::from(std::mem::take(&mut self.input));
                         let used = self.frames(&input, me, (view, view_version), &mut take)?;
                         self.keep(&input[used..]);
@@ -86,8 +78,7 @@ impl Inbound {
     }
     /// Keeps the beginning of a frame, with room for all of it.
     fn keep(&mut self, rest: &[u8]) {
-        self.awaited = frame_bytes(rest);
-        self.input.reserve_exact(self.awaited.max(rest.len()));
+        self.input.reserve_exact(frame_bytes(rest).max(rest.len()));
         self.input.extend_from_slice(rest);
     }
     /// Hands on the whole messages that `bytes` begin with. Keys and values in them share its memory.

@@ -7,9 +7,9 @@ use crate::disk::Disk;
 use kvorum_core::data::{Input, WorkDone};
 use kvorum_core::lsm::{BlockCache, Job, LogSync, LogWrite};
 use std::collections::VecDeque;
+use std::sync::Weak;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
-use std::sync::{Arc, OnceLock, Weak};
-use std::thread::{JoinHandle, Thread};
+use std::thread::JoinHandle;
 use std::time::Instant;
 
 /// A job goes on after about so many bytes, so that a flush does not wait for a compaction.
@@ -26,27 +26,7 @@ enum SyncWork {
 /// compactions in slices. What they finish comes back through the shard's inbox.
 pub struct DiskHands {
     syncs: Sender<SyncWork>,
-    /// Behind `syncs`, so that it is dropped later and the thread finds the channel closed.
-    bell: Bell,
     jobs: Sender<(u64, Job)>,
-}
-
-/// Wakes the sync thread. A channel would do that while it holds a lock which the woken thread needs: on a shared core, two
-/// more context switches for each sync.
-struct Bell(Arc<OnceLock<Thread>>);
-
-impl Bell {
-    fn ring(&self) {
-        if let Some(thread) = self.0.get() {
-            thread.unpark();
-        }
-    }
-}
-
-impl Drop for Bell {
-    fn drop(&mut self) {
-        self.ring();
-    }
 }
 
 /// The other ends, until the threads can start.
@@ -54,7 +34,6 @@ pub struct IdleHands {
     shard: usize,
     disk: Disk,
     syncs: Receiver<SyncWork>,
-    sync_thread: Arc<OnceLock<Thread>>,
     jobs: Receiver<(u64, Job)>,
 }
 
@@ -62,21 +41,15 @@ impl DiskHands {
     /// Hands for the shard of that index.
     pub fn new(shard: usize, disk: Disk) -> (DiskHands, IdleHands) {
         let ((sync_in, syncs), (job_in, jobs)) = (channel(), channel());
-        let sync_thread = Arc::<OnceLock<Thread>>::default();
-        (
-            DiskHands { syncs: sync_in, bell: Bell(sync_thread.clone()), jobs: job_in },
-            IdleHands { shard, disk, syncs, sync_thread, jobs },
-        )
+        (DiskHands { syncs: sync_in, jobs: job_in }, IdleHands { shard, disk, syncs, jobs })
     }
     /// Writes and syncs elsewhere. A thread that is gone answers nothing, and the node is stopping then.
     pub fn write(&self, write: LogWrite) {
         let _ = self.syncs.send(SyncWork::Write(write));
-        self.bell.ring();
     }
     /// Syncs elsewhere.
     pub fn sync(&self, sync: LogSync) {
         let _ = self.syncs.send(SyncWork::Sync(sync));
-        self.bell.ring();
     }
     /// Runs a job elsewhere.
     pub fn run(&self, id: u64, job: Job) {
@@ -87,13 +60,13 @@ impl DiskHands {
 impl IdleHands {
     /// Starts the threads. They end when the node is dropped.
     pub fn start(self, shared: Weak<Shared>) -> std::io::Result<[JoinHandle<()>; 2]> {
-        let IdleHands { shard, disk, syncs, sync_thread, jobs } = self;
+        let IdleHands { shard, disk, syncs, jobs } = self;
         let named = |name: &str| std::thread::Builder::new().name(format!("{name}-{shard}"));
         let (sync_disk, sync_shared) = (disk.clone(), shared.clone());
-        let sync = named("sync").spawn(move || sync_loop(shard, sync_disk, &syncs, &sync_shared))?;
-        // Work may have come before the bell knew the thread.
-        sync_thread.get_or_init(|| sync.thread().clone()).unpark();
-        Ok([sync, named("job").spawn(move || job_loop(shard, disk, &jobs, &shared))?])
+        Ok([
+            named("sync").spawn(move || sync_loop(shard, sync_disk, &syncs, &sync_shared))?,
+            named("job").spawn(move || job_loop(shard, disk, &jobs, &shared))?,
+        ])
     }
 }
 
@@ -107,16 +80,11 @@ fn hand_back(shared: &Weak<Shared>, shard: usize, input: Input) -> bool {
 }
 
 fn sync_loop(shard: usize, mut disk: Disk, works: &Receiver<SyncWork>, shared: &Weak<Shared>) {
-    loop {
+    while let Ok(work) = works.recv() {
         let start = Instant::now();
-        let done = match works.try_recv() {
-            Ok(SyncWork::Write(write)) => Input::Log(write.run(&mut disk)),
-            Ok(SyncWork::Sync(sync)) => Input::LogSync(sync.run(&mut disk)),
-            Err(TryRecvError::Empty) => {
-                std::thread::park();
-                continue;
-            }
-            Err(TryRecvError::Disconnected) => return,
+        let done = match work {
+            SyncWork::Write(write) => Input::Log(write.run(&mut disk)),
+            SyncWork::Sync(sync) => Input::LogSync(sync.run(&mut disk)),
         };
         if let Some(shared) = shared.upgrade() {
             shared.sync_times.add(start.elapsed());

@@ -438,8 +438,8 @@ impl DataThread {
         for mail in mails.drain(..) {
             match mail {
                 Mail::Replies(replies) => {
-                    for (id, reply) in replies {
-                        self.on_reply(shared, now, id, &reply);
+                    for (id, mut reply) in replies {
+                        self.on_reply(shared, now, id, &mut reply);
                     }
                 }
                 Mail::Client(stream, address, waited) => {

@@ -129,7 +129,7 @@ impl DataThread {
         }
         let mut replies = std::mem::take(&mut self.replies);
         let is_done = replies.is_empty();
-        for (id, reply) in &replies {
+        for (id, reply) in &mut replies {
             self.on_reply(shared, now, *id, reply);
         }
         replies.clear();

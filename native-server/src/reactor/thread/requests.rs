@@ -206,9 +206,10 @@ impl DataThread {
         Moment { now_ms: now.wall.as_millis(), lineage }
     }
 
+    /// Hands a reply to its client or task. It is borrowed to save a copy, and the caller must not use it afterwards.
     #[inline]
-    pub(super) fn on_reply(&mut self, shared: &Arc<Shared>, now: Now, id: RequestId, reply: &Reply) {
-        match reply {
+    pub(super) fn on_reply(&mut self, shared: &Arc<Shared>, now: Now, id: RequestId, reply: &mut Reply) {
+        match &*reply {
             Reply::Refused(refusal) => self.count_refusal(shared, now, refusal),
             Reply::Read(read) => {
                 let is_hit =
@@ -240,7 +241,14 @@ impl DataThread {
                 }
             }
             Waiter::Task { task, life, number } => {
-                self.on_task_reply(shared, now, task, life, number, reply.clone());
+                self.on_task_reply(
+                    shared,
+                    now,
+                    task,
+                    life,
+                    number,
+                    std::mem::replace(reply, Reply::Count(0)),
+                );
             }
         }
     }
