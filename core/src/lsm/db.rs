@@ -95,10 +95,9 @@ pub struct Stats {
 #[derive(Debug, Clone)]
 pub struct Db {
     options: Arc<Options>,
-    /// The newest records of keys in use.
-    rows: Rows,
     /// How often a range of keys was removed: a read that began before one proves nothing after it.
     removals: u64,
+    /// Takes writes, and has the rows.
     active: Memtable,
     /// Oldest first.
     frozen: VecDeque<Frozen>,
@@ -130,10 +129,10 @@ impl Db {
         recover::format(storage)
     }
     fn new(options: Options, recovered: Recovered) -> Db {
-        let Recovered { active, frozen, state, place, last, segments, ready, trash_logs } = recovered;
+        let Recovered { mut active, frozen, state, place, last, segments, ready, trash_logs } = recovered;
         let options = Arc::new(options);
+        active.with_rows(|rows| *rows = Rows::new(options.row_bytes));
         Db {
-            rows: Rows::new(options.row_bytes),
             removals: 0,
             active,
             frozen: frozen.into(),
@@ -159,16 +158,16 @@ impl Db {
         }
         self.refused_count = 0;
         let (bytes, new_number) = (batch.as_bytes(), || self.upkeep.next_number());
-        let (ticket, stored) = if bytes.len() < LARGE_BYTES {
-            (self.log.append(bytes, new_number), self.active.store(bytes))
+        let (ticket, applied) = if bytes.len() < LARGE_BYTES {
+            (self.log.append(bytes, new_number), self.active.apply(bytes))
         } else {
             let (ticket, shared) = self.log.append_large(bytes, new_number);
-            (ticket, self.active.share(shared))
+            (ticket, self.active.apply_shared(&shared))
         };
-        let applied = self.active.apply_stored(stored, &mut self.rows);
         self.removals += applied.expect("a batch reads back what its own methods wrote");
-        if bytes.len() >= LARGE_BYTES || self.rows.is_lent() {
-            self.rows.lend(self.unplanned_bytes(), 2 * bytes.len() as u64);
+        if bytes.len() >= LARGE_BYTES || self.active.rows().is_lent() {
+            let unplanned = self.unplanned_bytes();
+            self.active.with_rows(|rows| rows.lend(unplanned, 2 * bytes.len() as u64));
         }
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
             self.freeze();
@@ -221,7 +220,7 @@ impl Db {
         }
         self.events.note(Event::Frozen { bytes: self.active.bytes() });
         self.log.rotate();
-        let next = self.active.successor(self.options.memtable_bytes);
+        let next = self.active.successor();
         let table = core::mem::replace(&mut self.active, next);
         self.frozen.push_back(Frozen { table: Arc::new(table), last: self.log.issued() });
     }
@@ -257,12 +256,12 @@ impl Db {
     /// Loads what look-ups of keys with the first hashes and writes of those with the second will need, all at once, so that
     /// misses of the caches overlap. The number means nothing.
     pub fn touch(&self, found: &[u64], written: &[u64]) -> u64 {
-        self.rows.touch(found) ^ self.active.touch(written)
+        self.active.touch(found, written)
     }
     /// Looks a key up.
     pub fn get(&mut self, key: &[u8]) -> Lookup {
         let hash = self.active.hash(key);
-        if let Some(value) = self.rows.get(key, hash) {
+        if let Some(value) = self.active.with_rows(|rows| rows.get(key, hash)) {
             return Lookup::Found(value);
         }
         for memtable in self.memtables() {
@@ -302,7 +301,8 @@ impl Db {
     /// Keeps what a read of tables found, so that the next look-up needs none. Only if the read [`Db::is_current`] and
     /// nothing was written to the key since it began.
     pub fn remember(&mut self, key: &[u8], value: &[u8]) {
-        self.rows.remember(key, self.active.hash(key), value);
+        let hash = self.active.hash(key);
+        self.active.with_rows(|rows| rows.remember(key, hash, value));
     }
     /// A page of a range.
     pub fn scan(&mut self, range: ScanRange) -> Scan {
@@ -424,7 +424,7 @@ impl Db {
         let Counts { flushes, compactions, failed_jobs } = self.upkeep.counts();
         let mut stats = Stats {
             memtable_bytes: self.memtables().map(Memtable::bytes).sum(),
-            row_bytes: self.rows.bytes(),
+            row_bytes: self.active.rows().bytes(),
             frozen: self.frozen.len() as u32,
             log_bytes: self.log.bytes(),
             flushes,
@@ -467,7 +467,6 @@ impl Db {
     /// [`Db::check`], and every memtable's order: slow, for tests and simulations.
     pub fn check_deeply(&self) -> Result<(), &'static str> {
         self.check()?;
-        self.rows.check()?;
         self.memtables().try_for_each(Memtable::check)
     }
     /// Reads every table and checks all that can be checked. The first damage is the answer.
@@ -506,6 +505,6 @@ impl Db {
     }
     /// Whether there is a row of `key`; `None` when no rows are kept.
     pub(super) fn rows_hold(&self, key: &[u8]) -> Option<bool> {
-        (self.options.row_bytes > 0).then(|| self.rows.holds(key, self.active.hash(key)))
+        (self.options.row_bytes > 0).then(|| self.active.rows().holds(key, self.active.hash(key)))
     }
 }

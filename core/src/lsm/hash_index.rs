@@ -21,10 +21,6 @@ fn hash_of(entry: u64) -> u32 {
 }
 
 impl HashIndex {
-    /// With room for so many entries.
-    pub(super) fn with_room(count: usize) -> HashIndex {
-        HashIndex { entries: alloc::vec![0; (count + count / 3 + 4).next_power_of_two()], count: 0 }
-    }
     pub(super) fn len(&self) -> usize {
         self.count
     }
@@ -59,15 +55,21 @@ impl HashIndex {
     /// Adds a number below `u32::MAX`.
     #[inline]
     pub(super) fn insert(&mut self, hash: u32, number: u32) {
-        if self.count >= self.entries.len() / 4 * 3 {
-            self.grow();
-        }
+        self.reserve(self.count + 1);
         self.place(entry_of(hash, number));
         self.count += 1;
     }
+    /// Makes room for so many entries in all.
+    #[inline]
+    pub(super) fn reserve(&mut self, count: usize) {
+        if count > self.entries.len() / 4 * 3 {
+            self.grow(count);
+        }
+    }
     #[cold]
-    fn grow(&mut self) {
-        let old = core::mem::replace(&mut self.entries, HashIndex::with_room(self.count).entries);
+    fn grow(&mut self, count: usize) {
+        let entries = alloc::vec![0; (count + count / 3 + 4).next_power_of_two()];
+        let old = core::mem::replace(&mut self.entries, entries);
         old.into_iter().filter(|entry| *entry != 0).for_each(|entry| self.place(entry));
     }
     #[inline]

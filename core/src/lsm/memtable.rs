@@ -1,7 +1,6 @@
 //! The latest writes, in memory, in order of key.
 //!
-//! Batches are copied whole into an append-only arena; slots hold slices of it and stay where they are. A hash index
-//! finds the slot of a key, for point reads and overwriting. A key is there once: overwriting replaces its slot in place.
+//! Each key has one numbered slot, and overwriting replaces the record in it. `slots.rs` says where the bytes lie.
 //!
 //! Order costs more than all the rest of a write, and most memtables are asked for it once, when they are flushed. So a
 //! memtable keeps none at first, and a scan picks its records out of all. After some scans, slots are put into a B+-tree, a
@@ -16,19 +15,19 @@ mod tree;
 use super::{
     batch::{Op, Ops},
     entry::{Kind, TOUCH_COUNT, touch},
-    hash_index::HashIndex,
     ranges::Ranges,
     rows::Rows,
 };
 use crate::base::DecodeError;
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::Bytes;
 use once_cell::race::OnceBox;
 pub(super) use slots::Slot;
+use slots::Slots;
 use tree::Tree;
 
-/// Bytes of an arena chunk, unless the memtable is smaller or a batch larger.
-const CHUNK_BYTES: usize = 256 << 10;
+/// While this last part of a memtable fills, its records are copied out of their rows. All at once would hold everybody up.
+const UNLINK_PART: u64 = 16;
 /// What a record costs beside its bytes: its slot, its place in the index, number and prefix at the usual fill of leaves.
 pub(super) const SLOT_OVERHEAD_BYTES: u64 = 64;
 /// So many scans cost about as much as to keep the order.
@@ -50,9 +49,10 @@ pub(super) struct Memtable {
     sorted: OnceBox<Vec<u32>>,
     scans: u32,
     pub(super) ranges: Ranges,
-    arena: BytesMut,
-    chunk_bytes: usize,
-    arena_bytes: u64,
+    /// The size at which it is frozen.
+    bytes_max: u64,
+    /// Of all batches that were applied.
+    batch_bytes: u64,
     /// Bytes of the largest batch that it shares with the log.
     largest: u64,
     /// Removals of keys and ranges.
@@ -69,26 +69,38 @@ pub(super) struct Frozen {
 
 impl Memtable {
     pub(super) fn new(memtable_bytes: u32, hash_seed: u64) -> Memtable {
-        let mut tree = Tree::default();
-        tree.hash_seed = hash_seed;
-        Memtable { tree, chunk_bytes: CHUNK_BYTES.min(memtable_bytes as usize), ..Memtable::default() }
+        Memtable::of(Slots::new(memtable_bytes, hash_seed), u64::from(memtable_bytes))
     }
-    /// The one that takes writes after this one.
-    pub(super) fn successor(&self, memtable_bytes: u32) -> Memtable {
-        let mut next = Memtable::new(memtable_bytes, self.tree.hash_seed);
+    fn of(slots: Slots, bytes_max: u64) -> Memtable {
+        let mut memtable = Memtable { bytes_max, ..Memtable::default() };
+        memtable.tree.slots = slots;
+        memtable
+    }
+    /// The one that takes writes after this one, and its rows. This one can be frozen then.
+    pub(super) fn successor(&mut self) -> Memtable {
+        let mut next = Memtable::of(self.tree.slots.successor(), self.bytes_max);
         next.tree.keeps_order = self.scans > SCANS_WITHOUT_ORDER;
-        // It will hold about as many records, and an index that grows is built again each time.
-        next.tree.index = HashIndex::with_room(self.tree.index.len());
         next
+    }
+    /// The engine's rows, if this is its active memtable.
+    pub(super) fn rows(&self) -> &Rows {
+        &self.tree.slots.rows
+    }
+    /// Lets `change` use the rows, and keeps the records that it evicts.
+    #[inline]
+    pub(super) fn with_rows<T>(&mut self, change: impl FnOnce(&mut Rows) -> T) -> T {
+        let result = change(&mut self.tree.slots.rows);
+        self.tree.slots.take_evicted();
+        result
     }
     /// The hash by which the record of a key is found in this memtable.
     #[inline]
     pub(super) fn hash(&self, key: &[u8]) -> u64 {
-        self.tree.hash(key)
+        self.tree.slots.hash(key)
     }
-    /// Bytes it takes, about, those of overwritten records included.
+    /// The most bytes it takes, about. Overwritten records count, because the log holds them.
     pub(super) fn bytes(&self) -> u64 {
-        self.arena_bytes + self.tree.count * SLOT_OVERHEAD_BYTES + self.ranges.bytes()
+        self.batch_bytes + self.tree.count * SLOT_OVERHEAD_BYTES + self.ranges.bytes()
     }
     /// Records in it.
     pub(super) fn count(&self) -> u64 {
@@ -105,59 +117,50 @@ impl Memtable {
     pub(super) fn removals(&self) -> u64 {
         self.removals
     }
-    /// Applies the changes of a batch in order. An error leaves those before it applied.
-    pub(super) fn apply(&mut self, batch: &[u8]) -> Result<(), DecodeError> {
-        let stored = self.store(batch);
-        self.apply_stored(stored, &mut Rows::default()).map(drop)
+    /// Applies the changes of a batch in order, to the rows too. Returns how many ranges it removed. An error leaves the changes
+    /// before it applied.
+    pub(super) fn apply(&mut self, batch: &[u8]) -> Result<u64, DecodeError> {
+        self.apply_from(batch, None)
     }
-    /// Counts a batch whose bytes it shares with the log.
-    pub(super) fn share(&mut self, batch: Bytes) -> Bytes {
-        self.arena_bytes += batch.len() as u64;
+    /// The same for a large batch, whose bytes it shares with the log.
+    pub(super) fn apply_shared(&mut self, batch: &Bytes) -> Result<u64, DecodeError> {
         self.largest = self.largest.max(batch.len() as u64);
-        batch
+        self.apply_from(batch, Some(batch))
     }
-    /// Applies a batch from [`Memtable::store`] or [`Memtable::share`], and keeps `rows` up to date in the same pass. Returns how
-    /// many ranges it removed.
-    pub(super) fn apply_stored(&mut self, mut rest: Bytes, rows: &mut Rows) -> Result<u64, DecodeError> {
+    fn apply_from(&mut self, batch: &[u8], shared: Option<&Bytes>) -> Result<u64, DecodeError> {
         if self.sorted.get().is_some() {
             self.sorted = OnceBox::new();
         }
-        let mut range_count = 0;
-        while let Some(op) = Ops::new(&rest).next()? {
+        self.batch_bytes += batch.len() as u64;
+        let (mut ops, mut range_count) = (Ops::new(batch), 0);
+        while let Some(op) = ops.next()? {
             match op {
                 Op::Write { kind, key, key_len, end } => {
-                    // The last record takes over the reference to the arena: most batches have only one.
-                    let mut bytes =
-                        if end == rest.len() { core::mem::take(&mut rest) } else { rest.split_to(end) };
-                    bytes.advance(key);
-                    let (key, value) = bytes.split_at(key_len);
-                    let hash = self.hash(key);
-                    match kind {
-                        Kind::Live | Kind::Dead => rows.put(key, hash, value),
-                        Kind::Deleted => rows.remove(key, hash),
-                    }
                     self.removals += u64::from(kind == Kind::Deleted);
-                    self.tree.insert(Slot { bytes, key_len: key_len as u32, kind, is_out: false }, hash);
+                    if self.tree.slots.write(kind, &batch[key..end], key_len, shared) {
+                        self.tree.on_added();
+                    }
                 }
                 Op::DeleteRange { from, from_len, end } => {
-                    let (from, to) = (rest.slice(from..from + from_len), rest.slice(from + from_len..end));
-                    rest.advance(end);
-                    // Copies, because rows outlive the arena.
-                    rows.remove_range(&Bytes::copy_from_slice(&from), &Bytes::copy_from_slice(&to));
+                    let mut to = Bytes::copy_from_slice(&batch[from..end]);
+                    let from = to.split_to(from_len);
                     range_count += 1;
                     self.removals += 1;
                     self.tree.remove_range(&from, &to);
+                    self.tree.slots.rows.remove_range(&from, &to);
                     self.ranges.insert(from, to);
                 }
             }
         }
+        let (room, part) = (self.bytes_max.saturating_sub(self.bytes()), self.bytes_max / UNLINK_PART);
+        if room < part {
+            self.tree.slots.unlink((u64::from(self.tree.slots.count) * (part - room) / part) as u32);
+        }
         Ok(range_count)
     }
-    /// Loads the records of keys with these hashes: see [`super::Db::touch`].
-    pub(super) fn touch(&self, hashes: &[u64]) -> u64 {
-        let seen = self.tree.index.touch(hashes);
-        let slots = hashes.iter().filter_map(|hash| self.tree.index.find(*hash as u32, |_| true));
-        slots.fold(seen, |seen, number| seen ^ u64::from(*self.tree.slots.key(number).first().unwrap_or(&0)))
+    /// See [`super::Db::touch`].
+    pub(super) fn touch(&self, found: &[u64], written: &[u64]) -> u64 {
+        self.rows().touch(found) ^ self.tree.slots.touch(written)
     }
     /// Every so many positions, loads the records that follow: in order of key they lie all over the arena.
     #[inline]
@@ -169,15 +172,18 @@ impl Memtable {
         let numbers = self.sorted().unwrap_or(&self.tree.leaves[leaf as usize].numbers);
         let mut records = [&[][..]; TOUCH_COUNT];
         for (record, number) in records.iter_mut().zip(&numbers[index as usize..]) {
-            *record = &self.tree.slots.at(*number).bytes;
+            *record = &self.tree.slots.shared(*number).bytes;
         }
         core::hint::black_box(touch(&records));
     }
-    /// The record of `key`, whose [`Memtable::hash`] is `hash`.
+    /// The record of `key`, whose [`Memtable::hash`] is `hash`. For callers that found no row of it.
     #[inline]
     pub(super) fn get(&self, key: &[u8], hash: u64) -> Option<&Slot> {
-        let number = self.tree.find(key, hash)?;
-        Some(self.tree.slots.at(number))
+        Some(self.tree.slots.shared(self.tree.slots.find_shared(key, hash)?))
+    }
+    /// The record of `key`, in a row or not.
+    pub(super) fn peek(&self, key: &[u8]) -> Option<Slot> {
+        Some(self.tree.slots.copy(self.tree.slots.find(key)?))
     }
     /// It is scanned, while it takes writes: after some scans, it puts its slots in order.
     pub(super) fn note_scan(&mut self) {
@@ -217,7 +223,7 @@ impl Memtable {
                     None => break,
                 },
             };
-            copied.push(tree.slots.at(number).clone());
+            copied.push(tree.slots.copy(number));
         }
         copied
     }
@@ -234,13 +240,21 @@ impl Memtable {
         let sort = || Box::new(self.tree.slots.select(0, &[], None, usize::MAX, false));
         Some(self.sorted.get_or_init(sort))
     }
+    /// A record of a frozen memtable.
     pub(super) fn slot(&self, position: Position) -> Option<&Slot> {
+        Some(self.tree.slots.shared(self.number(position)?))
+    }
+    pub(super) fn key(&self, position: Position) -> Option<&[u8]> {
+        Some(self.tree.slots.key(self.number(position)?))
+    }
+    #[inline]
+    fn number(&self, position: Position) -> Option<u32> {
         let (leaf, index) = position?;
         let numbers = match self.sorted() {
             Some(sorted) => sorted,
             None => &self.tree.leaves.get(leaf as usize)?.numbers,
         };
-        Some(self.tree.slots.at(*numbers.get(index as usize)?))
+        numbers.get(index as usize).copied()
     }
     /// The first record at or after `key`.
     pub(super) fn seek(&self, key: &[u8]) -> Position {
@@ -281,33 +295,16 @@ impl Memtable {
     }
     /// Whether the tree is a tree: for tests and [`super::Db::check`].
     pub(super) fn check(&self) -> Result<(), &'static str> {
-        let (mut position, mut count, mut last) = (self.first(), 0u64, None::<Bytes>);
-        while let Some(slot) = self.slot(position) {
-            if last.as_ref().is_some_and(|last| last[..] >= *slot.key()) {
+        self.tree.slots.check()?;
+        let (mut position, mut count, mut last) = (self.first(), 0u64, None);
+        while let Some(key) = self.key(position) {
+            if last.replace(key) >= Some(key) {
                 return Err("memtable keys are out of order");
             }
-            if self.get(slot.key(), self.hash(slot.key())).is_none_or(|found| !core::ptr::eq(found, slot)) {
-                return Err("memtable index does not lead to a record");
-            }
-            last = Some(slot.key_bytes());
             count += 1;
             position = self.next(position);
         }
-        if count != self.tree.index.len() as u64 {
-            return Err("memtable index has a record that is not in order");
-        }
         if count == self.tree.count { Ok(()) } else { Err("memtable count is not that of its records") }
-    }
-
-    /// Copies `bytes` into the arena.
-    pub(super) fn store(&mut self, bytes: &[u8]) -> Bytes {
-        if self.arena.capacity() < bytes.len() {
-            let capacity = self.chunk_bytes.max(bytes.len());
-            self.arena = BytesMut::with_capacity(capacity);
-        }
-        self.arena.extend_from_slice(bytes);
-        self.arena_bytes += bytes.len() as u64;
-        self.arena.split().freeze()
     }
 }
 
@@ -318,10 +315,30 @@ mod tests {
     use crate::{base::Random, lsm::Batch};
 
     #[test]
+    fn records_lie_in_their_rows_alone_until_the_memtable_is_nearly_full() {
+        let mut memtable = Memtable::new(1 << 18, 7);
+        memtable.with_rows(|rows| *rows = Rows::new(1 << 20));
+        let mut copied_before = 0;
+        while memtable.bytes() < 1 << 18 {
+            let mut batch = Batch::new();
+            batch.put(&memtable.count().to_be_bytes(), &[7; 100], false);
+            memtable.apply(batch.as_bytes()).unwrap();
+            let keys = (0..memtable.count()).map(u64::to_be_bytes);
+            let copied = keys.filter(|key| memtable.get(key, memtable.hash(key)).is_some()).count();
+            assert!(copied == 0 || memtable.bytes() > 15 << 14);
+            assert!(copied <= copied_before + TOUCH_COUNT, "one write copies few");
+            copied_before = copied;
+        }
+        assert_eq!(copied_before as u64, memtable.count());
+    }
+
+    #[test]
     fn a_memtable_agrees_with_a_btree_map_whenever_it_is_scanned_first() {
         for seed in 0..60 {
             let mut random = Random::new(seed);
-            let mut memtable = Memtable::new(1 << 12, 7);
+            let mut memtable = Memtable::new(1 << random.between(12, 20), 7);
+            memtable
+                .with_rows(|rows| *rows = Rows::new([0, 3_000, 40_000, 1 << 20][random.below(4) as usize]));
             let mut model = BTreeMap::<Vec<u8>, (Kind, Vec<u8>)>::new();
             let key_count = [10, 300, 5000][random.below(3) as usize];
             let is_sequential = random.chance(1, 4);
@@ -364,13 +381,19 @@ mod tests {
                         model.insert(key(number), (Kind::Deleted, Vec::new()));
                     }
                     _ => {
-                        batch.put(&key(number), &step.to_le_bytes(), false);
-                        model.insert(key(number), (Kind::Live, step.to_le_bytes().to_vec()));
+                        let length = if random.chance(1, 50) { 300 } else { random.below(4) };
+                        let value = step.to_le_bytes().repeat(length as usize);
+                        let kind = if random.chance(1, 5) { Kind::Dead } else { Kind::Live };
+                        batch.put(&key(number), &value, kind == Kind::Dead);
+                        model.insert(key(number), (kind, value));
                     }
                 }
                 memtable.apply(batch.as_bytes()).unwrap();
             }
             memtable.check().unwrap();
+            assert!(model.iter().all(|(key, (_, value))| memtable.peek(key).unwrap().value() == value));
+            let next = memtable.successor();
+            assert!(model.keys().all(|key| next.peek(key).is_none()), "a link outlives its memtable");
             let mut position = memtable.first();
             for (key, (kind, value)) in &model {
                 let slot = memtable.slot(position).unwrap();

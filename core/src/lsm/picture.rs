@@ -127,7 +127,7 @@ impl Db {
     ) -> Result<Option<Bytes>, super::Error> {
         let frozen: Vec<&Memtable> = self.frozen_tables().collect();
         for memtable in core::iter::once(self.active()).chain(frozen.into_iter().rev()) {
-            if let Some(slot) = memtable.get(key, memtable.hash(key)) {
+            if let Some(slot) = memtable.peek(key) {
                 return Ok((slot.kind != Kind::Deleted).then(|| slot.value()));
             }
             if memtable.ranges.covers(key) {
@@ -164,7 +164,7 @@ impl Db {
             add(ReadPlace::Rows, if holds { ReadAnswer::Found } else { ReadAnswer::Absent });
         }
         let in_memory = |memtable: &Memtable| {
-            let is_there = memtable.get(key, memtable.hash(key)).is_some() || memtable.ranges.covers(key);
+            let is_there = memtable.peek(key).is_some() || memtable.ranges.covers(key);
             if is_there { ReadAnswer::Found } else { ReadAnswer::Absent }
         };
         let mut is_done = add(ReadPlace::Memtable, in_memory(self.active()));
@@ -210,19 +210,19 @@ fn in_table(loader: &mut Loader<'_>, table: &table::Table, key: &[u8]) -> ReadAn
 fn neighbours(memtable: &Memtable, key: &[u8]) -> Vec<Bytes> {
     let mut before = Vec::new();
     let mut position = memtable.seek_before(key);
-    while let Some(slot) = memtable.slot(position)
+    while let Some(key) = memtable.key(position)
         && before.len() < NEIGHBOUR_COUNT
     {
-        before.push(slot.key_bytes());
+        before.push(Bytes::copy_from_slice(key));
         position = memtable.previous(position);
     }
     before.reverse();
     let mut position = memtable.seek(key);
     let count_max = before.len() + NEIGHBOUR_COUNT + 1;
-    while let Some(slot) = memtable.slot(position)
+    while let Some(key) = memtable.key(position)
         && before.len() < count_max
     {
-        before.push(slot.key_bytes());
+        before.push(Bytes::copy_from_slice(key));
         position = memtable.next(position);
     }
     before

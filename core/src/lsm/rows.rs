@@ -1,10 +1,11 @@
 //! Rows: the newest records of keys in use, found by one hash, ahead of memtables and tables.
 //!
-//! Every write goes into them as it goes into the memtable, and so does what a read had to fetch from a table: a key in
-//! use costs one look-up, however many places hold older records of it. A cache: any row may go at any time.
+//! Every write goes into them, and so does what a read had to fetch from a table: a key in use costs one look-up, however
+//! many places hold older records of it. The active memtable keeps no copy of a small record, but links to its row. Any row
+//! may be evicted at any time; a linked one is handed to the memtable then.
 //!
 //! ```text
-//!  row:  half of the hash u32 ‖ key length u32 ‖ value length u32 ‖ key ‖ value
+//!  row:  half of the hash u32 ‖ (key length × 16 + padding) u32 ‖ link u32 ‖ key ‖ value ‖ padding
 //! ```
 //!
 //! Rows lie in chunks, each cut into slots of one size, so that a new value of about the size of the old one is written in
@@ -16,7 +17,6 @@ use super::ranges::Ranges;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::{Bytes, BytesMut};
-use core::ops::Range;
 
 /// Bytes before the key.
 const HEAD_BYTES: usize = 12;
@@ -36,7 +36,7 @@ const ROW_PART: u64 = 16;
 const ROW_BYTES_MAX: u64 = 256 << 10;
 /// Values are handed out as slices of buffers of this size.
 const HANDED_BYTES: usize = 32 << 10;
-/// Length of the key of a slot without a row.
+/// In place of the lengths, in a slot without a row.
 const FREE: u32 = u32::MAX;
 
 /// Slots of one size.
@@ -64,31 +64,56 @@ impl Chunk {
     }
 }
 
-/// The parts of a slot; `None` if it holds no row.
-#[inline]
-fn parts(slot: &[u8]) -> Option<(u32, Range<usize>, Range<usize>)> {
-    let (words, _) = slot.first_chunk::<HEAD_BYTES>()?.as_chunks();
-    let word = |at: usize| u32::from_le_bytes(words[at]);
-    let (half, key_len, value_len) = (word(0), word(1), word(2));
-    if key_len == FREE {
-        return None;
-    }
-    let value = HEAD_BYTES + key_len as usize;
-    Some((half, HEAD_BYTES..value, value..value + value_len as usize))
+/// The content of a slot.
+pub(super) struct Row<'a> {
+    /// The lower half of the key's hash.
+    pub(super) half: u32,
+    /// Key and value.
+    pub(super) bytes: &'a [u8],
+    pub(super) key_len: usize,
+    /// The number of the record in the active memtable, while this is its only copy in memory.
+    pub(super) link: Option<u32>,
 }
 
-fn write_row(slot: &mut [u8], half: u32, key: &[u8], value: &[u8]) {
-    slot[..4].copy_from_slice(&half.to_le_bytes());
-    slot[4..8].copy_from_slice(&(key.len() as u32).to_le_bytes());
-    slot[8..HEAD_BYTES].copy_from_slice(&(value.len() as u32).to_le_bytes());
-    let value_at = HEAD_BYTES + key.len();
-    slot[HEAD_BYTES..value_at].copy_from_slice(key);
-    slot[value_at..value_at + value.len()].copy_from_slice(value);
+impl<'a> Row<'a> {
+    /// `None` if the slot is free.
+    #[inline]
+    fn read(slot: &'a [u8]) -> Option<Row<'a>> {
+        let (head, rest) = slot.split_first_chunk::<HEAD_BYTES>()?;
+        let word = |at: usize| u32::from_le_bytes(head.as_chunks().0[at]);
+        let (half, lengths, link) = (word(0), word(1), word(2).checked_sub(1));
+        let (key_len, padding) = (lengths as usize / STEP_BYTES, lengths as usize % STEP_BYTES);
+        (lengths != FREE).then(|| Row { half, bytes: &rest[..rest.len() - padding], key_len, link })
+    }
+    /// Writes one without a link.
+    fn write(slot: &mut [u8], half: u32, key: &[u8], value: &[u8]) {
+        let value_at = HEAD_BYTES + key.len();
+        let padding = slot.len() - value_at - value.len();
+        slot[..4].copy_from_slice(&half.to_le_bytes());
+        slot[4..8].copy_from_slice(&((key.len() * STEP_BYTES + padding) as u32).to_le_bytes());
+        slot[8..HEAD_BYTES].fill(0);
+        slot[HEAD_BYTES..value_at].copy_from_slice(key);
+        slot[value_at..value_at + value.len()].copy_from_slice(value);
+    }
+    #[inline]
+    pub(super) fn key(&self) -> &'a [u8] {
+        &self.bytes[..self.key_len]
+    }
+}
+
+/// A copy of the slot of a linked row that was evicted.
+#[derive(Debug, Clone)]
+pub(super) struct Evicted(Vec<u8>);
+
+impl Evicted {
+    pub(super) fn row(&self) -> Row<'_> {
+        Row::read(&self.0).expect("only slots with a row are copied")
+    }
 }
 
 /// A slot's chunk and its number there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Place(u32);
+pub(super) struct Place(u32);
 
 impl Place {
     fn new(chunk: u32, slot: usize) -> Place {
@@ -126,6 +151,7 @@ pub(super) struct Rows {
     swept: usize,
     /// What is left of the buffer that values are copied to.
     handed: BytesMut,
+    evicted: Vec<Evicted>,
 }
 
 impl Rows {
@@ -134,6 +160,9 @@ impl Rows {
         let bytes_max = if bytes_max == 0 { 0 } else { bytes_max.max(2 << 10) };
         let chunk_bytes = (bytes_max / 16).clamp(1 << 10, CHUNK_BYTES_MAX as u64) as usize;
         Rows { bytes_max, chunk_bytes, ..Rows::default() }
+    }
+    pub(super) fn is_off(&self) -> bool {
+        self.bytes_max == 0
     }
     /// Bytes of its chunks and its index.
     pub(super) fn bytes(&self) -> u64 {
@@ -148,9 +177,8 @@ impl Rows {
         }
         let chunk = &mut self.chunks[place.chunk()];
         chunk.reads = chunk.reads.saturating_add(1);
-        let slot = chunk.slot(place.slot());
-        let (_, _, value) = parts(slot)?;
-        let value = &slot[value];
+        let row = Row::read(chunk.slot(place.slot()))?;
+        let value = &row.bytes[row.key_len..];
         if self.handed.capacity() < value.len() {
             self.handed = BytesMut::with_capacity(HANDED_BYTES.max(value.len()));
         }
@@ -163,7 +191,7 @@ impl Rows {
         let mut rows = [&[][..]; TOUCH_COUNT];
         for (row, hash) in rows.iter_mut().zip(hashes) {
             if let Some(place) = self.index.find(*hash as u32, |_| true).map(Place) {
-                *row = self.chunks[place.chunk()].slot(place.slot());
+                *row = self.slot(place);
             }
         }
         seen ^ touch(&rows)
@@ -172,47 +200,75 @@ impl Rows {
     pub(super) fn holds(&self, key: &[u8], hash: u64) -> bool {
         self.find(key, hash as u32).is_some() && !self.removed.covers(key)
     }
-    /// `value` is the newest one of `key`.
-    pub(super) fn put(&mut self, key: &[u8], hash: u64, value: &[u8]) {
-        if self.bytes_max == 0 {
-            return;
+    /// The row at a place that a record links to.
+    #[inline]
+    pub(super) fn at(&self, place: Place) -> Row<'_> {
+        Row::read(self.slot(place)).expect("a linked row stays until the memtable has taken it")
+    }
+    /// The bytes at a place, for loading them ahead.
+    #[inline]
+    pub(super) fn slot(&self, place: Place) -> &[u8] {
+        self.chunks[place.chunk()].slot(place.slot())
+    }
+    /// The link of the row of `key`.
+    pub(super) fn link_of(&self, key: &[u8], hash: u64) -> Option<u32> {
+        self.at(self.find(key, hash as u32)?).link
+    }
+    #[inline]
+    pub(super) fn set_link(&mut self, place: Place, link: Option<u32>) {
+        let word = link.map_or(0, |number| number + 1).to_le_bytes();
+        self.chunks[place.chunk()].slot_mut(place.slot())[8..HEAD_BYTES].copy_from_slice(&word);
+    }
+    /// Call it until `None` after `put`, `remember` and `lend`.
+    #[inline]
+    pub(super) fn take_evicted(&mut self) -> Option<Evicted> {
+        self.evicted.pop()
+    }
+    /// `value` is the newest one of `key`. Returns the link of the row that it replaces, and its own place if it gets one.
+    pub(super) fn put(&mut self, key: &[u8], hash: u64, value: &[u8]) -> (Option<u32>, Option<Place>) {
+        if self.is_off() {
+            return (None, None);
         }
         if !self.removed.is_empty() {
             // What comes after a removed range must not be taken for what was removed.
             if self.removed.covers(key) { self.sweep(usize::MAX) } else { self.sweep(1) }
         }
-        let half = hash as u32;
+        let (half, mut link) = (hash as u32, None);
         let slot_bytes = (HEAD_BYTES + key.len() + value.len()).next_multiple_of(STEP_BYTES);
         if let Some(place) = self.find(key, half) {
+            link = self.at(place).link;
             let chunk = &mut self.chunks[place.chunk()];
             if chunk.slot_bytes == slot_bytes {
                 chunk.reads = chunk.reads.saturating_add(1);
-                return write_row(chunk.slot_mut(place.slot()), half, key, value);
+                Row::write(chunk.slot_mut(place.slot()), half, key, value);
+                return (link, Some(place));
             }
             self.remove_at(place, half);
         }
         if slot_bytes as u64 > ROW_BYTES_MAX.min(self.bytes_max / ROW_PART) {
-            return;
+            return (link, None);
         }
         let place = self.allocate(slot_bytes);
         let chunk = &mut self.chunks[place.chunk()];
         chunk.used += 1;
-        write_row(chunk.slot_mut(place.slot()), half, key, value);
+        Row::write(chunk.slot_mut(place.slot()), half, key, value);
         self.index.insert(half, place.0);
+        (link, Some(place))
     }
-    /// `value` was read from a table: the newest one, unless a removed range covers it by now.
+    /// `value` was read from a table: the newest one, unless it was written or removed since.
     pub(super) fn remember(&mut self, key: &[u8], hash: u64, value: &[u8]) {
-        if !self.removed.covers(key) {
+        if !self.removed.covers(key) && self.link_of(key, hash).is_none() {
             self.put(key, hash, value);
         }
     }
-    /// `key` is removed.
-    pub(super) fn remove(&mut self, key: &[u8], hash: u64) {
-        if let Some(place) = self.find(key, hash as u32) {
-            self.remove_at(place, hash as u32);
-        }
+    /// `key` is removed. Returns the link of its row.
+    pub(super) fn remove(&mut self, key: &[u8], hash: u64) -> Option<u32> {
+        let place = self.find(key, hash as u32)?;
+        let link = self.at(place).link;
+        self.remove_at(place, hash as u32);
+        link
     }
-    /// All keys of a range are removed.
+    /// All keys of a range are removed. None of their rows may be linked any more.
     pub(super) fn remove_range(&mut self, from: &Bytes, to: &Bytes) {
         if self.index.len() > 0 {
             self.removed.insert(from.clone(), to.clone());
@@ -241,9 +297,9 @@ impl Rows {
         for (number, chunk) in self.chunks.iter().enumerate() {
             let mut used = 0;
             for slot in 0..chunk.slot_count() {
-                let Some((half, key, _)) = parts(chunk.slot(slot)) else { continue };
+                let Some(row) = Row::read(chunk.slot(slot)) else { continue };
                 used += 1;
-                if self.find(&chunk.slot(slot)[key], half) != Some(Place::new(number as u32, slot)) {
+                if self.find(row.key(), row.half) != Some(Place::new(number as u32, slot)) {
                     return Err("rows: the index does not lead to a row");
                 }
             }
@@ -260,11 +316,7 @@ impl Rows {
 
     #[inline]
     fn find(&self, key: &[u8], half: u32) -> Option<Place> {
-        let is_it = |number| {
-            let place = Place(number);
-            let slot = self.chunks[place.chunk()].slot(place.slot());
-            parts(slot).is_some_and(|(_, at, _)| slot[at] == *key)
-        };
+        let is_it = |number| Row::read(self.slot(Place(number))).is_some_and(|row| row.key() == key);
         self.index.find(half, is_it).map(Place)
     }
     fn remove_at(&mut self, place: Place, half: u32) {
@@ -339,8 +391,9 @@ impl Rows {
         let chunk = &mut self.chunks[number as usize];
         let (slots, steps) = (chunk.slot_count(), chunk.slot_bytes / STEP_BYTES);
         for slot in 0..slots {
-            if let Some((half, ..)) = parts(chunk.slot(slot)) {
-                self.index.remove(half, Place::new(number, slot).0);
+            if let Some(row) = Row::read(chunk.slot(slot)) {
+                self.index.remove(row.half, Place::new(number, slot).0);
+                self.evicted.extend(row.link.map(|_| Evicted(chunk.slot(slot).to_vec())));
             }
         }
         if (chunk.used as usize) < slots
@@ -362,11 +415,10 @@ impl Rows {
         let end = self.swept.saturating_add(chunks).min(self.chunks.len());
         for number in self.swept..end {
             for slot in 0..self.chunks[number].slot_count() {
-                let bytes = self.chunks[number].slot(slot);
-                if let Some((half, key, _)) = parts(bytes)
-                    && self.removed.covers(&bytes[key])
+                if let Some(row) = Row::read(self.chunks[number].slot(slot))
+                    && self.removed.covers(row.key())
                 {
-                    self.remove_at(Place::new(number as u32, slot), half);
+                    self.remove_at(Place::new(number as u32, slot), row.half);
                 }
             }
         }

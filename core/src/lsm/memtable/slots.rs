@@ -1,21 +1,29 @@
-//! The records of a memtable, by number.
+//! The records of a memtable, by number and by key.
+//!
+//! A record is in memory once. A small one lies in its row, where the index of rows finds it and the next write of its key
+//! replaces it. It is copied to the memtable's arena when the row is evicted, or shortly before the memtable is frozen, because
+//! the flush runs on another thread. Only records in the arena are in the memtable's own index.
 
-use crate::base::Order;
-use crate::lsm::entry::{Kind, compare, key_prefix};
+use crate::base::{Order, checksum_seeded};
+use crate::lsm::entry::{Kind, TOUCH_COUNT, compare, key_prefix, touch};
+use crate::lsm::hash_index::HashIndex;
+use crate::lsm::rows::{Place, Row, Rows};
 use alloc::vec::Vec;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 /// Slots that are allocated at once: a vector of all would be copied whenever it grows.
 const SLOT_CHUNK_COUNT: usize = 1 << 10;
+/// Bytes of an arena chunk, unless the memtable is smaller or a record larger.
+const CHUNK_BYTES: usize = 256 << 10;
+/// Larger records go to the arena at once: a scan copies what lies in rows, and shares what lies in the arena.
+const LINKED_BYTES_MAX: usize = 2 << 10;
 
-/// A record: key and value are neighbours in the arena.
+/// A record that other threads may read: key and value are neighbours.
 #[derive(Debug, Clone)]
 pub(in crate::lsm) struct Slot {
     pub(super) bytes: Bytes,
-    pub(super) key_len: u32,
+    key_len: u32,
     pub(in crate::lsm) kind: Kind,
-    /// A removed range has taken it out.
-    pub(super) is_out: bool,
 }
 
 impl Slot {
@@ -34,39 +42,229 @@ impl Slot {
     }
 }
 
-/// All slots that were ever filled, by number.
+/// Where a record is.
+#[derive(Debug, Clone)]
+enum Home {
+    Row(Place, Kind),
+    Arena(Slot),
+    /// A removed range has taken it out.
+    Removed,
+}
+
+/// Append-only memory for records.
+#[derive(Debug, Clone, Default)]
+struct Arena {
+    rest: BytesMut,
+    chunk_bytes: usize,
+}
+
+impl Arena {
+    #[inline]
+    fn copy(&mut self, bytes: &[u8]) -> Bytes {
+        if self.rest.capacity() < bytes.len() {
+            self.rest = BytesMut::with_capacity(self.chunk_bytes.max(bytes.len()));
+        }
+        self.rest.extend_from_slice(bytes);
+        self.rest.split().freeze()
+    }
+}
+
+/// See the module.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Slots {
-    chunks: Vec<Vec<Slot>>,
-    /// The first bytes of their keys, in chunks alike: most of what is to be sorted needs no look at a key.
+    /// The engine's rows. They go from one active memtable to the next.
+    pub(super) rows: Rows,
+    homes: Homes,
+    /// The first bytes of the keys, in chunks: most of what is to be sorted needs no look at a key.
     prefixes: Vec<Vec<u64>>,
+    /// Of all that were ever filled.
     pub(super) count: u32,
+    /// No record below this number lies in a row.
+    unlinked: u32,
+    hash_seed: u64,
+}
+
+/// The part of [`Slots`] that changes while a row is read.
+#[derive(Debug, Clone, Default)]
+struct Homes {
+    chunks: Vec<Vec<Home>>,
+    arena: Arena,
+    /// Numbers of the records in the arena.
+    index: HashIndex,
+}
+
+impl Homes {
+    #[inline]
+    fn at(&self, number: u32) -> &Home {
+        &self.chunks[number as usize / SLOT_CHUNK_COUNT][number as usize % SLOT_CHUNK_COUNT]
+    }
+    #[inline]
+    fn set(&mut self, number: u32, home: Home) {
+        self.chunks[number as usize / SLOT_CHUNK_COUNT][number as usize % SLOT_CHUNK_COUNT] = home;
+    }
+    /// Copies a linked row to the arena.
+    #[inline]
+    fn take_over(&mut self, row: &Row<'_>) {
+        let Some((number, &Home::Row(_, kind))) = row.link.map(|number| (number, self.at(number))) else {
+            unreachable!("a row and its record link to each other")
+        };
+        let slot = Slot { bytes: self.arena.copy(row.bytes), key_len: row.key_len as u32, kind };
+        self.set(number, Home::Arena(slot));
+        self.index.insert(row.half, number);
+    }
 }
 
 impl Slots {
-    #[inline]
-    pub(super) fn at(&self, number: u32) -> &Slot {
-        let number = number as usize;
-        &self.chunks[number / SLOT_CHUNK_COUNT][number % SLOT_CHUNK_COUNT]
+    pub(super) fn new(memtable_bytes: u32, hash_seed: u64) -> Slots {
+        let mut slots = Slots { hash_seed, ..Slots::default() };
+        slots.homes.arena.chunk_bytes = CHUNK_BYTES.min(memtable_bytes as usize);
+        slots
     }
-    pub(super) fn at_mut(&mut self, number: u32) -> &mut Slot {
-        let number = number as usize;
-        &mut self.chunks[number / SLOT_CHUNK_COUNT][number % SLOT_CHUNK_COUNT]
+    /// Those of the next memtable, which take the rows along.
+    pub(super) fn successor(&mut self) -> Slots {
+        self.unlink(self.count);
+        let mut next = Slots::new(self.homes.arena.chunk_bytes as u32, self.hash_seed);
+        next.rows = core::mem::take(&mut self.rows);
+        if next.rows.is_off() {
+            // It will hold about as many records, and an index that grows is built again each time.
+            next.homes.index.reserve(self.homes.index.len());
+        }
+        next
+    }
+    #[inline]
+    pub(super) fn hash(&self, key: &[u8]) -> u64 {
+        checksum_seeded(key, self.hash_seed)
+    }
+    /// A record that is in the arena, as all of a frozen memtable are.
+    #[inline]
+    pub(super) fn shared(&self, number: u32) -> &Slot {
+        match self.homes.at(number) {
+            Home::Arena(slot) => slot,
+            _ => unreachable!("only the active memtable links to rows, and removed records are in no order"),
+        }
+    }
+    /// A record that stays as it is now.
+    pub(super) fn copy(&self, number: u32) -> Slot {
+        let Home::Row(place, kind) = *self.homes.at(number) else { return self.shared(number).clone() };
+        let row = self.rows.at(place);
+        Slot { bytes: Bytes::copy_from_slice(row.bytes), key_len: row.key_len as u32, kind }
     }
     #[inline]
     pub(super) fn key(&self, number: u32) -> &[u8] {
-        self.at(number).key()
+        match self.homes.at(number) {
+            Home::Row(place, _) => self.rows.at(*place).key(),
+            _ => self.shared(number).key(),
+        }
+    }
+    pub(super) fn is_removed(&self, number: u32) -> bool {
+        matches!(self.homes.at(number), Home::Removed)
+    }
+    /// The number of the record of `key`, if it is in the arena.
+    #[inline]
+    pub(super) fn find_shared(&self, key: &[u8], hash: u64) -> Option<u32> {
+        self.homes.index.find(hash as u32, |number| self.shared(number).key() == key)
+    }
+    /// The same wherever it is.
+    pub(super) fn find(&self, key: &[u8]) -> Option<u32> {
+        let hash = self.hash(key);
+        self.rows.link_of(key, hash).or_else(|| self.find_shared(key, hash))
+    }
+    /// Loads what writes of keys with these hashes need beside their rows.
+    pub(super) fn touch(&self, hashes: &[u64]) -> u64 {
+        let index = &self.homes.index;
+        let found = hashes.iter().filter_map(|hash| index.find(*hash as u32, |_| true));
+        found.fold(index.touch(hashes), |seen, number| {
+            seen ^ u64::from(*self.key(number).first().unwrap_or(&0))
+        })
+    }
+    /// Keeps the record whose key and value are `bytes`; true if the key is new here. `bytes` are not copied to the arena if they are a
+    /// part of `shared`.
+    pub(super) fn write(&mut self, kind: Kind, bytes: &[u8], key_len: usize, shared: Option<&Bytes>) -> bool {
+        let (key, value) = bytes.split_at(key_len);
+        let hash = self.hash(key);
+        let (linked, place) = match kind {
+            Kind::Live | Kind::Dead => self.rows.put(key, hash, value),
+            Kind::Deleted => (self.rows.remove(key, hash), None),
+        };
+        self.take_evicted();
+        let indexed = if linked.is_none() { self.find_shared(key, hash) } else { None };
+        let number = linked.or(indexed).unwrap_or(self.count);
+        let home = match place {
+            Some(place) if indexed.is_none() && shared.is_none() && bytes.len() <= LINKED_BYTES_MAX => {
+                self.rows.set_link(place, Some(number));
+                Home::Row(place, kind)
+            }
+            _ => {
+                if indexed.is_none() {
+                    self.homes.index.insert(hash as u32, number);
+                }
+                let bytes =
+                    shared.map_or_else(|| self.homes.arena.copy(bytes), |shared| shared.slice_ref(bytes));
+                Home::Arena(Slot { bytes, key_len: key_len as u32, kind })
+            }
+        };
+        if number < self.count {
+            self.homes.set(number, home);
+            return false;
+        }
+        self.count += 1;
+        push_chunked(&mut self.prefixes, key_prefix(key));
+        push_chunked(&mut self.homes.chunks, home);
+        true
+    }
+    /// Takes a record out, for a removed range.
+    pub(super) fn remove(&mut self, number: u32) {
+        match self.homes.at(number) {
+            Home::Row(place, _) => self.rows.set_link(*place, None),
+            _ => self.homes.index.remove(self.hash(self.key(number)) as u32, number),
+        }
+        self.homes.set(number, Home::Removed);
+    }
+    /// Keeps the records whose rows were evicted.
+    #[inline]
+    pub(super) fn take_evicted(&mut self) {
+        while let Some(evicted) = self.rows.take_evicted() {
+            self.homes.take_over(&evicted.row());
+        }
+    }
+    /// Copies at least the first `count` records from their rows to the arena.
+    pub(super) fn unlink(&mut self, count: u32) {
+        while self.unlinked < count && !self.rows.is_off() {
+            self.homes.index.reserve(self.count as usize);
+            let numbers = self.unlinked..self.count.min(self.unlinked + TOUCH_COUNT as u32);
+            self.unlinked = numbers.end;
+            let (mut places, mut rows) = ([None; TOUCH_COUNT], [&[][..]; TOUCH_COUNT]);
+            for (at, number) in numbers.enumerate() {
+                if let Home::Row(place, _) = *self.homes.at(number) {
+                    (places[at], rows[at]) = (Some(place), self.rows.slot(place));
+                }
+            }
+            let seen = touch(&rows);
+            let hashes = places.map(|place| place.map_or(0, |place| u64::from(self.rows.at(place).half)));
+            core::hint::black_box(seen ^ self.homes.index.touch(&hashes));
+            for place in places.into_iter().flatten() {
+                self.homes.take_over(&self.rows.at(place));
+                self.rows.set_link(place, None);
+            }
+        }
+    }
+    /// Whether each record is found by its key, and the index holds nothing else.
+    pub(super) fn check(&self) -> Result<(), &'static str> {
+        let mut shared_count = 0;
+        for number in (0..self.count).filter(|number| !self.is_removed(*number)) {
+            if self.find(self.key(number)) != Some(number) {
+                return Err("memtable index does not lead to a record");
+            }
+            shared_count += usize::from(matches!(self.homes.at(number), Home::Arena(_)));
+        }
+        if shared_count != self.homes.index.len() {
+            return Err("memtable index leads to what is no record");
+        }
+        self.rows.check()
     }
     /// How many of these, which are in order, are below `key`.
     pub(super) fn place_of(&self, key: &[u8], sorted: &[u32]) -> u32 {
         sorted.partition_point(|number| self.key(*number) < key) as u32
-    }
-    pub(super) fn push(&mut self, slot: Slot) -> u32 {
-        let number = self.count;
-        self.count += 1;
-        push_chunked(&mut self.prefixes, key_prefix(slot.key()));
-        push_chunked(&mut self.chunks, slot);
-        number
     }
     /// Of the slots from number `first` on whose keys are in `from..to` (`None`: up to the last), the first `limit` in order,
     /// or the last ones in reverse.
@@ -84,9 +282,9 @@ impl Slots {
         let prefixes = self.prefixes.iter().skip(chunk).flatten().skip(skipped);
         for (prefix, number) in prefixes.zip(first..) {
             let is_in = (low..=high).contains(prefix)
+                && !self.is_removed(number)
                 && (*prefix > low || self.key(number) >= from)
-                && (*prefix < high || to.is_none_or(|to| self.key(number) < to))
-                && !self.at(number).is_out;
+                && (*prefix < high || to.is_none_or(|to| self.key(number) < to));
             if is_in {
                 found.push((*prefix, number));
             }

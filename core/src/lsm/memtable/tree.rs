@@ -4,9 +4,8 @@
 //! follows few pointers. Leaves are linked both ways, so that scans need no stack.
 
 use super::Position;
-use super::slots::{Slot, Slots};
-use crate::base::checksum_seeded;
-use crate::lsm::{entry::key_prefix, hash_index::HashIndex};
+use super::slots::Slots;
+use crate::lsm::entry::key_prefix;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::{cmp::Ordering, ops::Range};
@@ -28,8 +27,6 @@ pub(super) struct Tree {
     inners: Vec<Inner>,
     pub(super) leaves: Vec<Leaf>,
     pub(super) slots: Slots,
-    pub(super) index: HashIndex,
-    pub(super) hash_seed: u64,
     pub(super) count: u64,
     /// So many slots, the first ones, are in leaves; the others wait.
     pub(super) hung: u32,
@@ -120,8 +117,6 @@ impl Default for Tree {
             inners: Vec::new(),
             leaves: alloc::vec![leaf],
             slots: Slots::default(),
-            index: HashIndex::default(),
-            hash_seed: 0,
             count: 0,
             hung: 0,
             keeps_order: false,
@@ -168,10 +163,6 @@ impl Inner {
 
 impl Tree {
     #[inline]
-    pub(super) fn hash(&self, key: &[u8]) -> u64 {
-        checksum_seeded(key, self.hash_seed)
-    }
-    #[inline]
     fn leaf_of(&self, key: &[u8]) -> u32 {
         let mut node = self.root;
         for _ in 0..self.height {
@@ -179,11 +170,6 @@ impl Tree {
             node = inner.children[inner.child_of(key)];
         }
         node
-    }
-    /// The number of the slot of `key`.
-    #[inline]
-    pub(super) fn find(&self, key: &[u8], hash: u64) -> Option<u32> {
-        self.index.find(hash as u32, |number| self.slots.key(number) == key)
     }
     pub(super) fn lower_bound(&self, key: &[u8]) -> (u32, u32) {
         let leaf = self.leaf_of(key);
@@ -212,15 +198,10 @@ impl Tree {
         Some((leaf, index - 1))
     }
 
-    pub(super) fn insert(&mut self, slot: Slot, hash: u64) {
-        if let Some(number) = self.find(slot.key(), hash) {
-            *self.slots.at_mut(number) = slot;
-            return;
-        }
-        let number = self.slots.push(slot);
-        self.index.insert(hash as u32, number);
+    /// A slot was added.
+    pub(super) fn on_added(&mut self) {
         self.count += 1;
-        if self.keeps_order && self.hung == number {
+        if self.keeps_order && self.hung + 1 == self.slots.count {
             self.hang_some(1);
         }
     }
@@ -231,7 +212,7 @@ impl Tree {
     pub(super) fn hang_some(&mut self, count: u32) {
         let end = self.slots.count.min(self.hung.saturating_add(count));
         for number in self.hung..end {
-            if !self.slots.at(number).is_out {
+            if !self.slots.is_removed(number) {
                 self.hang(number);
             }
         }
@@ -274,7 +255,7 @@ impl Tree {
         }
         leaf.tighten(slots);
         right.tighten(slots);
-        let separator = slots.at(right.numbers[0]).key_bytes();
+        let separator = Bytes::copy_from_slice(slots.key(right.numbers[0]));
         self.leaves.push(right);
         if next != NONE {
             self.leaves[next as usize].previous = new;
@@ -313,8 +294,7 @@ impl Tree {
     }
 
     fn take_out(&mut self, number: u32) {
-        self.index.remove(self.hash(self.slots.key(number)) as u32, number);
-        self.slots.at_mut(number).is_out = true;
+        self.slots.remove(number);
         self.count -= 1;
     }
     pub(super) fn remove_range(&mut self, from: &[u8], to: &[u8]) {

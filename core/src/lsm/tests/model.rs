@@ -10,6 +10,7 @@ fn options(random: &mut Random) -> Options {
         block_bytes: *random.pick(&[64, 256, 4096]).unwrap(),
         table_bytes: *random.pick(&[1 << 10, 4 << 10, 1 << 20]).unwrap(),
         filter_bits: *random.pick(&[0, 2, 10]).unwrap(),
+        row_bytes: *random.pick(&[0, 2 << 10, 16 << 10, 1 << 20]).unwrap(),
         ..Options::default()
     }
 }
