@@ -7,6 +7,7 @@
 //! This file only keeps the order. `fetch` asks memory and the disk, and hands the value to the part that wants it.
 
 use super::key;
+use super::key_map::KeyMap;
 use super::waits::Decided;
 use crate::base::{BTreeMap, Epoch, MemberId, PartitionId};
 use crate::message::{OpId, Question};
@@ -59,24 +60,27 @@ pub(super) enum Ack {
 }
 
 /// Accesses that wait for the disk.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(super) struct Accesses {
     /// By engine key, in the order in which they came. None is empty.
-    waiting: BTreeMap<Bytes, Vec<Then>>,
+    waiting: KeyMap<Vec<Then>>,
     count: usize,
     /// Which engine key is being read, by the number of the work.
     reads: BTreeMap<u64, Bytes>,
 }
 
 impl Accesses {
+    pub fn new(hash_seed: u64) -> Accesses {
+        Accesses { waiting: KeyMap::new(hash_seed), count: 0, reads: BTreeMap::new() }
+    }
     /// Whether an access to that key waits: then a new one has to wait behind it.
     #[inline]
     pub fn is_waiting_for(&self, engine_key: &Bytes) -> bool {
-        !self.waiting.is_empty() && self.waiting.contains_key(engine_key)
+        self.waiting.contains_key(engine_key)
     }
     /// Puts an access behind all others to its key.
-    pub fn add(&mut self, engine_key: Bytes, then: Then) {
-        self.waiting.entry(engine_key).or_default().push(then);
+    pub fn add(&mut self, engine_key: &Bytes, then: Then) {
+        self.waiting.get_or_insert(engine_key, || Vec::with_capacity(1)).push(then);
         self.count += 1;
     }
     /// Notes which key that work reads.
@@ -96,7 +100,7 @@ impl Accesses {
     /// Whether any access to a cell of `partition` waits.
     pub fn is_waiting_in(&self, partition: PartitionId) -> bool {
         let (from, to) = key::partition_range(partition);
-        self.waiting.range(from..to).next().is_some()
+        !self.waiting.keys_where(|key, _| (&from..&to).contains(&key)).is_empty()
     }
     /// How many wait.
     pub fn len(&self) -> usize {
@@ -112,13 +116,13 @@ mod tests {
     #[test]
     fn accesses_to_a_key_go_on_in_their_order() {
         let (milk, eggs) = (Bytes::from_static(b"milk"), Bytes::from_static(b"eggs"));
-        let mut accesses = Accesses::default();
+        let mut accesses = Accesses::new(7);
         assert!(!accesses.is_waiting_for(&milk));
         accesses.begin_read(1, milk.clone());
         for op in [5, 3, 4] {
-            accesses.add(milk.clone(), Then::OwnRead { op });
+            accesses.add(&milk, Then::OwnRead { op });
         }
-        accesses.add(eggs.clone(), Then::OwnRead { op: 6 });
+        accesses.add(&eggs, Then::OwnRead { op: 6 });
         assert!(accesses.is_waiting_for(&milk) && accesses.len() == 4);
         assert_eq!((accesses.end_read(1), accesses.end_read(1)), (Some(milk.clone()), None));
         let ops = accesses.take(&milk).into_iter().map(|then| match then {
@@ -131,9 +135,9 @@ mod tests {
 
     #[test]
     fn a_partition_is_waited_for_while_any_of_its_cells_is() {
-        let mut accesses = Accesses::default();
+        let mut accesses = Accesses::new(7);
         let cell_key = key::cell_key(PartitionId(3), KeyspaceId(1), 9, b"milk");
-        accesses.add(cell_key.clone(), Then::OwnRead { op: 1 });
+        accesses.add(&cell_key, Then::OwnRead { op: 1 });
         assert!(accesses.is_waiting_in(PartitionId(3)) && !accesses.is_waiting_in(PartitionId(2)));
         accesses.take(&cell_key);
         assert!(!accesses.is_waiting_in(PartitionId(3)));

@@ -12,7 +12,6 @@ use super::waits::{Decided, Waiter};
 use super::{Expiry, ReadReply, Refusal, Reply, RequestId, WriteReply};
 use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, Micros, PartitionId};
-use crate::lsm::Lookup;
 use crate::message::{Before, OpId};
 use crate::quorum::Purpose;
 use crate::version::Cell;
@@ -36,11 +35,7 @@ impl Shard {
         if self.accesses.is_waiting_for(cell_key) {
             return None;
         }
-        let held = match self.store.get(cell_key) {
-            Lookup::Found(bytes) => Some(bytes),
-            Lookup::Absent => None,
-            Lookup::OnDisk(_) => return None,
-        };
+        let held = self.store.db_mut().get_in_memory(cell_key)?;
         self.trace_memory_read();
         Some(held)
     }

@@ -17,7 +17,7 @@ impl Shard {
     /// Does `then` with the value under `engine_key`, now or when the disk has told it.
     pub(super) fn access(&mut self, engine_key: Bytes, then: Then) {
         if self.accesses.is_waiting_for(&engine_key) {
-            return self.accesses.add(engine_key, then);
+            return self.accesses.add(&engine_key, then);
         }
         let found = self.store.get(&engine_key);
         if !matches!(found, Lookup::OnDisk(_)) {
@@ -27,7 +27,7 @@ impl Shard {
             Lookup::Found(bytes) => self.proceed(&engine_key, Some(bytes), then),
             Lookup::Absent => self.proceed(&engine_key, None, then),
             Lookup::OnDisk(read) => {
-                self.accesses.add(engine_key.clone(), then);
+                self.accesses.add(&engine_key, then);
                 self.read(engine_key, read);
             }
         }
@@ -38,9 +38,8 @@ impl Shard {
         self.push(Output::Work { id, work: Work::Read(read) });
     }
     pub(super) fn on_read_done(&mut self, engine_key: &Bytes, done: lsm::ReadDone) {
-        let lookup = self.store.get(engine_key);
         if !self.store.db().is_current(&done)
-            && let Lookup::OnDisk(read) = lookup
+            && let Lookup::OnDisk(read) = self.store.get(engine_key)
         {
             // The same question to the tables of now.
             return self.read(engine_key.clone(), read);
@@ -49,17 +48,14 @@ impl Shard {
         if let Err(error) = &result {
             self.push(Output::Unreadable { engine_key: None, error: error.clone() });
         }
-        if let (Lookup::OnDisk(_), Ok(Some(value))) = (&lookup, &result) {
+        if let Ok(Some(value)) = &result
+            && self.store.db_mut().get_in_memory(engine_key).is_none()
+        {
             self.store.db_mut().remember(engine_key, value);
         }
         for then in self.accesses.take(engine_key) {
             // Written meanwhile, by the access before this one: then memory knows.
-            let value = match self.store.get(engine_key) {
-                Lookup::Found(bytes) => Ok(Some(bytes)),
-                Lookup::Absent => Ok(None),
-                Lookup::OnDisk(_) => result.clone(),
-            };
-            match value {
+            match self.store.db_mut().get_in_memory(engine_key).map_or_else(|| result.clone(), Ok) {
                 Ok(value) => self.proceed(engine_key, value, then),
                 Err(_) => self.abandon(engine_key, then),
             }

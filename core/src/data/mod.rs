@@ -21,6 +21,7 @@ mod io;
 mod shard;
 
 mod key;
+mod key_map;
 mod ledger;
 mod store;
 mod stored;

@@ -147,7 +147,8 @@ impl Shard {
             trace: Trace::new(0, config.trace),
             // Room for 2^40 operations a life; 0 is nobody's.
             next_op: random.next_u64() << 40 | 1,
-            strong: Strong::new(config.entropy),
+            strong: Strong::new(config.entropy, config.engine.hash_seed),
+            accesses: Accesses::new(config.engine.hash_seed),
             config,
             now,
             view: None,
@@ -169,7 +170,6 @@ impl Shard {
             rounds: Rounds::default(),
             agreements: Agreements::default(),
             ops: Ops::default(),
-            accesses: Accesses::default(),
             ahead: Ahead::default(),
             scans: BTreeMap::new(),
             next_work: 1,
@@ -246,6 +246,7 @@ impl Shard {
         if self.out.is_empty() { self.poll_engine() } else { self.out.pop_front() }
     }
     fn poll_engine(&mut self) -> Option<Output> {
+        self.timers.trim(|op| !self.ops.contains_key(&op));
         // Nothing else waits: what this turn wrote leaves as one append.
         let is_synced = self.waits.wants_sync() || self.sync_due;
         let always =
@@ -566,8 +567,7 @@ impl Shard {
     }
     #[inline]
     fn run_timers(&mut self) {
-        let (ops, now) = (&self.ops, self.now.mono);
-        self.timers.trim(|op| !ops.contains_key(&op));
+        let now = self.now.mono;
         if self.timers.may_be_due(now) || self.waits.next_at().is_some_and(|at| at <= now) {
             self.run_due_timers();
         }

@@ -2,8 +2,9 @@
 
 use crate::base::BTreeMap;
 use crate::base::Micros;
-use alloc::collections::VecDeque;
+use alloc::collections::{BinaryHeap, VecDeque};
 use bytes::Bytes;
+use core::cmp::Reverse;
 
 /// How much longer a large value is on its way, and on a disk: sent again too soon, it would be in its own way.
 pub(super) fn way_of(value: Option<&Bytes>) -> Micros {
@@ -32,12 +33,14 @@ pub(super) enum Timer {
 }
 
 /// Times at which something is due. Two lanes take the many timers of requests, which come nearly in order, at the cost
-/// of a push; the rest lies in a map.
+/// of a push. Those that come out of order lie in a heap.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Timers {
     deadlines: VecDeque<(Micros, u64)>,
     hedges: VecDeque<(Micros, u64)>,
-    others: BTreeMap<(Micros, Timer), ()>,
+    unordered: BinaryHeap<Reverse<(Micros, Timer)>>,
+    /// The shard's regular work.
+    regular: BTreeMap<(Micros, Timer), ()>,
     /// No timer is earlier.
     earliest: Micros,
 }
@@ -45,22 +48,21 @@ pub(super) struct Timers {
 impl Timers {
     pub fn set(&mut self, at: Micros, timer: Timer) {
         self.earliest = self.earliest.min(at);
-        let lane = match timer {
-            Timer::Deadline(_) => &mut self.deadlines,
-            Timer::Hedge(_) => &mut self.hedges,
+        let (lane, op) = match timer {
+            Timer::Deadline(op) => (&mut self.deadlines, op),
+            Timer::Hedge(op) => (&mut self.hedges, op),
             _ => {
-                self.others.insert((at, timer), ());
+                self.regular.insert((at, timer), ());
                 return;
             }
         };
-        let (Timer::Deadline(op) | Timer::Hedge(op)) = timer else { return };
         if lane.back().is_none_or(|last| last.0 <= at) {
             lane.push_back((at, op));
         } else {
-            self.others.insert((at, timer), ());
+            self.unordered.push(Reverse((at, timer)));
         }
     }
-    /// Drops the timers at the head of the lanes whose operation is over.
+    /// Drops the first timers while their operations are over, so that nobody is woken for them.
     #[inline]
     pub fn trim(&mut self, is_over: impl Fn(u64) -> bool) {
         for lane in [&mut self.deadlines, &mut self.hedges] {
@@ -68,10 +70,20 @@ impl Timers {
                 lane.pop_front();
             }
         }
+        while let Some(Reverse((_, Timer::Deadline(op) | Timer::Hedge(op)))) = self.unordered.peek()
+            && is_over(*op)
+        {
+            self.unordered.pop();
+        }
+    }
+    /// The first one outside the lanes.
+    fn first_other(&self) -> Option<(Micros, Timer)> {
+        let regular = self.regular.first_key_value().map(|(first, ())| *first);
+        regular.into_iter().chain(self.unordered.peek().map(|first| first.0)).min()
     }
     pub fn next_at(&self) -> Option<Micros> {
         let lanes = [self.deadlines.front(), self.hedges.front()].into_iter().flatten().map(|first| first.0);
-        lanes.chain(self.others.first_key_value().map(|(first, ())| first.0)).min()
+        lanes.chain(self.first_other().map(|first| first.0)).min()
     }
     /// A quick test for each input: `false` if none is due.
     #[inline]
@@ -92,13 +104,14 @@ impl Timers {
             self.hedges.pop_front();
             return Some(Timer::Hedge(op));
         }
-        let ((at, timer), ()) = self.others.first_key_value()?;
-        let (at, timer) = (*at, *timer);
+        let (at, timer) = self.first_other()?;
         if at > now {
             self.earliest = self.next_at().unwrap_or(at);
             return None;
         }
-        self.others.pop_first();
+        if self.regular.remove(&(at, timer)).is_none() {
+            self.unordered.pop();
+        }
         Some(timer)
     }
 }
@@ -127,7 +140,10 @@ mod tests {
         due.sort();
         assert_eq!(due, [Timer::Deadline(1), Timer::Deadline(2), Timer::Hedge(1), Timer::Tend]);
         assert!(timers.may_be_due(Micros(9)));
+        timers.set(Micros(7), Timer::Deadline(4));
         timers.trim(|op| op == 3);
+        assert_eq!(timers.next_at(), Some(Micros(7)));
+        timers.trim(|op| op == 4);
         assert_eq!(timers.next_at(), None);
     }
 }

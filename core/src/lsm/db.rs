@@ -260,25 +260,27 @@ impl Db {
     }
     /// Looks a key up.
     pub fn get(&mut self, key: &[u8]) -> Lookup {
+        match self.get_in_memory(key) {
+            Some(Some(value)) => Lookup::Found(value),
+            Some(None) => Lookup::Absent,
+            None => Lookup::OnDisk(self.table_read(key)),
+        }
+    }
+    /// The value of a key, if no table has to be read for it.
+    pub(crate) fn get_in_memory(&mut self, key: &[u8]) -> Option<Option<Bytes>> {
         let hash = self.active.hash(key);
         if let Some(value) = self.active.with_rows(|rows| rows.get(key, hash)) {
-            return Lookup::Found(value);
+            return Some(Some(value));
         }
         for memtable in self.memtables() {
             if let Some(slot) = memtable.get(key, hash) {
-                return match slot.kind {
-                    Kind::Deleted => Lookup::Absent,
-                    _ => Lookup::Found(slot.value()),
-                };
+                return Some((slot.kind != Kind::Deleted).then(|| slot.value()));
             }
             if memtable.ranges.covers(key) {
-                return Lookup::Absent;
+                return Some(None);
             }
         }
-        if !self.version.may_know(key) {
-            return Lookup::Absent;
-        }
-        Lookup::OnDisk(self.table_read(key))
+        (!self.version.may_know(key)).then_some(None)
     }
     pub(super) fn table_read(&self, key: &[u8]) -> TableRead {
         TableRead {

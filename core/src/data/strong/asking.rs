@@ -5,9 +5,10 @@
 
 use super::StrongKey;
 use crate::base::trace::{Answered, Ended, Kind, Verb};
-use crate::base::{BTreeMap, Bug, MemberId, Members, Micros, Order, PartitionId};
+use crate::base::{Bug, MemberId, Members, Micros, Order, PartitionId};
 use crate::data::client::Client;
 use crate::data::key::Place;
+use crate::data::key_map::KeyMap;
 use crate::data::late::{MAY_BE_OLD, YOUNG};
 use crate::data::put::Asker;
 use crate::data::shard::{Running, Shard};
@@ -64,10 +65,16 @@ struct Asked {
 }
 
 /// Updates that wait, for each key that has a request under way.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(in crate::data) struct Asking {
-    waiting: BTreeMap<Bytes, Line>,
+    waiting: KeyMap<Line>,
     count: usize,
+}
+
+impl Asking {
+    pub fn new(hash_seed: u64) -> Asking {
+        Asking { waiting: KeyMap::new(hash_seed), count: 0 }
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -137,7 +144,7 @@ impl Shard {
         let id = self.op_id();
         let deadline = asked.iter().map(|asked| asked.deadline).min().unwrap_or(self.now.mono);
         self.arm_deadline(id, deadline);
-        self.strong.asking.waiting.insert(key.cell_key.clone(), Line { op: id, waiting: Vec::new() });
+        self.strong.asking.waiting.get_or_insert(&key.cell_key, || Line { op: id, waiting: Vec::new() });
         let parts = asked.into_iter().map(|asked| {
             let Asked { client, deadline, worded, update } = asked;
             (Some((client, deadline, worded)), update)

@@ -49,7 +49,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// What a shard knows of strong keyspaces beside its store.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(super) struct Strong {
     pub asking: Asking,
     pub proposing: Proposing,
@@ -64,8 +64,15 @@ pub(super) struct Strong {
 
 impl Strong {
     /// Of a life that begins. `entropy` is another one in each.
-    pub fn new(entropy: u64) -> Strong {
-        Strong { nonce: Random::named(entropy, "ballots").next_u64(), ..Strong::default() }
+    pub fn new(entropy: u64, hash_seed: u64) -> Strong {
+        Strong {
+            asking: Asking::new(hash_seed),
+            proposing: Proposing::new(hash_seed),
+            unsynced: Unsynced::default(),
+            nonce: Random::named(entropy, "ballots").next_u64(),
+            forgotten: Hlc(0),
+            heard: BTreeMap::new(),
+        }
     }
 }
 

@@ -6,8 +6,9 @@
 
 use super::{Record, StrongKey};
 use crate::base::trace::{Answered, Ended, Kind, Verb};
-use crate::base::{BTreeMap, Bug, Epoch, MemberId, Micros, PartitionId};
+use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::data::access::Then;
+use crate::data::key_map::KeyMap;
 use crate::data::put::Asker;
 use crate::data::shard::{Running, Shard};
 use crate::data::timers::Timer;
@@ -34,8 +35,14 @@ const LATE_MS_MAX: u64 = 4_000;
 type Questions = SmallVec<[(MemberId, Question<Bytes>); 3]>;
 
 /// Keys for which this node proposes, by engine key.
-#[derive(Debug, Clone, Default)]
-pub(in crate::data) struct Proposing(BTreeMap<Bytes, Box<Proposal>>);
+#[derive(Debug, Clone)]
+pub(in crate::data) struct Proposing(KeyMap<Box<Proposal>>);
+
+impl Proposing {
+    pub fn new(hash_seed: u64) -> Proposing {
+        Proposing(KeyMap::new(hash_seed))
+    }
+}
 
 /// The work of a proposer on one key.
 #[derive(Debug, Clone)]
@@ -109,9 +116,9 @@ impl Shard {
         let deadline = self.now.mono + lifetime;
         let asked = Asked { from, op, actor, stamp, updates, deadline, may_be_done: false };
         let cell_key = key.cell_key.clone();
-        if !self.strong.proposing.0.contains_key(&cell_key) {
+        let proposal = self.strong.proposing.0.get_or_insert(&cell_key, || {
             let proposer = Proposer::new(self.random.fork("proposer"), PAUSE).with_nonce(self.strong.nonce);
-            let proposal = Proposal {
+            Box::new(Proposal {
                 key,
                 since,
                 op: 0,
@@ -121,10 +128,8 @@ impl Shard {
                 waiting: Vec::with_capacity(1),
                 proposed: Vec::with_capacity(1),
                 own: Own::Unseen,
-            };
-            self.strong.proposing.0.insert(cell_key.clone(), Box::new(proposal));
-        }
-        let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { return };
+            })
+        });
         let is_twin = |known: &Asked| (known.actor, known.stamp) == (actor, stamp);
         if proposal.waiting.iter().any(is_twin) || proposal.proposed.iter().any(|(known, _)| is_twin(known)) {
             return; // A second copy: the first one is answered.
@@ -383,9 +388,7 @@ impl Shard {
     pub(in crate::data) fn revise_proposing(&mut self) {
         let Some(view) = self.view.clone() else { return };
         let since = |partition| view.partition(partition).map_or(Epoch(0), |state| state.since);
-        let changed = self.strong.proposing.0.iter().filter(|(_, it)| since(it.key.partition) != it.since);
-        let changed: Vec<Bytes> = changed.map(|(cell_key, _)| cell_key.clone()).collect();
-        for cell_key in changed {
+        for cell_key in self.strong.proposing.0.keys_where(|_, it| since(it.key.partition) != it.since) {
             let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { continue };
             proposal.proposer.reset();
             proposal.since = since(proposal.key.partition);
