@@ -85,6 +85,10 @@ impl Timers {
         let lanes = [self.deadlines.front(), self.hedges.front()].into_iter().flatten().map(|first| first.0);
         lanes.chain(self.first_other().map(|first| first.0)).min()
     }
+    #[cfg(test)]
+    pub fn len(&self) -> usize {
+        self.deadlines.len() + self.hedges.len() + self.unordered.len() + self.regular.len()
+    }
     /// A quick test for each input: `false` if none is due.
     #[inline]
     pub fn may_be_due(&self, now: Micros) -> bool {
@@ -109,7 +113,8 @@ impl Timers {
             self.earliest = self.next_at().unwrap_or(at);
             return None;
         }
-        if self.regular.remove(&(at, timer)).is_none() {
+        self.regular.remove(&(at, timer));
+        while self.unordered.peek() == Some(&Reverse((at, timer))) {
             self.unordered.pop();
         }
         Some(timer)
@@ -125,6 +130,7 @@ mod tests {
         let mut timers = Timers::default();
         for (at, timer) in [
             (5, Timer::Deadline(1)),
+            (3, Timer::Deadline(2)),
             (3, Timer::Deadline(2)),
             (9, Timer::Deadline(3)),
             (4, Timer::Hedge(1)),

@@ -62,6 +62,8 @@ struct Proposal {
     /// In the one that is being voted on, with what comes of them: `None` if nobody can tell.
     proposed: Vec<(Asked, Option<Vec<Outcome>>)>,
     own: Own,
+    /// When its latest timer is due. An older timer must not set that one again, or those of a busy key would pile up.
+    armed: Micros,
 }
 
 /// What this node's own record of the key says of promises that its proposers had.
@@ -128,6 +130,7 @@ impl Shard {
                 waiting: Vec::with_capacity(1),
                 proposed: Vec::with_capacity(1),
                 own: Own::Unseen,
+                armed: Micros(0),
             })
         });
         let is_twin = |known: &Asked| (known.actor, known.stamp) == (actor, stamp);
@@ -266,9 +269,13 @@ impl Shard {
         }
     }
     fn ask_voters(&mut self, cell_key: &Bytes, questions: Questions) {
-        let Some(proposal) = self.strong.proposing.0.get(cell_key) else { return };
+        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
         let StrongKey { partition, keyspace, key, .. } = proposal.key.clone();
-        let (op, since, wake_at) = (proposal.op, proposal.since, proposal.proposer.wake_at());
+        let (op, since) = (proposal.op, proposal.since);
+        if let Some(at) = proposal.proposer.wake_at().filter(|at| *at != proposal.armed) {
+            proposal.armed = at;
+            self.timers.set(at, Timer::Hedge(op));
+        }
         if let Some((_, Question::Accept(proposed))) = questions.first() {
             self.trace_balloted(op, proposed.ballot, proposed.step);
         }
@@ -278,9 +285,6 @@ impl Shard {
             }
             let vote = Vote { op, since, keyspace, key: key.clone(), question };
             self.send(voter, partition, DataMessage::Strong(StrongMessage::Vote(vote)));
-        }
-        if let Some(at) = wake_at {
-            self.timers.set(at, Timer::Hedge(op));
         }
     }
     pub(super) fn on_voted(

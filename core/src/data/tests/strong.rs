@@ -184,3 +184,16 @@ fn a_read_without_a_majority_is_not_done() {
         world.reply(count)
     );
 }
+
+#[test]
+fn timers_of_a_key_that_never_rests_do_not_pile_up() {
+    let mut world = World::strong(5, 3);
+    let proposer = world.place("count").1[0];
+    for _ in 0..2_000 {
+        for at in (0..5).filter(|at| *at != proposer) {
+            world.ask(at, 0, Op::Update { key: Bytes::from_static(b"count"), update: Update::Add(1).into() });
+        }
+        world.run(1);
+    }
+    assert!(world.timers(proposer) < 150, "{} timers", world.timers(proposer));
+}

@@ -143,6 +143,10 @@ impl World {
         }
         self.publish();
     }
+    /// How many timers a member has set.
+    pub fn timers(&mut self, member: u16) -> usize {
+        self.shard(MemberId(member)).timers.len()
+    }
     fn is_away(&self, member: MemberId) -> bool {
         self.view.liveness_of(member) == Liveness::Down
     }
