@@ -120,7 +120,7 @@ fn layers_import_downward_only_and_through_their_front_door() {
 #[test]
 fn core_uses_nothing_that_would_make_it_undecided() {
     let banned = [
-        ("std::collections::HashMap", "use BTreeMap, or hashbrown for look-ups that are never iterated"),
+        ("std::collections::HashMap", "use BTreeMap, or hashbrown where its order never gets out"),
         ("SystemTime", "time is an argument: `Now`"),
         ("std::time", "time is an argument: `Now`"),
         ("Instant::now", "time is an argument: `Now`"),

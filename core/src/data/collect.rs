@@ -162,7 +162,7 @@ impl Shard {
         if known != count {
             self.collection.unflushed = (count, now);
         } else if count > 0 && now.since(since) >= FLUSH_AFTER {
-            self.store.db_mut().freeze();
+            self.store.db_mut().freeze_in_steps();
         }
     }
     /// The disk could not tell the cell, or takes no writes.

@@ -87,7 +87,9 @@ impl Store {
         let emptied = emptied.and_then(|bytes| bytes.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)));
         let mut kept = Kept::default();
         for slot in 0..KEPT_SLOT_COUNT {
-            kept[usize::from(slot)] = read(&system_key(SystemKey::Kept(slot)))?;
+            // A copy, because a slice would keep a chunk of the memtable for ever.
+            kept[usize::from(slot)] =
+                read(&system_key(SystemKey::Kept(slot)))?.as_deref().map(Bytes::copy_from_slice);
         }
         let repaired = Repaired::read(&mut read)?;
         let mut store = Store {

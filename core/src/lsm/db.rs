@@ -52,7 +52,7 @@ const RETRY_EVERY: u64 = 64;
 /// Sizes and counts for status pages and metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Stats {
-    /// Bytes in the active and frozen memtables.
+    /// Bytes in the active and frozen memtables. Records that lie in their rows count here too.
     pub memtable_bytes: u64,
     /// Bytes of rows, their index included.
     pub row_bytes: u64,
@@ -223,6 +223,12 @@ impl Db {
         let next = self.active.successor();
         let table = core::mem::replace(&mut self.active, next);
         self.frozen.push_back(Frozen { table: Arc::new(table), last: self.log.issued() });
+    }
+    /// The same without a long pause: a large memtable takes several calls.
+    pub(crate) fn freeze_in_steps(&mut self) {
+        if self.active.unlink_some() {
+            self.freeze();
+        }
     }
     /// Removals in the memtable that takes writes: what they remove stays in tables at least until it is flushed.
     pub fn unflushed_removals(&self) -> u64 {

@@ -28,6 +28,8 @@ use tree::Tree;
 
 /// While this last part of a memtable fills, its records are copied out of their rows. All at once would hold everybody up.
 const UNLINK_PART: u64 = 16;
+/// Records that are copied at once before an early flush: a millisecond or two.
+const UNLINK_COUNT: u32 = 16 << 10;
 /// What a record costs beside its bytes: its slot, its place in the index, number and prefix at the usual fill of leaves.
 pub(super) const SLOT_OVERHEAD_BYTES: u64 = 64;
 /// So many scans cost about as much as to keep the order.
@@ -82,6 +84,12 @@ impl Memtable {
         next.tree.keeps_order = self.scans > SCANS_WITHOUT_ORDER;
         next
     }
+    /// Copies some records out of their rows; true once none is left.
+    pub(super) fn unlink_some(&mut self) -> bool {
+        let slots = &mut self.tree.slots;
+        slots.unlink(slots.count.min(slots.unlinked + UNLINK_COUNT));
+        slots.unlinked == slots.count
+    }
     /// The engine's rows, if this is its active memtable.
     pub(super) fn rows(&self) -> &Rows {
         &self.tree.slots.rows
@@ -98,7 +106,7 @@ impl Memtable {
     pub(super) fn hash(&self, key: &[u8]) -> u64 {
         self.tree.slots.hash(key)
     }
-    /// The most bytes it takes, about. Overwritten records count, because the log holds them.
+    /// Its size, by which it is frozen. Overwritten records count, because the log holds them.
     pub(super) fn bytes(&self) -> u64 {
         self.batch_bytes + self.tree.count * SLOT_OVERHEAD_BYTES + self.ranges.bytes()
     }
@@ -194,7 +202,13 @@ impl Memtable {
         }
     }
     /// The first records of `from..to`, or the last ones in reverse, whether they are in order or not.
-    pub(super) fn copy(&self, from: &[u8], to: &[u8], limit: usize, reverse: bool) -> Vec<Slot> {
+    pub(super) fn copy(
+        &self,
+        from: &[u8],
+        to: &[u8],
+        limit: usize,
+        reverse: bool,
+    ) -> impl Iterator<Item = Slot> {
         let tree = &self.tree;
         let mut waiting = match tree.is_ordered() {
             true => Vec::new(),
@@ -204,8 +218,7 @@ impl Memtable {
         .peekable();
         let (leaf, index) = tree.lower_bound(if reverse { to } else { from });
         let mut at = if reverse { tree.backward(leaf, index) } else { tree.forward(leaf, index) };
-        let mut copied = Vec::new();
-        while copied.len() < limit {
+        let next = move || {
             let hung = at.map(|(leaf, index)| tree.leaves[leaf as usize].numbers[index as usize]);
             let hung = hung.filter(|number| (from..to).contains(&tree.slots.key(*number)));
             let is_hung_next =
@@ -218,14 +231,11 @@ impl Memtable {
                     });
                     hung
                 }
-                _ => match waiting.next() {
-                    Some(number) => number,
-                    None => break,
-                },
+                _ => waiting.next()?,
             };
-            copied.push(tree.slots.copy(number));
-        }
-        copied
+            Some(tree.slots.copy(number))
+        };
+        core::iter::from_fn(next).take(limit)
     }
     /// Whether it can be read in order without being sorted first.
     pub(super) fn has_order(&self) -> bool {
@@ -353,7 +363,7 @@ mod tests {
                     let (from, to) = (key(random.below(key_count)), key(random.below(key_count)));
                     let (limit, reverse) = (random.below(50) as usize, random.chance(1, 2));
                     memtable.note_scan();
-                    let copied = memtable.copy(&from, &to, limit, reverse);
+                    let copied: Vec<Slot> = memtable.copy(&from, &to, limit, reverse).collect();
                     let range = || model.iter().filter(|(key, _)| from <= **key && **key < to);
                     let expected: Vec<&Vec<u8>> = if reverse {
                         range().rev().take(limit).map(|(key, _)| key).collect()

@@ -1,7 +1,7 @@
 //! Rows: the newest records of keys in use, found by one hash, ahead of memtables and tables.
 //!
 //! Every write goes into them, and so does what a read had to fetch from a table: a key in use costs one look-up, however
-//! many places hold older records of it. The active memtable keeps no copy of a small record, but links to its row. Any row
+//! many places hold older records of it. The active memtable links to the rows of most records, instead of copying them. Any row
 //! may be evicted at any time; a linked one is handed to the memtable then.
 //!
 //! ```text
@@ -291,14 +291,15 @@ impl Rows {
             }
         }
     }
-    /// Whether the index leads to every row, and to nothing else.
-    pub(super) fn check(&self) -> Result<(), &'static str> {
-        let mut count = 0;
+    /// Whether the index leads to every row, and to nothing else, and so many of them are linked.
+    pub(super) fn check(&self, linked_count: usize) -> Result<(), &'static str> {
+        let (mut count, mut links) = (0, 0);
         for (number, chunk) in self.chunks.iter().enumerate() {
             let mut used = 0;
             for slot in 0..chunk.slot_count() {
                 let Some(row) = Row::read(chunk.slot(slot)) else { continue };
                 used += 1;
+                links += usize::from(row.link.is_some());
                 if self.find(row.key(), row.half) != Some(Place::new(number as u32, slot)) {
                     return Err("rows: the index does not lead to a row");
                 }
@@ -307,6 +308,9 @@ impl Rows {
                 return Err("rows: a chunk's count is not that of its rows");
             }
             count += used as usize;
+        }
+        if links != linked_count {
+            return Err("rows: a link leads to no record");
         }
         if count != self.index.len() {
             return Err("rows: the index leads to what is no row");
@@ -471,7 +475,7 @@ mod tests {
                     }
                 }
             }
-            rows.check().unwrap();
+            rows.check(0).unwrap();
         }
         assert!(hits > 1_000, "{hits} hits: hardly anything was there");
     }
@@ -489,6 +493,6 @@ mod tests {
         }
         assert!(rows.get(&key(2), key_hash(&key(2))).is_some());
         assert!(rows.get(&key(5_000), key_hash(&key(5_000))).is_none());
-        rows.check().unwrap();
+        rows.check(0).unwrap();
     }
 }

@@ -5,7 +5,7 @@ use super::{
     Error,
     cache::{BlockCache, Cache, CacheShards},
     entry::{Kind, compare},
-    memtable::{Memtable, Slot},
+    memtable::Memtable,
     merge::{Merge, Source, Start},
     table::Loader,
     version::Version,
@@ -100,12 +100,17 @@ impl Scan {
         let mut copy = |table: &Memtable| {
             let ranges = table.ranges.clipped(&range.from, Some(&range.to));
             let count_max = range.limit.max(1) as usize;
-            let mut copied = table.copy(&range.from, &range.to, count_max.saturating_add(1), range.reverse);
-            if let Some(end) = copied.get(count_max).map(Slot::key_bytes) {
-                let is_first = copied_end.as_ref().is_none_or(|other| (end < *other) != range.reverse);
-                copied_end = if is_first { Some(end) } else { copied_end.take() };
+            let (mut copied, mut bytes) = (Vec::new(), 0);
+            for slot in table.copy(&range.from, &range.to, count_max.saturating_add(1), range.reverse) {
+                if copied.len() == count_max || bytes > u64::from(range.bytes_max) {
+                    if copied_end.as_deref().is_none_or(|other| (slot.key() < other) != range.reverse) {
+                        copied_end = Some(Bytes::copy_from_slice(slot.key()));
+                    }
+                    break;
+                }
+                bytes += slot.value_slice().len() as u64;
+                copied.push(slot);
             }
-            copied.truncate(count_max);
             Source::copied(copied, ranges)
         };
         active.note_scan();

@@ -1,8 +1,9 @@
 //! The records of a memtable, by number and by key.
 //!
-//! A record is in memory once. A small one lies in its row, where the index of rows finds it and the next write of its key
+//! A small record lies in its row alone, where the index of rows finds it and the next write of its key
 //! replaces it. It is copied to the memtable's arena when the row is evicted, or shortly before the memtable is frozen, because
-//! the flush runs on another thread. Only records in the arena are in the memtable's own index.
+//! the flush runs on another thread. Large records and removals go to the arena at once, and a key that is there stays there.
+//! Only records in the arena are in the memtable's own index.
 
 use crate::base::{Order, checksum_seeded};
 use crate::lsm::entry::{Kind, TOUCH_COUNT, compare, key_prefix, touch};
@@ -13,7 +14,8 @@ use bytes::{Bytes, BytesMut};
 
 /// Slots that are allocated at once: a vector of all would be copied whenever it grows.
 const SLOT_CHUNK_COUNT: usize = 1 << 10;
-/// Bytes of an arena chunk, unless the memtable is smaller or a record larger.
+/// Bytes of an arena's first chunk, unless the memtable is smaller or a record larger. Chunks double up to an eighth of the
+/// memtable: an allocator gives large ones back to the system after the flush, while small ones leave holes between rows.
 const CHUNK_BYTES: usize = 256 << 10;
 /// Larger records go to the arena at once: a scan copies what lies in rows, and shares what lies in the arena.
 const LINKED_BYTES_MAX: usize = 2 << 10;
@@ -30,9 +32,6 @@ impl Slot {
     #[inline]
     pub(in crate::lsm) fn key(&self) -> &[u8] {
         &self.bytes[..self.key_len as usize]
-    }
-    pub(in crate::lsm) fn key_bytes(&self) -> Bytes {
-        self.bytes.slice(..self.key_len as usize)
     }
     pub(in crate::lsm) fn value(&self) -> Bytes {
         self.bytes.slice(self.key_len as usize..)
@@ -55,7 +54,9 @@ enum Home {
 #[derive(Debug, Clone, Default)]
 struct Arena {
     rest: BytesMut,
+    /// Of the next chunk.
     chunk_bytes: usize,
+    memtable_bytes: u32,
 }
 
 impl Arena {
@@ -63,6 +64,9 @@ impl Arena {
     fn copy(&mut self, bytes: &[u8]) -> Bytes {
         if self.rest.capacity() < bytes.len() {
             self.rest = BytesMut::with_capacity(self.chunk_bytes.max(bytes.len()));
+            if self.chunk_bytes * 2 <= self.memtable_bytes as usize / 8 {
+                self.chunk_bytes *= 2;
+            }
         }
         self.rest.extend_from_slice(bytes);
         self.rest.split().freeze()
@@ -80,7 +84,7 @@ pub(super) struct Slots {
     /// Of all that were ever filled.
     pub(super) count: u32,
     /// No record below this number lies in a row.
-    unlinked: u32,
+    pub(super) unlinked: u32,
     hash_seed: u64,
 }
 
@@ -117,13 +121,14 @@ impl Homes {
 impl Slots {
     pub(super) fn new(memtable_bytes: u32, hash_seed: u64) -> Slots {
         let mut slots = Slots { hash_seed, ..Slots::default() };
-        slots.homes.arena.chunk_bytes = CHUNK_BYTES.min(memtable_bytes as usize);
+        let chunk_bytes = CHUNK_BYTES.min(memtable_bytes as usize);
+        slots.homes.arena = Arena { rest: BytesMut::new(), chunk_bytes, memtable_bytes };
         slots
     }
     /// Those of the next memtable, which take the rows along.
     pub(super) fn successor(&mut self) -> Slots {
         self.unlink(self.count);
-        let mut next = Slots::new(self.homes.arena.chunk_bytes as u32, self.hash_seed);
+        let mut next = Slots::new(self.homes.arena.memtable_bytes, self.hash_seed);
         next.rows = core::mem::take(&mut self.rows);
         if next.rows.is_off() {
             // It will hold about as many records, and an index that grows is built again each time.
@@ -229,7 +234,10 @@ impl Slots {
     }
     /// Copies at least the first `count` records from their rows to the arena.
     pub(super) fn unlink(&mut self, count: u32) {
-        while self.unlinked < count && !self.rows.is_off() {
+        if self.rows.is_off() {
+            self.unlinked = self.count;
+        }
+        while self.unlinked < count {
             self.homes.index.reserve(self.count as usize);
             let numbers = self.unlinked..self.count.min(self.unlinked + TOUCH_COUNT as u32);
             self.unlinked = numbers.end;
@@ -250,17 +258,20 @@ impl Slots {
     }
     /// Whether each record is found by its key, and the index holds nothing else.
     pub(super) fn check(&self) -> Result<(), &'static str> {
-        let mut shared_count = 0;
+        let (mut shared_count, mut linked_count) = (0, 0);
         for number in (0..self.count).filter(|number| !self.is_removed(*number)) {
             if self.find(self.key(number)) != Some(number) {
                 return Err("memtable index does not lead to a record");
             }
-            shared_count += usize::from(matches!(self.homes.at(number), Home::Arena(_)));
+            match self.homes.at(number) {
+                Home::Row(..) => linked_count += 1,
+                _ => shared_count += 1,
+            }
         }
         if shared_count != self.homes.index.len() {
             return Err("memtable index leads to what is no record");
         }
-        self.rows.check()
+        self.rows.check(linked_count)
     }
     /// How many of these, which are in order, are below `key`.
     pub(super) fn place_of(&self, key: &[u8], sorted: &[u32]) -> u32 {
