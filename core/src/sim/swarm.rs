@@ -501,10 +501,11 @@ impl Options {
                 self.decide();
             }
             Bug::RemovedKeyTakesAnything | Bug::RemovedRequestsForgotten => {
-                *faults = FaultLevels { kills: faults.kills, cuts: Level::High, ..FaultLevels::NONE };
+                // Late messages, keys that rest after a delete, and nothing that holds up their removal.
+                *faults = FaultLevels::NONE;
                 (faults.delay, faults.duplication, faults.reordering) =
                     (Level::High, Level::High, Level::High);
-                (self.nodes, self.keys) = (5, 12);
+                (self.nodes, self.keys, self.joiners, self.power_cut) = (5, 120, 0, false);
                 strict_quorum(self);
                 self.decide();
                 self.collect_after = Some(Micros::from_millis(100));
