@@ -1,11 +1,10 @@
 //! The `kvorum` binary.
 
+mod allocator;
+
 use std::process::ExitCode;
 
-// Measured against the system's allocator in docs/bench.md.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
+    allocator::start_purging();
     kvorum_server::cli::main()
 }

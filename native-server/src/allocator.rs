@@ -1,0 +1,29 @@
+//! The allocator of the binary. The library leaves that choice to its users.
+
+use std::thread;
+use std::time::Duration;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const PURGE_EVERY: Duration = Duration::from_secs(1);
+
+// SAFETY: this is the signature in `mimalloc.h`. Any thread may call it at any time, and it touches only free memory.
+#[expect(unsafe_code, reason = "the crate has no safe function for it")]
+unsafe extern "C" {
+    safe fn mi_collect(force: bool);
+}
+
+/// Gives memory back to the system that has been free for a while. By itself, mimalloc does so only while more is freed, so a
+/// node that falls quiet after a flush would keep the room of its memtables.
+pub fn start_purging() {
+    // Without the thread the program only keeps more memory.
+    let _ = thread::Builder::new().name("purge".into()).spawn(|| {
+        // mimalloc ignores a thread that has never allocated.
+        std::hint::black_box(Box::new(0));
+        loop {
+            thread::sleep(PURGE_EVERY);
+            mi_collect(false);
+        }
+    });
+}
