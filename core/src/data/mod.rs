@@ -4,7 +4,7 @@
 //! [`View`](crate::ring::View), and its disk through values that the driver performs. In reading order:
 //!
 //! - `client` and `io` are the values that go in and out, and `shard` is the centre that routes them;
-//! - `store` holds the engine, whose keys `key` lays out and whose values `stored` reads, and what is derived from its content: `trees` (each a `tree`)
+//! - `store` holds the engine, whose keys `key` lays out and whose values `stored` reads, and what is derived from its content: `trees` (each a `tree` with its `expiries`)
 //!   and the `ledger` of hints;
 //! - the coordinator of a request: `put`, `get`, `forward`, `direct`, `scan`, `expire`, `explain`, and `late` for
 //!   clients that have gone;
@@ -20,6 +20,7 @@ mod client;
 mod io;
 mod shard;
 
+mod expiries;
 mod key;
 mod key_map;
 mod ledger;

@@ -113,7 +113,9 @@ impl Shard {
         let Client { id: request, keyspace, deadline, .. } = client;
         let Some(mut asked) = self.owners_to_ask(request, partition, 1) else { return };
         if asked.left.first() == Some(&self.me()) {
-            if let Some(count) = self.live_keys(partition, keyspace) {
+            // A node that has just come back may have missed many writes.
+            let is_stale = asked.left.len() > 1 && (self.is_refilling() || self.is_behind(partition));
+            if let Some(count) = self.live_keys(partition, keyspace).filter(|_| !is_stale) {
                 return self.reply(request, Reply::Count(count));
             }
             asked.left.remove(0);

@@ -4,6 +4,7 @@
 //! Sums are used rather than XOR, with which two equal faults would cancel. An empty branch costs one word. A tree is
 //! derived state, which is rebuilt from the cells after each start: see `rebuild.rs`.
 
+use super::expiries::Expiries;
 use crate::base::{Bug, KeyspaceId, Micros, Sabotage, hash_key};
 use crate::message::TreeSums;
 use crate::version::Hlc;
@@ -30,6 +31,9 @@ impl Weight {
     pub fn is_dead(self) -> bool {
         self.until_ms == 0
     }
+    fn expires(self) -> bool {
+        !self.is_dead() && self.until_ms != u64::MAX
+    }
 }
 
 /// Leaves that have to be looked through are read as one, if about so many cells lie between them.
@@ -42,16 +46,29 @@ fn second_after(time: Hlc) -> u32 {
     u32::try_from(time.millis() / 1_000 + 1).map_or(NEVER - 1, |second| second.min(NEVER - 1))
 }
 
-#[derive(Debug, Clone)]
-struct Branch {
-    sums: [u128; FANOUT],
-    /// The second from which on something in each leaf can be collected, or an earlier one.
-    due: [u32; FANOUT],
+/// The sum of a leaf. 96 bits hold that of 2³² hashes, and a shard has a million leaves.
+#[derive(Debug, Clone, Copy, Default)]
+struct LeafSum([u32; 3]);
+
+impl LeafSum {
+    fn get(self) -> u128 {
+        let [low, middle, high] = self.0.map(u128::from);
+        low | middle << 32 | high << 64
+    }
+    fn add(&mut self, delta: u128) {
+        let sum = self.get().wrapping_add(delta);
+        self.0 = [sum as u32, (sum >> 32) as u32, (sum >> 64) as u32];
+    }
 }
+
+/// Something for each leaf. A branch takes memory once it is used.
+type Leaves<T> = [Option<Box<[T; FANOUT]>>; FANOUT];
 
 #[derive(Debug, Clone)]
 pub(super) struct Tree {
-    branches: [Option<Box<Branch>>; FANOUT],
+    leaves: Leaves<LeafSum>,
+    /// The second from which on something in each leaf can be collected, or an earlier one.
+    leaves_due: Leaves<u32>,
     /// Of each branch, when it was last settled.
     sums: [u128; FANOUT],
     /// A bit for each branch that has changed since. Its sum is added up when it is asked for, not with each write.
@@ -60,10 +77,8 @@ pub(super) struct Tree {
     due: u32,
     /// Keys that are not only tombstones: some may have expired.
     pub live: u32,
-    /// Those of them that never expire.
-    lasting: u32,
-    /// None of the others expires later, in Unix milliseconds.
-    ends_ms: u64,
+    /// Of those that expire.
+    expiries: Expiries,
     /// Keys that are only tombstones.
     pub dead: u32,
     /// When it last changed, on this process's clock.
@@ -75,13 +90,13 @@ pub(super) struct Tree {
 impl Default for Tree {
     fn default() -> Tree {
         Tree {
-            branches: Default::default(),
+            leaves: Default::default(),
+            leaves_due: Default::default(),
             sums: [0; FANOUT],
             unsettled: 0,
             due: NEVER,
             live: 0,
-            lasting: 0,
-            ends_ms: 0,
+            expiries: Expiries::default(),
             dead: 0,
             changed: Micros(0),
             compared: Micros(0),
@@ -126,30 +141,26 @@ impl Tree {
                 delta = delta.wrapping_sub(u128::from(old.sum));
             }
             *self.count(old.is_dead()) -= 1;
-            self.lasting -= u32::from(old.until_ms == u64::MAX);
+            if old.expires() {
+                self.expiries.remove(old.until_ms);
+            }
         }
         if let Some(new) = new {
             *self.count(new.is_dead()) += 1;
-            match new.until_ms {
-                u64::MAX => self.lasting += 1,
-                until => self.ends_ms = self.ends_ms.max(until),
+            if new.expires() {
+                self.expiries.add(new.until_ms);
             }
         }
-        let sum = &mut self.branch(branch).sums[leaf];
-        *sum = sum.wrapping_add(delta);
+        self.leaves[branch].get_or_insert_default()[leaf].add(delta);
         self.unsettled |= 1 << branch;
         self.changed = now;
-    }
-    fn branch(&mut self, branch: usize) -> &mut Branch {
-        let empty = || Box::new(Branch { sums: [0; FANOUT], due: [NEVER; FANOUT] });
-        self.branches[branch].get_or_insert_with(empty)
     }
     /// From `time` on, something at this hash can be collected.
     pub fn expect(&mut self, hash: u32, time: Hlc) {
         let (branch, leaf) = leaf_of(hash);
         let second = second_after(time);
         self.due = self.due.min(second);
-        let due = &mut self.branch(branch).due[leaf];
+        let due = &mut self.leaves_due[branch].get_or_insert_with(|| Box::new([NEVER; FANOUT]))[leaf];
         *due = second.min(*due);
     }
     /// The Unix second from which on something of it can be collected, or an earlier one.
@@ -169,8 +180,8 @@ impl Tree {
         let is_due = |due: u32| u64::from(due) * 1_000 <= now.millis();
         let gap_max = GAP_CELLS * FANOUT * FANOUT / (self.live as usize + self.dead as usize).max(1);
         let mut found: Option<(usize, usize)> = None;
-        let leaves = self.branches.iter().enumerate().flat_map(|(index, branch)| {
-            let due = branch.as_ref().map_or([NEVER; FANOUT], |branch| branch.due);
+        let leaves = self.leaves_due.iter().enumerate().flat_map(|(index, branch)| {
+            let due = branch.as_ref().map_or([NEVER; FANOUT], |due| **due);
             due.into_iter().enumerate().map(move |(leaf, due)| (index * FANOUT + leaf, due))
         });
         for (leaf, due) in leaves {
@@ -182,20 +193,19 @@ impl Tree {
             }
         }
         let Some((first, last)) = found else {
-            self.due = self.branches.iter().flatten().flat_map(|branch| branch.due).min().unwrap_or(NEVER);
+            self.due = self.leaves_due.iter().flatten().flat_map(|due| **due).min().unwrap_or(NEVER);
             return None;
         };
         for leaf in first..=last {
-            if let Some(branch) = &mut self.branches[leaf / FANOUT] {
-                branch.due[leaf % FANOUT] = NEVER;
+            if let Some(due) = &mut self.leaves_due[leaf / FANOUT] {
+                due[leaf % FANOUT] = NEVER;
             }
         }
         Some(((first as u32) << 22, (last as u32) << 22 | ((1 << 22) - 1)))
     }
-    /// About how many keys have a value at that time: if not all have expired, those that have and are not collected yet count
-    /// too.
+    /// How many keys have a value at that time. Never too few; [`Expiries`] says when it can be too many.
     pub fn live_at(&self, now_ms: u64) -> u32 {
-        if self.lasting == 0 && self.ends_ms <= now_ms { 0 } else { self.live }
+        self.live - self.expiries.expired_at(now_ms)
     }
     fn count(&mut self, is_dead: bool) -> &mut u32 {
         if is_dead { &mut self.dead } else { &mut self.live }
@@ -212,7 +222,7 @@ impl Tree {
     /// Loads what a change at this hash needs.
     pub fn touch(&self, hash: u32) -> u64 {
         let (branch, leaf) = leaf_of(hash);
-        let sum = self.branches[branch].as_ref().map_or(0, |branch| branch.sums[leaf] as u64);
+        let sum = self.leaves[branch].as_ref().map_or(0, |sums| sums[leaf].get() as u64);
         sum ^ self.changed.0
     }
     /// Stores the sums, so that they need not be added up again until something changes.
@@ -220,7 +230,7 @@ impl Tree {
         (self.sums, self.unsettled) = (self.branch_sums(), 0);
     }
     pub fn leaf_sums(&self, branch: u8) -> TreeSums {
-        self.branches[usize::from(branch) % FANOUT].as_ref().map_or([0; FANOUT], |branch| branch.sums)
+        self.leaves[usize::from(branch) % FANOUT].as_ref().map_or([0; FANOUT], |sums| sums.map(LeafSum::get))
     }
     pub fn is_empty(&self) -> bool {
         self.live == 0 && self.dead == 0
@@ -254,17 +264,25 @@ mod tests {
     }
 
     #[test]
-    fn nothing_lives_once_the_last_key_has_expired() {
+    fn the_sum_of_a_leaf_loses_no_carry() {
+        let (mut tree, weight) = (Tree::default(), Some(Weight { sum: u64::MAX, until_ms: u64::MAX }));
+        (0..1_000).for_each(|_| tree.change(Micros(1), 5, None, weight, Sabotage::NONE));
+        tree.change(Micros(2), 5, weight, None, Sabotage::NONE);
+        assert_eq!(tree.root(), 999 * u128::from(u64::MAX));
+    }
+
+    #[test]
+    fn a_key_counts_until_it_expires() {
         let (mut tree, now) = (Tree::default(), Micros(1));
         let until = |until_ms| Some(Weight { sum: 1, until_ms });
         for (hash, until_ms) in [(1, 500), (2, 300), (3, u64::MAX), (4, 0)] {
             tree.change(now, hash, None, until(until_ms), Sabotage::NONE);
         }
-        assert_eq!((tree.live_at(100), tree.live_at(900)), (3, 3), "one never expires");
+        assert_eq!((tree.live_at(100), tree.live_at(900)), (3, 1), "one never expires");
         tree.change(now, 3, until(u64::MAX), until(0), Sabotage::NONE);
-        assert_eq!((tree.live_at(499), tree.live_at(500)), (2, 0));
+        assert_eq!((tree.live_at(499), tree.live_at(500)), (1, 0));
         tree.change(now, 2, until(300), until(u64::MAX), Sabotage::NONE);
-        assert_eq!(tree.live_at(900), 2);
+        assert_eq!(tree.live_at(900), 1);
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! An owner that was away: its word counts again once the hints for it are home.
 
 use super::alone::{Alone, get};
-use crate::base::Micros;
-use crate::data::{Input, RequestId};
-use crate::message::{ReadAnswer, RefusedWhy};
+use crate::base::{Micros, PartitionId};
+use crate::data::{Input, Op, Reply, RequestId};
+use crate::message::{DataMessage, ReadAnswer, RefusedWhy};
 
 #[test]
 fn an_owner_that_returns_is_no_voter_before_its_hints_are_home() {
@@ -27,4 +27,18 @@ fn an_owner_that_returns_is_no_voter_before_its_hints_are_home() {
     assert_eq!(read(&mut node), refused);
     node.wait(Micros::from_millis(1_200));
     assert_eq!(read(&mut node), Some(ReadAnswer::Absent));
+}
+
+#[test]
+fn an_owner_that_returns_lets_another_one_count_the_keys() {
+    let mut node = Alone::new(3, &[]);
+    node.now.mono = node.now.mono + Micros::from_secs(3);
+    node.tell(Input::Wake);
+    node.come_home(5);
+    let id = node.ask(Op::Count { partition: PartitionId(0) });
+    node.answer(|_, message| match message {
+        DataMessage::Count { op, .. } => Some(DataMessage::CountAnswer { op: *op, count: 5 }),
+        _ => None,
+    });
+    assert_eq!(node.reply(id), Some(&Reply::Count(5)));
 }

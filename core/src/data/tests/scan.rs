@@ -3,7 +3,7 @@
 use super::alone::{Alone, TIME, cell, stamp_at};
 use super::world::{World, fill, is_done, neighbours};
 use crate::base::{MemberId, Micros, PartitionId};
-use crate::data::{Op, Refusal, Reply, RequestId};
+use crate::data::{Expiry, Op, Refusal, Reply, RequestId};
 use crate::message::{DataMessage, Reason, Scan, ScannedKey};
 use crate::version::{Hlc, Stamp};
 use alloc::{vec, vec::Vec};
@@ -50,6 +50,21 @@ fn a_silent_owner_does_not_count_as_an_empty_one() {
         _ => None,
     });
     assert_eq!(node.reply(id), Some(&Reply::Count(5)), "the next one is asked");
+}
+
+#[test]
+fn expired_keys_do_not_count_while_they_wait_for_collection() {
+    let mut node = Alone::new(3, &[2]);
+    let now_ms = node.now.wall.as_millis();
+    for number in 0..300 {
+        let expiry = [Expiry::Never, Expiry::At(now_ms + 1_000 + number), Expiry::At(now_ms + 3_600_000)];
+        let (key, value) = (Bytes::from(alloc::format!("k{number}")), Bytes::from_static(b"milk"));
+        node.ask(Op::Put { key, value, context: None, expiry: expiry[number as usize % 3], w: Some(1) });
+    }
+    assert_eq!(node.shard.gauged().keys, 300);
+    node.wait(Micros::from_secs(2));
+    let counters = node.shard.gauged();
+    assert_eq!((counters.keys, counters.collected_cells), (200, 0));
 }
 
 /// A peer's page with one key that is deleted there, and where its next page starts.
