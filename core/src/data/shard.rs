@@ -720,6 +720,7 @@ impl Shard {
     /// Reads a page for `what`; it is handed to the part that wants it.
     pub(super) fn read_page(&mut self, range: PageRange, what: ScanFor) {
         let scan = self.store.scan(range.from.clone(), range.to.clone(), range.limit, range.bytes_max);
+        let scan = if matches!(what, ScanFor::Census | ScanFor::Trees) { scan.uncached() } else { scan };
         let id = self.work_id();
         self.scans.insert(id, (range, what));
         self.out.push_back(Output::Work { id, work: Work::Scan(scan) });

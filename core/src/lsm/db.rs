@@ -294,6 +294,7 @@ impl Db {
             version: self.version.clone(),
             space: self.options.cache_space,
             removals: self.removals,
+            row_bytes_max: self.active.rows().record_bytes_max(),
             is_listened: self.events.is_listened(),
         }
     }

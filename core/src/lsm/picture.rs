@@ -192,7 +192,7 @@ impl Db {
 
 fn in_table(loader: &mut Loader<'_>, table: &table::Table, key: &[u8]) -> ReadAnswer {
     let mut filter = None;
-    let found = table::get(loader, table, key, key_hash(key), |step| match step {
+    let found = table::get(loader, table, key, key_hash(key), 0, |step| match step {
         ReadStep::FilterNo => filter = Some(false),
         ReadStep::FilterYes => filter = Some(true),
         ReadStep::Memory | ReadStep::Block => {}

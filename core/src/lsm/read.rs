@@ -29,6 +29,8 @@ pub struct TableRead {
     pub(super) version: Arc<Version>,
     pub(super) space: u32,
     pub(super) removals: u64,
+    /// Of the largest record that can have a row.
+    pub(super) row_bytes_max: usize,
     /// Somebody listens: the steps are told.
     pub(super) is_listened: bool,
 }
@@ -73,7 +75,7 @@ impl TableRead {
                     events.push(Event::Read { step, table: table.number });
                 }
             };
-            match table::get(&mut loader, table, &self.key, hash, note)? {
+            match table::get(&mut loader, table, &self.key, hash, self.row_bytes_max, note)? {
                 Some((Kind::Deleted, _)) => return Ok(None),
                 Some((_, value)) => return Ok(Some(value)),
                 None if table.ranges.covers(&self.key) => return Ok(None),

@@ -164,6 +164,12 @@ impl Rows {
     pub(super) fn is_off(&self) -> bool {
         self.bytes_max == 0
     }
+    /// Most bytes of key and value that get a row.
+    #[inline]
+    pub(super) fn record_bytes_max(&self) -> usize {
+        let slot_bytes_max = ROW_BYTES_MAX.min(self.bytes_max / ROW_PART) as usize;
+        (slot_bytes_max / STEP_BYTES * STEP_BYTES).saturating_sub(HEAD_BYTES)
+    }
     /// Bytes of its chunks and its index.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes + self.index.bytes()
@@ -245,7 +251,7 @@ impl Rows {
             }
             self.remove_at(place, half);
         }
-        if slot_bytes as u64 > ROW_BYTES_MAX.min(self.bytes_max / ROW_PART) {
+        if key.len() + value.len() > self.record_bytes_max() {
             return (link, None);
         }
         let place = self.allocate(slot_bytes);

@@ -86,6 +86,7 @@ pub struct Scan {
     copied_end: Option<Bytes>,
     version: Arc<Version>,
     space: u32,
+    is_cached: bool,
 }
 
 impl Scan {
@@ -121,7 +122,11 @@ impl Scan {
             true => Source::memory(table),
             false => copy(&table),
         }));
-        Scan { range, memory, copied_end, version, space }
+        Scan { range, memory, copied_end, version, space, is_cached: true }
+    }
+    /// The same scan past the block cache. For walks over all data, which would fill it with blocks that nobody reads again.
+    pub(crate) fn uncached(self) -> Scan {
+        Scan { is_cached: false, ..self }
     }
     /// Finishes the read.
     pub fn run(&self, storage: &dyn Storage, cache: &mut BlockCache) -> Result<ScanPage, Error> {
@@ -137,6 +142,7 @@ impl Scan {
         if range.from >= range.to {
             return Ok(page);
         }
+        let cache = if self.is_cached { cache } else { Cache::None };
         let mut loader = Loader { storage, cache, space: self.space };
         let mut sources = Vec::with_capacity(self.memory.len() + self.version.runs().count());
         sources.extend_from_slice(&self.memory);

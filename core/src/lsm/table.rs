@@ -112,14 +112,19 @@ impl Loader<'_> {
         CacheKey { space: self.space, table: table.number, offset: handle.offset }
     }
     pub(super) fn block(&mut self, table: &Table, handle: Handle) -> Result<Block, Error> {
-        let key = self.key(table, handle);
-        if let Some(Cached::Block(block)) = self.cached(key) {
-            return Ok(block);
+        let (block, is_cached) = self.peek_block(table, handle)?;
+        if !is_cached {
+            self.remember(self.key(table, handle), Cached::Block(block.clone()));
         }
-        let bytes = self.read(table, handle)?;
-        let block = Block::new(bytes).map_err(|what| table.corruption(handle.offset, what))?;
-        self.remember(key, Cached::Block(block.clone()));
         Ok(block)
+    }
+    /// A block, and whether it came from the cache. Adds nothing to the cache.
+    fn peek_block(&mut self, table: &Table, handle: Handle) -> Result<(Block, bool), Error> {
+        if let Some(Cached::Block(block)) = self.cached(self.key(table, handle)) {
+            return Ok((block, true));
+        }
+        let block = Block::new(self.read(table, handle)?);
+        Ok((block.map_err(|what| table.corruption(handle.offset, what))?, false))
     }
     /// A filter; an empty one, which allows every key, if the table has none.
     fn filter(&mut self, table: &Table, handle: Handle) -> Result<Bytes, Error> {
@@ -203,11 +208,15 @@ fn unpack(number: u64, offset: u64, mut stored: Vec<u8>) -> Result<Bytes, &'stat
 }
 
 /// Looks a key up in one table. The caller has checked that the table's bounds hold it.
+///
+/// A record of at most `row_bytes_max` bytes will get a row, so its block is not cached: that would only evict filters and
+/// indexes.
 pub(super) fn get(
     loader: &mut Loader<'_>,
     table: &Table,
     key: &[u8],
     hash: u64,
+    row_bytes_max: usize,
     mut note: impl FnMut(ReadStep),
 ) -> Result<Option<(Kind, Bytes)>, Error> {
     if table.top.len == 0 {
@@ -229,8 +238,15 @@ pub(super) fn get(
         return Ok(None);
     }
     note(ReadStep::Block);
-    let data = loader.block(table, data_handle(table, &index, at)?)?;
-    Ok(data.find(key, hash).map(|entry| (entry.kind, data.value(entry.value))))
+    let handle = data_handle(table, &index, at)?;
+    let (data, is_cached) = loader.peek_block(table, handle)?;
+    let found = data.find(key, hash).map(|entry| (entry.kind, data.value(entry.value)));
+    let gets_row =
+        |(kind, value): &(Kind, Bytes)| *kind != Kind::Deleted && key.len() + value.len() <= row_bytes_max;
+    if !is_cached && !found.as_ref().is_some_and(gets_row) {
+        loader.remember(loader.key(table, handle), Cached::Block(data));
+    }
+    Ok(found)
 }
 
 fn top_handles(table: &Table, top: &Block, at: usize) -> Result<(Handle, Handle), Error> {

@@ -29,3 +29,32 @@ fn a_read_asks_the_cache_for_its_data_block_only() {
 fn a_table_keeps_nothing_that_the_cache_has_no_room_for() {
     assert_eq!(cache_look_ups(100), 4_000);
 }
+
+#[test]
+fn blocks_that_nobody_will_read_again_stay_out_of_the_cache() {
+    // Bytes in the cache after `read` has read 1,000 values of 100 bytes from a table.
+    let cached = |row_bytes, read: fn(&mut Rig<MemoryDisk>)| {
+        let (mut rig, _) = Rig::open(MemoryDisk::new(), &Options::default()).expect("an empty disk opens");
+        let mut batch = Batch::new();
+        (0..1_000u32).for_each(|key| batch.put(&key.to_be_bytes(), &[7; 100], false));
+        rig.db.write(&batch).expect("it takes writes");
+        rig.db.freeze();
+        rig.write_log(true);
+        rig.work();
+        let options = Options { row_bytes, ..Options::default() };
+        let (mut rig, _) = Rig::open(rig.disk, &options).expect("it opens again");
+        rig.cache = BlockCache::new(1 << 20);
+        read(&mut rig);
+        rig.cache.bytes()
+    };
+    let get_all = |rig: &mut Rig<MemoryDisk>| {
+        (0..1_000u32).for_each(|key| assert!(matches!(rig.get(&key.to_be_bytes()), Ok(Some(_)))));
+    };
+    assert!(cached(0, get_all) > 100_000, "without rows, only the cache keeps what was read");
+    assert!(cached(1 << 20, get_all) < 5_000, "with rows, it holds filter and index only");
+    let walk = |rig: &mut Rig<MemoryDisk>| {
+        let page = rig.db.scan(everything(false, 2_000)).uncached().run(&rig.disk, &mut rig.cache);
+        assert_eq!(page.map(|page| page.entries.len()), Ok(1_000));
+    };
+    assert_eq!(cached(0, walk), 0);
+}
