@@ -14,9 +14,17 @@ unsafe extern "C" {
     safe fn mi_collect(force: bool);
 }
 
+/// Keeps the process from holding memory that it does not use.
+pub fn set_up() {
+    // With huge pages a small node takes twice the memory, and is not measurably faster. If this fails, that is all that happens.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    start_purging();
+}
+
 /// Gives memory back to the system that has been free for a while. By itself, mimalloc does so only while more is freed, so a
 /// node that falls quiet after a flush would keep the room of its memtables.
-pub fn start_purging() {
+fn start_purging() {
     // Without the thread the program only keeps more memory.
     let _ = thread::Builder::new().name("purge".into()).spawn(|| {
         // mimalloc ignores a thread that has never allocated.

@@ -5,6 +5,6 @@ mod allocator;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    allocator::start_purging();
+    allocator::set_up();
     kvorum_server::cli::main()
 }
