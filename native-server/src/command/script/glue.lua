@@ -31,20 +31,32 @@ end
 local function check(list)
   if protected[list] then error('Attempt to modify a readonly table', 3) end
 end
+-- No list of more places fits into memory. But a table with a few far keys can have any length.
+local function check_length(list)
+  if type(list) == 'table' and #list > 2 ^ 22 then error('the list is too long', 3) end
+end
 function table.insert(list, ...)
   check(list)
+  check_length(list)
   if select('#', ...) > 1 and not ((...) >= 0) then error("bad argument #2 to 'insert' (position out of bounds)", 2) end
   return raw_insert(list, ...)
 end
-function table.sort(list, ...)
+local function is_less(one, other) return one < other end
+function table.sort(list, order)
   check(list)
   if #list > 100000 then error('too many elements to sort', 2) end
-  return raw_sort(list, ...)
+  -- The clock is looked at only while Lua code runs, and long texts take long to compare.
+  return raw_sort(list, order and function(one, other) return order(one, other) end or is_less)
 end
 local raw_remove = table.remove
 function table.remove(list, ...)
   check(list)
+  check_length(list)
   return raw_remove(list, ...)
+end
+for _, name in ipairs({ 'foreach', 'foreachi' }) do
+  local raw = table[name]
+  table[name] = function(list, visit) return raw(list, function(...) return visit(...) end) end
 end
 
 -- What uses patterns stands on `search`, which returns where the match begins and ends, and its captures. Its last argument says
@@ -162,7 +174,7 @@ redis = {
     return reply
   end,
   pcall = function(...) return raw_call(...) end,
-  error_reply = function(text) return { err = text } end,
+  error_reply = function(text) return { err = byte(text) == 45 and sub(text, 2) or text } end,
   status_reply = function(text) return { ok = text } end,
   sha1hex = sha1hex,
   log = function() end,

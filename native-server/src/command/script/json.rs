@@ -1,8 +1,16 @@
 //! The functions of `cjson`: values of Lua as JSON, and back.
+//!
+//! Lua's limits do not reach into them, and a small table can stand for a huge text. So both directions build nothing but their
+//! result, and ask a [`Check`] before each value.
 
-use mlua::{Error, Lua, Result, Value};
-use serde::Deserialize;
-use serde_json::{Deserializer, Number, Value as Json};
+use mlua::{Error, Lua, Result, Table, Value};
+use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
+use serde_json::{Deserializer, Number};
+use std::cell::Cell;
+use std::fmt;
+
+/// Fails if the script's time is over, or if it may not have so many bytes outside Lua.
+pub type Check = fn(usize) -> Result<()>;
 
 /// How values become JSON.
 pub struct Style {
@@ -14,6 +22,8 @@ pub struct Style {
     pub ratio: usize,
     /// and more than so many places.
     pub safe: usize,
+    /// Ends a text that takes too long or too much.
+    pub check: Check,
 }
 
 /// `cjson.encode`. Texts that are no UTF-8 stay as they are, as in Redis.
@@ -24,14 +34,17 @@ pub fn encode(value: &Value, depth: usize, style: &Style) -> Result<Vec<u8>> {
 }
 
 /// `cjson.decode`.
-pub fn decode(lua: &Lua, text: &[u8], depth: usize) -> Result<Value> {
+pub fn decode(lua: &Lua, text: &[u8], depth: usize, check: Check) -> Result<Value> {
     if deepest(text) > depth {
         return Err(Error::runtime("Found too many nested data structures"));
     }
     let mut reader = Deserializer::from_slice(text);
     reader.disable_recursion_limit(); // It is looked after above.
-    let json = Json::deserialize(&mut reader).and_then(|json| reader.end().map(|()| json));
-    to_lua(lua, &json.map_err(|error| Error::runtime(format!("no JSON: {error}")))?)
+    let builder = Builder { lua, check, failure: Cell::new(None) };
+    let value = builder.deserialize(&mut reader).and_then(|value| reader.end().map(|()| value));
+    value.map_err(|error| {
+        builder.failure.take().unwrap_or_else(|| Error::runtime(format!("no JSON: {error}")))
+    })
 }
 
 /// How deeply a text is nested.
@@ -53,8 +66,12 @@ fn deepest(text: &[u8]) -> usize {
     most
 }
 
+fn refuse(what: &str) -> Result<()> {
+    Err(Error::runtime(format!("Cannot serialise {what}")))
+}
+
 fn write(value: &Value, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result<()> {
-    let refuse = |what: &str| Err(Error::runtime(format!("Cannot serialise {what}")));
+    (style.check)(out.len())?;
     match value {
         Value::Boolean(is) => out.extend_from_slice(is.to_string().as_bytes()),
         Value::Integer(number) => out.extend_from_slice(number.to_string().as_bytes()),
@@ -65,48 +82,54 @@ fn write(value: &Value, depth: usize, style: &Style, out: &mut Vec<u8>) -> Resul
         Value::String(text) => write_text(&text.as_bytes(), out),
         Value::Nil | Value::LightUserData(_) => out.extend_from_slice(b"null"),
         Value::Table(_) if depth == 0 => return refuse("table: it is nested too deeply"),
-        Value::Table(table) => {
-            let pairs: Vec<(Value, Value)> = table.pairs().collect::<Result<_>>()?;
-            let place = |key: &Value| key.as_usize().filter(|place| *place > 0);
-            let places: Option<Vec<usize>> = pairs.iter().map(|(key, _)| place(key)).collect();
-            let last = places.as_ref().and_then(|places| places.iter().max().copied());
-            let is_sparse = |last| style.ratio > 0 && last > style.safe && last > style.ratio * pairs.len();
-            match (last, places) {
-                (Some(last), Some(_)) if is_sparse(last) && !style.converts => {
-                    return refuse("table: excessively sparse array");
-                }
-                (Some(last), Some(places)) if !is_sparse(last) => {
-                    let mut items = vec![&Value::Nil; last];
-                    for (place, (_, value)) in places.into_iter().zip(&pairs) {
-                        items[place - 1] = value;
-                    }
-                    for (index, item) in items.into_iter().enumerate() {
-                        out.push(if index == 0 { b'[' } else { b',' });
-                        write(item, depth - 1, style, out)?;
-                    }
-                    out.push(b']');
-                }
-                _ => {
-                    out.push(b'{');
-                    for (index, (key, value)) in pairs.iter().enumerate() {
-                        if index > 0 {
-                            out.push(b',');
-                        }
-                        match key {
-                            Value::String(text) => write_text(&text.as_bytes(), out),
-                            Value::Integer(number) => write_text(number.to_string().as_bytes(), out),
-                            Value::Number(number) => write_text(number.to_string().as_bytes(), out),
-                            _ => return refuse("table: keys must be numbers or strings"),
-                        }
-                        out.push(b':');
-                        write(value, depth - 1, style, out)?;
-                    }
-                    out.push(b'}');
-                }
-            }
-        }
+        Value::Table(table) => return write_table(table, depth - 1, style, out),
         other => return refuse(other.type_name()),
     }
+    Ok(())
+}
+
+/// The last place of a table whose keys are all places, and how many of them have a value.
+fn extent(table: &Table, check: Check) -> Result<Option<(usize, usize)>> {
+    let (mut last, mut count) = (0, 0);
+    for pair in table.pairs::<Value, Value>() {
+        check(0)?;
+        let Some(place) = pair?.0.as_usize().filter(|place| *place > 0) else { return Ok(None) };
+        (last, count) = (last.max(place), count + 1);
+    }
+    Ok((count > 0).then_some((last, count)))
+}
+
+fn write_table(table: &Table, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result<()> {
+    if let Some((last, count)) = extent(table, style.check)? {
+        let is_sparse = style.ratio > 0 && last > style.safe && last > style.ratio.saturating_mul(count);
+        if !is_sparse {
+            for place in 1..=last {
+                out.push(if place == 1 { b'[' } else { b',' });
+                write(&table.raw_get(place)?, depth, style, out)?;
+            }
+            out.push(b']');
+            return Ok(());
+        }
+        if !style.converts {
+            return refuse("table: excessively sparse array");
+        }
+    }
+    out.push(b'{');
+    for (index, pair) in table.pairs::<Value, Value>().enumerate() {
+        let (key, value) = pair?;
+        if index > 0 {
+            out.push(b',');
+        }
+        match key {
+            Value::String(text) => write_text(&text.as_bytes(), out),
+            Value::Integer(number) => write_text(number.to_string().as_bytes(), out),
+            Value::Number(number) => write_text(number.to_string().as_bytes(), out),
+            _ => return refuse("table: keys must be numbers or strings"),
+        }
+        out.push(b':');
+        write(&value, depth, style, out)?;
+    }
+    out.push(b'}');
     Ok(())
 }
 
@@ -132,25 +155,69 @@ fn rounded(number: f64, digits: usize) -> f64 {
     format!("{number:.*e}", digits.max(1) - 1).parse().unwrap_or(number)
 }
 
-fn to_lua(lua: &Lua, json: &Json) -> Result<Value> {
-    Ok(match json {
-        Json::Null => Value::NULL,
-        Json::Bool(is) => Value::Boolean(*is),
-        Json::Number(number) => Value::Number(number.as_f64().unwrap_or_default()),
-        Json::String(text) => Value::String(lua.create_string(text)?),
-        Json::Array(items) => {
-            let table = lua.create_table()?;
-            for (index, item) in items.iter().enumerate() {
-                table.raw_set(index + 1, to_lua(lua, item)?)?;
-            }
-            Value::Table(table)
+/// Makes values of Lua while JSON is read.
+struct Builder<'a> {
+    lua: &'a Lua,
+    check: Check,
+    /// Why it gave up, if the text was not the reason.
+    failure: Cell<Option<Error>>,
+}
+
+type Built<E> = std::result::Result<Value, E>;
+
+impl Builder<'_> {
+    fn noted<T, E: de::Error>(&self, result: Result<T>) -> std::result::Result<T, E> {
+        result.map_err(|error| {
+            self.failure.set(Some(error));
+            E::custom("stopped")
+        })
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for &Builder<'_> {
+    type Value = Value;
+    fn deserialize<D: de::Deserializer<'de>>(self, reader: D) -> Built<D::Error> {
+        self.noted((self.check)(0))?;
+        reader.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for &Builder<'_> {
+    type Value = Value;
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a value")
+    }
+    fn visit_unit<E>(self) -> Built<E> {
+        Ok(Value::NULL)
+    }
+    fn visit_bool<E>(self, is: bool) -> Built<E> {
+        Ok(Value::Boolean(is))
+    }
+    fn visit_i64<E>(self, number: i64) -> Built<E> {
+        Ok(Value::Number(number as f64))
+    }
+    fn visit_u64<E>(self, number: u64) -> Built<E> {
+        Ok(Value::Number(number as f64))
+    }
+    fn visit_f64<E>(self, number: f64) -> Built<E> {
+        Ok(Value::Number(number))
+    }
+    fn visit_str<E: de::Error>(self, text: &str) -> Built<E> {
+        self.noted(self.lua.create_string(text)).map(Value::String)
+    }
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Built<A::Error> {
+        let (table, mut place) = (self.noted(self.lua.create_table())?, 0);
+        while let Some(item) = items.next_element_seed(self)? {
+            place += 1;
+            self.noted(table.raw_set(place, item))?;
         }
-        Json::Object(fields) => {
-            let table = lua.create_table()?;
-            for (name, value) in fields {
-                table.raw_set(lua.create_string(name)?, to_lua(lua, value)?)?;
-            }
-            Value::Table(table)
+        Ok(Value::Table(table))
+    }
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Built<A::Error> {
+        let table = self.noted(self.lua.create_table())?;
+        while let Some((name, value)) = fields.next_entry_seed(self, self)? {
+            self.noted(table.raw_set(name, value))?;
         }
-    })
+        Ok(Value::Table(table))
+    }
 }

@@ -29,6 +29,7 @@ const DEPTH_MAX: usize = 100;
 /// Most bytes of what a script returns.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 const LATE: &str = "the script took too long";
+const ANSWER_TOO_LONG: &str = "ERR the answer of the script is too long";
 
 /// What a command has answered to a script, or a script to its client.
 #[derive(Debug, Clone, PartialEq)]
@@ -114,6 +115,14 @@ fn is_late() -> bool {
     ENDS.get().is_some_and(|ends| ends <= Instant::now())
 }
 
+/// For functions of ours that scripts call: fails if the time is over, or if `bytes` are more than a script may have.
+fn within_limits(bytes: usize) -> mlua::Result<()> {
+    if bytes > MEMORY_MAX {
+        return Err(mlua::Error::runtime("not enough memory"));
+    }
+    if is_late() { Err(mlua::Error::runtime(LATE)) } else { Ok(()) }
+}
+
 /// Whether a text is a script, else what is wrong with it.
 pub fn check(script: &Script) -> Result<(), String> {
     let said = with_machine(|machine| match machine.compiled(script)? {
@@ -135,7 +144,9 @@ pub fn run(
     let said = with_machine(|machine| {
         let said = machine.run(script, keys, arguments, call);
         let is_too_large = match &said {
-            Ok(Said::Error(text)) => text.ends_with(b"not enough memory"),
+            Ok(Said::Error(text)) => {
+                text.ends_with(b"not enough memory") || text == ANSWER_TOO_LONG.as_bytes()
+            }
             Ok(_) => false,
             Err(_) => true,
         };
@@ -175,22 +186,19 @@ impl Machine {
         };
         lua.set_hook(HookTriggers::new().every_nth_instruction(LOOK_EVERY), look)?;
         let late = lua.create_function(|_, ()| Ok(is_late()))?;
-        let in_time = || if is_late() { Err(mlua::Error::runtime(LATE)) } else { Ok(()) };
         let search = lua.create_function(search)?;
-        let sha1hex = lua.create_function(move |_, text: LuaString| {
-            in_time()?;
+        let sha1hex = lua.create_function(|_, text: LuaString| {
+            within_limits(0)?;
             Ok(name_of(&text.as_bytes()))
         })?;
         type Settings = (Value, usize, usize, bool, usize, usize);
-        let encode = lua.create_function(move |lua, settings: Settings| {
-            in_time()?;
+        let encode = lua.create_function(|lua, settings: Settings| {
             let (value, depth, digits, converts, ratio, safe) = settings;
-            let style = json::Style { digits, converts, ratio, safe };
+            let style = json::Style { digits, converts, ratio, safe, check: within_limits };
             lua.create_string(json::encode(&value, depth, &style)?)
         })?;
-        let decode = lua.create_function(move |lua, (text, depth): (LuaString, usize)| {
-            in_time()?;
-            json::decode(lua, &text.as_bytes(), depth)
+        let decode = lua.create_function(|lua, (text, depth): (LuaString, usize)| {
+            json::decode(lua, &text.as_bytes(), depth, within_limits)
         })?;
         let glue = lua.load(include_str!("glue.lua")).set_name("=glue");
         let compile = glue.call((late, search, sha1hex, encode, decode, Value::NULL))?;
@@ -234,9 +242,10 @@ impl Machine {
         let (keys, arguments) = (list(keys)?, list(arguments)?);
         let (is_done, value): (bool, Value) = self.lua.scope(|scope| {
             let call = scope.create_function_mut(|lua, words: Variadic<Value>| {
-                if is_late() {
-                    return Err(mlua::Error::runtime(LATE));
-                }
+                // One long text may be given many times.
+                within_limits(
+                    words.iter().filter_map(Value::as_string).map(|text| text.as_bytes().len()).sum(),
+                )?;
                 let said = match words.iter().map(word_of).collect::<Option<Vec<_>>>() {
                     Some(words) if !words.is_empty() => call(&words),
                     _ => Said::Error(
@@ -262,9 +271,7 @@ fn search(
     let from = if from < 0 { from + text.len() as i64 + 1 } else { from };
     let init = usize::try_from(from - 1).unwrap_or(0).min(text.len());
     let is_plain = !matches!(is_plain, Value::Nil | Value::Boolean(false));
-    if is_late() {
-        return Err(mlua::Error::runtime(LATE));
-    }
+    within_limits(0)?;
     let found = match is_plain || asker == 0 && pattern::is_plain(&pattern) {
         true => pattern::find_plain(&text, &pattern, init),
         false => pattern::find(&text, &pattern, init, asker != 2, is_late).map_err(mlua::Error::runtime)?,
@@ -344,7 +351,7 @@ fn answer_of(value: &Value) -> Said {
 /// `room`: how many bytes more the answer may have. A table may name one text many times.
 fn said_by(value: &Value, depth: usize, room: &mut usize) -> Result<Said, &'static str> {
     let size = 16 + if let Value::String(text) = value { text.as_bytes().len() } else { 0 };
-    *room = room.checked_sub(size).ok_or("ERR the answer of the script is too long")?;
+    *room = room.checked_sub(size).filter(|_| !is_late()).ok_or(ANSWER_TOO_LONG)?;
     Ok(match value {
         Value::Boolean(true) => Said::Integer(1),
         Value::Integer(number) => Said::Integer(*number),

@@ -56,6 +56,9 @@ fn values_are_turned_as_in_redis() {
     ] {
         assert_eq!(eval(&format!("return redis.call('x', {number})[2]")), text(said));
     }
+    assert_eq!(eval("local t = {'b', 'c', 'a'} table.sort(t) return table.concat(t)"), text("abc"));
+    let falling = "local t = {1, 3, 2} table.sort(t, function(a, b) return a > b end) return table.concat(t)";
+    assert_eq!(eval(falling), text("321"));
     assert_eq!(eval("return {double = 3.25}"), text("3.25"));
 }
 
@@ -79,6 +82,7 @@ fn errors_end_a_script_unless_it_catches_them() {
     assert_eq!(eval("return redis.pcall('fail').err"), text("CODE no"));
     assert_eq!(eval("local ok, e = pcall(redis.call, 'fail') return e"), text("CODE no"));
     assert_eq!(problem("return redis.error_reply('MINE x')"), "MINE x");
+    assert_eq!(problem("return redis.error_reply('-MINE x')"), "MINE x");
     assert!(problem("return nil + 1").contains("user_script:1"));
     assert!(problem("return return").contains("Error compiling script"));
     assert!(problem("return redis.call({})").contains("must be strings or integers"));
@@ -123,6 +127,11 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
         "return string.find(('a'):rep(40), ('a-'):rep(30) .. 'b')",
         "return string.find(('a'):rep(100000), 'a*a*a*a*b')",
         "return string.gsub(('a'):rep(100000), 'a*a*a*a*b', '')",
+        "local s, t = ('x'):rep(1e6), {} for i = 1, 1e5 do t[i] = s end table.sort(t)",
+        // Small tables that stand for much.
+        "local t = {1} for i = 1, 40 do t = {t, t} end return cjson.encode(t)",
+        "local t = {1} for i = 1, 40 do t = {t, t} end return t",
+        "cjson.encode_sparse_array(false, 0) return cjson.encode({[1e15] = 1})",
     ] {
         let began = Instant::now();
         assert!(problem(text).contains("too long"), "{text}");
@@ -139,6 +148,15 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
             .contains("too long")
     );
     assert!(problem("return ('x'):rep(100000000)").contains("memory"));
+    let many = "local s, t = ('x'):rep(1e6), {} for i = 1, 7000 do t[i] = s end";
+    for text in [
+        format!("{many} return redis.call(unpack(t))"),
+        format!("{many} return cjson.encode(t)"),
+        "return cjson.decode('[' .. ('[],'):rep(3e6) .. '0]')".into(),
+    ] {
+        let said = problem(&text);
+        assert!(said.contains("memory") || said.contains("too long"), "{text}: {said}");
+    }
     problem("local t = {} while true do t[#t + 1] = ('x'):rep(10000) .. #t end");
     assert_eq!(eval("return 1"), Said::Integer(1));
 }
