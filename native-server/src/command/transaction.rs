@@ -127,11 +127,13 @@ pub fn plan(
         Verb::Multi => session.queue = Some(Queue::default()),
         Verb::Exec => return exec(session, node),
         Verb::Discard => {
-            session.watched = None;
             session.queue.take().ok_or_else(|| wrong("DISCARD without MULTI"))?;
+            session.watched = None;
         }
         Verb::Watch if session.queue.is_some() => return Err(wrong("WATCH inside MULTI is not allowed")),
         Verb::Watch => return watch(args, session, node),
+        // A queued UNWATCH comes too late: EXEC judges the watch first, and ends it anyway.
+        _ if session.queue.is_some() => {}
         _ => session.watched = None,
     }
     out.ok();
@@ -153,8 +155,8 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
 }
 
 fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
-    let watched = session.watched.take();
     let queue = session.queue.take().ok_or_else(|| wrong("EXEC without MULTI"))?;
+    let watched = session.watched.take();
     if queue.is_broken {
         return Err(abort("one of its commands was refused"));
     }
@@ -169,9 +171,9 @@ fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
     });
     let first = asked.next().flatten().cloned();
     let key = first.filter(|first| strong::is_strong(session, node) && asked.all(|key| key == Some(first)));
-    // Without commands it is still told whether the key has changed.
-    let key = key
-        .or_else(|| watched.as_ref().filter(|_| queue.steps.is_empty()).map(|watched| watched.key.clone()));
+    // Without commands about keys it is still told whether the key has changed.
+    let is_keyless = queue.steps.iter().all(|step| matches!(step, Step::Said(_)));
+    let key = key.or_else(|| watched.as_ref().filter(|_| is_keyless).map(|watched| watched.key.clone()));
     if let Some(watched) = &watched
         && key.as_ref() != Some(&watched.key)
     {

@@ -277,6 +277,12 @@ fn a_transaction_depends_on_the_key_that_it_watches() {
     let replies = all(&["WATCH n", "MULTI", "SET m 1", "EXEC", "EXISTS m n"]);
     assert!(replies[3].error().starts_with("EXECABORT"), "{replies:?}");
     assert_eq!(replies[4], Reply::Integer(1));
+    // None of these ends the watch.
+    for middle in [&["MULTI", "UNWATCH"][..], &["EXEC", "MULTI"], &["DISCARD", "MULTI"]] {
+        let replies = all(&[&["WATCH n", "SET n 1"], middle, &["INCR n", "EXEC", "GET n"]].concat());
+        assert_eq!(replies[5..], [Reply::Null, Reply::bulk("1")], "{middle:?}");
+    }
+    assert_eq!(all(&["WATCH n", "MULTI", "PING", "EXEC"])[3].items(), [Reply::Simple("PONG".into())]);
 
     // Several keys: each command by itself.
     let replies = all(&["MULTI", "MSET a 1 b 2", "INCR a", "MGET a b", "PING", "EXEC"]);
