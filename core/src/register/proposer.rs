@@ -35,6 +35,8 @@ pub struct Proposer<V> {
     /// No attempt before this.
     not_before: Micros,
     conflicts: u32,
+    /// How much longer than usual its questions and their answers take.
+    way: Micros,
 }
 
 /// The promise of a majority of these voters to take no smaller ballot.
@@ -77,11 +79,26 @@ impl<V: Clone> Proposer<V> {
     pub fn new(mut random: Random, pause: Micros) -> Proposer<V> {
         let nonce = random.next_u64();
         let (not_before, conflicts) = (Micros(0), 0);
-        Proposer { random, nonce, round: 0, pause, held: None, attempt: None, not_before, conflicts }
+        Proposer {
+            random,
+            nonce,
+            round: 0,
+            pause,
+            held: None,
+            attempt: None,
+            not_before,
+            conflicts,
+            way: Micros(0),
+        }
     }
     /// The same with a nonce of the caller's, who may then tell what proposers of this life had accepted.
     pub fn with_nonce(self, nonce: u64) -> Proposer<V> {
         Proposer { nonce, ..self }
+    }
+    /// The value is so large that it takes this much longer to send and to store. A question that is repeated sooner is only in
+    /// its own way.
+    pub fn allow_for(&mut self, way: Micros) {
+        self.way = way;
     }
     /// Whether an attempt is under way.
     pub fn is_busy(&self) -> bool {
@@ -113,7 +130,7 @@ impl<V: Clone> Proposer<V> {
         self.round += 1;
         self.held = None;
         let ballot = Ballot { round: self.round, member: me.0, nonce: self.nonce };
-        self.attempt.insert(Attempt::new(now, ballot, 0, voters, None)).questions()
+        self.attempt.insert(Attempt::new(now + self.way, ballot, 0, voters, None)).questions()
     }
     /// Takes over the promises of these voters from a proposer of this life, whose last proposal under them was this one.
     pub fn resume(&mut self, ballot: Ballot, step: u32, voters: Electorate) {
@@ -128,7 +145,7 @@ impl<V: Clone> Proposer<V> {
     /// nothing if none are.
     pub fn go_on(&mut self, now: Micros, value: V) -> impl Iterator<Item = (MemberId, Question<V>)> {
         if let Some(Promised { ballot, voters, step }) = self.held.take() {
-            self.attempt = Some(Attempt::new(now, ballot, step + 1, voters, Some(value)));
+            self.attempt = Some(Attempt::new(now + self.way, ballot, step + 1, voters, Some(value)));
         }
         self.attempt.iter().flat_map(Attempt::questions)
     }
@@ -143,7 +160,8 @@ impl<V: Clone> Proposer<V> {
         }
         if let Some(attempt) = &mut self.attempt {
             attempt.value = value;
-            attempt.resend_at = now + RESEND;
+            attempt.deadline = attempt.deadline + self.way;
+            attempt.resend_at = now + self.way + RESEND;
         }
         self.attempt.iter().flat_map(Attempt::questions)
     }
@@ -207,7 +225,7 @@ impl<V: Clone> Proposer<V> {
         }
         let mut due = self.attempt.as_mut().filter(|attempt| attempt.resend_at <= now);
         if let Some(attempt) = &mut due {
-            attempt.resend_at = now + RESEND;
+            attempt.resend_at = now + self.way + RESEND;
         }
         due.map(|attempt| &*attempt).into_iter().flat_map(Attempt::questions)
     }
@@ -218,9 +236,9 @@ impl<V: Clone> Proposer<V> {
 }
 
 impl<V: Clone> Attempt<V> {
-    fn new(now: Micros, ballot: Ballot, step: u32, voters: Electorate, value: Option<V>) -> Attempt<V> {
+    fn new(sent_at: Micros, ballot: Ballot, step: u32, voters: Electorate, value: Option<V>) -> Attempt<V> {
         let (promises, accepted) = (SmallVec::new(), SmallVec::new());
-        let (resend_at, deadline) = (now + RESEND, now + ATTEMPT);
+        let (resend_at, deadline) = (sent_at + RESEND, sent_at + ATTEMPT);
         Attempt { ballot, step, voters, promises, value, accepted, resend_at, deadline }
     }
     fn has_asked(&self, voter: MemberId, ballot: Ballot) -> bool {

@@ -162,3 +162,13 @@ fn an_answer_that_does_not_wait_for_the_disk_loses_increments() {
         assert!((0..3_000).any(|seed| run(seed, heeded).1), "no harm done when only {heeded:?} is heeded");
     }
 }
+
+#[test]
+fn a_large_value_is_not_sent_again_while_it_is_on_its_way() {
+    let mut proposer = Proposer::new(Random::new(1), Micros::from_millis(5));
+    proposer.resume(Ballot::default(), 0, Electorate::new((0..3).map(MemberId)));
+    proposer.allow_for(Micros::from_millis(1_600));
+    assert_eq!(proposer.go_on(Micros(0), 7).count(), 3);
+    assert_eq!(proposer.tick(Micros::from_millis(1_600)).count(), 0);
+    assert_eq!(proposer.tick(Micros::from_millis(1_800)).count(), 3);
+}

@@ -8,7 +8,7 @@ use crate::data::client::Client;
 use crate::data::put::Asker;
 use crate::data::shard::{Running, Shard};
 use crate::data::stored::cell_of;
-use crate::data::timers::Timer;
+use crate::data::timers::{Timer, way_of};
 use crate::data::{ReadReply, Refusal, Reply};
 use crate::message::{Ballot, DataMessage, Look, Looked, OpId, RefusedWhy, StrongMessage};
 use crate::quorum::Electorate;
@@ -128,10 +128,16 @@ impl Shard {
         let Some(Running::Look(op)) = self.ops.get(&id) else { return };
         let silent: Members =
             op.asked.iter().copied().filter(|asked| op.seen.iter().all(|(seen, _)| seen != asked)).collect();
+        // A vote would write the value again, and make owners that are busy with it slower still.
+        let is_large = op.seen.iter().any(|(_, looked)| way_of(looked.content.as_ref()) > Micros(0));
         for member in silent {
             self.peers.missed(member, self.now.mono);
         }
-        if self.has_unasked(id) { self.look_at(id, true) } else { self.look_by_vote(id) }
+        if self.has_unasked(id) {
+            self.look_at(id, true);
+        } else if !is_large {
+            self.look_by_vote(id);
+        }
     }
     /// Whether an owner can be asked that was not.
     fn has_unasked(&self, id: OpId) -> bool {

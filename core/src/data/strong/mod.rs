@@ -58,7 +58,7 @@ pub(super) struct Strong {
     pub nonce: u64,
     /// Promises for ballots up to here count no more: owners have changed since, or this node failed to vote.
     pub forgotten: Hlc,
-    /// When another proposer last had a large content accepted here, by engine key.
+    /// By when the large content that another proposer last sent here is stored, by engine key.
     pub heard: BTreeMap<Bytes, Micros>,
 }
 

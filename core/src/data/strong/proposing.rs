@@ -11,7 +11,7 @@ use crate::data::access::Then;
 use crate::data::key_map::KeyMap;
 use crate::data::put::Asker;
 use crate::data::shard::{Running, Shard};
-use crate::data::timers::Timer;
+use crate::data::timers::{Timer, way_of};
 use crate::message::{
     Answer, Ballot, Change, ChangeAnswer, DataMessage, OpId, Question, RefusedWhy, StrongMessage, Vote,
 };
@@ -209,11 +209,13 @@ impl Shard {
     /// The own record of the key is known. If the last ballot in it is one of this life's, and nothing newer was promised, the
     /// promises for it still hold: one round is enough.
     pub(in crate::data) fn resume_proposing(&mut self, cell_key: &Bytes, value: Option<Bytes>) {
+        let way = way_of(value.as_ref());
         let found = self.own_promise(cell_key, value);
         let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
         if core::mem::replace(&mut proposal.own, Own::Seen) != Own::Awaited {
             return; // Read for a proposal that has been given up.
         }
+        proposal.proposer.allow_for(way);
         if let Some((ballot, step, content, voters)) = found {
             proposal.content = content;
             proposal.proposer.resume(ballot, step, voters);
@@ -254,7 +256,9 @@ impl Shard {
             let outcomes = proposal.content.apply(Request { actor, stamp, updates }, wall_ms, bytes_max);
             proposal.proposed.push((asked, outcomes));
         }
-        proposal.content.to_bytes()
+        let content = proposal.content.to_bytes();
+        proposal.proposer.allow_for(way_of(Some(&content)));
+        content
     }
     /// All that waits begins to be voted on.
     fn trace_proposal(&mut self, cell_key: &Bytes) {

@@ -6,6 +6,7 @@ use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, PartitionId, check
 use crate::data::access::{Ack, Then};
 use crate::data::replica::refusal_of;
 use crate::data::shard::Shard;
+use crate::data::timers::way_of;
 use crate::data::waits::{Until, Waiter};
 use crate::lsm::Ticket;
 use crate::message::{
@@ -68,10 +69,11 @@ impl Shard {
         let Vote { op, since, keyspace, key, question } = vote;
         match self.judged(from, partition, since, keyspace, &key) {
             Ok(cell_key) => {
-                let is_large =
-                    matches!(&question, Question::Accept(proposal) if proposal.value.len() > LARGE);
-                if is_large && from != self.me() {
-                    self.strong.heard.insert(cell_key.clone(), self.now.mono);
+                if let Question::Accept(Proposal { value, .. }) = &question
+                    && value.len() > LARGE
+                    && from != self.me()
+                {
+                    self.strong.heard.insert(cell_key.clone(), self.now.mono + way_of(Some(value)));
                 }
                 self.access(cell_key, Then::Vote { to: from, partition, op, since, question });
             }
