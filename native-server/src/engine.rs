@@ -383,7 +383,7 @@ impl Inner {
             }
         };
         if done.kind() == JobKind::Remove {
-            self.readers.close_files();
+            self.readers.close_removed();
         }
         let mut state = lock(&self.state);
         state.running_jobs -= 1;
@@ -404,6 +404,7 @@ impl Inner {
             if state.db.is_stalled() {
                 state.db.retry();
             }
+            disk.close_removed();
             let waited = self.due.wait_timeout(state, RETRY_EVERY);
             state = waited.unwrap_or_else(PoisonError::into_inner).0;
         }

@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 /// A level of this many runs is due.
 pub(super) const RUN_COUNT_MAX: usize = 8;
-/// Most runs merged at once.
+/// Most runs merged at once, unless much is deleted.
 const INPUT_RUN_COUNT_MAX: usize = 8;
 /// The last level is at most this many times as large as the level above it; beyond, a level is put in between.
 const SIZE_RATIO: u64 = 8;
@@ -137,7 +137,9 @@ pub(super) fn pick(version: &Version, options: &Options) -> Option<Plan> {
         return None;
     }
     let runs = version.level(level);
-    let oldest = &runs[runs.len() - runs.len().min(INPUT_RUN_COUNT_MAX)..];
+    // Deletions are in the newest runs. Without them a merge would copy what is deleted, and a full disk has no room for that.
+    let count = if version.is_wasteful { runs.len() } else { runs.len().min(INPUT_RUN_COUNT_MAX) };
+    let oldest = &runs[runs.len() - count..];
     if level + 1 < depth { Some(merge_down(level, oldest)) } else { sweep(version, level, oldest, options) }
 }
 

@@ -80,16 +80,21 @@ impl FileStorage {
     pub fn directory(&self) -> &Path {
         &self.directory
     }
+    /// Closes its files if any clone has removed one: a removed file keeps its space while it is open. Every access does this, so
+    /// call it now and then on a clone that may stay idle.
+    pub fn close_removed(&self) {
+        let changed = self.names_changed.load(Ordering::Acquire);
+        if self.names_seen.replace(changed) != changed {
+            self.open.borrow_mut().clear();
+        }
+    }
 
     fn path(&self, file: FileId) -> PathBuf {
         self.directory.join(file.to_string())
     }
     fn file(&self, file: FileId) -> Result<Arc<File>, StorageError> {
+        self.close_removed();
         let mut open = self.open.borrow_mut();
-        let changed = self.names_changed.load(Ordering::Acquire);
-        if self.names_seen.replace(changed) != changed {
-            open.clear();
-        }
         if let Some(at) = open.iter().rposition(|(id, _)| *id == file) {
             let last = open.len() - 1;
             if at + 16 < last {
@@ -127,6 +132,7 @@ impl FileStorage {
     }
     fn on_names_changed(&self) {
         self.names_changed.fetch_add(1, Ordering::AcqRel);
+        self.close_removed();
     }
 }
 

@@ -35,6 +35,9 @@ pub struct Local {
     /// Its disk has returned damaged data, and it was not refilled since.
     #[serde(default)]
     pub damaged: bool,
+    /// Why it takes no writes, if it takes none.
+    #[serde(default)]
+    refusing: Option<String>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -76,6 +79,8 @@ struct Node {
     /// Who takes its place as soon as it has joined.
     successor: String,
     answers: bool,
+    /// Why it takes no writes, if it takes none.
+    refusing: Option<String>,
     hints: Option<u64>,
     keys: Option<u64>,
     /// What its data takes, in memory and in tables.
@@ -140,6 +145,7 @@ pub async fn local(admin: &Admin) -> Local {
         uncollected_seconds: 0,
         topology_format: Topology::FORMAT_LATEST.0,
         damaged: admin.shared.is_damaged.load(Ordering::Relaxed),
+        refusing: None,
         roots: BTreeMap::new(),
     };
     for snapshot in admin.snapshots().await {
@@ -147,6 +153,7 @@ pub async fn local(admin: &Admin) -> Local {
         local.keys += snapshot.counters.keys;
         local.tombstones += snapshot.counters.tombstones;
         let engine = &snapshot.engine;
+        local.refusing = local.refusing.or_else(|| engine.refusing.clone());
         let bytes = engine.memtable_bytes + engine.table_bytes.iter().sum::<u64>();
         local.bytes = local.bytes.map(|sum| sum + bytes);
         local.uncollected_seconds = local.uncollected_seconds.max(snapshot.counters.uncollected_seconds);
@@ -190,6 +197,7 @@ async fn cluster(admin: &Admin, view: &View, own: Local) -> Cluster {
             zone: member.zone.clone(),
             successor: member.successor.clone(),
             answers: answer.is_some(),
+            refusing: answer.and_then(|local| local.refusing.clone()),
             hints: answer.map(|local| local.hints),
             keys: answer.map(|local| local.keys),
             bytes: answer.and_then(|local| local.bytes),

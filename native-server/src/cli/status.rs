@@ -116,6 +116,8 @@ pub struct Node {
     #[serde(default)]
     pub bytes: Option<u64>,
     answers: bool,
+    #[serde(default)]
+    refusing: Option<String>,
     hints: Option<u64>,
     keys: Option<u64>,
     #[serde(default)]
@@ -239,6 +241,13 @@ fn table(status: &Status) -> String {
         };
     }
     for node in &status.nodes {
+        if let Some(why) = &node.refusing {
+            let _ = writeln!(
+                text,
+                "{} takes no writes, which holds up moves and the removal of dead data: {why}",
+                node.name
+            );
+        }
         if let Some(ahead) = node.clock_ahead_ms.filter(|ahead| ahead.unsigned_abs() >= CLOCKS_APART_MS) {
             let way = if ahead > 0 { "ahead of" } else { "behind" };
             let seconds = ahead.unsigned_abs() as f64 / 1_000.0;

@@ -32,12 +32,9 @@ impl Readers {
             disks: std::array::from_fn(|_| Shard(Mutex::new(disk.clone()))),
         }
     }
-    /// Closes all files. Those that were removed keep their space while a thread that reads no more has them open.
-    pub(super) fn close_files(&self) {
-        for disk in &self.disks {
-            let mut disk = lock(&disk.0);
-            *disk = disk.clone();
-        }
+    /// Frees the space of removed files that a thread which reads no more has open.
+    pub(super) fn close_removed(&self) {
+        self.disks.iter().for_each(|disk| lock(&disk.0).close_removed());
     }
     /// The open files of this thread.
     pub(super) fn disk(&self) -> MutexGuard<'_, Disk> {

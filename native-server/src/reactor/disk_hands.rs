@@ -20,6 +20,8 @@ const JOB_CACHE_BYTES: u64 = 1 << 20;
 enum SyncWork {
     Write(LogWrite),
     Sync(LogSync),
+    /// A job has ended, and may have removed log segments that this thread has open.
+    CloseRemoved,
 }
 
 /// The threads that wait for a shard's disk, so that its driver never does: one syncs, one runs flushes and
@@ -34,6 +36,7 @@ pub struct IdleHands {
     shard: usize,
     disk: Disk,
     syncs: Receiver<SyncWork>,
+    sync_in: Sender<SyncWork>,
     jobs: Receiver<(u64, Job)>,
 }
 
@@ -41,7 +44,7 @@ impl DiskHands {
     /// Hands for the shard of that index.
     pub fn new(shard: usize, disk: Disk) -> (DiskHands, IdleHands) {
         let ((sync_in, syncs), (job_in, jobs)) = (channel(), channel());
-        (DiskHands { syncs: sync_in, jobs: job_in }, IdleHands { shard, disk, syncs, jobs })
+        (DiskHands { syncs: sync_in.clone(), jobs: job_in }, IdleHands { shard, disk, syncs, sync_in, jobs })
     }
     /// Writes and syncs elsewhere. A thread that is gone answers nothing, and the node is stopping then.
     pub fn write(&self, write: LogWrite) {
@@ -60,12 +63,12 @@ impl DiskHands {
 impl IdleHands {
     /// Starts the threads. They end when the node is dropped.
     pub fn start(self, shared: Weak<Shared>) -> std::io::Result<[JoinHandle<()>; 2]> {
-        let IdleHands { shard, disk, syncs, jobs } = self;
+        let IdleHands { shard, disk, syncs, sync_in, jobs } = self;
         let named = |name: &str| std::thread::Builder::new().name(format!("{name}-{shard}"));
         let (sync_disk, sync_shared) = (disk.clone(), shared.clone());
         Ok([
             named("sync").spawn(move || sync_loop(shard, sync_disk, &syncs, &sync_shared))?,
-            named("job").spawn(move || job_loop(shard, disk, &jobs, &shared))?,
+            named("job").spawn(move || job_loop(shard, disk, &jobs, &sync_in, &shared))?,
         ])
     }
 }
@@ -85,6 +88,10 @@ fn sync_loop(shard: usize, mut disk: Disk, works: &Receiver<SyncWork>, shared: &
         let done = match work {
             SyncWork::Write(write) => Input::Log(write.run(&mut disk)),
             SyncWork::Sync(sync) => Input::LogSync(sync.run(&mut disk)),
+            SyncWork::CloseRemoved => {
+                disk.close_removed();
+                continue;
+            }
         };
         if let Some(shared) = shared.upgrade() {
             shared.sync_times.add(start.elapsed());
@@ -95,7 +102,13 @@ fn sync_loop(shard: usize, mut disk: Disk, works: &Receiver<SyncWork>, shared: &
     }
 }
 
-fn job_loop(shard: usize, mut disk: Disk, works: &Receiver<(u64, Job)>, shared: &Weak<Shared>) {
+fn job_loop(
+    shard: usize,
+    mut disk: Disk,
+    works: &Receiver<(u64, Job)>,
+    syncs: &Sender<SyncWork>,
+    shared: &Weak<Shared>,
+) {
     let mut cache = BlockCache::new(JOB_CACHE_BYTES);
     let mut running: VecDeque<(u64, Job)> = VecDeque::new();
     loop {
@@ -115,6 +128,7 @@ fn job_loop(shard: usize, mut disk: Disk, works: &Receiver<(u64, Job)>, shared: 
         match job.step(&mut disk, &mut cache, SLICE_BYTES) {
             None => running.push_back((id, job)),
             Some(done) => {
+                let _ = syncs.send(SyncWork::CloseRemoved);
                 if !hand_back(shared, shard, Input::Work { id, done: WorkDone::Job(done) }) {
                     return;
                 }

@@ -1,6 +1,6 @@
-//! A disk without space: a small tmpfs, which takes root to mount.
+//! Space on the disk: a small tmpfs that runs full, which takes root to mount, and space that has to come back.
 
-use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::node::{Node, PATIENCE, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::{until, until_true};
@@ -88,6 +88,11 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         assert!(found == Reply::Bulk(value(index)), "k{index} while the disk is full");
     }
     assert_eq!(kvorum_tests::http::get(node.admin, "/livez").unwrap().status, 200);
+    until(PATIENCE, "status names the node", || {
+        let said = kvorum(&["status", "--admin", &node.admin.to_string()]).stdout;
+        let said = String::from_utf8_lossy(&said).into_owned();
+        if said.contains("n1 takes no writes") { Ok(()) } else { Err(said) }
+    });
     std::fs::remove_file(&ballast).unwrap();
     let (_, took) = until(PATIENCE, "writes go on once there is space", || {
         match client.ask_bytes(&[b"SET", format!("k{acked}").as_bytes(), &value(acked)]).unwrap() {
@@ -108,4 +113,26 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         let found = client.ask(&["GET", &format!("k{index}")]).unwrap();
         assert!(found == Reply::Bulk(value(index)), "k{index} after a restart");
     }
+}
+
+#[test]
+fn a_quiet_node_keeps_no_removed_file_open() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = Node::new(dir.path(), "n1", &["--memory", "8M", "--partitions", "64"]);
+    node.spawn(&["--bootstrap"]);
+    node.wait_ready();
+    let mut client = node.client();
+    for index in 0..1_500 {
+        until_true(PATIENCE, "it takes the write", || {
+            client.ask_bytes(&[b"SET", format!("k{index}").as_bytes(), &[7; 10_000]]).unwrap() == Reply::ok()
+        });
+    }
+    until_true(PATIENCE, "tables were merged", || node.metric("kvorum_lsm_compactions_total") > 0.0);
+    // Removals follow a compaction.
+    std::thread::sleep(std::time::Duration::from_millis(500));
+    until(PATIENCE, "all removed files are closed", || {
+        let open = std::fs::read_dir(format!("/proc/{}/fd", node.pid())).unwrap();
+        let mut names = open.filter_map(|fd| Some(fd.ok()?.path().read_link().ok()?.display().to_string()));
+        names.find(|name| name.ends_with("(deleted)")).map_or(Ok(()), Err)
+    });
 }

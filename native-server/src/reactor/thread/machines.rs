@@ -221,6 +221,7 @@ impl DataThread {
         }
         if driver.published_at + PUBLISH_EVERY <= now.mono {
             driver.published_at = now.mono;
+            driver.disk.close_removed();
             let counters = driver.shard.gauged();
             let refusing = driver.shard.refuses_writes();
             driver.notices.crowded(now.mono, counters.crowded_puts);
