@@ -838,12 +838,14 @@ fn events_flow_while_somebody_listens() {
 fn garbage_on_the_peer_port_is_refused_and_the_node_stays_up() {
     let dir = tempfile::tempdir().unwrap();
     let node = Node::start(dir.path(), ONE);
-    for garbage in [b"GET / HTTP/1.1\r\n\r\n".as_slice(), &[0xff; 100], &[0; 64]] {
+    for garbage in [b"GET / HTTP/1.1\r\n\r\n".as_slice(), &[0xff; 100], &[0; 64], &[]] {
         let mut socket = TcpStream::connect(&node.peers).unwrap();
         socket.write_all(garbage).unwrap();
         let mut answer = Vec::new();
         // It is closed, with or without a word.
-        let _ = socket.read_to_end(&mut answer);
+        socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        let end = socket.read_to_end(&mut answer);
+        assert!(!end.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock), "{garbage:?}");
     }
     assert_eq!(node.connect().ask("PING"), "+PONG");
 }

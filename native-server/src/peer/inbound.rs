@@ -9,6 +9,7 @@ use kvorum_core::base::MemberId;
 use kvorum_core::message::{Frame, Hello, PeerMessage, frame_bytes, split_frame};
 use kvorum_core::ring::View;
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 /// Bytes read from one peer in one turn; the rest waits for the next.
 const TURN_BYTES: usize = 1 << 20;
@@ -23,6 +24,7 @@ pub struct Inbound {
     hello: Option<Hello>,
     sender: Sender,
     judged_at: u64,
+    since: Instant,
 }
 
 /// One message of a peer.
@@ -40,7 +42,12 @@ pub struct Received {
 impl Inbound {
     /// A peer that has just connected.
     pub fn new(stream: Stream, address: SocketAddr) -> Inbound {
-        Inbound { stream, address, input: Vec::new(), hello: None, sender: Sender::Stranger, judged_at: 0 }
+        let (input, since) = (Vec::new(), Instant::now());
+        Inbound { stream, address, input, hello: None, sender: Sender::Stranger, judged_at: 0, since }
+    }
+    /// Whether it has not said hello for so long. A node does so at once.
+    pub fn is_silent_for(&self, time: Duration) -> bool {
+        self.hello.is_none() && self.since.elapsed() >= time
     }
     /// Its name, once it has said it.
     pub fn name(&self) -> &str {

@@ -17,10 +17,14 @@ const STRANGER_TIME_MAX: Duration = Duration::from_secs(3);
 const STRANGERS_EVERY: Micros = Micros::from_secs(1);
 
 impl DataThread {
-    /// Closes clients that have not logged in while no place is free, so that they cannot lock the users out.
+    /// Closes clients that have not logged in while no place is free, so that they cannot lock the users out. Silent
+    /// connections to the peer port are always closed, because no limit counts them.
     #[cold]
     pub(super) fn close_strangers(&mut self, shared: &Shared, now: Now) {
         self.strangers_due = now.mono + STRANGERS_EVERY;
+        for inbound in &mut self.inbounds {
+            inbound.take_if(|inbound| inbound.is_silent_for(STRANGER_TIME_MAX));
+        }
         if shared.connection_count.load(Ordering::Relaxed)
             < shared.settings.tuning.get().connections_max as usize
         {
