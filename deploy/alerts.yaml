@@ -57,6 +57,13 @@ groups:
           summary: "The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value }} s"
           description: Keys expire too early or too late. Synchronize the clocks; no restart is needed.
 
+      - alert: KvorumCertificateExpires
+        expr: kvorum_certificate_left_seconds < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Make a new one with kvorum cert node, and send the node SIGHUP.
+
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_wal_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 10m

@@ -13,13 +13,14 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
-    ClientConfig, ClientConnection, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
-    ServerConfig, ServerConnection, SignatureScheme,
+    CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, DistinguishedName, Error,
+    RootCertStore, ServerConfig, ServerConnection, SignatureScheme,
 };
 use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
 
 /// What every node's certificate is valid for, beside the names of its machine.
 pub const NODE_NAME: &str = "node.kvorum";
@@ -53,6 +54,8 @@ struct Parts {
     nodes: Arc<ServerConfig>,
     /// Nodes that this one connects to.
     calls: Arc<ClientConfig>,
+    /// When the node's certificate expires.
+    expires_at: Option<UnixTime>,
 }
 
 impl Certificates {
@@ -72,6 +75,11 @@ impl Certificates {
     /// Whether connections are encrypted.
     pub fn is_on(&self) -> bool {
         self.0.is_some()
+    }
+    /// Seconds until the node's certificate expires, negative after that; `None` if it has none.
+    pub fn seconds_left(&self) -> Option<i64> {
+        let expires_at = self.0.as_ref()?.parts.read().unwrap_or_else(PoisonError::into_inner).expires_at?;
+        Some(expires_at.as_secs() as i64 - UnixTime::now().as_secs() as i64)
     }
     fn begin(
         &self,
@@ -139,6 +147,14 @@ impl Parts {
             Error::InvalidCertificate(why) => failed(NODE_FILE, &format!("no node would take it: {why}")),
             other => failed(NODE_FILE, &other),
         })?;
+        // rustls tells the end of a certificate only when it refuses it for that.
+        let never = UnixTime::since_unix_epoch(Duration::MAX);
+        let expires_at = match verifier.verify_client_cert(&chain[0], &chain[1..], never) {
+            Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
+                Some(not_after)
+            }
+            _ => None,
+        };
         let server =
             || ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let unusable = |why: Error| failed(NODE_KEY_FILE, &why);
@@ -155,6 +171,7 @@ impl Parts {
             ),
             nodes: Arc::new(nodes.with_single_cert(chain.clone(), key.clone_key()).map_err(unusable)?),
             calls: Arc::new(calls.with_client_auth_cert(chain, key).map_err(unusable)?),
+            expires_at,
         })
     }
 }

@@ -76,6 +76,8 @@ fn process_lines(admin: &Admin, text: &mut Text) {
     text.one("process_max_fds", "gauge", "Most open file descriptors.", &process::open_files_max());
     let lost = crate::log::lines_lost();
     text.one("kvorum_log_lines_lost_total", "counter", "Lines of the log that nobody took.", &lost);
+    let left = settings.certificates.seconds_left().map_or("+Inf".into(), |seconds| seconds.to_string());
+    text.one("kvorum_certificate_left_seconds", "gauge", "Until the node's certificate expires.", &left);
     text.one("kvorum_uptime_seconds", "gauge", "Since the start.", &settings.since.elapsed().as_secs());
 }
 

@@ -237,6 +237,16 @@ mod tests {
     }
 
     #[test]
+    fn a_node_knows_when_its_certificate_expires() {
+        let folder = tempfile::tempdir().unwrap();
+        make_ca(folder.path()).unwrap();
+        node(folder.path(), folder.path(), "n1").unwrap();
+        let left = Certificates::read(Some(folder.path()), false).unwrap().seconds_left();
+        assert_eq!(left.map(|seconds| (seconds + 1_800) / 3_600), Some(24));
+        assert_eq!(Certificates::default().seconds_left(), None);
+    }
+
+    #[test]
     fn two_nodes_read_all_that_was_sent_before_they_wait_for_an_event() {
         let folder = tempfile::tempdir().unwrap();
         make_ca(folder.path()).unwrap();

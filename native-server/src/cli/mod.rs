@@ -123,6 +123,8 @@ struct AdminOptions {
         value_name = "URL",
         default_value = ADMIN,
         env = "KVORUM_ADMIN",
+        // An address may have a password in it.
+        hide_env_values = true,
         value_parser = admin_url
     )]
     admin: String,

@@ -10,6 +10,7 @@ use kvorum_core::data::KeyCount;
 use kvorum_core::message::Protocols;
 use kvorum_core::ring::View;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -22,6 +23,8 @@ pub struct NodeSettings {
     pub store: u64,
     /// Where clients are told to reach it: host:port.
     pub listen: String,
+    /// What `--listen-plain` is bound to.
+    pub listen_plain: Option<SocketAddr>,
     /// Where its admin HTTP is told to be.
     pub admin: String,
     /// Other names of the admin port, as a proxy in front of it has: a host, or host:port.

@@ -5,8 +5,9 @@ use crate::disk::Disk;
 use kvorum_core::base::{Format, ShardIndex, TooNew};
 use kvorum_core::lsm::{Db, Error as EngineError};
 use rustix::fs::{FlockOperation, flock};
-use std::fs::{File, OpenOptions, create_dir_all, rename};
+use std::fs::{DirBuilder, File, OpenOptions, create_dir_all, rename};
 use std::io::{ErrorKind, Write};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 /// The folder of a node.
@@ -84,7 +85,10 @@ fn parse(bytes: &[u8]) -> Result<(Format, u64, u8, bool), String> {
 impl DataDir {
     /// Opens a data dir and locks it; makes it with `shard_count` shards if there is none. `Err` says what to do.
     pub fn open(root: &Path, shard_count: u8, entropy: u64) -> Result<DataDir, String> {
-        create_dir_all(root).map_err(|error| said("cannot make", root, &error))?;
+        // It will hold password hashes and the members' secret. A folder that is there keeps its rights.
+        let made = root.parent().map_or(Ok(()), create_dir_all);
+        let made = made.and_then(|()| DirBuilder::new().recursive(true).mode(0o700).create(root));
+        made.map_err(|error| said("cannot make", root, &error))?;
         let lock = lock(root)?;
         if root.join(RESTORING).exists() {
             return Err(format!(
@@ -275,6 +279,15 @@ mod tests {
         drop(again);
         let again = DataDir::open(dir.path(), 4, 9).unwrap();
         assert_eq!((again.store, again.shard_count, again.was_whole), (7, 2, true));
+    }
+
+    #[test]
+    fn only_its_owner_can_read_a_new_data_dir() {
+        use std::os::unix::fs::PermissionsExt;
+        let dir = tempfile::tempdir().unwrap();
+        let root = dir.path().join("nodes/n1");
+        DataDir::open(&root, 1, 7).unwrap();
+        assert_eq!(root.metadata().unwrap().permissions().mode() & 0o777, 0o700);
     }
 
     #[test]

@@ -326,6 +326,7 @@ mod tests {
             listen: address.to_string(),
             admin: address.to_string(),
             admin_names: Vec::new(),
+            listen_plain: None,
             peer: address.to_string(),
             data_dir: "d".into(),
             shard_count: 1,

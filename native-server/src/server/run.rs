@@ -277,6 +277,7 @@ fn settings(
         name: options.name.clone(),
         store: 0,
         listen: told(&sockets.clients, &options.listen, advertised.and_then(|advertised| advertised.port)),
+        listen_plain: sockets.plain.as_ref().and_then(|plain| plain.local_addr().ok()),
         admin: told(&sockets.admin, &options.admin, None),
         admin_names: options.admin_name.clone(),
         peer: told(&sockets.peers, &options.peer, None),
@@ -556,7 +557,9 @@ fn watch_signals(
                     .into_iter()
                     .filter_map(Result::err)
                     .collect();
-                failures.iter().for_each(|why| tracing::error!("{why}; what was read before stays in force"));
+                failures.iter().for_each(|why| {
+                    tracing::error!("{why}; this part stays as it was, and the other files were read again")
+                });
                 if failures.is_empty() {
                     tracing::info!(
                         "password, certificates, log level, request time, most connections and the slow log's limits were read again; \

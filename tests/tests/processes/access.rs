@@ -153,6 +153,10 @@ fn an_error_does_not_repeat_the_password_in_an_address() {
     let said =
         complaint(&kvorum(&["status", "--admin", &format!("http://default:s3cret@{}", free_address())]));
     assert!(said.contains("does not answer") && !said.contains("s3cret"), "{said}");
+    let help =
+        Command::new(binary()).args(["status", "-h"]).env("KVORUM_ADMIN", "http://a:s3cret@b").output();
+    let help = String::from_utf8(help.unwrap().stdout).unwrap();
+    assert!(help.contains("KVORUM_ADMIN") && !help.contains("s3cret"), "{help}");
 }
 
 /// The certificates of an authority for one node.
@@ -217,6 +221,11 @@ fn stock_clients_speak_tls_and_strangers_hear_why_not() {
     let mut client = Client::connect(plain.parse().unwrap(), PATIENCE).unwrap();
     assert_eq!(client.ask(&["AUTH", PASSWORD]).unwrap(), Reply::ok());
     assert_eq!(client.ask(&["GET", "cli"]).unwrap(), Reply::bulk("1"));
+    let script = "import sys; from redis.cluster import RedisCluster as C; \
+                  c = C.from_url('redis://' + sys.argv[1], password=sys.argv[2]); \
+                  print(sum(int(c.get(f'pyc:{i}')) for i in range(100)))";
+    let python = root().join(".tools/venv/bin/python");
+    assert_eq!(run(python, &["-c", script, &plain, PASSWORD]).trim(), "4950", "a cluster client stays there");
     assert!(nodes[0].client().ask(&["PING"]).is_err());
     assert!(http::get(nodes[0].admin, "/status").is_err());
 

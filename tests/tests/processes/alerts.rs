@@ -26,6 +26,7 @@ const FAILURES: &[(&str, &str, &str)] = &[
     ("KvorumHistoryConflict", "kvorum_dot_collisions_total", "1+0"),
     ("KvorumHistoryConflict", "kvorum_amnesia_total", "1+0"),
     ("KvorumClocksDiffer", "kvorum_clock_ahead_seconds", "-2+0"),
+    ("KvorumCertificateExpires", "kvorum_certificate_left_seconds", "86400-60"),
     ("KvorumSlowDisk", "kvorum_wal_fsync_duration_seconds_bucket{le=\"+Inf\"", "0+60"),
     ("KvorumHintsPileUp", "kvorum_hint_bytes", "3000000000+0"),
     ("KvorumMoveStalled", "kvorum_ring_moving_partitions", "5+0"),

@@ -8,6 +8,8 @@ use crate::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
 use kvorum_core::ring::{Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
 use std::fmt::Write;
+use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// Consecutive slots with the same live owners, the one to ask first in front.
 struct Range {
@@ -37,6 +39,11 @@ pub fn cluster(
         code: "CLUSTERDOWN",
         message: "not done: this node is no member of a cluster yet".into(),
     })?;
+    let reached = session.info.laddr;
+    let is_plain = node.settings().listen_plain.is_some_and(|plain| {
+        plain.port() == reached.port() && (plain.ip().is_unspecified() || plain.ip() == reached.ip())
+    });
+    let view = if is_plain { &alone_at(view, reached) } else { &**view };
     match (word.as_slice(), args.len()) {
         (b"info", 2) => out.verbatim(&info(view)),
         (b"myid", 2) => out.bulk(node_id(view, view.me).as_bytes()),
@@ -67,6 +74,18 @@ pub fn cluster(
         _ => return Err(unknown_subcommand(spec, args)),
     }
     Ok(())
+}
+
+/// The cluster for a client at `--listen-plain`: this node alone, with all slots. The addresses that members tell each other
+/// need TLS, and any node answers any key.
+fn alone_at(view: &View, address: SocketAddr) -> View {
+    let mut view = view.clone();
+    let topology = Arc::make_mut(&mut view.topology);
+    topology.members.retain(|member| member.id == view.me);
+    let listen = SocketAddr::new(address.ip().to_canonical(), address.port()).to_string();
+    topology.members.iter_mut().for_each(|member| member.listen.clone_from(&listen));
+    topology.partitions.iter_mut().for_each(|partition| partition.owners = [view.me].into_iter().collect());
+    view
 }
 
 /// The bits of a lineage that are random; the others follow from them in clusters founded since ids begin with their member.
