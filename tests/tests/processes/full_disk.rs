@@ -60,6 +60,10 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         let text = other.ask(&["INFO", "persistence"]).unwrap().text().unwrap();
         text.lines().any(|line| line == format!("aof_last_write_status:{status}"))
     };
+    let is_named = || {
+        let said = kvorum(&["status", "--admin", &node.admin.to_string()]).stdout;
+        String::from_utf8_lossy(&said).contains("n1 takes no writes")
+    };
     let began = std::time::Instant::now();
     let refusal = loop {
         assert!(acked < 4_000 && began.elapsed() < 2 * PATIENCE, "{acked} writes, and the disk is not full");
@@ -74,7 +78,7 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
             Reply::Error(text) => {
                 assert!(text.contains("space"), "{text}");
                 take_the_rest();
-                if status_is("err") {
+                if status_is("err") && is_named() {
                     break text;
                 }
             }
@@ -88,11 +92,6 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         assert!(found == Reply::Bulk(value(index)), "k{index} while the disk is full");
     }
     assert_eq!(kvorum_tests::http::get(node.admin, "/livez").unwrap().status, 200);
-    until(PATIENCE, "status names the node", || {
-        let said = kvorum(&["status", "--admin", &node.admin.to_string()]).stdout;
-        let said = String::from_utf8_lossy(&said).into_owned();
-        if said.contains("n1 takes no writes") { Ok(()) } else { Err(said) }
-    });
     std::fs::remove_file(&ballast).unwrap();
     let (_, took) = until(PATIENCE, "writes go on once there is space", || {
         match client.ask_bytes(&[b"SET", format!("k{acked}").as_bytes(), &value(acked)]).unwrap() {
