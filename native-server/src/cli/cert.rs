@@ -13,6 +13,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+/// With rcgen's default, P-384, each handshake holds a data thread for over a millisecond.
+const ALGORITHM: &rcgen::SignatureAlgorithm = &rcgen::PKCS_ECDSA_P256_SHA256;
+
 /// The authority's key: whoever has it can make nodes.
 const CA_KEY_FILE: &str = "ca.key";
 /// What the authority is called. Certificates name it, so it is the same each time.
@@ -110,7 +113,7 @@ fn make_ca(folder: &Path) -> Result<String, String> {
             ));
         }
     }
-    let key = KeyPair::generate().map_err(failed)?;
+    let key = KeyPair::generate_for(ALGORITHM).map_err(failed)?;
     let certificate = ca().self_signed(&key).map_err(failed)?;
     create_folder(folder)?;
     write(folder, CA_KEY_FILE, &key.serialize_pem(), true)?;
@@ -194,7 +197,7 @@ fn sign<'a>(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
     valid(&mut params, *days);
-    let key = KeyPair::generate().map_err(failed)?;
+    let key = KeyPair::generate_for(ALGORITHM).map_err(failed)?;
     let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
     create_folder(out)?;
     if out != certs {
