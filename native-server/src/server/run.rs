@@ -558,7 +558,7 @@ fn watch_signals(
                     .filter_map(Result::err)
                     .collect();
                 failures.iter().for_each(|why| {
-                    tracing::error!("{why}; this part stays as it was, and the other files were read again")
+                    tracing::error!("{why}; for this part what was read before stays in force, and the others were read again")
                 });
                 if failures.is_empty() {
                     tracing::info!(
