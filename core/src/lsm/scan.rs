@@ -124,7 +124,7 @@ impl Scan {
         }));
         Scan { range, memory, copied_end, version, space, is_cached: true }
     }
-    /// The same scan past the block cache. For walks over all data, which would fill it with blocks that nobody reads again.
+    /// Makes the scan bypass the block cache. A walk over all data would fill the cache with blocks that are read only once.
     pub(crate) fn uncached(self) -> Scan {
         Scan { is_cached: false, ..self }
     }
