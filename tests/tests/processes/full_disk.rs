@@ -126,8 +126,12 @@ fn a_quiet_node_keeps_no_removed_file_open() {
             client.ask_bytes(&[b"SET", format!("k{index}").as_bytes(), &[7; 10_000]]).unwrap() == Reply::ok()
         });
     }
-    until_true(PATIENCE, "tables were merged", || node.metric("kvorum_lsm_compactions_total") > 0.0);
-    // Removals follow a compaction.
+    // The last job must be a removal: any later one closes the files by the way.
+    until_true(PATIENCE, "all is deleted", || client.ask(&["FLUSHALL"]).unwrap() == Reply::ok());
+    until_true(3 * PATIENCE, "the tables are merged away", || {
+        node.metric("kvorum_lsm_sstable_bytes") < 10_000.0
+    });
+    // Their files are removed a moment later.
     std::thread::sleep(std::time::Duration::from_millis(500));
     until(PATIENCE, "all removed files are closed", || {
         let open = std::fs::read_dir(format!("/proc/{}/fd", node.pid())).unwrap();
