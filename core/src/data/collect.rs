@@ -63,7 +63,7 @@ impl Shard {
     /// Looks for leaves that hold something to collect, unless others are being looked through.
     pub(super) fn begin_collecting(&mut self) {
         let count = self.partition_count().unwrap_or_default();
-        if self.collection.rest.is_some() || count == 0 {
+        if self.collection.rest.is_some() || count == 0 || !self.store.trees.expects_any() {
             return;
         }
         for step in 0..count {

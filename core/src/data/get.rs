@@ -326,30 +326,32 @@ impl Shard {
         }
     }
     fn finish_get(&mut self, id: OpId) {
-        let Some(Running::Get(op)) = self.ops.remove(&id) else { return };
-        if op.wanted == Wanted::Explain {
+        let mut running = self.ops.remove_boxed(&id);
+        let Some(Running::Get(op)) = running.as_deref_mut() else { return };
+        let wanted = core::mem::replace(&mut op.wanted, Wanted::Read);
+        if wanted == Wanted::Explain {
             let Some(view) = self.view.clone() else { return };
             let text = explain::text(&view, op.partition, &op.key, &op.answers, self.wall_ms());
             return self.reply(op.request, Reply::Explained(text));
         }
         let (votes, hinted) = (op.answers.len() as u8, op.plan.tally.hinted());
-        if let Some(refusal) = self.unsure_absence(&op) {
+        if let Some(refusal) = self.unsure_absence(op) {
             self.trace_ended(id, Ended::NotDone, votes, hinted);
-            return self.refuse_get(op.request, op.wanted, refusal);
+            return self.refuse_get(op.request, wanted, refusal);
         }
         self.trace_ended(id, Ended::Done, votes, hinted);
-        let cell = match self.merge_answers(id, &op) {
+        let cell = match self.merge_answers(id, op) {
             Ok(cell) => cell,
             Err(()) => {
                 let refusal = Refusal::Storage("a replica sent a damaged cell".into());
-                return self.refuse_get(op.request, op.wanted, refusal);
+                return self.refuse_get(op.request, wanted, refusal);
             }
         };
         if let Some(cell) = &cell {
             cell.observe(&mut self.store.clock);
         }
-        match op.wanted {
-            Wanted::Expire(change) => self.change_expiry(&op, cell, change),
+        match wanted {
+            Wanted::Expire(change) => self.change_expiry(op, cell, change),
             Wanted::Put(put) => self.put_after_look(op.request, cell.as_ref(), *put),
             _ => self.reply(op.request, Reply::Read(ReadReply { cell })),
         }

@@ -52,6 +52,11 @@ impl Ops {
     pub fn remove(&mut self, id: &OpId) -> Option<Running> {
         self.0.remove(id).map(|op| *op)
     }
+    /// The same in its box, which saves copying it.
+    #[inline]
+    pub fn remove_boxed(&mut self, id: &OpId) -> Option<Box<Running>> {
+        self.0.remove(id)
+    }
     pub fn len(&self) -> usize {
         self.0.len()
     }

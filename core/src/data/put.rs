@@ -630,7 +630,8 @@ impl Shard {
         }
     }
     fn finish_put(&mut self, id: OpId, end: Result<WriteReply, Refusal>) {
-        let Some(Running::Put(op)) = self.ops.remove(&id) else { return };
+        let running = self.ops.remove_boxed(&id);
+        let Some(Running::Put(op)) = running.as_deref() else { return };
         let (acks, hinted) = end.as_ref().map_or((0, 0), |reply| (reply.acks, reply.hinted));
         self.trace_ended(id, if end.is_ok() { Ended::Done } else { Ended::Unknown }, acks, hinted);
         match (op.asker, end) {

@@ -245,6 +245,13 @@ impl Shard {
     pub fn poll(&mut self) -> Option<Output> {
         if self.out.is_empty() { self.poll_engine() } else { self.out.pop_front() }
     }
+    /// [`Shard::poll`] without moving the outputs, and without beginning a log write or a job: it may be called between the inputs
+    /// of a turn. Each is dropped once `perform` has returned true for it; the first one that it leaves stays next.
+    #[inline]
+    pub fn poll_in_place(&mut self, mut perform: impl FnMut(&mut Output) -> bool) {
+        let count = self.out.iter_mut().position(|output| !perform(output));
+        self.out.drain(..count.unwrap_or(self.out.len()));
+    }
     fn poll_engine(&mut self) -> Option<Output> {
         self.timers.trim(|op| !self.ops.contains_key(&op));
         // Nothing else waits: what this turn wrote leaves as one append.
@@ -288,6 +295,10 @@ impl Shard {
     pub fn engine(&self) -> lsm::Stats {
         self.store.db().stats()
     }
+    /// Gives `cache` the room that filters and indexes need: see [`lsm::Db::share_memory`].
+    pub fn share_memory(&mut self, cache: &mut lsm::BlockCache) {
+        self.store.db_mut().share_memory(cache);
+    }
     /// Whether requests for that key are for this shard.
     pub fn serves_key(&self, key: &[u8]) -> bool {
         self.partition_count().is_some_and(|count| self.serves(partition_of_key(key, count)))
@@ -302,14 +313,22 @@ impl Shard {
         counters.hints_pending = self.store.hints.count();
         counters.hint_bytes = self.store.hints.bytes();
         (counters.keys, counters.tombstones) = (0, 0);
-        for (partition, keyspace, tree) in self.store.trees.all() {
-            if self.view.as_ref().is_some_and(|view| view.owns(partition)) {
-                let waits = (self.wall_ms() / 1_000).saturating_sub(tree.due());
-                counters.uncollected_seconds = counters.uncollected_seconds.max(waits);
-                let live = u64::from(tree.live_at(self.wall_ms()));
-                counters.keys += live;
-                counters.keyspaces.entry(keyspace).or_default().keys += live;
+        let Some(view) = &self.view else { return counters };
+        let (now_ms, mut due) = (self.wall_ms(), u64::MAX);
+        // Added up by number first: there is a tree for each partition, and this runs ten times a second.
+        let mut live = [None; 1 << u8::BITS];
+        self.store.trees.all().for_each(|(partition, keyspace, tree)| {
+            if view.owns(partition) {
+                due = due.min(tree.due());
+                *live[usize::from(keyspace.0)].get_or_insert(0) += u64::from(tree.live_at(now_ms));
                 counters.tombstones += u64::from(tree.dead);
+            }
+        });
+        counters.uncollected_seconds = counters.uncollected_seconds.max((now_ms / 1_000).saturating_sub(due));
+        for (keyspace, live) in (0..=u8::MAX).zip(live) {
+            if let Some(live) = live {
+                counters.keys += live;
+                counters.keyspaces.entry(KeyspaceId(keyspace)).or_default().keys += live;
             }
         }
         counters

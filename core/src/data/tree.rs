@@ -167,6 +167,10 @@ impl Tree {
     pub fn due(&self) -> u64 {
         u64::from(self.due)
     }
+    /// Whether something of it may be collectable at any time.
+    pub fn expects_any(&self) -> bool {
+        self.due != NEVER
+    }
     /// Whether something of it may be collectable by that time.
     pub fn is_due(&self, time: Hlc) -> bool {
         self.due() * 1_000 <= time.millis()

@@ -50,6 +50,10 @@ impl Trees {
     pub fn is_due(&self, partition: PartitionId, time: Hlc) -> bool {
         self.of(partition).any(|(_, tree)| tree.is_due(time))
     }
+    /// Whether anything will ever be collectable. In a store in which nothing has died, this saves asking each partition.
+    pub fn expects_any(&self) -> bool {
+        self.partitions.iter().any(|trees| trees.iter().any(|(_, tree)| tree.expects_any()))
+    }
     /// All trees of a partition, in order of their keyspaces.
     pub fn of(&self, partition: PartitionId) -> impl Iterator<Item = (KeyspaceId, &Tree)> {
         let trees = self.partitions.get(usize::from(partition.0)).into_iter().flatten();

@@ -8,9 +8,9 @@
 //! All keys of a block start with its prefix. A tag is one byte of a key's hash: a point look-up scans the tags and
 //! compares about one key. Index blocks have no tags. Offsets are counted from the first entry.
 
-use super::entry::{Kind, LARGE_BYTES, compare, key_hash};
+use super::entry::{Kind, LARGE_BYTES, compare, key_hash, key_prefix};
 use crate::base::{Reader, Writer, varint_len};
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::{cmp::Ordering, ops::Range};
 
@@ -24,6 +24,12 @@ const ENTRY_COUNT_MAX: usize = u16::MAX as usize;
 fn tag_of(hash: u64) -> u8 {
     // Filters use the low and the high bits; these are in between.
     (hash >> 24) as u8
+}
+
+/// The first four bytes of a suffix as a number that orders as the suffix does, but for ties.
+#[inline]
+fn head_of(suffix: &[u8]) -> u32 {
+    suffix.first_chunk().map_or_else(|| (key_prefix(suffix) >> 32) as u32, |first| u32::from_be_bytes(*first))
 }
 
 /// Gathers records for one block.
@@ -129,6 +135,8 @@ pub(super) struct Block {
     tags: u32,
     offsets: u32,
     entries: u32,
+    /// See [`Block::with_heads`].
+    heads: Option<Arc<[u32]>>,
 }
 
 /// A record of a block.
@@ -162,7 +170,7 @@ impl Block {
         })();
         let (count, is_wide, prefix_len, tags, offsets, entries) =
             header.map_err(|_| "a block that is not whole")?;
-        let block = Block { bytes, count, is_wide, prefix_len, tags, offsets, entries };
+        let block = Block { bytes, count, is_wide, prefix_len, tags, offsets, entries, heads: None };
         if block.bytes.len() > u32::MAX as usize {
             return Err("a block that is too large");
         }
@@ -182,6 +190,15 @@ impl Block {
             end = next;
         }
         Ok(block)
+    }
+    /// The same block, faster to search: it has the beginnings of its suffixes as numbers, in one array.
+    pub(super) fn with_heads(&self) -> Block {
+        let heads = (0..self.count()).map(|index| head_of(self.entry(index).suffix)).collect();
+        Block { heads: Some(heads), ..self.clone() }
+    }
+    /// The memory that [`Block::with_heads`] takes.
+    pub(super) fn bytes_with_heads(&self) -> usize {
+        self.bytes.len() + self.count() * size_of::<u32>()
     }
     #[inline]
     pub(super) fn count(&self) -> usize {
@@ -247,7 +264,7 @@ impl Block {
             Ordering::Greater => self.count(),
             Ordering::Equal => {
                 let suffix = &key[prefix.len()..];
-                let (mut low, mut high) = (0, self.count());
+                let Range { start: mut low, end: mut high } = self.undecided(suffix);
                 while low < high {
                     let middle = low + (high - low) / 2;
                     if compare(self.entry(middle).suffix, suffix).is_lt() {
@@ -258,6 +275,17 @@ impl Block {
                 }
                 low
             }
+        }
+    }
+    /// The entries that have to be compared with `suffix`: those before them are smaller, those after them greater.
+    #[inline]
+    fn undecided(&self, suffix: &[u8]) -> Range<usize> {
+        let Some(heads) = &self.heads else { return 0..self.count() };
+        let head = head_of(suffix);
+        let low = heads.partition_point(|other| *other < head);
+        match heads.get(low) == Some(&head) {
+            true => low..low + heads[low..].partition_point(|other| *other == head),
+            false => low..low,
         }
     }
     /// The entry of `key`.
@@ -330,6 +358,7 @@ mod tests {
             }
             let is_tagged = random.chance(1, 2);
             let block = Block::new(build(&model, is_tagged).into()).unwrap();
+            let block = if random.chance(1, 2) { block.with_heads() } else { block };
             block.check().unwrap();
             assert_eq!(block.count(), model.len());
             for number in 0..201 {
@@ -342,6 +371,18 @@ mod tests {
             for probe in [&b""[..], b"com", b"zzz", b"common\xff"] {
                 assert_eq!(block.lower_bound(probe), model.range(..probe.to_vec()).count());
             }
+        }
+    }
+
+    #[test]
+    fn heads_find_keys_of_any_length_that_begin_alike() {
+        let mut random = Random::new(7);
+        let mut key =
+            || (0..random.below(8)).map(|_| [0, 1, 255][random.below(3) as usize]).collect::<Vec<u8>>();
+        let model: BTreeMap<_, _> = (0..300).map(|_| (key(), (Kind::Live, Vec::new()))).collect();
+        let block = Block::new(build(&model, false).into()).unwrap().with_heads();
+        for probe in (0..3_000).map(|_| key()) {
+            assert_eq!(block.lower_bound(&probe), model.range(..probe.clone()).count(), "{probe:?}");
         }
     }
 
@@ -372,6 +413,7 @@ mod tests {
             bytes.truncate(random.between(0, 200) as usize);
             if let Ok(block) = Block::new(bytes.into()) {
                 let _ = (block.find(&[1, 3], 5), block.lower_bound(&[1, 4]), block.check());
+                block.with_heads().lower_bound(&[1, 4]);
             }
         }
     }

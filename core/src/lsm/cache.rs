@@ -119,6 +119,8 @@ struct Slot {
 #[derive(Debug, Clone)]
 pub struct BlockCache {
     bytes_max: u64,
+    /// How much of that rows have given up for it.
+    borrowed: u64,
     bytes: u64,
     /// Bytes of all loans; `None` if it gives none.
     lent: Option<Arc<AtomicUsize>>,
@@ -135,6 +137,7 @@ impl BlockCache {
     pub fn new(bytes: u64) -> BlockCache {
         BlockCache {
             bytes_max: bytes,
+            borrowed: 0,
             bytes: 0,
             lent: None,
             slots: Vec::new(),
@@ -193,6 +196,15 @@ impl BlockCache {
         self.make_room(bytes as u64);
         total.fetch_add(bytes, Ordering::Relaxed);
         Some(Loan { bytes, total })
+    }
+    /// Raises the budget above the one that it was made with, by at most `bytes_max`, so that it can lend `wanted` bytes. Returns by
+    /// how much.
+    pub(super) fn borrow_for(&mut self, wanted: u64, bytes_max: u64) -> u64 {
+        let own = self.bytes_max - self.borrowed;
+        self.borrowed = (wanted / 3 * 4).saturating_sub(own).min(bytes_max);
+        self.bytes_max = own + self.borrowed;
+        self.make_room(0);
+        self.borrowed
     }
     /// The budget without what is lent.
     fn room(&self) -> u64 {

@@ -2,9 +2,9 @@
 //! disk is due.
 //!
 //! A driver calls `write`, then takes `log_write`, `log_sync` and `job` until each returns `None`, and hands the
-//! finished work back to `on_log`, `on_log_sync` and `on_job`. Only `format`, `open`, `close` and `verify` do IO
-//! themselves. A write is visible at once; its [`Ticket`] says when it survives the death of the process and when a
-//! power cut.
+//! finished work back to `on_log`, `on_log_sync` and `on_job`. Only `format`, `open`, `close`, `verify` and `read_ahead`
+//! do IO themselves. A write is visible at once; its [`Ticket`] says when it survives the death of the process and when
+//! a power cut.
 //!
 //! The parts beside it, in reading order:
 //!
@@ -17,13 +17,16 @@
 use super::{
     Batch, Error, Event, Job, JobDone, LogDone, LogPicture, LogSync, LogSyncDone, LogWrite, Lookup, Options,
     ReadDone, Recovery, Scan, ScanRange, TableRead, Ticket,
-    cache::BlockCache,
+    cache::{BlockCache, Cache},
     entry::{Kind, LARGE_BYTES},
     event::Events,
+    fetched::Fetched,
     log::Log,
     memtable::{Frozen, Memtable},
+    read::look_up_together,
     recover::{self, Recovered},
     rows::Rows,
+    table::Loader,
     upkeep::{Counts, Upkeep},
     version::{LEVEL_LAST, Version},
 };
@@ -46,6 +49,8 @@ const QUEUED_BYTES_MIN: u64 = 16 << 20;
 /// How often a large value is in memory beside its memtable while it is written: in buffers of its client, of other nodes,
 /// and of the tables that are made.
 const LARGE_COPIES: u64 = 12;
+/// Bytes of rows that are evicted at once for the block cache: about a millisecond of work.
+const EVICTED_BYTES: u64 = 1 << 20;
 /// While something waits for space, every so many refused writes one more try is made (the first ones more often).
 const RETRY_EVERY: u64 = 64;
 
@@ -104,6 +109,10 @@ pub struct Db {
     log: Log,
     /// What the manifest names: the tables that reads ask.
     version: Arc<Version>,
+    /// Read ahead from these tables.
+    fetched: Fetched,
+    /// Bytes that rows have given up for the block cache.
+    given_to_cache: u64,
     upkeep: Upkeep,
     refused_count: u64,
     poison: Option<StorageError>,
@@ -138,6 +147,8 @@ impl Db {
             frozen: frozen.into(),
             log: Log::new(options.segment_bytes(), last, ready, segments),
             version: Arc::new(state.version.clone()),
+            fetched: Fetched::default(),
+            given_to_cache: 0,
             upkeep: Upkeep::new(options.clone(), state, place, ready, trash_logs),
             options,
             refused_count: 0,
@@ -166,13 +177,21 @@ impl Db {
         };
         self.removals += applied.expect("a batch reads back what its own methods wrote");
         if bytes.len() >= LARGE_BYTES || self.active.rows().is_lent() {
-            let unplanned = self.unplanned_bytes();
+            let unplanned = self.unplanned_bytes() + self.given_to_cache;
             self.active.with_rows(|rows| rows.lend(unplanned, 2 * bytes.len() as u64));
         }
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
             self.freeze();
         }
         Ok(Ticket(ticket))
+    }
+    /// Moves up to a third of the rows' memory to `cache` if the tables' filters and indexes need it, and back. A filter in memory
+    /// saves far more reads than a row does. Call it now and then, with a cache that serves this engine alone.
+    pub fn share_memory(&mut self, cache: &mut BlockCache) {
+        let wanted = self.version.tables().map(|table| table.index_bytes()).sum();
+        self.given_to_cache = cache.borrow_for(wanted, self.options.row_bytes / 3);
+        let unplanned = self.unplanned_bytes() + self.given_to_cache;
+        self.active.with_rows(|rows| rows.lend(unplanned, EVICTED_BYTES));
     }
     /// Memory that rows give up while large values are on their way: for their copies, and for memtables beyond the two
     /// that are planned for.
@@ -278,6 +297,19 @@ impl Db {
         if let Some(value) = self.active.with_rows(|rows| rows.get(key, hash)) {
             return Some(Some(value));
         }
+        if let Some(known) = self.get_in_memtables(key, hash) {
+            return Some(known);
+        }
+        let Some(value) = self.fetched.get(key, hash) else {
+            return (!self.version.may_know(key)).then_some(None);
+        };
+        if let Some(value) = value {
+            self.active.with_rows(|rows| rows.remember(key, hash, value));
+        }
+        Some(value.clone())
+    }
+    /// For a key that has no row.
+    fn get_in_memtables(&self, key: &[u8], hash: u64) -> Option<Option<Bytes>> {
         for memtable in self.memtables() {
             if let Some(slot) = memtable.get(key, hash) {
                 return Some((slot.kind != Kind::Deleted).then(|| slot.value()));
@@ -286,7 +318,33 @@ impl Db {
                 return Some(None);
             }
         }
-        (!self.version.may_know(key)).then_some(None)
+        None
+    }
+    /// A quick test for [`Db::read_ahead`]: true if the key with this [`Db::hash`] surely has no row.
+    #[inline]
+    pub(crate) fn lacks_row(&self, hash: u64) -> bool {
+        !self.active.rows().may_hold(hash)
+    }
+    /// Reads from the tables those of a few keys that memory does not know, so that their look-ups are answered at once.
+    /// Performs IO itself, and changes no outcome: a read that fails is left to the look-up.
+    pub(crate) fn read_ahead<'a>(
+        &mut self,
+        keys: impl Iterator<Item = &'a [u8]>,
+        storage: &dyn Storage,
+        cache: &mut BlockCache,
+    ) {
+        self.fetched.clear();
+        let mut loader = Loader { storage, cache: Cache::Own(cache), space: self.options.cache_space };
+        let row_bytes_max = self.active.rows().record_bytes_max();
+        let is_unknown = |key: &&[u8]| {
+            let hash = self.hash(key);
+            !self.active.rows().holds(key, hash) && self.get_in_memtables(key, hash).is_none()
+        };
+        let keys: Vec<&[u8]> = keys.filter(is_unknown).collect();
+        look_up_together(&self.version, &mut loader, &keys, row_bytes_max, |key, value| {
+            self.fetched.add(key, self.active.hash(key), value);
+            !self.fetched.is_full()
+        });
     }
     pub(super) fn table_read(&self, key: &[u8]) -> TableRead {
         TableRead {
@@ -372,6 +430,7 @@ impl Db {
             Ok(None) => {}
             Ok(Some(installed)) => {
                 self.version = installed.version;
+                self.fetched.clear();
                 self.frozen.retain(|frozen| frozen.last > installed.flushed);
             }
             Err(error) => self.poison(error),

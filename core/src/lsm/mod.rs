@@ -49,6 +49,7 @@ mod v0;
 mod version;
 
 mod cache;
+mod fetched;
 mod merge;
 mod read;
 mod scan;

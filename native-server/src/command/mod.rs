@@ -37,7 +37,7 @@ pub use answer::{Answer, Moment, refuse, words};
 pub use arguments::{Wrong, ttl};
 pub use errand::{Errand, ErrandDone};
 pub use node::{NodeFacts, NodeLoad, NodeSettings};
-pub use plan::{Plan, plan};
+pub use plan::{Plan, plan, plan_plain};
 pub use session::{ClientInfo, ReplyMode, Session};
 pub use slow_log::{SlowCommand, SlowLog, Summary};
 pub use table::{Spec, Support, Verb, find, specs};

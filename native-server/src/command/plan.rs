@@ -67,7 +67,23 @@ pub fn plan(
     plan_one(args, session, node, now_ms, out)
 }
 
-/// The same for a command that is to be carried out, or judged, now.
+/// What [`plan`] makes of `GET key` and `SET key value`, which are most of all commands; `None` if it has to be asked. Inlined, this
+/// builds the request where it is needed, while a [`Plan`] is copied on its way out of several functions.
+#[inline(always)]
+pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(Verb, Op, Answer)> {
+    if session.queue.is_some() || session.is_restricted() {
+        return None;
+    }
+    match (args.get(0), args.len()) {
+        (b"GET" | b"get", 2) => {
+            Some((Verb::Get, Op::Get { key: Bytes::copy_from_slice(args.get(1)), r: None }, Answer::Value))
+        }
+        (b"SET" | b"set", 3) => Some((Verb::Set, put(args.get(1), args.get(2), Expiry::Never), Answer::Ok)),
+        _ => None,
+    }
+}
+
+/// The same as [`plan`] for a command that is to be carried out, or judged, now.
 #[inline(always)]
 pub(super) fn plan_one(
     args: Args<'_>,

@@ -150,7 +150,10 @@ pub struct DataThread {
     /// By shard: what this thread has for it.
     pending: Vec<Waiting>,
     spare_mail: Vec<ShardMail>,
+    /// Replies for its tasks.
     replies: Vec<(RequestId, Reply)>,
+    /// A shard has replied to this thread, so more may be possible in this turn.
+    has_replied: bool,
     /// By thread: replies to its requests.
     remote_replies: Vec<Vec<(RequestId, Reply)>>,
     control_inputs: Vec<ControlInput>,
@@ -234,6 +237,7 @@ impl DataThread {
             pending: (0..shard_count).map(|_| Waiting::default()).collect(),
             spare_mail: Vec::new(),
             replies: Vec::new(),
+            has_replied: false,
             remote_replies: (0..thread_count).map(|_| Vec::new()).collect(),
             control_inputs: Vec::new(),
             guests: Vec::new(),

@@ -306,7 +306,7 @@ fn open_shards(
     let shard_count = u64::from(data.shard_count);
     let memory = memory_bytes / shard_count;
     let memtable_bytes = (memory / 8).min(MEMTABLE_BYTES_MAX);
-    // Blocks serve scans and keys that are read for the first time; a key in use has a row.
+    // Blocks serve scans and keys that are read for the first time; a key in use has a row. The cache grows with the tables.
     let cache_bytes = memory / 16;
     // The memtable twice: while one fills, the one before it is being flushed.
     let row_bytes = memory - cache_bytes - 2 * memtable_bytes;

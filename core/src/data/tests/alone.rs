@@ -15,7 +15,7 @@ use bytes::Bytes;
 pub(super) struct Alone {
     pub shard: Shard,
     pub disk: MemoryDisk,
-    cache: BlockCache,
+    pub cache: BlockCache,
     pub now: Now,
     pub asked: u64,
     pub replies: Vec<(RequestId, Reply)>,

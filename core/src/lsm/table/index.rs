@@ -40,6 +40,10 @@ struct Part {
 }
 
 impl Table {
+    /// About how much memory its filters and indexes take.
+    pub(in crate::lsm) fn index_bytes(&self) -> u64 {
+        2 * self.entries + self.file_bytes / 128
+    }
     /// The top index.
     #[inline]
     pub(super) fn top_block(&self, loader: &mut Loader<'_>) -> Result<Cow<'_, Block>, Error> {
@@ -48,9 +52,12 @@ impl Table {
         }
         let block = loader.block(self, self.top)?;
         if self.file_bytes >= KEEPING_BYTES_MIN {
-            let bytes = block.bytes().len() + block.count() * size_of::<Part>();
+            let bytes = block.bytes_with_heads() + block.count() * size_of::<Part>();
             let parts = || (0..block.count()).map(|_| Part::default()).collect();
-            self.keep(loader, self.top, &self.kept.0, bytes, || Top { block: block.clone(), parts: parts() });
+            self.keep(loader, self.top, &self.kept.0, bytes, || Top {
+                block: block.with_heads(),
+                parts: parts(),
+            });
         }
         Ok(Cow::Owned(block))
     }
@@ -69,7 +76,7 @@ impl Table {
         let (handle, _) = top_handles(self, top, at)?;
         let block = loader.block(self, handle)?;
         if let Some(part) = part {
-            self.keep(loader, handle, &part.index, block.bytes().len(), || block.clone());
+            self.keep(loader, handle, &part.index, block.bytes_with_heads(), || block.with_heads());
         }
         Ok(Cow::Owned(block))
     }
@@ -92,6 +99,12 @@ impl Table {
             self.keep(loader, handle, &part.filter, bits.len(), || bits.clone());
         }
         Ok(filter::may_hold(&bits, hash))
+    }
+    /// The filter for that key, if the table keeps it in memory.
+    #[inline]
+    pub(in crate::lsm) fn kept_filter(&self, key: &[u8]) -> Option<&[u8]> {
+        let (top, _) = self.kept.0.get()?;
+        Some(&top.parts.get(top.block.lower_bound(key))?.filter.get()?.0)
     }
     fn part(&self, at: usize) -> Option<&Part> {
         self.kept.0.get()?.0.parts.get(at)

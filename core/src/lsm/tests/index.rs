@@ -58,3 +58,30 @@ fn blocks_that_nobody_will_read_again_stay_out_of_the_cache() {
     };
     assert_eq!(cached(0, walk), 0);
 }
+
+#[test]
+fn rows_give_up_memory_for_filters_and_indexes_that_do_not_fit() {
+    let options = Options { row_bytes: 300 << 10, ..Options::default() };
+    let (mut rig, _) = Rig::open(MemoryDisk::new(), &options).expect("an empty disk opens");
+    rig.cache = BlockCache::lending(1_000);
+    let mut batch = Batch::new();
+    (0..20_000u32).for_each(|key| batch.put(&key.to_be_bytes(), &[7; 20], false));
+    rig.db.write(&batch).expect("it takes writes");
+    rig.db.freeze();
+    rig.write_log(false);
+    rig.work();
+    // Takes back what the rows had lent for that large batch.
+    rig.db.share_memory(&mut BlockCache::lending(1 << 20));
+    // Blocks that are read from the disk for 1,000 absent keys, and the memory of rows.
+    let costs = |rig: &mut Rig<MemoryDisk>| {
+        (0..20_000u32).for_each(|key| assert!(matches!(rig.get(&key.to_be_bytes()), Ok(Some(_)))));
+        let before = rig.cache.misses();
+        (0..1_000u32).for_each(|key| assert_eq!(rig.get(&[&key.to_be_bytes()[..], b"x"].concat()), Ok(None)));
+        (rig.cache.misses() - before, rig.db.stats().row_bytes)
+    };
+    let (reads, row_bytes) = costs(&mut rig);
+    assert!(reads >= 1_000, "{reads}");
+    rig.db.share_memory(&mut rig.cache);
+    let (reads, fewer_row_bytes) = costs(&mut rig);
+    assert!(reads < 50 && fewer_row_bytes + 40_000 < row_bytes, "{reads}, {fewer_row_bytes} of {row_bytes}");
+}

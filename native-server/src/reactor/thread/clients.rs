@@ -10,7 +10,7 @@ use super::facts::Facts;
 use super::large::large_bytes;
 use super::requests::after_answer;
 use super::{DataThread, KIND_CLIENT, TURN_COMMANDS_MAX, mark};
-use crate::command::{Answer, ClientInfo, Plan, Session, Verb, plan};
+use crate::command::{Answer, ClientInfo, Plan, Session, Verb, plan, plan_plain};
 use crate::keepalive::keep_alive;
 use crate::resp::{Args, Limits, Step};
 use crate::stream::{ReadOutcome, Stream};
@@ -265,6 +265,11 @@ impl DataThread {
         args: Args<'_>,
     ) {
         self.turn_commands += 1;
+        if let Some((verb, op, answer)) = plan_plain(args, &connection.session) {
+            self.count(shared, Some(verb));
+            connection.latest.set(Some(verb), args);
+            return self.ask_or_hold(shared, now, place, connection, op, answer);
+        }
         let facts = Facts { shared, view: self.view.as_ref() };
         let now_ms = now.wall.as_millis();
         let (verb, what) =
@@ -279,17 +284,7 @@ impl DataThread {
                 connection.is_broken = true;
                 self.notices.hung_up_on_http(now.mono, connection.session.info.addr);
             }
-            Plan::Ask { op, answer } => {
-                let hash = op.key().map_or(0, |key| hash_key(key) as u32);
-                if connection.must_wait(Effect::of(&op), hash) {
-                    connection.held = Some(Held::Ask(op, answer, hash));
-                } else if self.must_take_turns(large_bytes(&op)) {
-                    connection.held = Some(Held::Ask(op, answer, hash));
-                    self.wait_for_turn(place);
-                } else {
-                    self.ask(shared, now, place, connection, op, answer, hash);
-                }
-            }
+            Plan::Ask { op, answer } => self.ask_or_hold(shared, now, place, connection, op, answer),
             Plan::Run(task) => {
                 if connection.in_flight() > 0 {
                     connection.held = Some(Held::Run(task));
@@ -297,6 +292,28 @@ impl DataThread {
                     self.run_task(shared, now, place, connection, task);
                 }
             }
+        }
+    }
+
+    /// Starts a request, unless it has to wait for an earlier one of its key, or for its turn with a large value.
+    #[inline(always)] // Saves copies of the request.
+    fn ask_or_hold(
+        &mut self,
+        shared: &Arc<Shared>,
+        now: Now,
+        place: usize,
+        connection: &mut Connection,
+        op: Op,
+        answer: Answer,
+    ) {
+        let hash = op.key().map_or(0, |key| hash_key(key) as u32);
+        if connection.must_wait(Effect::of(&op), hash) {
+            connection.held = Some(Held::Ask(op, answer, hash));
+        } else if self.must_take_turns(large_bytes(&op)) {
+            connection.held = Some(Held::Ask(op, answer, hash));
+            self.wait_for_turn(place);
+        } else {
+            self.ask(shared, now, place, connection, op, answer, hash);
         }
     }
 

@@ -1,16 +1,16 @@
-//! Drives the machines: control, the thread's own shard, and other shards that no thread holds. A machine gets all its
-//! inputs first, and then every output is performed.
+//! Drives the machines: control, the thread's own shard, and other shards that no thread holds. A shard gets all its
+//! inputs before its log is written, so that one write covers the turn.
 
 use super::super::cell::{ShardDriver, ShardMail};
-use super::super::ids::thread_of;
+use super::super::ids::{Waiter, thread_of, waiter_of};
 use super::super::mailbox::Mail;
 use super::super::shared::Shared;
 use super::DataThread;
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::control::Input as ControlInput;
-use kvorum_core::data::{Input, Output, Work, WorkDone, wanted_by, wanted_by_input};
+use kvorum_core::data::{Input, Output, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input};
 use kvorum_core::lsm::Error as EngineError;
-use kvorum_core::message::PeerMessage;
+use kvorum_core::message::{DataMessage, PeerMessage};
 use kvorum_core::node::{Wanted, told};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,38 +26,13 @@ const INPUTS_TRACED: usize = 64;
 /// others wait here.
 const INLINE_BYTES_MAX: u64 = 1 << 20;
 
+/// Replies and messages are encoded after so many inputs, while they are still in the processor's nearest cache.
+const OUTPUTS_EVERY: usize = 32;
+
 fn hand_on_events(shared: &Shared, driver: &mut ShardDriver) {
     let words = driver.shard.take_trace();
     if !words.is_empty() {
         shared.events.push(words);
-    }
-}
-
-/// Gives a shard's machine all of its mail.
-fn hand_in(shared: &Shared, now: Now, driver: &mut ShardDriver, mail: &mut Vec<ShardMail>) {
-    let mut mail = mail.drain(..);
-    for index in 0.. {
-        driver.shard.look_ahead(index, mail.as_slice(), |mail| match mail {
-            ShardMail::Input(input) => wanted_by_input(input),
-            _ => None,
-        });
-        match mail.next() {
-            None => return,
-            Some(ShardMail::Input(input)) => {
-                driver.shard.handle(now, input);
-                if driver.is_traced && index % INPUTS_TRACED == 0 {
-                    hand_on_events(shared, driver);
-                }
-            }
-            Some(ShardMail::Look(look)) => {
-                let ShardDriver { shard, disk, cache, .. } = driver;
-                look(shard, disk, cache);
-            }
-            Some(ShardMail::Trace(on)) => {
-                driver.is_traced = on;
-                driver.shard.set_trace(on);
-            }
-        }
     }
 }
 
@@ -128,7 +103,7 @@ impl DataThread {
             }
         }
         let mut replies = std::mem::take(&mut self.replies);
-        let is_done = replies.is_empty();
+        let is_done = !std::mem::take(&mut self.has_replied);
         for (id, reply) in &mut replies {
             self.on_reply(shared, now, *id, reply);
         }
@@ -142,46 +117,109 @@ impl DataThread {
         is_done
     }
 
+    /// Answers a client of this thread at once. Other replies wait until the shard is unlocked: a task may run a script.
+    #[inline]
+    fn route_reply(&mut self, shared: &Arc<Shared>, now: Now, id: RequestId, reply: &mut Reply) {
+        let thread = thread_of(id);
+        self.has_replied |= thread == self.index;
+        let later = match waiter_of(id) {
+            _ if thread != self.index => self.remote_replies.get_mut(thread),
+            Waiter::Task { .. } => Some(&mut self.replies),
+            Waiter::Client { .. } => return self.on_reply(shared, now, id, reply),
+        };
+        if let Some(later) = later {
+            later.push((id, std::mem::replace(reply, Reply::Count(0))));
+        }
+    }
+    /// Encodes the replies and messages that a shard has ready. They are large, so they are read where they lie.
+    fn send_ready(&mut self, shared: &Arc<Shared>, now: Now, driver: &mut ShardDriver) {
+        driver.shard.poll_in_place(|output| {
+            match output {
+                Output::Reply { id, reply } => self.route_reply(shared, now, *id, reply),
+                Output::Send { to, partition, message } => {
+                    let message = std::mem::replace(message, DataMessage::HintsAsked { op: 0 });
+                    let message = PeerMessage::Data { partition: *partition, message };
+                    let id = self.next_message_id();
+                    let is_queued = self.links.send(now.mono, *to, id, &message);
+                    self.note_sent(shared, now, id, u32::from(to.0), &message, is_queued);
+                }
+                _ => return false,
+            }
+            true
+        });
+    }
+    /// Called after each input of a turn, with its number.
+    #[inline]
+    fn after_input(&mut self, shared: &Arc<Shared>, now: Now, driver: &mut ShardDriver, index: usize) {
+        if (index + 1).is_multiple_of(OUTPUTS_EVERY) {
+            self.send_ready(shared, now, driver);
+        }
+        if driver.is_traced && index.is_multiple_of(INPUTS_TRACED) {
+            hand_on_events(shared, driver);
+        }
+    }
+    /// Gives a shard's machine all of its mail.
+    fn hand_in(
+        &mut self,
+        shared: &Arc<Shared>,
+        now: Now,
+        driver: &mut ShardDriver,
+        mail: &mut Vec<ShardMail>,
+    ) {
+        let mut mail = mail.drain(..);
+        for index in 0.. {
+            let lacks_some = driver.shard.look_ahead(index, mail.as_slice(), |mail| match mail {
+                ShardMail::Input(input) => wanted_by_input(input),
+                _ => None,
+            });
+            if lacks_some {
+                driver.shard.read_ahead(&driver.disk, &mut driver.cache);
+            }
+            match mail.next() {
+                None => return,
+                Some(ShardMail::Input(input)) => driver.shard.handle(now, input),
+                Some(ShardMail::Look(look)) => {
+                    let ShardDriver { shard, disk, cache, .. } = driver;
+                    look(shard, disk, cache);
+                }
+                Some(ShardMail::Trace(on)) => {
+                    driver.is_traced = on;
+                    driver.shard.set_trace(on);
+                }
+            }
+            self.after_input(shared, now, driver, index);
+        }
+    }
+
     /// One turn of a shard's machine, by the thread that holds it.
     pub(super) fn drive(&mut self, shared: &Arc<Shared>, now: Now, shard: usize, driver: &mut ShardDriver) {
         let cell = &shared.shards[shard];
         let mut mail = std::mem::take(&mut self.spare_mail);
         cell.take(&mut mail);
-        hand_in(shared, now, driver, &mut mail);
+        self.hand_in(shared, now, driver, &mut mail);
         self.spare_mail = mail;
-        hand_in(shared, now, driver, &mut self.pending[shard].mail);
-        let mut requests = self.pending[shard].requests.drain(..);
+        let mut taken = std::mem::take(&mut self.pending[shard]);
+        self.hand_in(shared, now, driver, &mut taken.mail);
+        let mut requests = taken.requests.drain(..);
         for index in 0.. {
-            driver.shard.look_ahead(index, requests.as_slice(), |(_, request)| wanted_by(request));
+            if driver.shard.look_ahead(index, requests.as_slice(), |(_, request)| wanted_by(request)) {
+                driver.shard.read_ahead(&driver.disk, &mut driver.cache);
+            }
             let Some((id, request)) = requests.next() else { break };
             driver.shard.request(now, id, request);
-            if driver.is_traced && index % INPUTS_TRACED == 0 {
-                hand_on_events(shared, driver);
-            }
+            self.after_input(shared, now, driver, index);
         }
         drop(requests);
+        debug_assert!(self.pending[shard].is_empty(), "answering a client starts no request");
+        self.pending[shard] = taken;
         if driver.shard.wake_at().is_some_and(|at| at <= now.mono) {
             driver.shard.handle(now, Input::Wake);
         }
-        while let Some(output) = driver.shard.poll() {
+        loop {
+            self.send_ready(shared, now, driver);
+            let Some(output) = driver.shard.poll() else { break };
             match output {
-                Output::Reply { id, reply } => {
-                    let thread = thread_of(id);
-                    let replies = if thread == self.index {
-                        Some(&mut self.replies)
-                    } else {
-                        self.remote_replies.get_mut(thread)
-                    };
-                    if let Some(replies) = replies {
-                        replies.push((id, reply));
-                    }
-                }
-                Output::Send { to, partition, message } => {
-                    let message = PeerMessage::Data { partition, message };
-                    let id = self.next_message_id();
-                    let is_queued = self.links.send(now.mono, to, id, &message);
-                    self.note_sent(shared, now, id, u32::from(to.0), &message, is_queued);
-                }
+                Output::Reply { .. } | Output::Send { .. } => unreachable!("`send_ready` has taken them"),
                 // No guards on these arms: with one, every output is copied before it is looked at.
                 Output::Log { write, is_synced } => {
                     if is_synced || write.bytes() > INLINE_BYTES_MAX {
@@ -222,6 +260,7 @@ impl DataThread {
         if driver.published_at + PUBLISH_EVERY <= now.mono {
             driver.published_at = now.mono;
             driver.disk.close_removed();
+            driver.shard.share_memory(&mut driver.cache);
             let counters = driver.shard.gauged();
             let refusing = driver.shard.refuses_writes();
             driver.notices.crowded(now.mono, counters.crowded_puts);
