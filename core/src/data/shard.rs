@@ -36,7 +36,7 @@ use super::returned::Returned;
 use super::rounds::Rounds;
 use super::scan::{CountOp, ScanOp};
 use super::store::Store;
-use super::strong::{AskOp, LookOp, Strong};
+use super::strong::{AskOp, LookOp, Strong, StrongKey};
 use super::timers::{Timer, Timers};
 use super::transfer::{PullOp, Transfer};
 use super::waits::{Until, Waiter, Waits};
@@ -77,6 +77,8 @@ pub(super) enum Running {
     Pull(PullOp),
     Agreeing(Agreeing),
     Ask(AskOp),
+    /// The pause between two requests for a busy key.
+    Gathering(StrongKey),
     Look(LookOp),
     /// Of the key under this engine key.
     Proposing(Bytes),
@@ -643,7 +645,7 @@ impl Shard {
             Some(Running::Agreeing(_)) => self.give_up_agreeing(id),
             Some(Running::Ask(_)) => self.expire_ask(id),
             Some(Running::Look(_)) => self.expire_look(id),
-            Some(Running::Proposing(_)) | None => {}
+            Some(Running::Gathering(_) | Running::Proposing(_)) | None => {}
         }
     }
     fn on_hedge(&mut self, id: OpId) {
@@ -653,6 +655,7 @@ impl Shard {
             Some(Running::Forward(_)) => self.hedge_forward(id),
             Some(Running::Scan(_) | Running::Count(_)) => self.hedge_scan(id),
             Some(Running::Ask(_)) => self.hedge_ask(id),
+            Some(Running::Gathering(_)) => self.end_gathering(id),
             Some(Running::Look(_)) => self.hedge_look(id),
             Some(Running::Proposing(_)) => self.tend_proposal(id),
             _ => {}

@@ -2,6 +2,9 @@
 //!
 //! A key has one request under way from here; what arrives meanwhile becomes the next one. A request goes to the first owner
 //! that is up, and if that is silent to the next, under the same stamp: whoever finds it done already answers what came of it.
+//!
+//! Clients of a busy key come back right after their answer. So after a large request the next one waits a moment for them:
+//! otherwise the first to come back would get a vote of its own, and the others would wait for its end.
 
 use super::StrongKey;
 use crate::base::trace::{Answered, Ended, Kind, Verb};
@@ -35,6 +38,10 @@ const SETTLED_WITHIN_MS: u32 = 1_000;
 /// Most updates of one request, and their bytes.
 const UPDATES_MAX: usize = 1_000;
 const UPDATE_BYTES_MAX: usize = 1 << 20;
+/// After a request with so many updates the key counts as busy.
+const BUSY_COUNT: usize = 8;
+/// The longest that the next request of a busy key waits for more updates.
+const GATHER_MAX: Micros = Micros::from_millis(1);
 /// Most updates that wait for the request before them.
 const WAITING_MAX: usize = 100_000;
 /// A proposer gives up so much earlier than its clients, so that they hear why.
@@ -79,9 +86,11 @@ impl Asking {
 
 #[derive(Debug, Clone)]
 struct Line {
-    /// The request under way.
+    /// The request under way, or the pause before the next one.
     op: OpId,
     waiting: Vec<Asked>,
+    /// During a pause: with so many updates it is over.
+    expected: Option<usize>,
 }
 
 /// A request under way.
@@ -116,9 +125,10 @@ impl Shard {
         match self.strong.asking.waiting.get_mut(&key.cell_key) {
             Some(line) if self.strong.asking.count < WAITING_MAX => {
                 line.waiting.push(asked);
-                let op = line.op;
+                let (op, is_complete) =
+                    (line.op, line.expected.is_some_and(|count| line.waiting.len() >= count));
                 self.strong.asking.count += 1;
-                self.arm_deadline(op, deadline);
+                if is_complete { self.end_gathering(op) } else { self.arm_deadline(op, deadline) }
             }
             Some(_) => self.refuse(id, Refusal::TryAgain("too many requests are in flight")),
             None => self.begin_ask(key, alloc::vec![asked]),
@@ -144,7 +154,8 @@ impl Shard {
         let id = self.op_id();
         let deadline = asked.iter().map(|asked| asked.deadline).min().unwrap_or(self.now.mono);
         self.arm_deadline(id, deadline);
-        self.strong.asking.waiting.get_or_insert(&key.cell_key, || Line { op: id, waiting: Vec::new() });
+        let line = || Line { op: id, waiting: Vec::new(), expected: None };
+        self.strong.asking.waiting.get_or_insert(&key.cell_key, line);
         let parts = asked.into_iter().map(|asked| {
             let Asked { client, deadline, worded, update } = asked;
             (Some((client, deadline, worded)), update)
@@ -168,7 +179,35 @@ impl Shard {
     /// The request is over: what has arrived meanwhile is the next one.
     fn end_ask(&mut self, id: OpId) -> Option<AskOp> {
         let Some(Running::Ask(op)) = self.ops.remove(&id) else { return None };
-        let line = self.strong.asking.waiting.remove(&op.key.cell_key);
+        let answered = op.clients.iter().flatten().count();
+        if answered >= BUSY_COUNT {
+            self.gather(&op.key, answered);
+        } else {
+            self.ask_next(&op.key);
+        }
+        Some(op)
+    }
+    /// Pauses until most of the clients that were just answered have asked again.
+    fn gather(&mut self, key: &StrongKey, answered: usize) {
+        let id = self.op_id();
+        let Some(line) = self.strong.asking.waiting.get_mut(&key.cell_key) else { return };
+        let expected = (line.waiting.len() + answered - answered / 8).min(UPDATES_MAX);
+        if line.waiting.len() >= expected {
+            return self.ask_next(key);
+        }
+        (line.op, line.expected) = (id, Some(expected));
+        self.ops.insert(id, Running::Gathering(key.clone()));
+        self.timers.set(self.now.mono + GATHER_MAX, Timer::Hedge(id));
+    }
+    /// The pause is over.
+    pub(in crate::data) fn end_gathering(&mut self, id: OpId) {
+        if let Some(Running::Gathering(key)) = self.ops.remove(&id) {
+            self.ask_next(&key);
+        }
+    }
+    /// Makes the next request of the updates that wait, if there are any.
+    fn ask_next(&mut self, key: &StrongKey) {
+        let line = self.strong.asking.waiting.remove(&key.cell_key);
         let mut waiting = line.map(|line| line.waiting).unwrap_or_default();
         if !waiting.is_empty() {
             let mut bytes = 0;
@@ -179,14 +218,13 @@ impl Shard {
             let count = waiting.iter().take(UPDATES_MAX).take_while(|asked| fits(asked)).count().max(1);
             let rest = waiting.split_off(count);
             self.strong.asking.count -= count;
-            self.begin_ask(op.key.clone(), waiting);
-            if let Some(line) = self.strong.asking.waiting.get_mut(&op.key.cell_key) {
+            self.begin_ask(key.clone(), waiting);
+            if let Some(line) = self.strong.asking.waiting.get_mut(&key.cell_key) {
                 let (next, deadline) = (line.op, rest.iter().map(|asked| asked.deadline).min());
                 line.waiting.extend(rest);
                 deadline.into_iter().for_each(|deadline| self.arm_deadline(next, deadline));
             }
         }
-        Some(op)
     }
     fn ask_op(&mut self, id: OpId) -> Option<&mut AskOp> {
         match self.ops.get_mut(&id) {

@@ -197,3 +197,39 @@ fn timers_of_a_key_that_never_rests_do_not_pile_up() {
     }
     assert!(world.timers(proposer) < 150, "{} timers", world.timers(proposer));
 }
+
+fn count_up(world: &mut World, at: u16) -> u64 {
+    world.ask(at, 0, Op::Update { key: Bytes::from_static(b"hits"), update: Update::Add(1).into() })
+}
+
+/// Twenty clients that have just been answered together, and the member that they ask.
+fn busy_key() -> (World, u16) {
+    let mut world = World::strong(3, 3);
+    let at = world.place("hits").1[0];
+    let last = (0..21).map(|_| count_up(&mut world, at)).last().unwrap();
+    while world.reply(last).is_none() {
+        world.run(1);
+    }
+    (world, at)
+}
+
+#[test]
+fn clients_of_a_busy_key_that_come_back_one_by_one_share_a_vote() {
+    let (mut world, at) = busy_key();
+    let requests: Vec<u64> = (0..18).map(|_| count_up(&mut world, at)).collect();
+    world.run(2);
+    for (request, count) in requests.into_iter().zip(22..) {
+        assert_eq!(world.reply(request), Some(&Reply::Updated(Outcome::Number(count))));
+    }
+}
+
+#[test]
+fn a_client_of_a_busy_key_waits_a_millisecond_for_others_that_do_not_come_back() {
+    for pause in [0, 5] {
+        let (mut world, at) = busy_key();
+        world.run(pause);
+        let request = count_up(&mut world, at);
+        world.run(if pause == 0 { 3 } else { 2 });
+        assert_eq!(world.reply(request), Some(&Reply::Updated(Outcome::Number(22))));
+    }
+}
