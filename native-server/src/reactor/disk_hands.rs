@@ -2,6 +2,7 @@
 //! thread that drives the shard never waits for a sync; finished work comes back through the shard's inbox.
 
 use super::ShardMail;
+use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
 use crate::disk::Disk;
 use kvorum_core::data::{Input, WorkDone};
@@ -83,6 +84,7 @@ fn hand_back(shared: &Weak<Shared>, shard: usize, input: Input) -> bool {
 }
 
 fn sync_loop(shard: usize, mut disk: Disk, works: &Receiver<SyncWork>, shared: &Weak<Shared>) {
+    wake_without_interrupting();
     while let Ok(work) = works.recv() {
         let start = Instant::now();
         let done = match work {

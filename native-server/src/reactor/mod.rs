@@ -27,6 +27,7 @@ mod ids;
 mod tasks;
 
 mod mailbox;
+mod scheduling;
 mod shared;
 mod standstill;
 
