@@ -3,7 +3,9 @@
 
 use super::ReadOutcome;
 use rustls::{AlertDescription, CertificateError, Connection, Error};
+use std::cell::Cell;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
+use std::ops::Range;
 
 /// Of somebody who ends the connection before it is encrypted, or sends something else.
 const NO_TLS: &str = "it does not speak TLS: does it run with --certs?";
@@ -44,24 +46,44 @@ pub struct Tls {
 /// What came of looking for more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Received {
-    /// Bytes, and whether the socket has no more of them.
-    Some { is_empty: bool },
+    /// Bytes.
+    Some,
     /// Nothing: an event tells when there is more.
     Nothing,
     /// The end.
     End,
 }
 
-/// Bytes taken at once from a socket that has much. By itself, rustls takes 4 KiB.
+/// Bytes taken at once from a socket. By itself, rustls takes 4 KiB.
 const READ_BYTES: usize = 32 << 10;
 
-/// Encrypted bytes between the socket and rustls. Holds memory only while the socket has much.
+thread_local! {
+    /// An empty buffer that the connections of a thread take in turn, so that it stays in the processor's cache.
+    static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
+
+/// Encrypted bytes between the socket and rustls. Has a buffer only while there are some.
 #[derive(Debug, Default)]
 struct Inbox {
     bytes: Vec<u8>,
-    taken: usize,
+    /// The part of `bytes` that rustls has not taken.
+    unread: Range<usize>,
     /// The last read of the socket got all that it asked for.
     has_more: bool,
+}
+
+impl Inbox {
+    fn read(&mut self, socket: &mut impl Read, into: &mut [u8]) -> io::Result<usize> {
+        if self.unread.is_empty() {
+            self.bytes = SPARE.take();
+            self.bytes.resize(READ_BYTES, 0);
+            self.unread = 0..socket.read(&mut self.bytes)?;
+            self.has_more = self.unread.end == READ_BYTES;
+        }
+        let count = (&self.bytes[self.unread.clone()]).read(into)?;
+        self.unread.start += count;
+        Ok(count)
+    }
 }
 
 /// A socket as rustls reads it.
@@ -70,21 +92,11 @@ struct Reading<'a, S>(&'a mut S, &'a mut Inbox);
 impl<S: Read> Read for Reading<'_, S> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let Reading(socket, inbox) = self;
-        if inbox.bytes.is_empty() {
-            if !std::mem::take(&mut inbox.has_more) {
-                return socket.read(into).inspect(|count| inbox.has_more = *count == into.len());
-            }
-            let mut bytes = vec![0; READ_BYTES];
-            let count = socket.read(&mut bytes)?;
-            bytes.truncate(count);
-            **inbox = Inbox { bytes, taken: 0, has_more: count == READ_BYTES };
+        let read = inbox.read(socket, into);
+        if inbox.unread.is_empty() {
+            SPARE.set(std::mem::take(&mut inbox.bytes));
         }
-        let count = (&inbox.bytes[inbox.taken..]).read(into)?;
-        inbox.taken += count;
-        if inbox.taken == inbox.bytes.len() {
-            inbox.bytes = Vec::new();
-        }
-        Ok(count)
+        read
     }
 }
 
@@ -118,7 +130,7 @@ impl Tls {
         while self.connection.is_handshaking() {
             self.send(socket)?;
             match self.receive(socket)? {
-                Received::Some { .. } => {}
+                Received::Some => {}
                 Received::Nothing => return Ok(false),
                 Received::End => return Err(io::Error::new(ErrorKind::UnexpectedEof, NO_TLS)),
             }
@@ -127,16 +139,10 @@ impl Tls {
     }
     /// Takes what has come from the socket. An answer of the handshake leaves at once, and so does the reason why it has failed.
     fn receive<S: Read + Write>(&mut self, socket: &mut S) -> io::Result<Received> {
-        // Buffered bytes say nothing about the socket: more may have come since, and its event may be over.
-        let is_fresh = self.inbox.bytes.is_empty();
         let received = loop {
             match self.connection.read_tls(&mut Reading(socket, &mut self.inbox)) {
                 Ok(0) => break Received::End,
-                Ok(_) => {
-                    break Received::Some {
-                        is_empty: is_fresh && self.inbox.bytes.is_empty() && !self.inbox.has_more,
-                    };
-                }
+                Ok(_) => break Received::Some,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break Received::Nothing,
                 Err(error) => return Err(error),
@@ -159,21 +165,33 @@ impl Tls {
             self.seen.drain(..count);
             return Ok((ReadOutcome::Bytes(count), true));
         }
-        let mut is_empty = false;
+        // Only a read of the socket in this call shows that it is empty: after an earlier one more may have come, and its event
+        // may be over.
+        let (mut filled, mut is_socket_empty) = (0, false);
         loop {
-            match self.connection.reader().read(into) {
-                Ok(0) => return Ok((ReadOutcome::End, false)),
-                Ok(count) => return Ok((ReadOutcome::Bytes(count), count == into.len() || !is_empty)),
-                // Many a client goes without a word.
-                Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                    return Ok((ReadOutcome::End, false));
+            let has_ended = match self.connection.reader().read(&mut into[filled..]) {
+                Ok(count) => {
+                    filled += count;
+                    count == 0
                 }
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                // Many a client goes without a word.
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => true,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => false,
                 Err(error) => return Err(error),
+            };
+            let is_fresh = self.inbox.unread.is_empty();
+            if filled == 0 && has_ended {
+                return Ok((ReadOutcome::End, false));
+            }
+            if filled > 0 && (has_ended || is_fresh || filled == into.len()) {
+                return Ok((
+                    ReadOutcome::Bytes(filled),
+                    has_ended || filled == into.len() || !is_socket_empty,
+                ));
             }
             match self.receive(socket)? {
-                Received::Some { is_empty: now } => is_empty = now,
-                Received::End => {}
+                Received::Some if is_fresh => is_socket_empty = !self.inbox.has_more,
+                Received::Some | Received::End => {}
                 Received::Nothing => return Ok((ReadOutcome::Nothing, false)),
             }
         }
@@ -236,5 +254,97 @@ impl Tls {
     pub fn end_writing<S: Write>(&mut self, socket: &mut S) -> io::Result<bool> {
         self.connection.send_close_notify();
         self.send(socket)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kvorum_core::base::Random;
+    use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection};
+    use std::collections::VecDeque;
+    use std::sync::Arc;
+
+    /// One end of a connection. The test carries bytes from `sent` to the other end's `come`.
+    #[derive(Default)]
+    struct Socket {
+        come: VecDeque<u8>,
+        sent: VecDeque<u8>,
+    }
+
+    impl Read for Socket {
+        fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+            self.come.make_contiguous();
+            if self.come.is_empty() { Err(ErrorKind::WouldBlock.into()) } else { self.come.read(into) }
+        }
+    }
+
+    impl Write for Socket {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.sent.write(bytes)
+        }
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    /// A client and a server that have finished their handshake.
+    fn connected() -> [(Tls, Socket); 2] {
+        let made = rcgen::generate_simple_self_signed(["here".to_owned()]).unwrap();
+        let (provider, mut roots) = (crate::certificates::provider(), RootCertStore::empty());
+        roots.add(made.cert.der().clone()).unwrap();
+        let client =
+            ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
+        let client = Arc::new(client.unwrap().with_root_certificates(roots).with_no_client_auth());
+        let server =
+            ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+        let key = made.signing_key.serialize_der().try_into().unwrap();
+        let server =
+            server.with_no_client_auth().with_single_cert(vec![made.cert.der().clone()], key).unwrap();
+        let client = Connection::from(ClientConnection::new(client, "here".try_into().unwrap()).unwrap());
+        let server = Connection::from(ServerConnection::new(Arc::new(server)).unwrap());
+        let mut ends = [client, server].map(|connection| (Tls::from(connection), Socket::default()));
+        for turn in 0..4 {
+            let (tls, socket) = &mut ends[turn % 2];
+            tls.greet(socket).unwrap();
+            ends[1 - turn % 2].1.come = std::mem::take(&mut socket.sent);
+        }
+        ends
+    }
+
+    /// A reader waits for an event once it is told that there is no more. Two connections take turns, as they share a buffer.
+    #[test]
+    fn a_reader_gets_all_bytes_in_order_however_they_arrive() {
+        let mut random = Random::new(1);
+        let mut size = move || {
+            let most = [30, 5_000, 90_000][random.below(3) as usize];
+            1 + random.below(most) as usize
+        };
+        let mut pairs = [(); 2].map(|()| (connected(), Vec::<u8>::new(), Vec::<u8>::new(), false));
+        for turn in 0..1_000 {
+            let ([(client, from), (server, to)], sent, read, has_more) = &mut pairs[turn % 2];
+            if turn < 300 {
+                let bytes: Vec<u8> = (0..size()).map(|at| (at * 7 + turn) as u8).collect();
+                assert_eq!(client.write(from, &bytes).unwrap(), bytes.len());
+                sent.extend(bytes);
+            }
+            let count = size().min(from.sent.len());
+            to.come.extend(from.sent.drain(..count));
+            *has_more |= count > 0;
+            for _ in 0..size() % 5 {
+                let mut into = vec![0; size()];
+                if *has_more {
+                    let (outcome, may_be_more) = server.read(to, &mut into).unwrap();
+                    *has_more = may_be_more;
+                    read.extend(&into[..if let ReadOutcome::Bytes(count) = outcome { count } else { 0 }]);
+                }
+            }
+            assert!(*has_more || to.come.is_empty(), "turn {turn}: bytes are left in the socket");
+            assert!(
+                *has_more || !from.sent.is_empty() || read == sent,
+                "turn {turn}: bytes are left in a buffer"
+            );
+        }
+        assert!(pairs.iter().all(|(_, sent, read, _)| sent.len() > 1 << 20 && read == sent));
     }
 }
