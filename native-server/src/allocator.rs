@@ -6,7 +6,7 @@ use std::time::Duration;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-const PURGE_EVERY: Duration = Duration::from_secs(1);
+const PURGE_EVERY: Duration = Duration::from_millis(250);
 
 // SAFETY: this is the signature in `mimalloc.h`. Any thread may call it at any time, and it touches only free memory.
 #[expect(unsafe_code, reason = "the crate has no safe function for it")]
@@ -22,8 +22,8 @@ pub fn set_up() {
     start_purging();
 }
 
-/// Gives memory back to the system that has been free for a while. By itself, mimalloc does so only while more is freed, so a
-/// node that falls quiet after a flush would keep the room of its memtables.
+/// Gives free memory back to the system. By itself, mimalloc does so only while more is freed, so a node that falls quiet after
+/// a flush would keep the room of its memtables.
 fn start_purging() {
     // Without the thread the program only keeps more memory.
     let _ = thread::Builder::new().name("purge".into()).spawn(|| {
@@ -31,7 +31,7 @@ fn start_purging() {
         std::hint::black_box(Box::new(0));
         loop {
             thread::sleep(PURGE_EVERY);
-            mi_collect(false);
+            mi_collect(true);
         }
     });
 }
