@@ -41,6 +41,8 @@ pub struct Tls {
     seen: Vec<u8>,
     /// Bytes at the beginning of what is written that are encrypted already, and have not all left.
     encrypted: usize,
+    /// The other side has said that it sends no more. No event tells of that end again.
+    is_ending: bool,
 }
 
 /// What came of looking for more.
@@ -120,7 +122,7 @@ impl<S: Write> Write for Writing<'_, S> {
 
 impl From<Connection> for Tls {
     fn from(connection: Connection) -> Tls {
-        Tls { connection, inbox: Inbox::default(), seen: Vec::new(), encrypted: 0 }
+        Tls { connection, inbox: Inbox::default(), seen: Vec::new(), encrypted: 0, is_ending: false }
     }
 }
 
@@ -150,7 +152,8 @@ impl Tls {
         };
         let processed = self.connection.process_new_packets();
         let sent = self.send(socket);
-        processed.map_err(|error| io::Error::new(ErrorKind::InvalidData, said(error)))?;
+        let state = processed.map_err(|error| io::Error::new(ErrorKind::InvalidData, said(error)))?;
+        self.is_ending = state.peer_has_closed();
         sent.map(|_| received)
     }
     /// Takes bytes that have come, and says whether there may be more.
@@ -186,7 +189,7 @@ impl Tls {
             if filled > 0 && (has_ended || is_fresh || filled == into.len()) {
                 return Ok((
                     ReadOutcome::Bytes(filled),
-                    has_ended || filled == into.len() || !is_socket_empty,
+                    has_ended || self.is_ending || filled == into.len() || !is_socket_empty,
                 ));
             }
             match self.receive(socket)? {
@@ -310,6 +313,16 @@ mod tests {
             ends[1 - turn % 2].1.come = std::mem::take(&mut socket.sent);
         }
         ends
+    }
+
+    #[test]
+    fn an_end_that_comes_with_the_last_bytes_is_not_missed() {
+        let ([(mut client, mut from), (mut server, mut to)], mut into) = (connected(), [0; 16]);
+        client.write(&mut from, b"PING").unwrap();
+        client.end_writing(&mut from).unwrap();
+        to.come = from.sent;
+        assert_eq!(server.read(&mut to, &mut into).unwrap(), (ReadOutcome::Bytes(4), true));
+        assert_eq!(server.read(&mut to, &mut into).unwrap(), (ReadOutcome::End, false));
     }
 
     /// A reader waits for an event once it is told that there is no more. Two connections take turns, as they share a buffer.
