@@ -12,10 +12,13 @@ pids=()
 since=()
 
 finish() {
-  trap - INT TERM HUP EXIT
+  # A signal to the process group comes twice, because make passes it on. The second must not leave nodes behind.
+  trap '' INT TERM HUP
+  trap - EXIT
   # The terminal may be gone.
   { echo; echo "stopping the cluster; its data stays in $home/"; } 2>/dev/null || true
   for pid in "${pids[@]}"; do kill -TERM "$pid" 2>/dev/null || true; done
+  trap - INT TERM HUP
   for pid in "${pids[@]}"; do wait "$pid" 2>/dev/null || true; done
   exit "${1:-0}"
 }
