@@ -104,6 +104,9 @@ pub(super) fn look_up_together(
         keys.iter().take(TOUCH_COUNT).map(|key| (*key, key_hash(key))).collect();
     let mut goes_on = true;
     for run in version.runs() {
+        if open.is_empty() {
+            return;
+        }
         // An empty filter allows every key.
         let mut places = [(None, &[][..]); TOUCH_COUNT];
         for (place, (key, _)) in places.iter_mut().zip(&open) {

@@ -210,8 +210,9 @@ impl DataThread {
             self.after_input(shared, now, driver, index);
         }
         drop(requests);
-        debug_assert!(self.pending[shard].is_empty(), "answering a client starts no request");
-        self.pending[shard] = taken;
+        if self.pending[shard].is_empty() {
+            self.pending[shard] = taken; // For its capacity.
+        }
         if driver.shard.wake_at().is_some_and(|at| at <= now.mono) {
             driver.shard.handle(now, Input::Wake);
         }
