@@ -211,6 +211,33 @@ fn options_are_taken_or_refused_as_in_redis() {
     assert!(is_fine, "TIME counts microseconds");
 }
 
+/// `GET` and `SET` take a shorter way through the server than `Get` and `Set`.
+#[test]
+fn how_a_command_is_spelled_changes_no_answer() {
+    let cluster = Cluster::start(1, &[]);
+    let mut client = cluster[0].client();
+    let (longest, too_long) = ("k".repeat(64 << 10), "k".repeat((64 << 10) + 1));
+    for database in ["0", "1"] {
+        assert_eq!(client.ask(&["SELECT", database]).unwrap(), Reply::ok());
+        for key in ["k", "", &longest, &too_long] {
+            let answers = [("GET", "SET"), ("Get", "Set")].map(|(get, set)| {
+                let commands: [&[&str]; 7] = [
+                    &[get, key],
+                    &[set, key, "1", "EX", "9"],
+                    &[set, key, ""],
+                    &["TTL", key],
+                    &[get, key],
+                    &[get],
+                    &["DEL", key],
+                ];
+                commands.map(|command| client.ask(command).unwrap())
+            });
+            assert_eq!(answers[0], answers[1], "database {database}, a key of {} bytes", key.len());
+            assert_eq!(answers[0][4] == Reply::bulk(""), key != too_long);
+        }
+    }
+}
+
 #[test]
 fn nodes_differ_in_what_tools_show_of_their_ids() {
     let cluster = Cluster::start(3, &["--partitions", "64"]);
