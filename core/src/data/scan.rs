@@ -5,7 +5,7 @@
 //! so one owner's answer is enough.
 //!
 //! Keys that are deleted or expired stay until they are collected, which may take as long as a member is down. An owner that
-//! holds no others in a partition says that instead of listing them, so a scan goes past them in one step. Only if another
+//! holds a long stretch of them says that instead of listing them, so a scan goes past them in one step. Only if another
 //! owner lists a living key must it tell whether it knows of its end.
 
 use super::client::Client;
@@ -14,21 +14,18 @@ use super::page::{HashPage, ScanFor, Stretch};
 use super::shard::{Running, Shard};
 use super::stored::Stored;
 use super::timers::Timer;
-use super::tree::Tree;
 use super::{Page, PageEntry, Refusal, Reply, RequestId};
 use crate::base::BTreeMap;
 use crate::base::{KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
-use crate::message::{DataMessage, OpId, Scan, ScannedKey};
+use crate::message::{DataMessage, Listing, OpId, Scan, ScannedKey};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
 /// Most keys of one page.
 const LIMIT_MAX: u32 = Shard::PAGE;
-/// Added to the limit of a page: who holds only dead keys may say so. Earlier versions take it for a large limit.
-const OR_ALL_DEAD: u32 = 1 << 31;
-/// What they say: the next page would begin at the first hash. No other page says that.
-const ALL_DEAD: Option<u32> = Some(0);
+/// Added to the limit of a page: the answer may be [`Listing::Dead`]. Earlier versions take it for a large limit.
+const OR_DEAD: u32 = 1 << 30;
 /// After this another owner is asked for one that is silent. A page may have to be read from a disk.
 const NEXT_AFTER: Micros = Micros::from_millis(200);
 
@@ -44,6 +41,11 @@ struct Asked {
     answered: u8,
     /// How many have to.
     needed: u8,
+}
+
+/// The earlier of two ends, where `None` is the end of the partition.
+fn earlier(end: Option<u32>, other: Option<u32>) -> Option<u32> {
+    end.into_iter().chain(other).min()
 }
 
 impl Asked {
@@ -83,10 +85,12 @@ pub(super) struct ScanOp {
     limit: u32,
     /// The best word on each key so far.
     keys: BTreeMap<(u32, Bytes), ScannedKey>,
-    /// Up to here, exclusive, all who answered have told everything.
+    /// Up to here, exclusive, all who listed their keys have told everything.
     end: Option<u32>,
-    /// Who holds only dead keys, and has not listed them.
+    /// Who holds only dead keys at the start of the page, and has not listed them.
     dead: Members,
+    /// Up to here, exclusive.
+    dead_end: Option<u32>,
     /// Another owner lists living keys, so these have to list theirs too.
     is_full: bool,
 }
@@ -105,7 +109,8 @@ impl Shard {
         let Some(asked) = self.owners_to_ask(request, partition, r) else { return };
         let limit = limit.clamp(1, LIMIT_MAX);
         let (keys, end, dead) = (BTreeMap::new(), None, Members::new());
-        let op = ScanOp { request, asked, keyspace, from, limit, keys, end, dead, is_full: false };
+        let op =
+            ScanOp { request, asked, keyspace, from, limit, keys, end, dead, dead_end: None, is_full: false };
         self.begin_asking(Running::Scan(op), deadline);
     }
     /// An estimate, for which the word of one owner is enough.
@@ -169,7 +174,7 @@ impl Shard {
         };
         let message = match self.ops.get(&id) {
             Some(Running::Scan(ScanOp { keyspace, from, limit, is_full, .. })) => {
-                let limit = if *is_full { *limit } else { *limit | OR_ALL_DEAD };
+                let limit = if *is_full { *limit } else { *limit | OR_DEAD };
                 DataMessage::Scan(Scan { op: id, epoch, keyspace: *keyspace, from: *from, limit })
             }
             Some(Running::Count(CountOp { keyspace, .. })) => {
@@ -197,20 +202,18 @@ impl Shard {
         id: OpId,
         keys: Vec<ScannedKey>,
         next: Option<u32>,
-        is_refused: bool,
+        listing: Listing,
     ) {
         let Some(Running::Scan(op)) = self.ops.get_mut(&id) else { return };
-        let is_all_dead = !is_refused && next == ALL_DEAD && keys.is_empty();
-        if is_all_dead && op.is_full || !op.asked.take(from, is_refused) {
+        let is_late = listing == Listing::Dead && op.is_full;
+        if is_late || !op.asked.take(from, listing == Listing::Refused) {
             return;
         }
-        if is_all_dead {
+        if listing == Listing::Dead {
             op.dead.push(from);
-        } else if !is_refused {
-            op.end = match (op.end, next) {
-                (Some(end), Some(next)) => Some(end.min(next)),
-                (end, next) => end.or(next),
-            };
+            op.dead_end = earlier(op.dead_end, next);
+        } else if listing == Listing::Whole {
+            op.end = earlier(op.end, next);
             for key in keys {
                 let place = (key.hash, key.key.clone());
                 let is_better = op.keys.get(&place).is_none_or(|known| known.stamp < key.stamp);
@@ -231,8 +234,10 @@ impl Shard {
     }
     fn finish_scan(&mut self, id: OpId) {
         let Some(Running::Scan(op)) = self.ops.get_mut(&id) else { return };
-        if !op.dead.is_empty() && op.keys.values().any(|key| key.live) {
-            op.is_full = true;
+        let end = earlier(op.end, op.dead_end);
+        let is_listed = |key: &ScannedKey| key.live && end.is_none_or(|end| key.hash < end);
+        if !op.dead.is_empty() && op.keys.values().any(is_listed) {
+            (op.is_full, op.dead_end) = (true, None);
             op.asked.answered -= op.dead.len() as u8;
             let dead = core::mem::take(&mut op.dead);
             op.asked.left.insert_many(0, dead);
@@ -240,10 +245,9 @@ impl Shard {
         }
         let Some(Running::Scan(op)) = self.ops.remove(&id) else { return };
         let looked_at = op.keys.len() as u32;
-        let within = |hash: u32| op.end.is_none_or(|end| hash < end);
-        let live = op.keys.into_values().filter(|key| key.live && within(key.hash));
+        let live = op.keys.into_values().filter(is_listed);
         let entries = live.map(|key| PageEntry { hash: key.hash, key: key.key }).collect();
-        self.reply(op.request, Reply::Page(Page { entries, next_hash: op.end, looked_at }));
+        self.reply(op.request, Reply::Page(Page { entries, next_hash: end, looked_at }));
     }
     /// Too few owners have answered. What the others would have said is not known, and a guess would be taken for it.
     pub(super) fn expire_scan(&mut self, id: OpId) {
@@ -290,19 +294,25 @@ impl Shard {
         if !is_owner || self.is_refilling() || self.is_behind(partition) {
             return self.refuse_scan(from, partition, op);
         }
-        if limit & OR_ALL_DEAD != 0 && self.live_keys(partition, keyspace) == Some(0) {
-            let is_empty = self.store.trees.get(partition, keyspace).is_none_or(Tree::is_empty);
-            let next = if is_empty { None } else { ALL_DEAD };
-            let message = DataMessage::ScanPage { op, keys: Vec::new(), next, refused: false };
-            return self.send(from, partition, message);
+        let (may_skip, limit) = (limit & OR_DEAD != 0, (limit & !OR_DEAD).clamp(1, LIMIT_MAX));
+        if may_skip && self.store.rebuild.is_whole(partition) {
+            let answer = match self.store.trees.get(partition, keyspace).filter(|tree| !tree.is_empty()) {
+                Some(tree) => tree.dead_from(hash, self.wall_ms(), limit).map(|next| (next, Listing::Dead)),
+                None => Some((None, Listing::Whole)),
+            };
+            if let Some((next, listing)) = answer {
+                return self.send(
+                    from,
+                    partition,
+                    DataMessage::ScanPage { op, keys: Vec::new(), next, listing },
+                );
+            }
         }
-        let limit = limit & !OR_ALL_DEAD;
-        let stretch = Stretch { partition, keyspace, from: hash, to: u32::MAX };
-        let range = self.page_of(stretch, limit.clamp(1, LIMIT_MAX));
+        let range = self.page_of(Stretch { partition, keyspace, from: hash, to: u32::MAX }, limit);
         self.read_page(range, ScanFor::Scan { to: from, partition, op });
     }
     pub(super) fn refuse_scan(&mut self, to: MemberId, partition: PartitionId, op: OpId) {
-        let message = DataMessage::ScanPage { op, keys: Vec::new(), next: None, refused: true };
+        let message = DataMessage::ScanPage { op, keys: Vec::new(), next: None, listing: Listing::Refused };
         self.send(to, partition, message);
     }
     pub(super) fn on_scan_read(&mut self, to: MemberId, partition: PartitionId, op: OpId, page: HashPage) {
@@ -314,6 +324,6 @@ impl Shard {
             Some(ScannedKey { hash: place.hash, key: place.key, stamp, live })
         });
         let (keys, next) = (keys.collect(), page.next.map(|next| next.hash));
-        self.send(to, partition, DataMessage::ScanPage { op, keys, next, refused: false });
+        self.send(to, partition, DataMessage::ScanPage { op, keys, next, listing: Listing::Whole });
     }
 }

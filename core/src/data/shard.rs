@@ -464,8 +464,8 @@ impl Shard {
             DataMessage::PullRest(pull, held) => self.on_pull(from, partition, pull, held),
             DataMessage::PullPage { op, page, through } => self.on_pull_page(from, op, page, through),
             DataMessage::Scan(scan) => self.on_scan(from, partition, &scan),
-            DataMessage::ScanPage { op, keys, next, refused } => {
-                self.on_scan_page(from, op, keys, next, refused);
+            DataMessage::ScanPage { op, keys, next, listing } => {
+                self.on_scan_page(from, op, keys, next, listing);
             }
             DataMessage::Count { op, keyspace } => self.on_count(from, partition, op, keyspace),
             DataMessage::CountAnswer { op, count } => self.on_count_answer(op, count),

@@ -31,9 +31,6 @@ impl Weight {
     pub fn is_dead(self) -> bool {
         self.until_ms == 0
     }
-    fn expires(self) -> bool {
-        !self.is_dead() && self.until_ms != u64::MAX
-    }
 }
 
 /// Leaves that have to be looked through are read as one, if about so many cells lie between them.
@@ -61,6 +58,21 @@ impl LeafSum {
     }
 }
 
+/// The keys of a branch that are not only tombstones.
+#[derive(Debug, Clone, Copy, Default)]
+struct Lives {
+    lasting: u32,
+    expiring: u32,
+    /// None expires later, in Unix milliseconds.
+    until_ms: u64,
+}
+
+impl Lives {
+    fn may_live_at(&self, now_ms: u64) -> bool {
+        self.lasting > 0 || now_ms < self.until_ms
+    }
+}
+
 /// Something for each leaf. A branch takes memory once it is used.
 type Leaves<T> = [Option<Box<[T; FANOUT]>>; FANOUT];
 
@@ -79,6 +91,8 @@ pub(super) struct Tree {
     pub live: u32,
     /// Of those that expire.
     expiries: Expiries,
+    /// Of each branch.
+    lives: [Lives; FANOUT],
     /// Keys that are only tombstones.
     pub dead: u32,
     /// When it last changed, on this process's clock.
@@ -97,6 +111,7 @@ impl Default for Tree {
             due: NEVER,
             live: 0,
             expiries: Expiries::default(),
+            lives: Default::default(),
             dead: 0,
             changed: Micros(0),
             compared: Micros(0),
@@ -136,20 +151,12 @@ impl Tree {
     ) {
         let (branch, leaf) = leaf_of(hash);
         let mut delta = new.map_or(0, |weight| u128::from(weight.sum));
-        if let Some(old) = old {
-            if !sabotage.is(Bug::TreeKeepsOldHash) {
-                delta = delta.wrapping_sub(u128::from(old.sum));
-            }
-            *self.count(old.is_dead()) -= 1;
-            if old.expires() {
-                self.expiries.remove(old.until_ms);
-            }
+        if let Some(old) = old.filter(|_| !sabotage.is(Bug::TreeKeepsOldHash)) {
+            delta = delta.wrapping_sub(u128::from(old.sum));
         }
-        if let Some(new) = new {
-            *self.count(new.is_dead()) += 1;
-            if new.expires() {
-                self.expiries.add(new.until_ms);
-            }
+        if old.map(|old| old.until_ms) != new.map(|new| new.until_ms) {
+            old.into_iter().for_each(|old| self.count_out(branch, old.until_ms));
+            new.into_iter().for_each(|new| self.count_in(branch, new.until_ms));
         }
         self.leaves[branch].get_or_insert_default()[leaf].add(delta);
         self.unsettled |= 1 << branch;
@@ -211,8 +218,41 @@ impl Tree {
     pub fn live_at(&self, now_ms: u64) -> u32 {
         self.live - self.expiries.expired_at(now_ms)
     }
-    fn count(&mut self, is_dead: bool) -> &mut u32 {
-        if is_dead { &mut self.dead } else { &mut self.live }
+    /// If no key lives from that hash on, or about `count` dead keys come first: the hash at which one may live again.
+    pub fn dead_from(&self, hash: u32, now_ms: u64, count: u32) -> Option<Option<u32>> {
+        let (first, live) = (branch_of(hash), self.live_at(now_ms));
+        let living = (first..FANOUT).find(|branch| live > 0 && self.lives[*branch].may_live_at(now_ms));
+        let Some(living) = living else { return Some(None) };
+        // Hashes spread evenly.
+        let skipped = (self.live - live + self.dead) as usize / FANOUT * (living - first);
+        (skipped >= count.max(1) as usize).then(|| Some(leaves_range(living as u8, 0, 0).0))
+    }
+    fn count_in(&mut self, branch: usize, until_ms: u64) {
+        let lives = &mut self.lives[branch];
+        match until_ms {
+            0 => return self.dead += 1,
+            u64::MAX => lives.lasting += 1,
+            _ => {
+                (lives.expiring, lives.until_ms) = (lives.expiring + 1, lives.until_ms.max(until_ms));
+                self.expiries.add(until_ms);
+            }
+        }
+        self.live += 1;
+    }
+    fn count_out(&mut self, branch: usize, until_ms: u64) {
+        let lives = &mut self.lives[branch];
+        match until_ms {
+            0 => return self.dead -= 1,
+            u64::MAX => lives.lasting -= 1,
+            _ => {
+                lives.expiring -= 1;
+                if lives.expiring == 0 {
+                    lives.until_ms = 0;
+                }
+                self.expiries.remove(until_ms);
+            }
+        }
+        self.live -= 1;
     }
     pub fn root(&self) -> u128 {
         total(&self.branch_sums())
@@ -287,6 +327,38 @@ mod tests {
         assert_eq!((tree.live_at(499), tree.live_at(500)), (1, 0));
         tree.change(now, 2, until(300), until(u64::MAX), Sabotage::NONE);
         assert_eq!(tree.live_at(900), 1);
+    }
+
+    #[test]
+    fn no_living_key_lies_in_a_stretch_that_is_called_dead() {
+        let (mut random, mut skips) = (crate::base::Random::new(1), 0);
+        let (mut tree, mut keys) = (Tree::default(), [None; 128]);
+        for _ in 0..if cfg!(miri) { 100 } else { 5_000 } {
+            let (at, now_ms) = (random.below(128) as usize, 1 + random.below(200));
+            let until_ms = [0, 1 + random.below(100), u64::MAX][random.below(41) as usize / 20];
+            let new = random.chance(3, 4).then_some(Weight { sum: 1, until_ms });
+            tree.change(Micros(1), (at as u32) << 25, keys[at], new, Sabotage::NONE);
+            keys[at] = new;
+            let from = random.below(128) as usize;
+            if let Some(next) = tree.dead_from((from as u32) << 25, now_ms, 1) {
+                let skipped = &keys[from..next.map_or(128, |next| next as usize >> 25)];
+                assert!(!skipped.is_empty() && skipped.iter().flatten().all(|key| key.until_ms <= now_ms));
+                skips += u32::from(next.is_some());
+            }
+        }
+        assert!(skips > 0 || cfg!(miri));
+    }
+
+    #[test]
+    fn only_many_dead_keys_are_worth_a_step_of_their_own() {
+        let (mut tree, until) = (Tree::default(), |until_ms| Some(Weight { sum: 1, until_ms }));
+        let living = leaves_range(10, 0, 0).0;
+        (0..128).for_each(|at| tree.change(Micros(1), at << 25, None, until(500), Sabotage::NONE));
+        tree.change(Micros(1), living + 7, None, until(u64::MAX), Sabotage::NONE);
+        assert_eq!(tree.dead_from(0, 499, 1), None);
+        assert_eq!((tree.dead_from(0, 500, 40), tree.dead_from(0, 500, 41)), (Some(Some(living)), None));
+        assert_eq!(tree.dead_from(living, 500, 1), None);
+        assert_eq!(tree.dead_from(leaves_range(11, 0, 0).0, 500, 1_000), Some(None));
     }
 
     #[test]

@@ -179,6 +179,17 @@ pub struct KeyDigest {
     pub cell: u64,
 }
 
+/// What a [`DataMessage::ScanPage`] says of the hashes up to the next page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Listing {
+    /// These are all keys there.
+    Whole = 0,
+    /// Nothing: this node cannot tell.
+    Refused = 1,
+    /// All keys there are dead, and are not listed. Only to an asker that allows it.
+    Dead = 2,
+}
+
 /// One key found by a scan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScannedKey {
@@ -347,7 +358,7 @@ pub enum DataMessage {
     /// A question for the keys of a partition.
     Scan(Scan),
     /// To [`DataMessage::Scan`]: keys, and where the next page starts.
-    ScanPage { op: OpId, keys: Vec<ScannedKey>, next: Option<u32>, refused: bool },
+    ScanPage { op: OpId, keys: Vec<ScannedKey>, next: Option<u32>, listing: Listing },
     /// About how many live keys? Answered by [`DataMessage::CountAnswer`].
     Count { op: OpId, keyspace: KeyspaceId },
     /// To [`DataMessage::Count`].

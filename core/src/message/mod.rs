@@ -13,9 +13,9 @@ pub use control::{
     ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, News, SUSPICION_COUNT_MAX, Suspicion, Word,
 };
 pub use data::{
-    Before, DataMessage, Forward, ForwardAnswer, KeyDigest, OpId, PAGE_COUNT_MAX, PagedCell, Position, Pull,
-    Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeRoot, TreeSums, Write,
-    WriteAnswer,
+    Before, DataMessage, Forward, ForwardAnswer, KeyDigest, Listing, OpId, PAGE_COUNT_MAX, PagedCell,
+    Position, Pull, Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeRoot,
+    TreeSums, Write, WriteAnswer,
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use strong::{Change, ChangeAnswer, Look, Looked, StrongMessage, Vote};

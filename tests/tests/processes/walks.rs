@@ -13,9 +13,11 @@ const DEAD_COUNT: usize = 100_000;
 fn graveyard() -> Cluster {
     let cluster = Cluster::start(1, &["--durability", "memory"]);
     let mut client = cluster[0].client();
-    for batch in 0..DEAD_COUNT / 1_000 {
+    // The worst case: where a key was meant to live long, a walk cannot skip the dead ones.
+    let long = (0..20).map(|batch| (batch, &b"3600000"[..]));
+    for (batch, ms) in long.chain((0..DEAD_COUNT / 1_000).map(|batch| (batch, &b"1"[..]))) {
         for index in 0..1_000 {
-            client.push(&[b"SET", format!("dead:{batch}:{index}").as_bytes(), b"x", b"PX", b"1"]);
+            client.push(&[b"SET", format!("dead:{batch}:{index}").as_bytes(), b"x", b"PX", ms]);
         }
         client.flush().unwrap();
         (0..1_000).for_each(|_| assert_eq!(client.receive().unwrap(), Reply::ok()));

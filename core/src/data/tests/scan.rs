@@ -4,7 +4,7 @@ use super::alone::{Alone, TIME, cell, stamp_at};
 use super::world::{World, fill, is_done, neighbours};
 use crate::base::{MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Op, Refusal, Reply, RequestId};
-use crate::message::{DataMessage, Reason, Scan, ScannedKey};
+use crate::message::{DataMessage, Listing, Reason, Scan, ScannedKey};
 use crate::version::{Hlc, Stamp};
 use alloc::{vec, vec::Vec};
 use bytes::Bytes;
@@ -16,7 +16,12 @@ fn a_list_of_keys_has_the_word_of_r_owners() {
         DataMessage::Scan(Scan { op, .. }) if member == MemberId(2) => {
             let stamp = Stamp { hlc: Hlc(7), member };
             let key = ScannedKey { hash: 1, key: Bytes::from_static(b"k"), stamp, live: true };
-            Some(DataMessage::ScanPage { op: *op, keys: alloc::vec![key], next: None, refused: false })
+            Some(DataMessage::ScanPage {
+                op: *op,
+                keys: alloc::vec![key],
+                next: None,
+                listing: Listing::Whole,
+            })
         }
         _ => None,
     };
@@ -72,7 +77,7 @@ fn page(deleted: ScannedKey, next: Option<u32>) -> impl Fn(MemberId, &DataMessag
     move |_, message| match message {
         DataMessage::Scan(Scan { op, .. }) => {
             let keys = vec![deleted.clone()];
-            Some(DataMessage::ScanPage { op: *op, keys, next, refused: false })
+            Some(DataMessage::ScanPage { op: *op, keys, next, listing: Listing::Whole })
         }
         _ => None,
     }
@@ -96,6 +101,19 @@ fn of_two_words_on_a_key_the_newer_one_counts() {
         let Some(Reply::Page(page)) = node.reply(id) else { panic!("{:?}", node.reply(id)) };
         assert_eq!(page.entries.len(), usize::from(is_listed), "deleted at {deleted_at}");
     }
+}
+
+#[test]
+fn a_list_ends_where_a_dead_stretch_ends() {
+    let (mut node, id, _, hash) = asked_to_list_a_key();
+    node.answer(|_, message| match message {
+        DataMessage::Scan(Scan { op, .. }) => {
+            Some(DataMessage::ScanPage { op: *op, keys: vec![], next: Some(hash), listing: Listing::Dead })
+        }
+        _ => None,
+    });
+    let Some(Reply::Page(page)) = node.reply(id) else { panic!("{:?}", node.reply(id)) };
+    assert_eq!((page.entries.len(), page.next_hash), (0, Some(hash)), "the other may know better");
 }
 
 #[test]
@@ -146,6 +164,30 @@ fn a_list_goes_past_a_partition_of_dead_keys_in_one_step() {
 }
 
 #[test]
+fn a_list_goes_past_the_dead_keys_around_a_living_one() {
+    let mut world = World::with_keyspaces(3, 3, 2);
+    let mut keys: Vec<_> = (0..128).map(|number| alloc::format!("{{fridge}}{number}")).collect();
+    let (partition, _) = world.place(&keys[0]);
+    fill(&mut world, 0, &keys);
+    let living = keys.remove(64);
+    for key in &keys {
+        let id = world.ask(0, 0, Op::Delete { key: key.clone().into(), context: None, w: None });
+        world.run(10);
+        assert!(world.reply(id).is_some_and(is_done));
+    }
+    let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(0));
+    while let Some(from_hash) = next {
+        let id = world.ask(1, 0, Op::Scan { partition, from_hash, limit: 4 });
+        world.run(10);
+        let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
+        found.extend(page.entries.iter().map(|entry| entry.key.clone()));
+        (looked_at, next) = (looked_at + page.looked_at, page.next_hash);
+    }
+    assert_eq!(found, [living]);
+    assert!(looked_at <= 24, "{looked_at}");
+}
+
+#[test]
 fn who_holds_only_dead_keys_lists_them_if_another_knows_of_a_living_one() {
     for (deleted_at, is_listed) in [(5, true), (9, false)] {
         let (mut node, id, key, hash) = asked_to_list_a_key();
@@ -156,13 +198,17 @@ fn who_holds_only_dead_keys_lists_them_if_another_knows_of_a_living_one() {
                     assert_eq!(*limit > 10, is_short, "it may be short at first, and must not be then");
                     let dead =
                         ScannedKey { hash, key: key.clone(), stamp: stamp_at(deleted_at), live: false };
-                    let (keys, next) = if is_short { (vec![], Some(0)) } else { (vec![dead], None) };
-                    Some(DataMessage::ScanPage { op: *op, keys, next, refused: false })
+                    let (keys, next, listing) = match is_short {
+                        true => (vec![], Some(hash + 1), Listing::Dead),
+                        false => (vec![dead], None, Listing::Whole),
+                    };
+                    Some(DataMessage::ScanPage { op: *op, keys, next, listing })
                 }
                 _ => None,
             });
         }
         let Some(Reply::Page(page)) = node.reply(id) else { panic!("{:?}", node.reply(id)) };
-        assert_eq!(page.entries.len(), usize::from(is_listed), "deleted at {deleted_at}");
+        let expected = (usize::from(is_listed), None);
+        assert_eq!((page.entries.len(), page.next_hash), expected, "deleted at {deleted_at}");
     }
 }

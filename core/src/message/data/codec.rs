@@ -1,7 +1,7 @@
 //! Encoding of data messages, in every peer protocol that this build speaks.
 
 use super::{
-    Before, DataMessage, Forward, ForwardAnswer, KeyDigest, OpId, PagedCell, Position, Pull, Read,
+    Before, DataMessage, Forward, ForwardAnswer, KeyDigest, Listing, OpId, PagedCell, Position, Pull, Read,
     ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeRoot, TreeSums, Write,
     WriteAnswer,
 };
@@ -239,9 +239,9 @@ impl DataMessage {
                 w.u32(*from);
                 w.u32(*limit);
             }
-            DataMessage::ScanPage { op, keys, next, refused } => {
+            DataMessage::ScanPage { op, keys, next, listing } => {
                 w.u64(*op);
-                w.u8(u8::from(*refused));
+                w.u8(*listing as u8);
                 option_u32(&mut w, *next);
                 w.varint(keys.len() as u64);
                 for key in keys {
@@ -445,7 +445,11 @@ impl DataMessage {
             }
             16 => {
                 let op = r.u64()?;
-                let refused = r.u8()? != 0;
+                let listing = match r.u8()? {
+                    0 => Listing::Whole,
+                    2 => Listing::Dead,
+                    _ => Listing::Refused,
+                };
                 let next = read_option_u32(r)?;
                 let mut keys = Vec::new();
                 for _ in 0..r.count(16)? {
@@ -453,7 +457,7 @@ impl DataMessage {
                     let live = r.u8()? != 0;
                     keys.push(ScannedKey { hash, live, stamp: read_stamp(r)?, key: r.owned()? });
                 }
-                DataMessage::ScanPage { op, keys, next, refused }
+                DataMessage::ScanPage { op, keys, next, listing }
             }
             17 => DataMessage::Count { op: r.u64()?, keyspace: KeyspaceId(0) },
             TAG_COUNT => DataMessage::Count { op: r.u64()?, keyspace: KeyspaceId(r.u8()?) },

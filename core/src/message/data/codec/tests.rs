@@ -71,8 +71,9 @@ fn samples() -> Vec<DataMessage> {
             op,
             keys: alloc::vec![ScannedKey { hash: 1, key, stamp, live: true }],
             next: None,
-            refused: false
+            listing: Listing::Whole
         },
+        DataMessage::ScanPage { op, keys: alloc::vec![], next: Some(9), listing: Listing::Dead },
         DataMessage::Count { op, keyspace },
         DataMessage::Count { op, keyspace: KeyspaceId(1) },
         DataMessage::CountAnswer { op, count: 12 },
