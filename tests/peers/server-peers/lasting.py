@@ -9,6 +9,7 @@
 
 Each run has ports of its own, so several can run at once. The environment is that of peers.py.
 """
+import itertools
 import json
 import os
 import shutil
@@ -32,6 +33,8 @@ class Nodes(peers.Kvorum):
         self.name, self.ports = f"lasting-{name}", list(range(port, port + count))
         if count == 1:
             self.options = peers.Kvorum1Interval.options
+        if name == "start":
+            self.node_options = []  # With the default memory, memtables and their logs are the largest.
         super().__init__()
 
     def metric(self, name, ports=None):
@@ -95,10 +98,22 @@ def churn(nodes, is_deleted):
     print(f"Refused: {refused}. Left in tables and logs: {100 * left / (3 * batches * BATCH * 116):.2f} % of the keys' and values' bytes.")
 
 
+def lengthen_log(nodes):
+    """Writes until a flush shortens the log, then until it is almost as long as it was. Returns its bytes."""
+    client, longest, is_flushed = Client(nodes.ports[0]), 0, False
+    for batch in itertools.count():
+        client.write(sets(batch))
+        time.sleep(0.01)
+        log_bytes = nodes.metric("lsm_log_bytes")
+        if is_flushed and log_bytes >= min(0.9 * longest, 60 * peers.MIB):
+            return log_bytes
+        is_flushed, longest = is_flushed or log_bytes < longest, max(longest, log_bytes)
+
+
 def start(nodes):
     peers.fill(nodes, 20_000_000, 100)
     for name, how in (("kill -9", signal.SIGKILL), ("a stop", signal.SIGTERM)):
-        log_bytes = nodes.metric("lsm_log_bytes")
+        log_bytes = lengthen_log(nodes)
         nodes.stop(how)
         secs = peers.answers_with(nodes, "key:000000000001")
         peers.wait_for("readiness", nodes.is_ready)
