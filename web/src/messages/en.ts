@@ -179,6 +179,7 @@ export const en = {
   "tally.done": "Done: the quorum was met.",
   "tally.doneOpen": "Done: the quorum was met; {nodes} may follow later.",
   "tally.notDone": "Not done: {why}.",
+  "tally.unsure": "Not done: too few owners answered. Nodes that stand in cannot know that a key is absent.",
   "tally.unknown": "Outcome unknown: too few answered in time, and some may have stored it.",
   "tally.open": "Look inside",
   "tally.received": "The client received",

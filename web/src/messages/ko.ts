@@ -226,6 +226,7 @@ export const ko = translated({
   "tally.done": "완료: 정족수 충족.",
   "tally.doneOpen": "완료: 정족수 충족. 나머지 사본은 나중에 도착 ({nodes}).",
   "tally.notDone": "처리되지 않음: {why}.",
+  "tally.unsure": "처리되지 않음: 응답한 담당 노드가 부족해요. 대체 노드는 키가 없다고 단정할 수 없어요.",
   "tally.unknown": "결과 알 수 없음: 제때 온 응답이 부족해요. 일부 노드는 저장했을 수 있어요.",
   "tally.open": "안을 들여다보기",
   "tally.received": "클라이언트가 받은 값",

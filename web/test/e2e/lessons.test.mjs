@@ -126,6 +126,11 @@ describe("an open lesson", { timeout: HANG_MS }, () => {
     await phase(page, "playing", 1);
     await page.getByText("Then choose get and press Send.").waitFor();
     assert.deepEqual(await violations(page), []);
+    const { nowUs } = await sceneOf(page);
+    await shows(page, (us) => window.kvorum.scene.nowUs > us + 5_000_000, nowUs);
+    await act(page, "setDraft", { verb: "get" });
+    await page.getByRole("button", { name: "Send" }).click();
+    await page.getByText("Nodes that stand in cannot know that a key is absent.").waitFor();
     await page.getByRole("button", { name: "Next lesson" }).click();
     await phase(page, "asked", 0);
     await close();

@@ -45,7 +45,7 @@ export const words: LessonWords = {
       title: "The sixth node",
       steps: [
         {
-          say: "Five servers, called nodes, share the data. The ring is cut into 64 partitions, and a key's hash picks one. Every partition is kept by three nodes. Now a sixth node, f, joins.",
+          say: "Five servers, called nodes, share the data. The data is cut into 64 partitions, drawn as a ring, and a key's hash picks one. Every partition is kept by three nodes. Now a sixth node, f, joins.",
           ask: "How much of the data has to move?",
           choices: ["About a sixth", "About half", "Nearly all"],
           close: "{percent}% moved ({moved} of {all} copies), all of it to f. Placing keys by hash modulo the number of nodes would have moved {modulo}%.",
@@ -70,7 +70,7 @@ export const words: LessonWords = {
           say: "Now two of the three owners die, first b, then a.",
           ask: "Can “milk” still be read?",
           choices: ["Yes", "No"],
-          close: "{gone} of 3 copies are out of reach, and the client still received “{value}”. Another node stood in for a dead owner.",
+          close: "{gone} of 3 copies are out of reach, and the client still received “{value}”. A read needs two answers here, so another node stood in for a dead owner.",
           more: "Try it: select the third owner, d, and crash it. Then choose get and press Send.",
         },
       ],
@@ -89,7 +89,7 @@ export const words: LessonWords = {
           ask: "How long does it take?",
           choices: ["About 1 ms", "About 100 ms", "About 200 ms"],
           close: "It took {ms} ms: 100 to b and 100 back. A larger W waits for slower nodes; in return, more copies are safe when the client hears “stored”.",
-          more: "Try it: set W to 1 and press Send.",
+          more: "Try it: set W to 1 in the row above the ring, and press Send.",
         },
       ],
     },

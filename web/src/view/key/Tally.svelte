@@ -39,6 +39,8 @@
       case "done":
         return open.length > 0 ? t("tally.doneOpen", { nodes }) : t("tally.done");
       case "notDone":
+        // A full tally beside "too few nodes" would read as a contradiction.
+        if (request.verb === "get" && request.why === "CLUSTERDOWN" && request.votes.length >= request.needed) return t("tally.unsure");
         return t("tally.notDone", { why: lookUp(`why.code.${request.why ?? ""}`, "why.code.other", { code: request.why ?? "" }) });
       case "unknown":
         return t("tally.unknown");
