@@ -11,8 +11,8 @@ const TTL_MS: u64 = 600_000;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Prints what is held after each half day. Whether at most a hundredth is left after the second day, and no key is back at
-/// the end.
-pub fn soak_away(days: u64) -> Result<bool, String> {
+/// the end. A day takes about two minutes; after `running_days` the other nodes stand still, which takes no time.
+pub fn soak_away(days: u64, running_days: u64) -> Result<bool, String> {
     // As a server: what is dead waits 4 s, and a member a day.
     let options = Options {
         away_max: Some(Micros::from_millis(24 * HOUR_MS)),
@@ -39,11 +39,18 @@ pub fn soak_away(days: u64) -> Result<bool, String> {
     let before = held(&world);
     println!("0 hours: the four others hold {before} bytes of dead keys");
     let mut is_good = true;
-    for half_day in 1..=2 * days {
+    for half_day in 1..=2 * running_days {
         wait(&mut world, 12 * HOUR_MS);
         let now = held(&world);
         println!("{} hours: {now} bytes", 12 * half_day);
         is_good &= half_day < 4 || now * 100 <= before;
+    }
+    if running_days < days {
+        let others = || (0..5).map(NodeIndex).filter(|node| *node != AWAY);
+        others().try_for_each(|node| submit(&mut world, Action::Pause(node)).map(drop))?;
+        wait(&mut world, (days - running_days) * 24 * HOUR_MS);
+        others().try_for_each(|node| submit(&mut world, Action::Resume(node)).map(drop))?;
+        println!("{} hours: the others go on", 24 * days);
     }
     submit(&mut world, Action::Start(AWAY))?;
     wait(&mut world, 60_000);

@@ -7,7 +7,7 @@
 //! soak story S KEY [KIND]               what befell one key in a seed, by all members
 //! soak sabotage [NAME…] [--within N]   each bug (all without names): the first seed of 0..N whose checker catches it
 //! soak recorded FILE [--more N]        each bug at its recorded seed, and N seeds without it
-//! soak away [DAYS]                      one node of five is down for so many days, 2 if not said
+//! soak away [DAYS] [--running N]        one node of five is down for so many days, 2 if not said; the others run for N of them
 //! ```
 //!
 //! KIND: `--many-pages` for two keyspaces with many pages of keys in each; `--late-trees` for the same with nodes that make
@@ -43,7 +43,8 @@ fn main() -> ExitCode {
             ["recorded", file, rest @ ..] => recorded(file, option(rest, "--more", 50)),
             ["away", rest @ ..] => {
                 let days = rest.first().map_or(Ok(2), |days| days.parse());
-                days.map_err(|_| "DAYS is a number".to_string()).and_then(away::soak_away)
+                let days = days.map_err(|_| "DAYS is a number".to_string());
+                days.and_then(|days| away::soak_away(days, option(rest, "--running", days).min(days)))
             }
             _ => Err("usage: soak seeds A..B | soak sabotage [NAME…] [--within N] | soak recorded FILE"
                 .to_string()),
