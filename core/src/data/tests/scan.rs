@@ -6,7 +6,7 @@ use crate::base::{MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Op, Refusal, Reply, RequestId};
 use crate::message::{DataMessage, Listing, Reason, Scan, ScannedKey};
 use crate::version::{Hlc, Stamp};
-use alloc::{vec, vec::Vec};
+use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
 
 #[test]
@@ -125,6 +125,27 @@ fn a_list_ends_where_one_of_its_owners_ends() {
     assert_eq!((page.entries.len(), page.next_hash), (0, Some(hash)), "the other may know better");
 }
 
+fn delete(world: &mut World, keys: &[String]) {
+    for key in keys {
+        let id = world.ask(0, 0, Op::Delete { key: key.clone().into(), context: None, w: None });
+        world.run(10);
+        assert!(world.reply(id).is_some_and(is_done));
+    }
+}
+
+/// All keys of a partition, page by page, and how many were looked at.
+fn walk(world: &mut World, partition: PartitionId, limit: u32) -> (Vec<Bytes>, u32) {
+    let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(0));
+    while let Some(from_hash) = next {
+        let id = world.ask(1, 0, Op::Scan { partition, from_hash, limit });
+        world.run(10);
+        let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
+        found.extend(page.entries.iter().map(|entry| entry.key.clone()));
+        (looked_at, next) = (looked_at + page.looked_at, page.next_hash);
+    }
+    (found, looked_at)
+}
+
 #[test]
 fn a_walk_through_a_partition_lists_each_key_once() {
     let mut world = World::with_keyspaces(3, 3, 2);
@@ -135,15 +156,7 @@ fn a_walk_through_a_partition_lists_each_key_once() {
     let deleted = world.ask(0, 0, deleted);
     world.run(100);
     assert!(world.reply(deleted).is_some_and(is_done));
-    let (mut found, mut next) = (Vec::new(), Some(0));
-    while let Some(from_hash) = next {
-        let id = world.ask(1, 0, Op::Scan { partition, from_hash, limit: 3 });
-        world.run(100);
-        let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
-        found.extend(page.entries.iter().map(|entry| entry.key.clone()));
-        next = page.next_hash;
-    }
-    assert_eq!(found, keys);
+    assert_eq!(walk(&mut world, partition, 3).0, keys);
 }
 
 #[test]
@@ -152,11 +165,7 @@ fn a_list_goes_past_a_partition_of_dead_keys_in_one_step() {
     let keys = neighbours(20);
     let (partition, _) = world.place(&keys[0]);
     fill(&mut world, 0, &keys);
-    for key in &keys {
-        let id = world.ask(0, 0, Op::Delete { key: key.clone().into(), context: None, w: None });
-        world.run(10);
-        assert!(world.reply(id).is_some_and(is_done));
-    }
+    delete(&mut world, &keys);
     let id = world.ask(1, 0, Op::Scan { partition, from_hash: 0, limit: 3 });
     world.run(100);
     let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
@@ -170,19 +179,8 @@ fn a_list_goes_past_the_dead_keys_around_a_living_one() {
     let (partition, _) = world.place(&keys[0]);
     fill(&mut world, 0, &keys);
     let living = keys.remove(64);
-    for key in &keys {
-        let id = world.ask(0, 0, Op::Delete { key: key.clone().into(), context: None, w: None });
-        world.run(10);
-        assert!(world.reply(id).is_some_and(is_done));
-    }
-    let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(0));
-    while let Some(from_hash) = next {
-        let id = world.ask(1, 0, Op::Scan { partition, from_hash, limit: 4 });
-        world.run(10);
-        let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
-        found.extend(page.entries.iter().map(|entry| entry.key.clone()));
-        (looked_at, next) = (looked_at + page.looked_at, page.next_hash);
-    }
+    delete(&mut world, &keys);
+    let (found, looked_at) = walk(&mut world, partition, 4);
     assert_eq!(found, [living]);
     assert!(looked_at <= 24, "{looked_at}");
 }
