@@ -1,0 +1,120 @@
+//! Folders whose keys are all in available keyspaces.
+
+use crate::site::{SMALL, Site, wait_down, wait_merged};
+use crate::writer::Writer;
+use kvorum_tests::folders::Held;
+
+pub fn newborn(site: &Site) -> Held {
+    let mut node = site.begin(&[]);
+    let writer = Writer::at(&node);
+    node.terminate();
+    writer.held("One node with the default flags, stopped before anything was written.", &[node])
+}
+
+pub fn one_shard(site: &Site) -> Held {
+    let mut node = site.begin(&[SMALL, &["--partitions", "64"]].concat());
+    let mut writer = Writer::at(&node);
+    writer.all_kinds("old ");
+    writer.series("bulk/", 200, 12, 3_500);
+    wait_merged(&node);
+    writer.series("more/", 200, 2, 3_500);
+    writer.all_kinds("");
+    node.terminate();
+    let story =
+        "One node, durability always: compressed tables, one just flushed and a log, stopped by SIGTERM.";
+    writer.held(story, &[node])
+}
+
+pub fn two_shards_killed(site: &Site) -> Held {
+    let flags = ["--partitions", "128", "--shards", "2", "--durability", "interval", "--resolve", "siblings"];
+    let mut node = site.begin(&[SMALL, &flags].concat());
+    let mut writer = Writer::at(&node);
+    writer.siblings("old basket", &["milk", "eggs"]);
+    writer.series("bulk/", 200, 12, 3_500);
+    wait_merged(&node);
+    writer.all_kinds("");
+    writer.siblings("basket", &["우유", "달걀", "bread"]);
+    writer.series_cut_off("cut off/", || node.kill());
+    writer.held(
+        "One node of two shards, durability interval, concurrent values, killed while it wrote.",
+        &[node],
+    )
+}
+
+pub fn sixteen_shards_memory(site: &Site) -> Held {
+    let flags = ["--partitions", "64", "--shards", "16", "--durability", "memory"];
+    let mut node = site.begin(&[SMALL, &flags].concat());
+    let mut writer = Writer::at(&node);
+    writer.all_kinds("");
+    writer.series("few/", 100, 1, 50);
+    node.kill();
+    writer.held("One node of 16 shards, durability memory, all data in the logs, killed when idle.", &[node])
+}
+
+pub fn three_members(site: &Site) -> Held {
+    let flags = ["--partitions", "64", "--resolve", "siblings"];
+    let mut nodes = vec![site.begin(&[SMALL, &flags].concat())];
+    site.join(&mut nodes, &[SMALL, &["--shards", "2"]].concat());
+    site.join(&mut nodes, SMALL);
+    let mut writer = Writer::at(&nodes[0]);
+    writer.all_kinds("old ");
+    writer.siblings("old basket", &["milk", "eggs"]);
+    writer.series("bulk/", 500, 1, 100);
+    nodes[2].kill();
+    writer.all_kinds("");
+    writer.siblings("basket", &["우유", "달걀", "bread"]);
+    writer.held.wait_hints(&nodes[0]);
+    for node in &mut nodes[..2] {
+        node.terminate();
+    }
+    let story = "Three members, N=3, one of them of two shards. n3 was killed, the others wrote on and noted what it lacks, \
+                 and were stopped by SIGTERM.";
+    writer.held(story, &nodes)
+}
+
+pub fn late_member_killed(site: &Site) -> Held {
+    let flags = ["--partitions", "64", "--n", "2", "--r", "1", "--w", "2"];
+    let mut nodes = vec![site.begin(&[SMALL, &flags].concat())];
+    site.join(&mut nodes, SMALL);
+    let mut writer = Writer::at(&nodes[1]);
+    writer.all_kinds("old ");
+    writer.series("bulk/", 500, 1, 100);
+    site.join(&mut nodes, &[SMALL, &["--shards", "4"]].concat());
+    nodes[1].kill();
+    writer.move_to(&nodes[0]);
+    writer.all_kinds("");
+    writer.held.wait_hints(&nodes[0]);
+    let (first, third) = nodes.split_at_mut(2);
+    writer.series_cut_off("cut off/", || {
+        third[0].kill();
+        first[0].kill();
+    });
+    let story = "Three members, N=2. n3 joined when there was data. n2 was killed, the others kept hints for it, and were \
+                 killed while they wrote.";
+    writer.held(story, &nodes)
+}
+
+/// Anti-entropy would make up for a lost hint if another owner had the write. With N=1 none has.
+pub fn hints_only(site: &Site) -> Held {
+    let mut nodes =
+        vec![site.begin(&[SMALL, &["--partitions", "64", "--n", "1", "--r", "1", "--w", "1"]].concat())];
+    site.join(&mut nodes, SMALL);
+    let mut writer = Writer::at(&nodes[0]);
+    writer.keyspaces(&nodes[0], &["create 2"]);
+    for keyspace in [0, 2] {
+        writer.select(keyspace);
+        writer.all_kinds("old ");
+    }
+    nodes[1].terminate();
+    wait_down(&writer.held, &nodes[0], "n2");
+    for keyspace in [0, 2] {
+        writer.select(keyspace);
+        writer.held.change(&nodes[0], keyspace, "written while n2 was down");
+        writer.series("hinted/", 100, 1, 100);
+    }
+    writer.held.wait_hints(&nodes[0]);
+    nodes[0].kill();
+    let story = "Two members, N=1. n2 was stopped. n1 took writes and deletions for it in two keyspaces, and was killed: \
+                 its hints are the only copy of them.";
+    writer.held(story, &nodes)
+}

@@ -1,0 +1,139 @@
+//! Folders and a backup with strong keys, more keyspaces, users, and members that have left.
+
+use crate::site::{SMALL, Site, done, wait_down, wait_merged};
+use crate::writer::Writer;
+use kvorum_tests::folders::{Held, Place};
+use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::wait::until_true;
+
+/// Makes the keyspaces 2 (strong), 3 (siblings) and 15 (empty), alters two, and writes keys of all kinds.
+fn fill(writer: &mut Writer, node: &Node) {
+    let made = ["create 2 --mode strong", "create 3 --resolve siblings", "create 15 --durability memory"];
+    writer.keyspaces(node, &made);
+    writer.keyspaces(node, &["alter 2 --durability interval", "alter 3 --durability interval"]);
+    writer.select(0);
+    writer.all_kinds("old:");
+    writer.select(3);
+    writer.siblings("basket", &["우유", "달걀", "bread"]);
+    // Names that other keyspaces have too, with other values.
+    writer.set("old:fruit".into(), "of keyspace 3".into(), None);
+    writer.select(2);
+    writer.set("old:fruit".into(), "of keyspace 2".into(), None);
+    writer.strong_kinds("{cart}:");
+    writer.select(1);
+    writer.strong_keys("old:");
+}
+
+fn three(site: &Site) -> Vec<Node> {
+    let mut nodes = vec![site.begin(&[SMALL, &["--partitions", "64"]].concat())];
+    site.join(&mut nodes, &[SMALL, &["--shards", "2"]].concat());
+    site.join(&mut nodes, SMALL);
+    nodes
+}
+
+pub fn strong_tables(site: &Site) -> Held {
+    let mut node = site.begin(&[SMALL, &["--partitions", "64", "--shards", "2"]].concat());
+    let mut writer = Writer::at(&node);
+    writer.users();
+    fill(&mut writer, &node);
+    writer.series("{bulk}/", 40, 2, 3_500);
+    writer.series("bulk/", 200, 12, 3_500);
+    wait_merged(&node);
+    writer.held.change_all(&node, "written over a table");
+    writer.strong_keys("");
+    node.terminate();
+    let story = "One node of two shards, five keyspaces and users. Strong keys are in merged tables and in the log. Stopped \
+                 by SIGTERM.";
+    writer.held(story, &[node])
+}
+
+pub fn strong_killed(site: &Site) -> Held {
+    let mut node = site.begin(&["--partitions", "128", "--shards", "4", "--mode", "strong"]);
+    let mut writer = Writer::at(&node);
+    writer.strong_keys("");
+    writer.select(1);
+    writer.strong_kinds("");
+    assert_eq!(node.metric("kvorum_lsm_sstables"), 0.0, "all data is in the logs");
+    writer.users();
+    writer.require_login();
+    writer.series_cut_off("cut off/", || node.kill());
+    let story = "One node of four shards whose keyspace 0 is strong too, with users and `default` off. All data is in the \
+                 logs. Killed while it wrote.";
+    writer.held(story, &[node])
+}
+
+pub fn strong_members_killed(site: &Site) -> Held {
+    let zones = ["east", "west", "west"];
+    let mut nodes = three(site);
+    let mut writer = Writer::at(&nodes[0]);
+    for (node, zone) in nodes.iter().zip(zones) {
+        done(&nodes[0], &format!("node zone {} {zone} --yes", node.name));
+    }
+    fill(&mut writer, &nodes[0]);
+    writer.keyspaces(&nodes[0], &["alter 0 --r 3", "create 4 --r 1 --w 3"]);
+    writer.keyspaces(&nodes[0], &["alter 0 --r 2 --durability interval"]);
+    writer.users();
+    writer.require_login();
+    writer.held.wait_whole(&mut nodes);
+    nodes[2].kill();
+    wait_down(&writer.held, &nodes[0], "n3");
+    // Through another node, so that the strong keys have had two proposers.
+    writer.held.change_all(&nodes[1], "written while n3 was down");
+    writer.strong_kinds("{late}:");
+    writer.held.wait_hints(&nodes[0]);
+    writer.series_cut_off("cut off/", || nodes.iter_mut().for_each(Node::kill));
+    let story = "Three members in two zones, six keyspaces, users and `default` off. n3 was killed and has missed changes \
+                 and deletions of strong keys. The others were killed while they wrote.";
+    let mut held = writer.held(story, &nodes);
+    held.about.nodes.iter_mut().zip(zones).for_each(|(place, zone)| place.zone = zone.into());
+    held
+}
+
+pub fn members_left(site: &Site) -> Held {
+    let mut nodes = three(site);
+    let mut writer = Writer::at(&nodes[0]);
+    writer.all_kinds("");
+    writer.select(1);
+    writer.strong_keys("");
+    writer.series("bulk/", 100, 1, 50);
+    site.join(&mut nodes, SMALL);
+    site.join(&mut nodes, SMALL);
+    // The first member proposed most of what the strong keys hold.
+    writer.move_to(&nodes[1]);
+    done(&nodes[1], "node drain n1 --yes");
+    let mut drained = nodes.remove(0);
+    until_true(PATIENCE, "n1 ends", || drained.exit_status().is_some());
+    let mut removed = nodes.remove(2);
+    removed.kill();
+    wait_down(&writer.held, &nodes[0], "n4");
+    done(&nodes[0], "node remove n4 --yes");
+    writer.held.wait_whole(&mut nodes);
+    writer.held.change_all(&nodes[0], "written when two had left");
+    for node in &mut nodes {
+        node.terminate();
+    }
+    writer.held.about.former = vec![Place::of(&drained), Place::of(&removed)];
+    let story = "Three members with strong keys became five. n1 was drained, n4 was killed and removed. The others were \
+                 stopped by SIGTERM.";
+    writer.held(story, &nodes)
+}
+
+pub fn backup(site: &Site) -> Held {
+    let elsewhere = tempfile::tempdir().expect("a temporary folder");
+    let nodes = three(&Site { root: elsewhere.path(), ..*site });
+    let mut writer = Writer::at(&nodes[0]);
+    fill(&mut writer, &nodes[0]);
+    writer.keyspaces(&nodes[0], &["alter 0 --w 3 --r 1"]);
+    // One partition of several pages.
+    writer.series("{bulk}/", 400, 1, 3_500);
+    writer.select(0);
+    writer.series("bulk/", 300, 2, 100);
+    writer.users();
+    writer.require_login();
+    let (user, password) = writer.held.about.login.clone().expect("it was just required");
+    let file = elsewhere.path().join("password");
+    std::fs::write(&file, password).expect("the file can be written");
+    let folder = site.root.join("backup");
+    done(&nodes[0], &format!("backup {} --user {user} --password-file {}", folder.display(), file.display()));
+    writer.held("A backup of three members with five keyspaces, users and `default` off.", &[])
+}

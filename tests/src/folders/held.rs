@@ -1,0 +1,234 @@
+//! The list of what folders or a backup must hold, and its file.
+//!
+//! The file has one JSON object on each line: first [`About`], then the users, then each keyspace with its keys behind it.
+//! Lists of format 0 name no keyspace: their keys are those of keyspace 0.
+
+use super::rows::{self, Row, ask};
+use super::users::User;
+use crate::cluster::Status;
+use crate::http;
+use crate::node::{Node, PATIENCE};
+use crate::resp::{Client, Reply};
+use crate::wait::until;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::Path;
+
+/// Where a node of the folders was reached. Members look for one another there.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Place {
+    /// Its name, and that of its folder.
+    pub name: String,
+    /// For clients.
+    pub listen: SocketAddr,
+    /// For HTTP.
+    pub admin: SocketAddr,
+    /// For other nodes.
+    pub peer: SocketAddr,
+    /// Its zone, if it has one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub zone: String,
+}
+
+impl Place {
+    /// Where this node is, without a zone.
+    pub fn of(node: &Node) -> Place {
+        let (listen, admin, peer) = (node.listen, node.admin, node.peer);
+        Place { name: node.name.clone(), listen, admin, peer, zone: String::new() }
+    }
+}
+
+/// The first line.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct About {
+    /// How the folders came about.
+    pub story: String,
+    /// The members. A backup has none.
+    pub nodes: Vec<Place>,
+    /// Nodes that were drained or removed. Their folders are there, and must never serve again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former: Vec<Place>,
+    /// Name and password of a user with all rights, if the user `default` is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login: Option<(String, String)>,
+}
+
+/// The settings of a keyspace, as `GET /status` has them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Keyspace {
+    /// Its number, as in `SELECT`.
+    #[serde(rename = "keyspace", alias = "id")]
+    pub id: u8,
+    /// `available` or `strong`.
+    pub mode: String,
+    /// Replicas of each key.
+    pub n: u8,
+    /// Answers that a read waits for.
+    pub r: u8,
+    /// Acknowledgements that a write waits for.
+    pub w: u8,
+    /// What happens to concurrent values.
+    pub resolve: String,
+    /// When a replica acknowledges.
+    pub durability: String,
+}
+
+/// Any line but the first.
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Line {
+    User(User),
+    Keyspace(Keyspace),
+    Row(Row),
+}
+
+/// What the cluster has decided, out of `GET /status`.
+#[derive(Deserialize)]
+struct Decided {
+    databases: Vec<Keyspace>,
+    nodes: Vec<Place>,
+}
+
+/// What folders must hold.
+#[derive(Debug, Clone, Default)]
+pub struct Held {
+    /// Whose they are.
+    pub about: About,
+    /// All users, or none if nobody has made one.
+    pub users: Vec<User>,
+    /// All keyspaces, or none in a list of format 0.
+    pub keyspaces: Vec<Keyspace>,
+    /// The keys of each keyspace.
+    pub rows: BTreeMap<u8, Vec<Row>>,
+}
+
+impl Held {
+    /// Reads it.
+    pub fn read(path: &Path) -> Held {
+        let text = std::fs::read_to_string(path).expect("the file can be read");
+        let mut lines = text.lines();
+        let about = lines.next().expect("a first line");
+        let about = serde_json::from_str(about).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let mut held = Held { about, rows: BTreeMap::from([(0, Vec::new())]), ..Held::default() };
+        for line in lines {
+            match serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}")) {
+                Line::User(user) => held.users.push(user),
+                Line::Keyspace(keyspace) => {
+                    held.rows.entry(keyspace.id).or_default();
+                    held.keyspaces.push(keyspace);
+                }
+                Line::Row(row) => {
+                    let id = held.keyspaces.last().map_or(0, |keyspace| keyspace.id);
+                    held.rows.entry(id).or_default().push(row);
+                }
+            }
+        }
+        held
+    }
+    /// Writes it.
+    pub fn write(&self, path: &Path) {
+        let mut lines: Vec<Line> = self.users.iter().cloned().map(Line::User).collect();
+        for keyspace in &self.keyspaces {
+            lines.push(Line::Keyspace(keyspace.clone()));
+            lines.extend(self.rows.get(&keyspace.id).into_iter().flatten().cloned().map(Line::Row));
+        }
+        let mut text = serde_json::to_string(&self.about).expect("it has a form in JSON") + "\n";
+        text.extend(
+            lines.iter().map(|line| serde_json::to_string(line).expect("it has a form in JSON") + "\n"),
+        );
+        std::fs::write(path, text).expect("the file can be written");
+    }
+    /// Compares all of it with what this node serves: keyspaces, zones, users and keys.
+    pub fn check(&self, node: &Node) {
+        let decided = self.decided(node);
+        if !self.keyspaces.is_empty() {
+            assert_eq!(decided.databases, self.keyspaces, "the keyspaces differ");
+        }
+        for place in &self.about.nodes {
+            let found = decided.nodes.iter().find(|found| found.name == place.name);
+            assert_eq!(found.map(|found| &found.zone), Some(&place.zone), "the zone of {}", place.name);
+        }
+        self.check_users(node);
+        for (id, rows) in &self.rows {
+            rows::check(rows, &mut self.client(node, *id));
+        }
+    }
+    fn check_users(&self, node: &Node) {
+        if self.about.login.is_some() {
+            let reply = ask(&mut node.client(), &[b"GET", b"fruit"]);
+            assert!(reply.error().starts_with("NOAUTH"), "without a login: {reply:?}");
+        }
+        let found = ask(&mut self.client(node, 0), &[b"ACL", b"USERS"]);
+        let found: BTreeSet<String> = found.items().iter().filter_map(Reply::text).collect();
+        let listed = self.users.iter().filter(|user| !user.is_deleted).map(|user| user.user.clone());
+        assert_eq!(found, listed.chain(["default".to_owned()]).collect(), "the users differ");
+        self.users.iter().for_each(|user| user.check(node));
+    }
+    /// Overwrites, deletes and adds keys of one keyspace through this node, and notes it. New values are `text`.
+    pub fn change(&mut self, node: &Node, id: u8, text: &str) {
+        let is_strong = self.keyspaces.iter().any(|keyspace| keyspace.id == id && keyspace.mode == "strong");
+        let mut client = self.client(node, id);
+        rows::change(self.rows.entry(id).or_default(), &mut client, is_strong, text);
+    }
+    /// [`Held::change`] in each keyspace.
+    pub fn change_all(&mut self, node: &Node, text: &str) {
+        for id in self.rows.keys().copied().collect::<Vec<_>>() {
+            self.change(node, id, text);
+        }
+    }
+    /// Lists the keyspaces as this node has them.
+    pub fn note_keyspaces(&mut self, node: &Node) {
+        self.keyspaces = self.decided(node).databases;
+    }
+    /// A connection with all rights, in this keyspace.
+    pub fn client(&self, node: &Node, id: u8) -> Client {
+        let mut client = node.client();
+        if let Some((name, password)) = &self.about.login {
+            assert_eq!(
+                ask(&mut client, &[b"AUTH", name.as_bytes(), password.as_bytes()]),
+                Reply::ok(),
+                "{name}"
+            );
+        }
+        assert_eq!(ask(&mut client, &[b"SELECT", id.to_string().as_bytes()]), Reply::ok(), "keyspace {id}");
+        client
+    }
+    /// Waits until these nodes are all the members, see each other up, nothing moves and no hint waits.
+    pub fn wait_whole(&self, nodes: &mut [Node]) {
+        for node in nodes.iter_mut() {
+            node.wait_ready();
+        }
+        for node in nodes.iter() {
+            until(PATIENCE * 4, &format!("{} sees the whole cluster", node.name), || {
+                let Status { nodes: seen, moving, hints, .. } = self.status(node)?;
+                let is_up = seen.len() == nodes.len() && seen.iter().all(|n| n.state == "up" && !n.refilling);
+                if is_up && moving == 0 && hints == 0 {
+                    return Ok(());
+                }
+                Err(format!("{seen:?}, {moving} moving, {hints} hints wait"))
+            });
+        }
+    }
+    /// Waits until somebody keeps hints for a member that is down.
+    pub fn wait_hints(&self, node: &Node) {
+        until(PATIENCE, "hints wait", || match self.status::<Status>(node)?.hints {
+            0 => Err("none".into()),
+            _ => Ok(()),
+        });
+    }
+    fn decided(&self, node: &Node) -> Decided {
+        until(PATIENCE, "the node tells its status", || self.status(node)).0
+    }
+    /// `GET /status`, with the login if one is needed.
+    pub fn status<T: DeserializeOwned>(&self, node: &Node) -> Result<T, String> {
+        let host = node.admin.to_string();
+        let token = self.about.login.as_ref().map(|(name, password)| format!("Bearer {name}:{password}"));
+        let mut headers = vec![("Host", host.as_str())];
+        headers.extend(token.as_deref().map(|token| ("Authorization", token)));
+        let answer =
+            http::request(node.admin, "GET", "/status", &headers, &[]).map_err(|error| error.to_string())?;
+        serde_json::from_slice(&answer.body).map_err(|error| format!("{error}: {}", answer.text()))
+    }
+}
