@@ -9,4 +9,5 @@ mod folders;
 
 mod backups;
 mod damage;
+mod messages;
 mod released;
