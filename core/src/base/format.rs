@@ -6,7 +6,7 @@
 //! | format | `node` | `CURRENT` | footer of a table | cell | topology | first written by |
 //! | --- | --- | --- | --- | --- | --- | --- |
 //! | 0 | 0 | 2 | 1 | 1 | 1 | commit 4253a3f |
-//! | 1 | 1 | 3 | 1 | 1 | 1 to 4 | not released yet |
+//! | 1 | 1 | 3 | 1 | 1 | 1 to 4 | commit 8a31f71 |
 //! | n | n | n + 2 | n + 1 | n + 1 | | |
 //!
 //! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/strong/record.rs`), and what a
