@@ -13,11 +13,17 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Mutex;
 use tempfile::TempDir;
 
 type Outcome = Result<Answer, String>;
+/// Environment variables: names and values.
+type Variables<'a> = [(&'a str, &'a str)];
+
+/// How long a node waits for its disk and its replicas, unless a conversation says otherwise. With the default of 0.9 s, a
+/// busy machine would turn `OK` into `INDOUBT`.
+const REQUEST_TIME: (&str, &str) = ("KVORUM_REQUEST_TIME", "15000");
 
 /// Where one conversation takes place.
 pub struct Stage {
@@ -55,7 +61,7 @@ impl Stage {
     /// Does one step: commands of RESP go out together, all else line by line.
     pub fn perform(&mut self, asked: &[String]) -> Outcome {
         if asked.iter().all(|line| line.starts_with("js ") || line.starts_with(' ')) {
-            let code = asked.join("\n").replacen("js ", "", 1);
+            let code = fill(&asked.join("\n").replacen("js ", "", 1), &self.names);
             return self.javascript()?.run(&code);
         }
         let mut whole = Answer::default();
@@ -85,7 +91,11 @@ impl Stage {
         let texts: Vec<String> = args.iter().map(|arg| text_of(arg)).collect();
         let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
         match &texts[..] {
-            ["server", name, flags @ ..] => self.start(name, flags),
+            ["env", rest @ ..] => {
+                let variables: Vec<_> = rest.iter().map_while(|word| word.split_once('=')).collect();
+                self.process(&rest[variables.len()..], &variables)
+            }
+            ["server" | "launch" | "kvorum", ..] => self.process(&texts, &[]),
             ["on", name] => {
                 self.at = self.place(name)?;
                 self.wires = [None, None];
@@ -97,13 +107,22 @@ impl Stage {
                 let node = &mut self.nodes[at];
                 if signal == ["INT"] {
                     node.signal(Signal::INT);
-                    let ended = || node.exit_status().ok_or_else(|| "it still runs".into());
-                    let (status, _) = until(PATIENCE, "it ends after SIGINT", ended);
-                    node.kill();
-                    return said(vec![Said::Word(format!("exit {}", status.code().unwrap_or(-1)))]);
+                    return said(vec![end_of(node)]);
                 }
-                let (status, _) = node.terminate();
-                said(vec![Said::Word(format!("exit {}", status.code().unwrap_or(-1)))])
+                said(vec![exit_of(node.terminate().0)])
+            }
+            ["ended", name] => {
+                let at = self.place(name)?;
+                said(vec![end_of(&mut self.nodes[at])])
+            }
+            ["reload", name] => {
+                self.nodes[self.place(name)?].signal(Signal::HUP);
+                Ok(Answer::default())
+            }
+            ["connect", address] => {
+                let address = address.parse().map_err(told)?;
+                self.wires[0] = Some(Wire::connect(address, self.protocol).map_err(told)?);
+                Ok(Answer::default())
             }
             ["kill", name] => {
                 let at = self.place(name)?;
@@ -127,8 +146,8 @@ impl Stage {
             }
             ["http", method, path, ..] => self.http(method, path, &args[3..]),
             ["pages", path] => self.pages(path),
-            ["events"] => self.events(),
-            ["kvorum", ..] => self.command(&texts[1..]),
+            ["events"] => self.events("/events"),
+            ["events", path] => self.events(path),
             ["write", name, _] => {
                 std::fs::write(self.dir.path().join(name), &args[2]).map_err(told)?;
                 Ok(Answer::default())
@@ -155,8 +174,18 @@ impl Stage {
     fn place(&self, name: &str) -> Result<usize, String> {
         self.nodes.iter().position(|node| node.name == name).ok_or_else(|| format!("there is no node {name}"))
     }
-    /// Starts a node, for the first time or again, and waits until it is ready.
-    fn start(&mut self, name: &str, flags: &[&str]) -> Outcome {
+    /// Does a line that starts the binary.
+    fn process(&mut self, words: &[&str], variables: &Variables<'_>) -> Outcome {
+        match words {
+            ["kvorum", args @ ..] => return self.command(args, variables),
+            ["server", name, flags @ ..] => _ = self.launch(name, flags, variables).wait_ready(),
+            ["launch", name, flags @ ..] => _ = self.launch(name, flags, variables),
+            _ => return Err("it is `kvorum WORD…`, `server NAME FLAG…` or `launch NAME FLAG…`".into()),
+        }
+        Ok(Answer::default())
+    }
+    /// Starts a node, for the first time or again.
+    fn launch(&mut self, name: &str, flags: &[&str], variables: &Variables<'_>) -> &mut Node {
         let at = self.place(name).unwrap_or_else(|_| {
             let mut node = Node::new(self.dir.path(), name, &[]);
             (node.listen, node.admin, node.peer) = (address(), address(), address());
@@ -166,9 +195,12 @@ impl Stage {
             self.nodes.push(node);
             self.nodes.len() - 1
         });
-        self.nodes[at].spawn(flags);
-        self.nodes[at].wait_ready();
-        Ok(Answer::default())
+        let node = &mut self.nodes[at];
+        // A node wants names that live for ever, and a conversation has only a few.
+        let kept = |(name, value): &(&str, &str)| (&*name.to_string().leak(), value.to_string());
+        node.variables = [REQUEST_TIME].iter().chain(variables).map(kept).collect();
+        node.spawn(flags);
+        node
     }
     fn ask(&mut self, place: usize, commands: &[Vec<Vec<u8>>]) -> Outcome {
         let node = self.nodes.get(self.at).ok_or("no node runs")?;
@@ -241,9 +273,9 @@ impl Stage {
         }
     }
     /// Listens to a node until each kind of message has come: the first one, records, and what is told each second.
-    fn events(&mut self) -> Outcome {
+    fn events(&mut self, path: &str) -> Outcome {
         let node = self.nodes.get(self.at).ok_or("no node runs")?;
-        let mut socket = WebSocket::open(node.admin, "/events", None).map_err(told)?;
+        let mut socket = WebSocket::open(node.admin, path, None).map_err(told)?;
         let (mut texts, mut kinds) = (Vec::new(), BTreeSet::new());
         while texts.len() < 2 || kinds.is_empty() {
             match socket.receive().map_err(told)? {
@@ -269,7 +301,7 @@ impl Stage {
         said([texts.swap_remove(0), second, kinds].into_iter().map(Said::Value).collect())
     }
     /// Runs the binary, in the folder of the conversation.
-    fn command(&mut self, args: &[&str]) -> Outcome {
+    fn command(&mut self, args: &[&str], variables: &Variables<'_>) -> Outcome {
         let (args, input) = match args {
             [args @ .., "<<<", input] => (args, *input),
             _ => (args, ""),
@@ -277,10 +309,16 @@ impl Stage {
         let file = |name: &str| self.dir.path().join(name);
         std::fs::write(file("stdin"), input).map_err(told)?;
         let mut command = Command::new(binary());
-        command.args(args).current_dir(self.dir.path()).env_remove("KVORUM_ADMIN");
+        command.args(args).current_dir(self.dir.path());
+        // Any of these would be read as a setting, and `config check` refuses those that are none, such as KVORUM_BIN.
+        let inherited = std::env::vars_os().map(|(name, _)| name);
+        for name in inherited.filter(|name| name.as_encoded_bytes().starts_with(b"KVORUM_")) {
+            command.env_remove(name);
+        }
         if let Some(node) = self.nodes.get(self.at) {
             command.env("KVORUM_ADMIN", node.url());
         }
+        command.envs(variables.iter().copied());
         command.stdin(File::open(file("stdin")).map_err(told)?);
         command.stdout(File::create(file("stdout")).map_err(told)?);
         command.stderr(File::create(file("stderr")).map_err(told)?);
@@ -290,8 +328,11 @@ impl Stage {
         });
         let text = |name: &str| std::fs::read(file(name)).map(|bytes| text_of(&bytes)).map_err(told);
         let asides = text("stderr")?.lines().map(String::from).collect();
-        let exit = Said::Word(format!("exit {}", status.code().unwrap_or(-1)));
-        Ok(Answer { said: [vec![exit], parts_of(&text("stdout")?)].concat(), asides, is_flat: false })
+        Ok(Answer {
+            said: [vec![exit_of(status)], parts_of(&text("stdout")?)].concat(),
+            asides,
+            is_flat: false,
+        })
     }
     fn javascript(&mut self) -> Result<&mut JavaScript, String> {
         if self.javascript.is_none() {
@@ -299,6 +340,19 @@ impl Stage {
         }
         self.javascript.as_mut().ok_or_else(|| "Node does not run".into())
     }
+}
+
+fn exit_of(status: ExitStatus) -> Said {
+    Said::Word(format!("exit {}", status.code().unwrap_or(-1)))
+}
+
+/// Waits until a node has ended by itself.
+fn end_of(node: &mut Node) -> Said {
+    let what = format!("{} ends", node.name);
+    let (status, _) = until(PATIENCE, &what, || node.exit_status().ok_or_else(|| "it still runs".into()));
+    // It can be started again only once its process is forgotten.
+    node.kill();
+    exit_of(status)
 }
 
 /// A process that does not outlive whoever waits for it.
