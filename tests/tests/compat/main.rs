@@ -12,17 +12,17 @@ mod fit;
 mod tree;
 mod wire;
 
+mod completeness;
+
 use conversation::{Answer, Conversation, write_answer};
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::wait::until;
 use stage::Stage;
-use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
 use std::time::Instant;
-use tree::Tree;
 
 /// Conversations at a time: most of their time they wait for a disk or a process.
 const AT_A_TIME: usize = 4;
@@ -170,26 +170,13 @@ fn the_npm_package_does_the_same() {
 #[test]
 fn a_typescript_program_still_type_checks() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let output = Command::new(root.join("wasm/npm/node_modules/.bin/tsc"))
-        .args(["--project", "tests/compat/npm"])
-        .current_dir(root)
-        .output()
-        .expect("the TypeScript compiler runs: `tests/tools/need.sh npm-package` gets it");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
-}
-
-/// The recorded list of commands names each; a conversation must use it.
-#[test]
-fn every_command_has_its_conversation() {
-    let files: Vec<_> = conversations("commands").iter().map(|path| Conversation::read(path)).collect();
-    let steps = || files.iter().flat_map(|file| &file.steps);
-    let known = steps().find(|step| step.asked == ["COMMAND LIST"]).unwrap().expected.concat();
-    let Some(Tree::List(names)) = Tree::parse(&known) else { panic!("{known}") };
-    let names: Vec<&str> = names.iter().filter_map(Tree::text).filter(|name| !name.contains('<')).collect();
-    assert!(names.len() > 50, "{names:?}");
-    let lines = steps().flat_map(|step| &step.asked);
-    let spoken: BTreeSet<String> =
-        lines.flat_map(|line| line.split(' ')).map(str::to_ascii_lowercase).collect();
-    let silent: Vec<_> = names.iter().filter(|name| !spoken.contains(**name)).collect();
-    assert!(silent.is_empty(), "no conversation in tests/compat/commands uses {silent:?}");
+    // Two projects: `abstract-level` needs the types of Node, and the package itself must do without them.
+    for project in ["tests/compat/npm", "tests/compat/npm/level"] {
+        let output = Command::new(root.join("wasm/npm/node_modules/.bin/tsc"))
+            .args(["--project", project])
+            .current_dir(root)
+            .output()
+            .expect("the TypeScript compiler runs: `tests/tools/need.sh npm-package` gets it");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    }
 }
