@@ -1,0 +1,147 @@
+//! `sim::run`: a simulated cluster, with options and a script of the program's own.
+
+use crate::{fields, implements};
+use kvorum_core::base::{Bug, Micros, Sabotage};
+use kvorum_core::ring::{Durability, Mode};
+use kvorum_core::sim::{
+    Action, Checker, DiskMood, FaultLevels, GuestAsk, GuestNumber, Level, Line, NetworkRates, NodeIndex,
+    Options, RunReport, Script, ScriptError, ScriptProblem, Violation, run,
+};
+use kvorum_core::version::Resolve;
+
+fields!(Options {
+    seed: u64, nodes: u8, joiners: u8, shards: u8, partitions: u16, n: u8, r: u8, w: u8, resolve: Resolve,
+    durability: Durability, mode: Mode, clients: u16, keys: u16, load: u32, value_bytes_max: u32, safety: Micros,
+    faults: FaultLevels, power_cut: bool, keyspaces: u8, page_cells: u32, cells_at_open: u32,
+    collect_after: Option<Micros>, away_max: Option<Micros>, upgrades: bool, leavers: u8, zones: bool,
+    memtable_bytes: u32, row_bytes: u32, events_max: Option<u64>, sabotage: Sabotage, judged_by: Option<Checker>,
+    keep_trace: bool,
+});
+fields!(FaultLevels {
+    delay: Level,
+    loss: Level,
+    duplication: Level,
+    reordering: Level,
+    cuts: Level,
+    one_way_cuts: Level,
+    kills: Level,
+    power: Level,
+    wipes: Level,
+    pauses: Level,
+    slow_disks: Level,
+    full_disks: Level,
+    skew: Level,
+    jumps: Level,
+    joins: Level,
+});
+fields!(NetworkRates { loss_permille: u16, dup_permille: u16, late_permille: u16, reorder: bool });
+fields!(RunReport {
+    seed: u64, trace_hash: u128, violations: Vec<Violation>, events: u64, operations: u32, virtual_time: Micros,
+});
+fields!(Violation { checker: Checker, at: Micros, text: String });
+fields!(Script { lines: Vec<Line> });
+fields!(Line { at: Micros, action: Action });
+fields!(ScriptError { line: u32, kind: ScriptProblem, found: String });
+implements!(Options, RunReport, Violation => Clone + Eq + Send + serde::Serialize);
+implements!(Violation, Checker, Line, NodeIndex => std::fmt::Display);
+implements!(ScriptError => std::error::Error);
+
+const _: fn(u64, Bug) -> Option<Options> = Options::sabotaged;
+const _: [Checker; 11] = {
+    use Checker::*;
+    [C1, C2, C3, C4, C7, C8, C9, C10, C11, C12, Invariant]
+};
+const _: [ScriptProblem; 9] = {
+    use ScriptProblem::*;
+    [NoLine, TooLong, NoTime, NoAction, NoNode, NoNumber, TooLarge(0_u32), NoWord, NoOption]
+};
+
+const SCRIPT: &str = "\
+at 0s start n0
+at 0.1s start n1
+at 0.1s start n2
+at 3s load 20
+at 3.5s stop n2 power
+at 4s heal
+at 10s load 0
+";
+
+#[test]
+fn a_script_runs_the_same_way_twice_and_breaks_no_promise() {
+    let options = Options { clients: 2, keys: 4, load: 20, faults: FaultLevels::NONE, ..Options::calm(7, 3) };
+    let script: Script = Script::parse(SCRIPT).unwrap();
+    let report: RunReport = run(options.clone(), script.clone());
+    assert_eq!((report.seed, &report.violations[..]), (7, &[][..]));
+    assert!(report.operations > 0 && report.events > 0 && report.virtual_time >= Micros::from_secs(10));
+    assert_eq!(run(options, script), report);
+}
+
+#[test]
+fn options_are_drawn_from_a_seed() {
+    let kinds: [fn(u64) -> Options; 6] = [
+        Options::drawn,
+        Options::many_pages,
+        Options::late_trees,
+        Options::collecting,
+        Options::leaving,
+        Options::strong,
+    ];
+    assert_eq!(kinds.map(|draw| draw(7).seed), [7; 6]);
+    assert_eq!(Options::strong(7).mode, Mode::Strong);
+    assert_eq!(Options::calm(7, 3).node_count(), 3_u8);
+    assert_eq!([Level::Off, Level::Low, Level::High].map(|level| level.pick(0, 1, 2)), [0, 1, 2]);
+}
+
+#[test]
+fn every_action_has_its_words() {
+    let (one, other, key) = (NodeIndex(0), NodeIndex(1), || "k".into());
+    let put = GuestAsk::Put {
+        key: key(),
+        value: "v".into(),
+        seen: Some(GuestNumber(0)),
+        w: Some(2),
+        ttl_ms: Some(9),
+    };
+    assert_eq!(put.key(), "k");
+    let actions = [
+        ("start n0", Action::Start(one)),
+        ("stop n0 kill", Action::Kill(one)),
+        ("stop n0 power", Action::Power(one)),
+        ("wipe n0", Action::Wipe(one)),
+        ("rot n0", Action::Rot(one)),
+        ("pause n0", Action::Pause(one)),
+        ("resume n0", Action::Resume(one)),
+        ("cut n0 n1", Action::Cut(one, other)),
+        ("join n0 n1", Action::Join(one, other)),
+        ("clock n0 -150", Action::Clock(one, -150_i32)),
+        ("disk n0 ok", Action::Disk(one, DiskMood::Ok)),
+        ("disk n0 slow", Action::Disk(one, DiskMood::Slow)),
+        ("disk n0 full", Action::Disk(one, DiskMood::Full)),
+        ("network loss=10", Action::Network(NetworkRates { loss_permille: 10, ..NetworkRates::default() })),
+        ("slow n0 20", Action::Slow(one, 20_u32)),
+        ("lose n0 100", Action::Lose(one, 100_u16)),
+        ("drain n0", Action::Drain(one)),
+        ("remove n0", Action::Remove(one)),
+        ("replace n0 n1", Action::Replace(one, other)),
+        ("zone n0 2", Action::Zone(one, 2_u8)),
+        ("load 200", Action::Load(200_u32)),
+        ("get n0 k r=2", Action::Ask(one, GuestAsk::Get { key: key(), r: Some(2) })),
+        ("put n0 k v seen=0 w=2 ttl=9", Action::Ask(one, put)),
+        ("del n0 k", Action::Ask(one, GuestAsk::Delete { key: key(), seen: None, w: None })),
+        ("power", Action::PowerAll),
+        ("heal", Action::Heal),
+    ];
+    let (mut text, mut script) = (String::new(), Script::default());
+    for (words, action) in actions {
+        text += &format!("at 1.5s {words}\n");
+        script.push(Micros::from_millis(1_500), action);
+    }
+    script.sort();
+    assert_eq!(Script::parse(&text).as_ref(), Ok(&script));
+    assert_eq!(Script::parse(&script.to_string()).as_ref(), Ok(&script));
+    assert_eq!((script.end(), script.leaves_faults()), (Micros(1_500_000), false));
+
+    let error: ScriptError = Script::parse("at 0s start n0\nat 1s fly n0").unwrap_err();
+    assert_eq!((error.line, error.kind), (2, ScriptProblem::NoAction));
+    assert_eq!((error.kind.name(), error.kind.most()), ("noAction", None::<u32>));
+}
