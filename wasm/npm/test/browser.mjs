@@ -9,11 +9,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
-import { QUIET, executable } from "./chromium.mjs";
+import { PATIENCE_MS, QUIET, executable } from "./chromium.mjs";
+import { matrix } from "./matrix.mjs";
 import { native } from "./native.mjs";
 import { serve } from "./serve.mjs";
 
-const SEEDS = ["7", "8"];
+const SEEDS = { short: ["7"], long: ["8"] };
 const folder = process.argv[2] ?? fileURLToPath(new URL("..", import.meta.url));
 
 const WORK = `
@@ -37,35 +38,37 @@ const PAGES = {
   "/worker.js": `import { work } from "/work.js"; onmessage = async ({ data }) => postMessage(await work(data));`,
 };
 
-const profile = await mkdtemp(join(tmpdir(), "kvorum-browser-"));
-const site = await serve(folder, PAGES);
-const browser = await chromium.launchPersistentContext(profile, { executablePath: executable(), headless: true, args: QUIET });
-try {
-  const page = await browser.newPage();
-  const complaints = [];
-  page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
-  page.on("pageerror", (error) => complaints.push(String(error)));
-  await page.goto(site.address);
-  await page.waitForFunction(() => globalThis.work !== undefined);
-  const inPage = await page.evaluate((seeds) => globalThis.work(seeds), SEEDS);
-  const inWorker = await page.evaluate(
-    (seeds) =>
-      new Promise((done, fail) => {
-        const worker = new Worker("/worker.js", { type: "module" });
-        worker.onmessage = ({ data }) => done(data);
-        worker.onerror = (event) => fail(new Error(event.message));
-        worker.postMessage(seeds);
-      }),
-    SEEDS,
-  );
-  const expected = SEEDS.map((seed) => native("--seed", seed).trace_hash);
-  const twice = { digests: [...expected, ...expected], stored: "2 l" };
-  assert.deepEqual(inPage, twice, "in the page");
-  assert.deepEqual(inWorker, twice, "in a worker");
-  assert.deepEqual(complaints.filter((text) => !text.includes("favicon")), []);
-  console.log(`seeds ${SEEDS.join(" and ")}: the same digests natively, in a page and in a worker, twice`);
-} finally {
-  await browser.close();
-  await site.close();
-  await rm(profile, { recursive: true, force: true });
-}
+matrix(SEEDS, (seed) => `seed ${seed} has the same digest natively, in a page and in a worker, twice`, async (seed) => {
+  const profile = await mkdtemp(join(tmpdir(), "kvorum-browser-"));
+  const site = await serve(folder, PAGES);
+  const browser = await chromium.launchPersistentContext(profile, { executablePath: executable(), headless: true, args: QUIET });
+  browser.setDefaultTimeout(PATIENCE_MS);
+  try {
+    const page = await browser.newPage();
+    const complaints = [];
+    page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
+    page.on("pageerror", (error) => complaints.push(String(error)));
+    await page.goto(site.address);
+    await page.waitForFunction(() => globalThis.work !== undefined);
+    const inPage = await page.evaluate((seeds) => globalThis.work(seeds), [seed]);
+    const inWorker = await page.evaluate(
+      (seeds) =>
+        new Promise((done, fail) => {
+          const worker = new Worker("/worker.js", { type: "module" });
+          worker.onmessage = ({ data }) => done(data);
+          worker.onerror = (event) => fail(new Error(event.message));
+          worker.postMessage(seeds);
+        }),
+      [seed],
+    );
+    const expected = native("--seed", seed).trace_hash;
+    const twice = { digests: [expected, expected], stored: "2 l" };
+    assert.deepEqual(inPage, twice, "in the page");
+    assert.deepEqual(inWorker, twice, "in a worker");
+    assert.deepEqual(complaints.filter((text) => !text.includes("favicon")), []);
+  } finally {
+    await browser.close();
+    await site.close();
+    await rm(profile, { recursive: true, force: true });
+  }
+});

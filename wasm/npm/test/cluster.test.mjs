@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { test } from "node:test";
 import { Cluster, FLIGHT_FIELDS, KvorumError, MESSAGE_KINDS } from "kvorum";
+import { it as test, matrix } from "./matrix.mjs";
 import { native, nativeScript } from "./native.mjs";
 import { randomOf } from "./random.mjs";
 
@@ -27,26 +27,24 @@ async function calm(options, body) {
 
 // --- the same run everywhere ---
 
-for (const seed of [0n, 7n, 8n, 41n, 18446744073709551615n]) {
-  test(`seed ${seed} makes the native run, twice, whoever looks`, async () => {
-    const expected = native("--seed", String(seed));
-    const last = [];
-    // Unseen, watched at every turn, in small slices: nothing of that may show.
-    for (const [events, goal] of [[false, {}], [true, {}], [true, { budgetMs: 1 }]]) {
-      const cluster = await Cluster.create({ seed, events });
-      let words = 0;
-      cluster.subscribe((batch) => (words += batch.words.length));
-      while (!cluster.run({ until: "end", ...goal }).reached) cluster.inspect();
-      last.push({ trace_hash: cluster.digest(), events: cluster.eventCount, violations: cluster.verdicts().violations.length });
-      assert.equal(words > 0, events);
-      assert.equal(cluster.verdicts().isFinal, expected.violations.length === 0);
-      assert.equal(cluster.script(), nativeScript(seed));
-      cluster.close();
-    }
-    const { trace_hash, events, violations } = expected;
-    for (const run of last) assert.deepEqual(run, { trace_hash, events, violations: violations.length });
-  });
-}
+matrix({ short: [7n], long: [0n, 8n, 41n, 18446744073709551615n] }, (seed) => `seed ${seed} makes the native run, twice, whoever looks`, async (seed) => {
+  const expected = native("--seed", String(seed));
+  const last = [];
+  // Unseen, watched at every turn, in small slices: nothing of that may show.
+  for (const [events, goal] of [[false, {}], [true, {}], [true, { budgetMs: 1 }]]) {
+    const cluster = await Cluster.create({ seed, events });
+    let words = 0;
+    cluster.subscribe((batch) => (words += batch.words.length));
+    while (!cluster.run({ until: "end", ...goal }).reached) cluster.inspect();
+    last.push({ trace_hash: cluster.digest(), events: cluster.eventCount, violations: cluster.verdicts().violations.length });
+    assert.equal(words > 0, events);
+    assert.equal(cluster.verdicts().isFinal, expected.violations.length === 0);
+    assert.equal(cluster.script(), nativeScript(seed));
+    cluster.close();
+  }
+  const { trace_hash, events, violations } = expected;
+  for (const run of last) assert.deepEqual(run, { trace_hash, events, violations: violations.length });
+});
 
 test("a seed is the same as bigint, number, digits and hexadecimal", async () => {
   const digests = new Set();
@@ -77,45 +75,43 @@ test("steps, slices and one stretch are one run", async () => {
   assert.deepEqual(all[2], all[0]);
 });
 
-for (const seed of [1, 2, 3]) {
-  test(`the script of what was done makes the same run, seed ${seed}`, async () => {
-    const random = randomOf(seed);
-    const options = { seed, nodes: 3 + random.below(4), resolve: random.pick(["siblings", "lww"]) };
-    const cluster = await Cluster.create(options);
-    const { nodes } = cluster.options();
-    const contexts = [null];
-    for (let turn = 0; turn < 60; turn += 1) {
-      const [node, key] = [random.below(nodes), `key ${random.below(4)}`];
-      const unlessRefused = (answer) => answer.catch((error) => assert.ok(["NOT_DONE", "IN_DOUBT", "INVALID_ARGUMENT"].includes(error.code), error));
-      switch (random.below(10)) {
-        case 0: cluster.fault.crash(node, { power: random.chance(1, 2) }); break;
-        case 1: case 2: cluster.fault.restart(node); break;
-        case 3: cluster.fault.cut([node], [(node + 1) % nodes]); break;
-        case 4: cluster.fault.heal(); break;
-        case 5: cluster.fault.slow(node, random.below(50)); break;
-        case 6: cluster.fault.loss(node, random.below(200)); break;
-        case 7: await unlessRefused(cluster.client(node).get(key).then(({ context }) => contexts.push(context))); break;
-        case 8: await unlessRefused(cluster.client(node).put(key, `turn ${turn}\n#%`, { context: random.pick(contexts) })); break;
-        default: cluster.run({ until: cluster.now + random.below(second) });
-      }
+matrix({ short: [1], long: [2, 3] }, (seed) => `the script of what was done makes the same run, seed ${seed}`, async (seed) => {
+  const random = randomOf(seed);
+  const options = { seed, nodes: 3 + random.below(4), resolve: random.pick(["siblings", "lww"]) };
+  const cluster = await Cluster.create(options);
+  const { nodes } = cluster.options();
+  const contexts = [null];
+  for (let turn = 0; turn < 60; turn += 1) {
+    const [node, key] = [random.below(nodes), `key ${random.below(4)}`];
+    const unlessRefused = (answer) => answer.catch((error) => assert.ok(["NOT_DONE", "IN_DOUBT", "INVALID_ARGUMENT"].includes(error.code), error));
+    switch (random.below(10)) {
+      case 0: cluster.fault.crash(node, { power: random.chance(1, 2) }); break;
+      case 1: case 2: cluster.fault.restart(node); break;
+      case 3: cluster.fault.cut([node], [(node + 1) % nodes]); break;
+      case 4: cluster.fault.heal(); break;
+      case 5: cluster.fault.slow(node, random.below(50)); break;
+      case 6: cluster.fault.loss(node, random.below(200)); break;
+      case 7: await unlessRefused(cluster.client(node).get(key).then(({ context }) => contexts.push(context))); break;
+      case 8: await unlessRefused(cluster.client(node).put(key, `turn ${turn}\n#%`, { context: random.pick(contexts) })); break;
+      default: cluster.run({ until: cluster.now + random.below(second) });
     }
-    cluster.run({ until: "end" });
-    const [digest, events, script] = [cluster.digest(), cluster.eventCount, cluster.script()];
-    const verdict = cluster.verdicts();
-    assert.deepEqual(verdict.violations, [], script);
-    assert.equal(verdict.isFinal, true);
-    assert.equal(verdict.isLossJudged, true);
-    cluster.close();
+  }
+  cluster.run({ until: "end" });
+  const [digest, events, script] = [cluster.digest(), cluster.eventCount, cluster.script()];
+  const verdict = cluster.verdicts();
+  assert.deepEqual(verdict.violations, [], script);
+  assert.equal(verdict.isFinal, true);
+  assert.equal(verdict.isLossJudged, true);
+  cluster.close();
 
-    const again = await Cluster.create({ ...options, script });
-    assert.equal(again.script(), script);
-    assert.deepEqual(again.run({ events }), { reached: true });
-    assert.deepEqual([again.digest(), again.eventCount], [digest, events]);
-    again.run({ until: "end" });
-    assert.deepEqual([again.digest(), again.verdicts()], [digest, verdict]);
-    again.close();
-  });
-}
+  const again = await Cluster.create({ ...options, script });
+  assert.equal(again.script(), script);
+  assert.deepEqual(again.run({ events }), { reached: true });
+  assert.deepEqual([again.digest(), again.eventCount], [digest, events]);
+  again.run({ until: "end" });
+  assert.deepEqual([again.digest(), again.verdicts()], [digest, verdict]);
+  again.close();
+});
 
 // --- requests ---
 

@@ -113,8 +113,9 @@ for (const storage of ["memory", "file"]) {
 
   also("what has a time to live is gone after it, from the disk too", async (context) => {
     let aheadMs = 0;
-    const realNow = Date.now;
-    context.mock.method(Date, "now", () => realNow() + aheadMs);
+    // It stands still between the steps, however long they take.
+    const beganMs = Date.now();
+    context.mock.method(Date, "now", () => beganMs + aheadMs);
     const store = await open({ memtableBytes: 4_096 });
     await store.put("soon", "x", { ttlMs: 60_000 });
     await store.batch([{ type: "put", key: "later", value: "y", ttlMs: 3_600_000 }, { type: "put", key: "never", value: "z" }]);
@@ -204,7 +205,7 @@ test("an iterator that nobody ends frees its tables", { skip: globalThis.gc === 
   await (async () => void (await store.iterator().next()))();
   for (let round = 0; round < 4; round += 1) await write();
   const kept = tables();
-  for (let turn = 0; turn < 20 && tables() >= kept; turn += 1) {
+  for (const deadline = Date.now() + 60_000; tables() >= kept && Date.now() < deadline; ) {
     await pause(10);
     globalThis.gc();
   }

@@ -2,11 +2,11 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const binary = process.env.KVORUM_BIN ?? fileURLToPath(new URL("../../../target/release/kvorum", import.meta.url));
+const binary = process.env.KVORUM_BIN ?? fileURLToPath(new URL("../../../target/debug/kvorum", import.meta.url));
 
 /** What the native simulator says of a seed or a range of seeds: `native("--seed", "7")`. */
 export function native(...wish) {
-  if (!existsSync(binary)) throw new Error(`no ${binary}: make it with \`make build\`, or set KVORUM_BIN`);
+  if (!existsSync(binary)) throw new Error(`no ${binary}: make it with \`cargo build -p kvorum-server\`, or set KVORUM_BIN`);
   let output;
   try {
     output = execFileSync(binary, ["sim", ...wish, "--json"], { encoding: "utf8" });

@@ -8,13 +8,15 @@ import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { after, afterEach } from "node:test";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
-import { QUIET, executable } from "./chromium.mjs";
+import { PATIENCE_MS, QUIET, executable } from "./chromium.mjs";
+import { it, matrix } from "./matrix.mjs";
 import { randomOf } from "./random.mjs";
 import { serve } from "./serve.mjs";
 
-const KILLS = Number(process.env.KILLS ?? 40);
+const KILLS = { short: [Number(process.env.KILLS ?? 6)], long: [Number(process.env.KILLS ?? 40)] };
 const folder = process.argv[2] ?? fileURLToPath(new URL("..", import.meta.url));
 const PAGES = {
   "/": "<!doctype html><title>kvorum</title><script type=module src=/page.js></script>",
@@ -48,7 +50,16 @@ const site = await serve(folder, PAGES);
 // A host that is not this machine's own, as the browser sees it: pages from there are no secure context.
 const args = [...QUIET, "--host-resolver-rules=MAP kvorum.test 127.0.0.1"];
 const browser = await chromium.launchPersistentContext(profile, { executablePath: executable(), headless: true, args });
+browser.setDefaultTimeout(PATIENCE_MS);
+after(async () => {
+  await browser.close();
+  await site.close();
+  await rm(profile, { recursive: true, force: true });
+});
+
 const complaints = [];
+afterEach(() => assert.deepEqual(complaints.splice(0).filter((text) => !text.includes("favicon")), []));
+
 async function tab(address = site.address) {
   const page = await browser.newPage();
   page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
@@ -57,191 +68,179 @@ async function tab(address = site.address) {
   await page.waitForFunction(() => globalThis.isReady);
   return page;
 }
-const ALL = {
-  async "what was written is there after the store was closed, and after the page was left without closing it"() {
-    const page = await tab();
-    assert.equal(await page.evaluate(() => open("kept", { memtableBytes: 16_384 })), "opfs");
-    await page.evaluate(async () => {
-      await Promise.all(Array.from({ length: 2_000 }, (_, index) => store.put(`key ${index}`, `value ${index}`)));
-      await store.close();
-      await open("kept");
-      await store.put("later", "yes");
-    });
-    await page.reload();
-    await page.waitForFunction(() => globalThis.isReady);
-    const found = await page.evaluate(async () => {
-      await open("kept", { storage: "auto" });
-      let count = 0;
-      for await (const [key, value] of store.iterator({ prefix: "key " })) count += new TextDecoder().decode(key).slice(4) === new TextDecoder().decode(value).slice(6);
-      return [count, await get("later"), store.storage];
-    });
-    assert.deepEqual(found, [2_000, "yes", "opfs"]);
-    await page.close();
-  },
 
-  async "a buffer may be used again as soon as a call has returned"() {
-    const page = await tab();
-    const found = await page.evaluate(async () => {
-      await open("reused");
-      const [key, value, puts] = [new Uint8Array(1), new Uint8Array(1), []];
-      for (let number = 0; number < 5; number += 1) {
-        key[0] = value[0] = number;
-        puts.push(store.put(key, value));
-      }
-      await Promise.all(puts);
-      const entries = [];
-      for await (const [key, value] of store.iterator()) entries.push([key[0], value[0]]);
-      await store.close();
-      return entries;
-    });
-    assert.deepEqual(found, [0, 1, 2, 3, 4].map((number) => [number, number]));
-    await page.close();
-  },
+it("what was written is there after the store was closed, and after the page was left without closing it", async () => {
+  const page = await tab();
+  assert.equal(await page.evaluate(() => open("kept", { memtableBytes: 16_384 })), "opfs");
+  await page.evaluate(async () => {
+    await Promise.all(Array.from({ length: 2_000 }, (_, index) => store.put(`key ${index}`, `value ${index}`)));
+    await store.close();
+    await open("kept");
+    await store.put("later", "yes");
+  });
+  await page.reload();
+  await page.waitForFunction(() => globalThis.isReady);
+  const found = await page.evaluate(async () => {
+    await open("kept", { storage: "auto" });
+    let count = 0;
+    for await (const [key, value] of store.iterator({ prefix: "key " })) count += new TextDecoder().decode(key).slice(4) === new TextDecoder().decode(value).slice(6);
+    return [count, await get("later"), store.storage];
+  });
+  assert.deepEqual(found, [2_000, "yes", "opfs"]);
+  await page.close();
+});
 
-  async "tabs share a store, and another one leads when the first is closed"() {
-    const [one, two, three] = [await tab(), await tab(), await tab()];
-    for (const page of [one, two, three]) await page.evaluate(() => open("shared"));
-    await one.evaluate(() => store.put("from", "one"));
-    assert.equal(await two.evaluate(() => get("from")), "one");
-    await two.evaluate(() => store.put("from", "two"));
-    assert.equal(await three.evaluate(() => get("from")), "two");
-    // A close is orderly: nothing that others ask meanwhile fails.
-    const asked = three.evaluate(async () => {
-      for (let index = 0; index < 300; index += 1) await store.put(`during ${index}`, "x");
-      return "done";
-    });
-    await one.evaluate(() => store.close());
-    assert.equal(await asked, "done");
-    await one.close();
-    assert.equal(await two.evaluate(() => get("during 299")), "x");
-    await two.close({ runBeforeUnload: false });
-    assert.equal(await three.evaluate(() => get("from")), "two");
-    await three.close();
-  },
-
-  async "sublevels, snapshots and watchers work through another tab's worker, and say so when it is gone"() {
-    const [leader, page] = [await tab(), await tab()];
-    for (const one of [leader, page]) await one.evaluate(() => open("face", { keyEncoding: "utf8", valueEncoding: "json" }));
-    const before = await page.evaluate(async () => {
-      const users = (globalThis.users = store.sublevel("users"));
-      globalThis.changes = users.watch();
-      await users.putMany([["a", 1], ["b", { c: [2] }]]);
-      globalThis.past = await store.snapshot();
-      await users.clear({ lt: "b" });
-      await users.put("soon", 0, { ttlMs: 1 });
-      await new Promise((done) => setTimeout(done, 5));
-      const listed = [];
-      for await (const entry of users.iterator({ reverse: true })) listed.push(entry);
-      return [listed, await users.count(), await past.count(), await past.sublevel("users").get("a")];
-    });
-    assert.deepEqual(before, [[["b", { c: [2] }]], 1, 2, 1]);
-    await leader.evaluate(() => store.sublevel("users").put("other tab", true));
-    const told = await page.evaluate(async () => {
-      const all = [];
-      for await (const change of changes) if (all.push(change) === 5) break;
-      return all;
-    });
-    assert.deepEqual(told.at(-1), { type: "put", key: "other tab", value: true });
-    assert.deepEqual(told.map(({ type }) => type), ["put", "put", "clear", "put", "put"]);
-
-    await page.evaluate(() => void (globalThis.missed = told(users.watch().next())));
-    await page.evaluate(() => users.get("b"));
-    await leader.close({ runBeforeUnload: false });
-    const [watched, read] = await page.evaluate(async () => [await missed, await told(past.count())]);
-    assert.deepEqual([watched.code, watched.retryable, read.code, read.retryable], ["NOT_DONE", true, "NOT_DONE", true]);
-    assert.equal(await page.evaluate(() => users.count()), 2);
-    await page.close();
-  },
-
-  async [`${KILLS} kills of the tab or the worker that leads lose no acknowledged batch and leave none in part`]() {
-    const random = randomOf(5);
-    let writer = await tab();
-    const reader = await tab();
-    await writer.evaluate(() => open("ledger", { memtableBytes: 16_384 }));
-    await reader.evaluate(() => open("ledger", { memtableBytes: 16_384 }));
-    let last = 0;
-    const codes = {};
-    for (let kill = 0; kill < KILLS; kill += 1) {
-      const writing = writer.evaluate((from) => write(from), last + 1).catch(() => null);
-      await new Promise((done) => setTimeout(done, random.below(random.pick([5, 60, 200]))));
-      let acknowledged;
-      if (random.chance(1, 4)) {
-        // The whole tab, at any point; the reader leads or goes on to lead.
-        acknowledged = await writer.evaluate(() => acknowledged);
-        await writer.close({ runBeforeUnload: false });
-        await writing;
-        writer = await tab();
-        // The death of a process alone loses nothing, whatever the durability.
-        const durability = random.pick(["always", "interval", "memory"]);
-        await writer.evaluate((durability) => open("ledger", { durability, memtableBytes: 16_384 }), durability);
-      } else {
-        // Both workers: one of them leads.
-        for (const page of [writer, reader]) await page.evaluate(() => workers.at(-1).terminate());
-        await writer.evaluate(() => void (isStopped = true));
-        const end = await writing;
-        assert.ok(end.code === "IN_DOUBT" || end.code === null, JSON.stringify(end));
-        ({ acknowledged } = end);
-      }
-      last = await reader.evaluate((acknowledged) => last(store, acknowledged), acknowledged);
+it("a buffer may be used again as soon as a call has returned", async () => {
+  const page = await tab();
+  const found = await page.evaluate(async () => {
+    await open("reused");
+    const [key, value, puts] = [new Uint8Array(1), new Uint8Array(1), []];
+    for (let number = 0; number < 5; number += 1) {
+      key[0] = value[0] = number;
+      puts.push(store.put(key, value));
     }
-    assert.ok(last > KILLS, `only ${last} batches were written`);
-    for (const page of [writer, reader]) await page.close();
-  },
+    await Promise.all(puts);
+    const entries = [];
+    for await (const [key, value] of store.iterator()) entries.push([key[0], value[0]]);
+    await store.close();
+    return entries;
+  });
+  assert.deepEqual(found, [0, 1, 2, 3, 4].map((number) => [number, number]));
+  await page.close();
+});
 
-  async "a full quota is told with what to do, and heals"() {
-    const page = await tab();
-    await page.evaluate(() => open("full", { memtableBytes: 65_536 }));
-    await page.evaluate(() => store.put("before", "1"));
-    const devtools = await browser.newCDPSession(page);
-    const origin = new URL(site.address).origin;
-    await devtools.send("Storage.overrideQuotaForOrigin", { origin, quotaSize: 1 });
-    const refused = await page.evaluate(async () => {
-      for (let index = 0; index < 400; index += 1) {
-        const error = await told(store.put(`big ${index}`, "x".repeat(10_000)));
-        if (error.code === "STORAGE_FULL") return error;
-      }
-      return null;
-    });
-    assert.ok(refused?.retryable, "it is refused");
-    assert.match(refused.message, /free some space and try again/);
-    assert.equal(await page.evaluate(() => get("before")), "1");
-    await devtools.send("Storage.overrideQuotaForOrigin", { origin });
-    assert.equal(await page.evaluate(() => told(store.put("after", "2"))), "done");
-    await page.evaluate(async () => {
-      await store.close();
-      await open("full");
-    });
-    assert.deepEqual(await page.evaluate(async () => [await get("before"), await get("after")]), ["1", "2"]);
-    await page.close();
-  },
+it("tabs share a store, and another one leads when the first is closed", async () => {
+  const [one, two, three] = [await tab(), await tab(), await tab()];
+  for (const page of [one, two, three]) await page.evaluate(() => open("shared"));
+  await one.evaluate(() => store.put("from", "one"));
+  assert.equal(await two.evaluate(() => get("from")), "one");
+  await two.evaluate(() => store.put("from", "two"));
+  assert.equal(await three.evaluate(() => get("from")), "two");
+  // A close is orderly: nothing that others ask meanwhile fails.
+  const asked = three.evaluate(async () => {
+    for (let index = 0; index < 300; index += 1) await store.put(`during ${index}`, "x");
+    return "done";
+  });
+  await one.evaluate(() => store.close());
+  assert.equal(await asked, "done");
+  await one.close();
+  assert.equal(await two.evaluate(() => get("during 299")), "x");
+  await two.close({ runBeforeUnload: false });
+  assert.equal(await three.evaluate(() => get("from")), "two");
+  await three.close();
+});
 
-  async "a page that may not store anything is told so, and gets no store in memory instead"() {
-    const insecure = await tab(site.address.replace("127.0.0.1", "kvorum.test"));
-    // As a browser does that keeps no data of this site.
-    const denied = await tab();
-    await denied.evaluate(() => {
-      navigator.storage.getDirectory = () => Promise.reject(new DOMException("Storage directory access is denied.", "SecurityError"));
-    });
-    for (const [page, pattern] of [[insecure, /https/], [denied, /allow it in the browser's settings/]]) {
-      for (const storage of ["opfs", "auto"]) {
-        const { code, message } = await page.evaluate((storage) => told(open("none", { storage })), storage);
-        assert.equal(code, "STORAGE_UNAVAILABLE", message);
-        assert.match(message, pattern);
-      }
-      await page.close();
+it("sublevels, snapshots and watchers work through another tab's worker, and say so when it is gone", async () => {
+  const [leader, page] = [await tab(), await tab()];
+  for (const one of [leader, page]) await one.evaluate(() => open("face", { keyEncoding: "utf8", valueEncoding: "json" }));
+  const before = await page.evaluate(async () => {
+    const users = (globalThis.users = store.sublevel("users"));
+    globalThis.changes = users.watch();
+    await users.putMany([["a", 1], ["b", { c: [2] }]]);
+    globalThis.past = await store.snapshot();
+    await users.clear({ lt: "b" });
+    await users.put("soon", 0, { ttlMs: 1 });
+    await new Promise((done) => setTimeout(done, 5));
+    const listed = [];
+    for await (const entry of users.iterator({ reverse: true })) listed.push(entry);
+    return [listed, await users.count(), await past.count(), await past.sublevel("users").get("a")];
+  });
+  assert.deepEqual(before, [[["b", { c: [2] }]], 1, 2, 1]);
+  await leader.evaluate(() => store.sublevel("users").put("other tab", true));
+  const told = await page.evaluate(async () => {
+    const all = [];
+    for await (const change of changes) if (all.push(change) === 5) break;
+    return all;
+  });
+  assert.deepEqual(told.at(-1), { type: "put", key: "other tab", value: true });
+  assert.deepEqual(told.map(({ type }) => type), ["put", "put", "clear", "put", "put"]);
+
+  await page.evaluate(() => void (globalThis.missed = told(users.watch().next())));
+  await page.evaluate(() => users.get("b"));
+  await leader.close({ runBeforeUnload: false });
+  const [watched, read] = await page.evaluate(async () => [await missed, await told(past.count())]);
+  assert.deepEqual([watched.code, watched.retryable, read.code, read.retryable], ["NOT_DONE", true, "NOT_DONE", true]);
+  assert.equal(await page.evaluate(() => users.count()), 2);
+  await page.close();
+});
+
+matrix(KILLS, (kills) => `${kills} kills of the tab or the worker that leads lose no acknowledged batch and leave none in part`, async (kills) => {
+  const random = randomOf(5);
+  let writer = await tab();
+  const reader = await tab();
+  await writer.evaluate(() => open("ledger", { memtableBytes: 16_384 }));
+  await reader.evaluate(() => open("ledger", { memtableBytes: 16_384 }));
+  let last = 0;
+  const codes = {};
+  for (let kill = 0; kill < kills; kill += 1) {
+    const writing = writer.evaluate((from) => write(from), last + 1).catch(() => null);
+    // By its progress, which no slow machine lessens; the kill then meets any point of a later batch.
+    const goal = last + random.below(random.pick([2, 10, 30]));
+    await writer.waitForFunction((goal) => acknowledged >= goal, goal > last ? goal : 0, { polling: 5 });
+    let acknowledged;
+    if (random.chance(1, 4)) {
+      // The whole tab, at any point; the reader leads or goes on to lead.
+      acknowledged = await writer.evaluate(() => acknowledged);
+      await writer.close({ runBeforeUnload: false });
+      await writing;
+      writer = await tab();
+      // The death of a process alone loses nothing, whatever the durability.
+      const durability = random.pick(["always", "interval", "memory"]);
+      await writer.evaluate((durability) => open("ledger", { durability, memtableBytes: 16_384 }), durability);
+    } else {
+      // Both workers: one of them leads.
+      for (const page of [writer, reader]) await page.evaluate(() => workers.at(-1).terminate());
+      await writer.evaluate(() => void (isStopped = true));
+      const end = await writing;
+      assert.ok(end.code === "IN_DOUBT" || end.code === null, JSON.stringify(end));
+      ({ acknowledged } = end);
     }
-  },
-};
-
-try {
-  for (const [name, body] of Object.entries(ALL)) {
-    const begun = performance.now();
-    await body();
-    console.log(`ok ${name} (${Math.round(performance.now() - begun)} ms)`);
+    last = await reader.evaluate((acknowledged) => last(store, acknowledged), acknowledged);
   }
-  assert.deepEqual(complaints.filter((text) => !text.includes("favicon")), []);
-} finally {
-  await browser.close();
-  await site.close();
-  await rm(profile, { recursive: true, force: true });
-}
+  assert.ok(last > kills, `only ${last} batches were written`);
+  for (const page of [writer, reader]) await page.close();
+});
+
+it("a full quota is told with what to do, and heals", async () => {
+  const page = await tab();
+  await page.evaluate(() => open("full", { memtableBytes: 65_536 }));
+  await page.evaluate(() => store.put("before", "1"));
+  const devtools = await browser.newCDPSession(page);
+  const origin = new URL(site.address).origin;
+  await devtools.send("Storage.overrideQuotaForOrigin", { origin, quotaSize: 1 });
+  const refused = await page.evaluate(async () => {
+    for (let index = 0; index < 400; index += 1) {
+      const error = await told(store.put(`big ${index}`, "x".repeat(10_000)));
+      if (error.code === "STORAGE_FULL") return error;
+    }
+    return null;
+  });
+  assert.ok(refused?.retryable, "it is refused");
+  assert.match(refused.message, /free some space and try again/);
+  assert.equal(await page.evaluate(() => get("before")), "1");
+  await devtools.send("Storage.overrideQuotaForOrigin", { origin });
+  assert.equal(await page.evaluate(() => told(store.put("after", "2"))), "done");
+  await page.evaluate(async () => {
+    await store.close();
+    await open("full");
+  });
+  assert.deepEqual(await page.evaluate(async () => [await get("before"), await get("after")]), ["1", "2"]);
+  await page.close();
+});
+
+it("a page that may not store anything is told so, and gets no store in memory instead", async () => {
+  const insecure = await tab(site.address.replace("127.0.0.1", "kvorum.test"));
+  // As a browser does that keeps no data of this site.
+  const denied = await tab();
+  await denied.evaluate(() => {
+    navigator.storage.getDirectory = () => Promise.reject(new DOMException("Storage directory access is denied.", "SecurityError"));
+  });
+  for (const [page, pattern] of [[insecure, /https/], [denied, /allow it in the browser's settings/]]) {
+    for (const storage of ["opfs", "auto"]) {
+      const { code, message } = await page.evaluate((storage) => told(open("none", { storage })), storage);
+      assert.equal(code, "STORAGE_UNAVAILABLE", message);
+      assert.match(message, pattern);
+    }
+    await page.close();
+  }
+});

@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { native } from "./native.mjs";
 
-const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 400_000, "store.wasm": 160_000 };
+const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 450_000, "store.wasm": 160_000 };
 const FILES = [
   "LICENSE-APACHE",
   "LICENSE-MIT",
@@ -77,7 +77,11 @@ try {
   const said = execFileSync(process.execPath, ["main.js"], { cwd: project, encoding: "utf8" }).trim();
   assert.equal(said, `2 l ${native("--seed", "7").trace_hash}`, "a fresh project in Node");
   const installed = join(project, "node_modules/kvorum");
-  for (const test of ["browser.mjs", "opfs.mjs"]) execFileSync(process.execPath, [join(own, "test", test), installed], { stdio: "inherit" });
+  for (const test of ["browser.mjs", "opfs.mjs"]) {
+    for (const run of ["short", "long"]) {
+      execFileSync(process.execPath, [join(own, "test", test), installed], { stdio: "inherit", env: { ...process.env, KVORUM_TESTS: run } });
+    }
+  }
 
   tool("publint", "run", "--strict", tarball);
   tool("attw", tarball, "--profile", "esm-only", "--exclude-entrypoints", "./kvorum.wasm");

@@ -1,5 +1,7 @@
-/** Runs the suite, and keeps its results in `globalThis` for `../bundled.mjs`. */
+/** Runs the suite, or with `?part=put-get-del` that part of it, and keeps its results in `globalThis` for `../bundled.mjs`. */
+import common from "abstract-level/test/common.js";
 import suite from "abstract-level/test/index.js";
+import putGetDel from "abstract-level/test/put-get-del-test.js";
 import { KvorumLevel } from "kvorum/level";
 import address from "kvorum/kvorum.wasm?url";
 import test from "tape";
@@ -37,4 +39,5 @@ function factory(options) {
   if (latest.push(db) > LATEST) latest.shift()._close().catch(() => {});
   return db;
 }
-suite({ test, factory });
+if (new URLSearchParams(location.search).get("part") === "put-get-del") putGetDel.all(test, common({ test, factory }));
+else suite({ test, factory });
