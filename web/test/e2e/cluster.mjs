@@ -1,34 +1,17 @@
 /** Native processes of the server, for the page to look at. */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
-import { createServer } from "node:net";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as after_ms } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { open, PATIENCE_MS, shows } from "./harness.mjs";
+import { freePorts } from "./ports.mjs";
 
-const BINARY = process.env.KVORUM_BIN ?? fileURLToPath(new URL("../../../target/release/kvorum", import.meta.url));
+const BINARY = process.env.KVORUM_BIN ?? fileURLToPath(new URL("../../../target/debug/kvorum", import.meta.url));
 
-/** Below the ports that a system gives to connections by itself, which could take one before its node listens there. */
-const PORTS = { first: 12_000, count: 9_000 };
-let nextPort = process.pid * 97;
-
-const isFree = (port) =>
-  new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false)).listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
-
-/** Ports that nobody listens at. */
-async function freePorts(count) {
-  const ports = [];
-  while (ports.length < count) {
-    const port = PORTS.first + (nextPort++ % PORTS.count);
-    if (await isFree(port)) ports.push(port);
-  }
-  return ports;
-}
+/** No test here is about time-outs, and a busy machine can take longer than the default of 0.9 seconds. */
+const PATIENT = ["--request-time", "60000"];
 
 export class Node {
   constructor(name, folder, [listen, admin, peer], first, flags = []) {
@@ -38,7 +21,7 @@ export class Node {
     const way = this.first === null ? ["--bootstrap"] : ["--join", this.first.peer];
     const { name, listen, admin, peer } = this;
     const data = join(this.folder, name);
-    const options = ["--data", data, "--name", name, "--listen", listen, "--admin", admin, "--peer", peer, "--memory", "256M", ...way, ...this.flags];
+    const options = ["--data", data, "--name", name, "--listen", listen, "--admin", admin, "--peer", peer, "--memory", "256M", ...PATIENT, ...way, ...this.flags];
     this.process = spawn(BINARY, ["server", ...options], { stdio: ["ignore", "ignore", "pipe"] });
     this.words = "";
     this.process.stderr.on("data", (bytes) => (this.words = (this.words + bytes).slice(-4_000)));
