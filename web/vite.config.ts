@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 import type { Plugin } from "vite";
@@ -15,6 +15,12 @@ const fontLicence: Plugin = {
     this.emitFile({ type: "asset", fileName: "assets/inter-LICENSE.txt", source });
   },
 };
+
+/** Only a matrix has long tests. Other files would run their short ones again. */
+function unitsWithMatrix(): string[] {
+  const files = readdirSync(path("test/unit"), { recursive: true, encoding: "utf8" }).map((name) => `test/unit/${name}`);
+  return files.filter((file) => file.endsWith(".test.ts") && readFileSync(path(file), "utf8").includes('/matrix.mjs"'));
+}
 
 export default defineConfig({
   // Relative, so that the same build works from any folder of a static host and from the server's admin port.
@@ -33,9 +39,13 @@ export default defineConfig({
   },
   server: { fs: { allow: [path("."), path("../wasm/npm")] } },
   test: {
-    include: ["test/unit/**/*.test.ts"],
+    include: process.env["KVORUM_TESTS"] === "long" ? unitsWithMatrix() : ["test/unit/**/*.test.ts"],
     environment: "node",
+    // Otherwise each file starts a process, and loads the model and compiles the module again. No test mocks a module.
+    pool: "threads",
+    isolate: false,
     // Ends what hangs. How long a whole run of the core takes is the machine's matter, and it may have other work.
     testTimeout: 120_000,
+    hookTimeout: 120_000,
   },
 });

@@ -1,6 +1,7 @@
 /** The model against the core itself: drawn runs, with all that a nemesis does to them. */
 import { Cluster } from "kvorum";
 import { describe, expect, it } from "vitest";
+import { cellsOf } from "../../../wasm/npm/test/matrix.mjs";
 import { History } from "../../src/model/history.ts";
 import type { RequestModel } from "../../src/model/scene.ts";
 
@@ -23,7 +24,7 @@ async function shown(seed: bigint): Promise<RequestModel[]> {
 }
 
 describe("requests of drawn runs", () => {
-  it.each([1n, 7n, 11n, 12n])("of seed %s are each shown once, and what was done has its votes", async (seed) => {
+  it.each(cellsOf({ short: [7n], long: [1n, 11n, 12n] }))("of seed %s are each shown once, and what was done has its votes", async (seed) => {
     const requests = await shown(seed);
     const done = requests.filter((one) => one.outcome === "done");
     expect(done.length).toBeGreaterThan(1_000);

@@ -5,6 +5,7 @@ import type { WorkerLike } from "../../src/engine/client.ts";
 import { Host } from "../../src/engine/host.ts";
 import type { Command, Post } from "../../src/engine/protocol.ts";
 import { type App, createApp } from "../../src/model/app.svelte.ts";
+import { FORMED_US } from "../../src/model/simulated.svelte.ts";
 
 /** As long as a busy machine may need. */
 export const PATIENCE_MS = 100_000;
@@ -51,5 +52,7 @@ export async function realPage(hash = ""): Promise<{ app: App; shown: string[] }
   });
   onTestFinished(() => app.close());
   await until(() => expect(app.scene.isLoading).toBe(false));
+  // Its first picture is of nodes that have not met yet, and a quick test would send to those.
+  if (hash === "") await until(() => expect(app.scene.nowUs).toBeGreaterThanOrEqual(FORMED_US));
   return { app, shown };
 }
