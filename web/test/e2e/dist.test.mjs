@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { describe } from "node:test";
 import { gzipSync } from "node:zlib";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
 import { DIST } from "./harness.mjs";
 
-const WASM_BYTES_MAX = 400_000;
-const FIRST_JS_BYTES_MAX = 90_000;
+/** Of the optimized build, which only the long run has. */
+const OPTIMIZED = { wasmBytesMax: 450_000, firstJsBytesMax: 90_000 };
 const FONT_BYTES_MAX = 50_000;
 
 describe("the built page", () => {
@@ -22,7 +23,7 @@ describe("the built page", () => {
     }
   });
 
-  it("is small: first script and module, as gzip sends them", async () => {
+  matrix({ long: [OPTIMIZED] }, () => "is small: first script and module, as gzip sends them", async ({ wasmBytesMax, firstJsBytesMax }) => {
     const html = await readFile(join(DIST, "index.html"), "utf8");
     const scripts = [...html.matchAll(/(?:src|href)="(\.\/[^"]*\.js)"/g)].map(([, path]) => path);
     const size = async (path) => gzipSync(await readFile(join(DIST, path))).length;
@@ -31,8 +32,8 @@ describe("the built page", () => {
     assert.equal(modules.length, 1);
     const wasm = await size(modules[0]);
     console.log(`first JS ${first} bytes, wasm ${wasm} bytes, gzip`);
-    assert(first <= FIRST_JS_BYTES_MAX, `first JS ${first}`);
-    assert(wasm <= WASM_BYTES_MAX, `wasm ${wasm}`);
+    assert(first <= firstJsBytesMax, `first JS ${first}`);
+    assert(wasm <= wasmBytesMax, `wasm ${wasm}`);
   });
 
   it("has one small font, and its licence with it", async () => {

@@ -1,8 +1,9 @@
 /** The page stands in any font: its own, a wider one, the system's, and one that comes late. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { describe, it } from "node:test";
-import { HANG_MS, WIDE_FONT, act, crowded, fixture, open, pass, passUntil, sceneOf, send, shows } from "./harness.mjs";
+import { describe } from "node:test";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
+import { HANG_MS, WIDE_FONT, act, crowded, fixture, open, pass, passUntil, resize, sceneOf, send, shows } from "./harness.mjs";
 
 const stand = fixture();
 const KEY = "city:KR:Seoul";
@@ -11,10 +12,10 @@ const SIZES = [[1440, 900], [1280, 720], [1024, 768], [900, 560], [390, 844], [3
 /** No words lie on others, however large the window is. */
 async function isClear(page, when) {
   for (const [width, height] of SIZES) {
-    await page.setViewportSize({ width, height });
+    await resize(page, width, height);
     assert.deepEqual(await crowded(page), [], `${when}, ${width} × ${height}`);
   }
-  await page.setViewportSize({ width: 1440, height: 900 });
+  await resize(page, 1440, 900);
 }
 
 /** Every kind of words that the page has: beside nodes, a walk, a cut, siblings, a request with a hint. */
@@ -47,15 +48,14 @@ async function moments(page) {
 }
 
 describe("no words lie on others", { timeout: HANG_MS }, () => {
-  for (const [font, language] of [["own", "en"], ["wide", "en"], ["wide", "ko"], ["none", "en"]]) {
-    it(`font: ${font}, language: ${language}`, async () => {
-      const { page, close } = await open(stand.browser, stand.site.page, { font, language, allow: font === "none" ? /ERR_FAILED/ : undefined });
-      const status = await page.evaluate(() => [...document.fonts].map(({ family, status }) => `${family}: ${status}`));
-      assert.deepEqual(status, [`Inter: ${font === "none" ? "error" : "loaded"}`]);
-      await moments(page);
-      await close();
-    });
-  }
+  const FONTS = { short: [["own", "en"]], long: [["wide", "en"], ["wide", "ko"], ["none", "en"]] };
+  matrix(FONTS, ([font, language]) => `font: ${font}, language: ${language}`, async ([font, language]) => {
+    const { page, close } = await open(stand.browser, stand.site.page, { font, language, allow: font === "none" ? /ERR_FAILED/ : undefined });
+    const status = await page.evaluate(() => [...document.fonts].map(({ family, status }) => `${family}: ${status}`));
+    assert.deepEqual(status, [`Inter: ${font === "none" ? "error" : "loaded"}`]);
+    await moments(page);
+    await close();
+  });
 
   it("once a wider font has come", async () => {
     const { page, close } = await open(stand.browser, stand.site.page);

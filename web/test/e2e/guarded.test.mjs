@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as after_ms } from "node:timers/promises";
 import { threeGuarded } from "./cluster.mjs";
-import { HANG_MS, PATIENCE_MS, fixture, open, shows } from "./harness.mjs";
+import { HANG_MS, PATIENCE_MS, fixture, open, shows, withPatience } from "./harness.mjs";
 
 const stand = fixture();
 const PASSWORD = "open: sesame";
@@ -27,11 +27,12 @@ describe("a page behind a password", { timeout: HANG_MS }, () => {
     const [{ admin }] = nodes;
     const context = { ignoreHTTPSErrors: true, httpCredentials: { username: "default", password: PASSWORD } };
     const stranger = await stand.browser.newContext({ ignoreHTTPSErrors: true });
+    stranger.setDefaultTimeout(PATIENCE_MS);
     const asked = await stranger.newPage();
     await assert.rejects(asked.goto(`https://${admin}/`), /INVALID_AUTH_CREDENTIALS/);
     await stranger.close();
     const heard = new Set();
-    const before = (page) => page.on("websocket", (socket) => socket.once("framereceived", () => heard.add(socket.url())));
+    const before = (page) => withPatience(page.on("websocket", (socket) => socket.once("framereceived", () => heard.add(socket.url()))));
     const { page, close } = await open(stand.browser, `https://${admin}/`, { context, before });
     await shows(page, () => window.kvorum.scene.live?.status === "attached" && window.kvorum.scene.picture?.nodes.length === 3);
     const relayed = ["events", "members/n2/events", "members/n3/events"].map((path) => `wss://${admin}/${path}`);

@@ -10,6 +10,7 @@ import { extname, join, normalize } from "node:path";
 import { after, before } from "node:test";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
+import { PATIENCE_MS, QUIET, executable } from "../../../wasm/npm/test/chromium.mjs";
 
 export const DIST = fileURLToPath(new URL("../../dist/", import.meta.url));
 export const PACKAGE = fileURLToPath(new URL("../../../wasm/npm/", import.meta.url));
@@ -42,9 +43,15 @@ const FONTS = {
   none: (route) => route.abort(),
 };
 
-/** As long as a busy machine may need, for one thing and for a group of tests: who waits longer hangs. A page that works answers at once. */
-export const PATIENCE_MS = 120_000;
+export { PATIENCE_MS };
+/** As long as a busy machine may need for a group of tests: who waits longer hangs. A page that works answers at once. */
 export const HANG_MS = 1_200_000;
+
+/** The page runs a new cluster to this moment by itself: nodes have met, and a put can be taken. */
+export const FORMED_US = 1_500_000;
+
+/** Browsers whose pixels nobody looks at: not those of screenshots and benchmarks. */
+const unseen = new WeakSet();
 
 /**
  * Serves folders by prefix. The page lies in a folder of its own, so that an absolute path in it is found out.
@@ -101,6 +108,7 @@ export function fixture({ flags = [] } = {}) {
   const made = {};
   before(async () => {
     made.browser = await launch(...flags);
+    unseen.add(made.browser);
     made.site = await serve();
   });
   after(async () => {
@@ -111,22 +119,36 @@ export function fixture({ flags = [] } = {}) {
 }
 
 export function launch(...more) {
-  const executablePath = process.env.CHROMIUM;
-  if (!executablePath) throw new Error("CHROMIUM names no browser: CHROMIUM=$(command -v chromium) npm run test:e2e");
-  return chromium.launch({
-    executablePath,
-    headless: true,
-    args: [
-      "--no-sandbox",
-      "--disable-gpu",
-      "--disable-quic",
-      "--no-first-run",
-      "--disable-background-networking",
-      "--disable-component-update",
-      "--disable-sync",
-      ...more,
-    ],
-  });
+  return chromium.launch({ executablePath: executable(), headless: true, args: [...QUIET, ...more] });
+}
+
+/**
+ * Without a GPU, filling a window with pixels is most of what a frame costs. The page keeps its viewport, and is laid out, painted
+ * and hit by the pointer as before. A corner of it must stay in the window, or Chromium gives it one frame a second.
+ */
+async function shrinkWindow(page) {
+  if (!unseen.has(page.context().browser())) return;
+  const session = await page.context().newCDPSession(page);
+  const { windowId } = await session.send("Browser.getWindowForTarget");
+  await session.send("Browser.setWindowBounds", { windowId, bounds: { width: 100, height: 200 } });
+  await session.detach();
+}
+
+/** While a cluster plays, its worker makes 12 frames a second instead of 60. Virtual time keeps its pace. */
+function calm(worker) {
+  const patch = () => {
+    const { setTimeout } = globalThis;
+    globalThis.setTimeout = (then, ms) => setTimeout(then, ms > 0 ? Math.max(ms, 80) : ms);
+  };
+  // A worker that is gone already makes no frames.
+  worker.evaluate(patch).catch(() => undefined);
+}
+
+/** Gives the page another viewport, and waits until it is laid out in it. */
+export async function resize(page, width, height) {
+  await page.setViewportSize({ width, height });
+  await shrinkWindow(page);
+  await drawn(page);
 }
 
 /**
@@ -150,6 +172,9 @@ export async function open(browser, url, options = {}) {
     [language, theme, isNew ? null : "closed"],
   );
   const page = await context.newPage();
+  await shrinkWindow(page);
+  // A lesson makes one move a frame.
+  if (unseen.has(browser) && !url.includes("#lesson=")) page.on("worker", calm);
   /** @type {string[]} */
   const complaints = [];
   page.on("pageerror", (error) => complaints.push(`error: ${error.stack ?? error.message}`));
@@ -161,6 +186,8 @@ export async function open(browser, url, options = {}) {
   if (font !== "own") await page.route("**/*.woff2", FONTS[font]);
   await page.goto(url);
   await page.waitForFunction(() => window.kvorum !== undefined && !window.kvorum.scene.isLoading);
+  // Its first picture is of nodes that have not met yet, and a quick test would send to those.
+  if (url.endsWith("/index.html") && !isNew) await shows(page, (us) => window.kvorum.scene.trouble !== null || window.kvorum.scene.nowUs >= us, FORMED_US);
   await page.evaluate(() => document.fonts.ready);
   await drawn(page);
   return {
@@ -180,13 +207,39 @@ export function drawn(page) {
 }
 
 /** What the page shows, as plain values. */
-export function sceneOf(page) {
-  return page.evaluate(() => {
+export async function sceneOf(page) {
+  // As one text: Playwright passes an object value by value, at many times the cost.
+  const text = await page.evaluate(() => {
     const scene = window.kvorum.scene;
     /** @type {Record<string, unknown>} */
     const copy = {};
     for (const name in scene) copy[name] = scene[name];
-    return JSON.parse(JSON.stringify(copy));
+    return JSON.stringify(copy);
+  });
+  return JSON.parse(text);
+}
+
+/**
+ * For `before` of `open`: the page calls `window.onPost`, if there is one, each time it has shown a post of its worker. So a test
+ * sees every state, however briefly it lasts; one that polls sees fewer on a busy machine.
+ */
+export function withOnPost(page) {
+  return page.addInitScript(() => {
+    const { set } = Object.getOwnPropertyDescriptor(Worker.prototype, "onmessage");
+    Object.defineProperty(Worker.prototype, "onmessage", {
+      set(listener) {
+        set.call(this, listener);
+        this.addEventListener("message", () => window.onPost?.());
+      },
+    });
+  });
+}
+
+/** For `before` of `open`: the page waits as long as a test to hear who served it. After 3 seconds it would begin to simulate. */
+export function withPatience(page) {
+  return page.addInitScript(() => {
+    const { fetch } = window;
+    window.fetch = (url, options) => fetch(url, String(url).includes("/status") ? { ...options, signal: null } : options);
   });
 }
 
@@ -199,9 +252,13 @@ const AXE = createRequire(import.meta.url).resolve("axe-core/axe.min.js");
 
 /** What axe has against the page, a line for each element. */
 export async function violations(page) {
-  await page.evaluate(await readFile(AXE, "utf8"));
+  if (await page.evaluate(() => window.axe === undefined)) await page.evaluate(await readFile(AXE, "utf8"));
   return page.evaluate(async () => {
-    const { violations } = await window.axe.run(document, { runOnly: { type: "tag", values: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"] } });
+    const { violations } = await window.axe.run(document, {
+      runOnly: { type: "tag", values: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"] },
+      // Otherwise it also works out a selector for each element that passes.
+      resultTypes: ["violations"],
+    });
     return violations.flatMap(({ id, nodes }) => nodes.map(({ target, failureSummary }) => `${id}: ${target.join(" ")} ${failureSummary}`));
   });
 }

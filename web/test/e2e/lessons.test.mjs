@@ -1,7 +1,8 @@
 /** The lessons in a real browser: played in both languages, left and gone back to, opened by their address, on a phone. */
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
-import { HANG_MS, act, crowded, fixture, open, sceneOf, shows, violations } from "./harness.mjs";
+import { describe } from "node:test";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
+import { HANG_MS, act, crowded, fixture, open, sceneOf, shows, violations, withOnPost } from "./harness.mjs";
 
 const stand = fixture();
 
@@ -61,23 +62,23 @@ async function play(page, name, predictsLast) {
   }
 }
 
-describe("all lessons", { timeout: HANG_MS }, () => {
-  for (const [language, width, height] of [["en", 1440, 900], ["ko", 390, 844]]) {
-    it(`are played to their end in ${language}, ${width} wide`, async () => {
-      const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=server`, { language, width, height });
-      await hurry(page);
-      for (;;) {
-        const { name } = (await sceneOf(page)).lesson;
-        // The first choice in one language, the last in the other: right and wrong answers.
-        await play(page, name, language === "en");
-        if (name === "promise") break;
-        await page.locator("[data-act=next]").click();
-        await shows(page, (name) => window.kvorum.scene.lesson?.name !== name, name);
-      }
-      assert.equal((await sceneOf(page)).lessonsDone.length, 13);
-      await close();
-    });
-  }
+describe("lessons", { timeout: HANG_MS }, () => {
+  // From a lesson to the last one. That each of them comes out as it says is a unit test too.
+  const COURSES = { short: [["en", 1440, 900, "promise", 1]], long: [["en", 1440, 900, "server", 13], ["ko", 390, 844, "server", 13]] };
+  matrix(COURSES, ([language, width, , first]) => `are played from "${first}" to their end in ${language}, ${width} wide`, async ([language, width, height, first, count]) => {
+    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=${first}`, { language, width, height });
+    await hurry(page);
+    for (;;) {
+      const { name } = (await sceneOf(page)).lesson;
+      // The first choice in one language, the last in the other: right and wrong answers.
+      await play(page, name, language === "en");
+      if (name === "promise") break;
+      await page.locator("[data-act=next]").click();
+      await shows(page, (name) => window.kvorum.scene.lesson?.name !== name, name);
+    }
+    assert.equal((await sceneOf(page)).lessonsDone.length, count);
+    await close();
+  });
 });
 
 describe("the first visit", { timeout: HANG_MS }, () => {
@@ -95,23 +96,22 @@ describe("the first visit", { timeout: HANG_MS }, () => {
 });
 
 describe("an open lesson", { timeout: HANG_MS }, () => {
-  for (const [language, theme, width, height] of [["en", "light", 1440, 900], ["ko", "dark", 1440, 900], ["ko", "light", 1280, 720], ["en", "dark", 390, 844]]) {
-    it(`can be read by everybody: ${language}, ${theme}, ${width} wide`, async () => {
-      const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=quorum`, { language, theme, width, height });
-      await hurry(page);
-      await phase(page, "asked", 0);
-      await page.locator("[data-act=run]").waitFor();
-      assert.deepEqual(await violations(page), [], "asked");
-      assert.deepEqual(await crowded(page), [], "asked");
-      await page.locator("[data-act=run]").click();
-      await phase(page, "answered", 0);
-      await page.locator("[data-act=next]").waitFor();
-      assert.deepEqual(await violations(page), [], "answered");
-      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), true, "scrolls sideways");
-      assert((await page.locator("[data-fault], #tab-members").count()) > 0, "faults are beside the ring or under a tab");
-      await close();
-    });
-  }
+  const LOOKS = { short: [["en", "light", 1440, 900]], long: [["ko", "dark", 1440, 900], ["ko", "light", 1280, 720], ["en", "dark", 390, 844]] };
+  matrix(LOOKS, ([language, theme, width]) => `can be read by everybody: ${language}, ${theme}, ${width} wide`, async ([language, theme, width, height]) => {
+    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=quorum`, { language, theme, width, height });
+    await hurry(page);
+    await phase(page, "asked", 0);
+    await page.locator("[data-act=run]").waitFor();
+    assert.deepEqual(await violations(page), [], "asked");
+    assert.deepEqual(await crowded(page), [], "asked");
+    await page.locator("[data-act=run]").click();
+    await phase(page, "answered", 0);
+    await page.locator("[data-act=next]").waitFor();
+    assert.deepEqual(await violations(page), [], "answered");
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), true, "scrolls sideways");
+    assert((await page.locator("[data-fault], #tab-members").count()) > 0, "faults are beside the ring or under a tab");
+    await close();
+  });
 
   it("keeps what it asks to try, and the way on, in sight in a low window", async () => {
     const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=copies`, { width: 1280, height: 720 });
@@ -159,18 +159,20 @@ describe("an open lesson", { timeout: HANG_MS }, () => {
 
 describe("slow motion", { timeout: HANG_MS }, () => {
   it("lets messages of a request be seen, and time goes on as before when it is answered", async () => {
-    const { page, close } = await open(stand.browser, stand.site.page, { motion: "no-preference" });
-    await page.getByRole("button", { name: "Send" }).click();
-    // A write and its acknowledgement are each under way for as long as one needs to look.
-    const seen = await page.evaluate(async () => {
-      const scene = window.kvorum.scene;
-      const frames = { request: 0, ack: 0 };
-      while (scene.requests[0]?.outcome !== "done") {
-        await new Promise(requestAnimationFrame);
-        for (const glyph of new Set(scene.flights.filter((one) => one.request !== null).map((one) => one.glyph))) frames[glyph] = (frames[glyph] ?? 0) + 1;
-      }
-      return frames;
+    const { page, close } = await open(stand.browser, stand.site.page, { motion: "no-preference", before: withOnPost });
+    // A write and its acknowledgement are each under way for as long as one needs to look. What is counted is the worker's
+    // frames: on a slow machine they come later, but none covers more than a tenth of a second.
+    await page.evaluate(() => {
+      const { scene } = window.kvorum;
+      window.moments = { request: new Set(), ack: new Set() };
+      window.onPost = () => {
+        if (scene.requests[0]?.outcome === "done") return;
+        for (const { request, glyph } of scene.flights) if (request !== null) window.moments[glyph]?.add(scene.nowUs);
+      };
     });
+    await page.getByRole("button", { name: "Send" }).click();
+    await shows(page, () => window.kvorum.scene.requests[0]?.outcome === "done");
+    const seen = await page.evaluate(() => ({ request: window.moments.request.size, ack: window.moments.ack.size }));
     assert(seen.request >= 5 && seen.ack >= 5, JSON.stringify(seen));
     const { nowUs } = await sceneOf(page);
     await shows(page, (us) => window.kvorum.scene.nowUs > us + 100_000, nowUs);

@@ -3,15 +3,17 @@ import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, before, describe } from "node:test";
+import { FEATURES_OFF } from "../../../wasm/npm/test/chromium.mjs";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
 import { threeNodes } from "./cluster.mjs";
-import { DIST, HANG_MS, POLICY, TYPES, act, crowded, fixture, open, sceneOf, shows } from "./harness.mjs";
+import { DIST, HANG_MS, POLICY, TYPES, act, crowded, fixture, open, sceneOf, shows, withPatience } from "./harness.mjs";
 
 /** A binary that carries another page than `web/dist`, or none, is given this one: for work on the page alone. */
 const IS_DIST_SERVED = process.env.KVORUM_PAGE === "dist";
 
 // A page that is put in comes from no address, and such a one may not ask this machine.
-const stand = fixture({ flags: IS_DIST_SERVED ? ["--disable-features=LocalNetworkAccessChecks"] : [] });
+const stand = fixture({ flags: IS_DIST_SERVED ? [`--disable-features=${FEATURES_OFF.join(",")},LocalNetworkAccessChecks`] : [] });
 let folder;
 let nodes = [];
 
@@ -35,8 +37,11 @@ async function attached(options = {}) {
       const headers = { "content-type": TYPES[extname(file)] ?? "text/plain", "content-security-policy": POLICY };
       await route.fulfill({ headers, body: await readFile(join(DIST, file)) });
     });
-  const tab = await open(stand.browser, `http://${admin}/`, { ...options, ...(IS_DIST_SERVED ? { before: serveDist } : {}) });
+  const before = (page) => Promise.all([withPatience(page), IS_DIST_SERVED && serveDist(page)]);
+  const tab = await open(stand.browser, `http://${admin}/`, { ...options, before });
   await shows(tab.page, () => window.kvorum.scene.live?.status === "attached" && window.kvorum.scene.picture?.nodes.length === 3);
+  // The test before may have started one again a moment ago.
+  await shows(tab.page, () => window.kvorum.scene.picture.nodes.every((node) => node.state === "up"));
   return tab;
 }
 
@@ -44,37 +49,36 @@ async function attached(options = {}) {
 const LOST = /WebSocket|ERR_CONNECTION|Failed to load resource|Failed to fetch/i;
 
 describe("a page that a node serves", { timeout: HANG_MS }, () => {
-  for (const font of ["own", "wide"]) it(`keeps the name of a key off the words in its corners, wherever the key is, in its ${font} font`, async () => {
-    for (const [width, height] of [[1440, 900], [1280, 800], [1100, 700]]) {
-      const { page, close } = await attached({ width, height, font });
-      assert.equal(await page.evaluate(() => [...document.fonts].every(({ status }) => status === "loaded")), true, "the policy of the node lets it in");
-      await act(page, "selectNode", 1);
-      let named = 0;
-      for (let number = 0; number < 24; number++) {
-        const key = `a rather long name of a key: ${number}`;
-        await act(page, "selectKey", key);
-        await shows(page, (key) => window.kvorum.scene.keyPicture?.key === key, key);
-        const [names, corners] = await page.evaluate(() =>
-          ["[data-key-name]", ".corner div, .corner .quorum svg"].map((selector) =>
-            [...document.querySelectorAll(selector)].map((element) => {
-              const { left, top, right, bottom } = element.getBoundingClientRect();
-              return { left, top, right, bottom, text: element.textContent };
-            }),
-          ),
-        );
-        named += names.length;
-        assert(corners.length >= 4 || width < 1276);
-        assert.deepEqual(await crowded(page), [], `${width}`);
-        for (const name of names) {
-          for (const corner of corners) {
-            const isClear = name.right <= corner.left || corner.right <= name.left || name.bottom <= corner.top || corner.bottom <= name.top;
-            assert(isClear, `${width}: ${JSON.stringify({ name, corner })}`);
-          }
+  const LOOKS = { short: [["own", 1440, 900]], long: [["own", 1280, 800], ["own", 1100, 700], ["wide", 1440, 900], ["wide", 1280, 800], ["wide", 1100, 700]] };
+  matrix(LOOKS, ([font, width, height]) => `keeps the name of a key off the words in its corners, wherever the key is, in its ${font} font: ${width} × ${height}`, async ([font, width, height]) => {
+    const { page, close } = await attached({ width, height, font });
+    assert.equal(await page.evaluate(() => [...document.fonts].every(({ status }) => status === "loaded")), true, "the policy of the node lets it in");
+    await act(page, "selectNode", 1);
+    let named = 0;
+    for (let number = 0; number < 24; number++) {
+      const key = `a rather long name of a key: ${number}`;
+      await act(page, "selectKey", key);
+      await shows(page, (key) => window.kvorum.scene.keyPicture?.key === key, key);
+      const [names, corners] = await page.evaluate(() =>
+        ["[data-key-name]", ".corner div, .corner .quorum svg"].map((selector) =>
+          [...document.querySelectorAll(selector)].map((element) => {
+            const { left, top, right, bottom } = element.getBoundingClientRect();
+            return { left, top, right, bottom, text: element.textContent };
+          }),
+        ),
+      );
+      named += names.length;
+      assert(corners.length >= 4 || width < 1276);
+      assert.deepEqual(await crowded(page), [], `${width}`);
+      for (const name of names) {
+        for (const corner of corners) {
+          const isClear = name.right <= corner.left || corner.right <= name.left || name.bottom <= corner.top || corner.bottom <= name.top;
+          assert(isClear, `${width}: ${JSON.stringify({ name, corner })}`);
         }
       }
-      assert(named > 12, `${named} of 24 are named`);
-      await close();
     }
+    assert(named > 12, `${named} of 24 are named`);
+    await close();
   });
 
   it("says beside its field what is wrong with a key that is looked up", async () => {
@@ -129,7 +133,7 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     others.sort();
     const began = Date.now();
     await nodes[2].stop("SIGKILL");
-    await shows(page, (killed) => window.kvorum.scene.picture.nodes[killed].state === "down" && window.kvorum.scene.live.lastDown !== null, killed);
+    await shows(page, (killed) => window.kvorum.scene.picture.nodes[killed].state === "down" && window.kvorum.scene.live.lastDown?.node === killed, killed);
     console.log(`a killed process showed as Down after ${Date.now() - began} ms`);
     const { live, picture } = await sceneOf(page);
     assert.deepEqual([live.lastDown.node, [...live.lastDown.reporters].sort()], [killed, others]);

@@ -1,34 +1,31 @@
 /** Everybody can use the page: by keyboard, with a screen reader, on a phone. */
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { describe } from "node:test";
 import { deflateRawSync } from "node:zlib";
-import { HANG_MS, act, drawn, fixture, open, pass, passUntil, sceneOf, send, shows, violations } from "./harness.mjs";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
+import { HANG_MS, act, drawn, fixture, open, pass, passUntil, resize, sceneOf, send, shows, violations } from "./harness.mjs";
+import { still } from "./still.mjs";
 
 const stand = fixture();
 
 describe("axe finds nothing", { timeout: HANG_MS }, () => {
-  for (const language of ["en", "ko"]) {
-    for (const theme of ["dark", "light"]) {
-      for (const [width, height] of [[1440, 900], [390, 844]]) {
-        it(`${language}, ${theme}, ${width} wide`, async () => {
-          const { page, close } = await open(stand.browser, stand.site.page, { language, theme, width, height });
-          await act(page, "pause");
-          await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
-          await act(page, "selectNode", 1);
-          await act(page, "crashOrRevive", 2);
-          await pass(page, 5_000_000);
-          await shows(page, () => window.kvorum.scene.nodePicture !== null);
-          assert.equal(await page.evaluate(() => document.documentElement.lang), language);
-          assert.deepEqual(await violations(page), [], "cluster");
-          await act(page, "setView", "request");
-          await shows(page, () => window.kvorum.scene.view === "request");
-          assert.deepEqual(await violations(page), [], "request");
-          assert.equal(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), true, "scrolls sideways");
-          await close();
-        });
-      }
-    }
-  }
+  const [short, ...long] = ["en", "ko"].flatMap((language) => ["dark", "light"].flatMap((theme) => [[1440, 900], [390, 844]].map((size) => [language, theme, ...size])));
+  matrix({ short: [short], long }, ([language, theme, width]) => `${language}, ${theme}, ${width} wide`, async ([language, theme, width, height]) => {
+    const { page, close } = await open(stand.browser, stand.site.page, { language, theme, width, height });
+    await act(page, "pause");
+    await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
+    await act(page, "selectNode", 1);
+    await act(page, "crashOrRevive", 2);
+    await pass(page, 5_000_000);
+    await shows(page, () => window.kvorum.scene.nodePicture !== null);
+    assert.equal(await page.evaluate(() => document.documentElement.lang), language);
+    assert.deepEqual(await violations(page), [], "cluster");
+    await act(page, "setView", "request");
+    await shows(page, () => window.kvorum.scene.view === "request");
+    assert.deepEqual(await violations(page), [], "request");
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), true, "scrolls sideways");
+    await close();
+  });
 });
 
 describe("keys", { timeout: HANG_MS }, () => {
@@ -94,13 +91,15 @@ const linked = (options) => `${stand.site.page}#v1.${deflateRawSync(JSON.stringi
 describe("in every window", { timeout: HANG_MS }, () => {
   const SIZES = [[1440, 900], [1280, 800], [1280, 720], [1200, 700], [1024, 768], [1100, 500], [900, 560], [900, 430], [390, 844], [360, 640], [844, 390], [640, 400], [360, 480], [320, 400]];
 
-  it("everything that can be done can be reached, and the document is no larger than the window", async () => {
+  const isUsual = ([width]) => width === 1440 || width === 390;
+  const WINDOWS = { short: [SIZES.filter(isUsual)], long: [SIZES.filter((size) => !isUsual(size))] };
+  matrix(WINDOWS, (sizes) => `everything that can be done can be reached, and the document is no larger than the window: ${sizes.length} sizes`, async (sizes) => {
     const { page, close } = await open(stand.browser, stand.site.page);
     await act(page, "pause");
     await act(page, "selectNode", 1);
-    for (const [width, height] of SIZES) {
+    for (const [width, height] of sizes) {
       const where = `${width} × ${height}`;
-      await page.setViewportSize({ width, height });
+      await resize(page, width, height);
       await act(page, "setDraft", { key: "a key that is rather long for a narrow window", value: "and a value as long as that, at least" });
       const size = await page.evaluate(() => [document.documentElement.scrollWidth, document.documentElement.scrollHeight]);
       assert.deepEqual(size, [width, height], where);
@@ -133,10 +132,10 @@ describe("in every window", { timeout: HANG_MS }, () => {
     const { page, close } = await open(stand.browser, stand.site.page);
     await act(page, "pause");
     for (const language of ["EN", "한국어"]) {
-      await page.setViewportSize({ width: 1440, height: 900 });
+      await resize(page, 1440, 900);
       await page.getByRole("button", { name: language, exact: true }).click();
       for (const [width, height] of SIZES.filter(([width]) => width >= 900)) {
-        await page.setViewportSize({ width, height });
+        await resize(page, width, height);
         const [line] = await boxesOf(page, "[data-verdict]");
         const said = await boxesOf(page, "[data-verdict] > span");
         assert.ok(said.length >= 5, `${language} ${width}`);
@@ -150,39 +149,37 @@ describe("in every window", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("of a low one, gauges and routes keep off the dial, and the lanes of time are under a tab", async () => {
-    for (const [width, height] of [[1100, 500], [1280, 550], [900, 430]]) {
-      const { page, close } = await open(stand.browser, stand.site.page, { width, height });
-      await act(page, "pause");
-      await formed(page);
-      const [dial, discs] = await page.evaluate(() => {
-        const of = (circle) => {
-          const { left, top, right, bottom } = circle.getBoundingClientRect();
-          return { x: (left + right) / 2, y: (top + bottom) / 2, radius: (right - left) / 2 };
-        };
-        const band = document.querySelector("[data-stage] svg circle");
-        // What a node keeps free of lines has its gauge within.
-        const nodes = [...document.querySelectorAll("[data-stage] svg.pass g > circle:first-child")].map(of);
-        return [{ ...of(band), band: Number(band.getAttribute("stroke-width")) }, nodes];
-      });
-      assert.equal(discs.length, 5);
-      for (const { x, y, radius } of discs) assert.ok(Math.hypot(x - dial.x, y - dial.y) + radius <= dial.radius - dial.band / 2, `${width} × ${height}: ${JSON.stringify({ x, y, radius, dial })}`);
-      await page.getByRole("tab", { name: "Time", exact: true }).click();
-      await page.locator("#panel .lanes").waitFor();
-      await close();
-    }
+  const LOW = { short: [[1100, 500]], long: [[1280, 550], [900, 430]] };
+  matrix(LOW, ([width, height]) => `of a low one, gauges and routes keep off the dial, and the lanes of time are under a tab: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await open(stand.browser, stand.site.page, { width, height });
+    await act(page, "pause");
+    await formed(page);
+    const [dial, discs] = await page.evaluate(() => {
+      const of = (circle) => {
+        const { left, top, right, bottom } = circle.getBoundingClientRect();
+        return { x: (left + right) / 2, y: (top + bottom) / 2, radius: (right - left) / 2 };
+      };
+      const band = document.querySelector("[data-stage] svg circle");
+      // What a node keeps free of lines has its gauge within.
+      const nodes = [...document.querySelectorAll("[data-stage] svg.pass g > circle:first-child")].map(of);
+      return [{ ...of(band), band: Number(band.getAttribute("stroke-width")) }, nodes];
+    });
+    assert.equal(discs.length, 5);
+    for (const { x, y, radius } of discs) assert.ok(Math.hypot(x - dial.x, y - dial.y) + radius <= dial.radius - dial.band / 2, `${width} × ${height}: ${JSON.stringify({ x, y, radius, dial })}`);
+    await page.getByRole("tab", { name: "Time", exact: true }).click();
+    await page.locator("#panel .lanes").waitFor();
+    await close();
   });
 
-  it("a thumb meets the choices of N, R and W on a phone", async () => {
-    for (const [width, height] of [[390, 844], [844, 390]]) {
-      const { page, close } = await open(stand.browser, stand.site.page, { width, height });
-      await page.getByRole("tab", { name: "Members" }).click();
-      const choices = await boxesOf(page, ".quorum select");
-      assert.equal(choices.length, 4);
-      for (const { left, right, top, bottom } of choices) assert.ok(right - left >= 44 && bottom - top >= 44, JSON.stringify(choices));
-      assert.deepEqual(overlaps(choices), []);
-      await close();
-    }
+  const PHONES = { short: [[390, 844]], long: [[844, 390]] };
+  matrix(PHONES, ([width, height]) => `a thumb meets the choices of N, R and W on a phone: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await open(stand.browser, stand.site.page, { width, height });
+    await page.getByRole("tab", { name: "Members" }).click();
+    const choices = await boxesOf(page, ".quorum select");
+    assert.equal(choices.length, 4);
+    for (const { left, right, top, bottom } of choices) assert.ok(right - left >= 44 && bottom - top >= 44, JSON.stringify(choices));
+    assert.deepEqual(overlaps(choices), []);
+    await close();
   });
 
   it("a phone's menu hides nothing that could be met, and closes on Esc, by a tap outside and by what it does", async () => {
@@ -208,22 +205,20 @@ describe("in every window", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("words beside a walk name all of its owners, or none", async () => {
-    for (const [width, height] of [[900, 600], [1440, 900]]) {
-      const { page, close } = await open(stand.browser, stand.site.page, { width, height });
-      await act(page, "pause");
-      await formed(page);
-      let worded = 0;
-      for (const key of ["cart", "x1", "x3", "x9", "city:KR:Seoul"]) {
-        await act(page, "selectKey", key);
-        await shows(page, (key) => window.kvorum.scene.keyPicture?.key === key && document.querySelector("[data-key-name]") !== null, key);
-        const said = (await boxesOf(page, "[data-stage] svg text.w5")).filter(({ text }) => text.endsWith("owner"));
-        assert.ok(said.length === 0 || said.length === 3, `${width}, ${key}: ${said.map(({ text }) => text).join("; ")}`);
-        worded += said.length;
-      }
-      assert.ok(worded > 0, `${width}`);
-      await close();
+  const WALKS = { short: [[1440, 900]], long: [[900, 600]] };
+  matrix(WALKS, ([width, height]) => `words beside a walk name all of its owners, or none: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await still(stand, { width, height });
+    await formed(page);
+    let worded = 0;
+    for (const key of ["cart", "x1", "x3", "x9", "city:KR:Seoul"]) {
+      await act(page, "selectKey", key);
+      await shows(page, (key) => window.kvorum.scene.keyPicture?.key === key && document.querySelector("[data-key-name]") !== null, key);
+      const said = (await boxesOf(page, "[data-stage] svg text.w5")).filter(({ text }) => text.endsWith("owner"));
+      assert.ok(said.length === 0 || said.length === 3, `${width}, ${key}: ${said.map(({ text }) => text).join("; ")}`);
+      worded += said.length;
     }
+    assert.ok(worded > 0, `${width}`);
+    await close();
   });
 });
 
@@ -238,8 +233,7 @@ async function lanesAreClear(page, when) {
 
 describe("what has happened", { timeout: HANG_MS }, () => {
   it("three crashes at one time are all named, and nothing hides anything", async () => {
-    const { page, close } = await open(stand.browser, stand.site.page);
-    await act(page, "pause");
+    const { page, close } = await still(stand);
     await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     for (const node of [1, 2, 3]) await act(page, "crashOrRevive", node);
     await pass(page, 3_000_000);
@@ -261,27 +255,24 @@ describe("what has happened", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("of the run that a seed alone makes can be read, or is counted", async () => {
-    for (const seed of [5, 7, 44]) {
-      const { page, close } = await open(stand.browser, stand.site.page);
-      await act(page, "startAgain", String(seed));
-      await shows(page, (seed) => window.kvorum.scene.seed === seed, String(seed));
-      await act(page, "runSeed");
-      await shows(page, () => window.kvorum.scene.running === null && window.kvorum.scene.verdict?.isFinal);
-      await page.locator("[data-frame]").first().waitFor();
-      await lanesAreClear(page, `seed ${seed}`);
-      const frames = await boxesOf(page, "[data-frame]");
-      assert.ok(frames.length >= 2);
-      assert.equal((await boxesOf(page, "[data-frame] text")).length, frames.length, `seed ${seed}: each has words`);
-      assert.deepEqual(overlaps(await boxesOf(page, "[data-frame] rect"), 2), [], `seed ${seed}: frames`);
-      assert.deepEqual(overlaps([...(await boxesOf(page, "[data-crash] text")), ...(await boxesOf(page, "[data-frame] rect"))], 2), [], `seed ${seed}: crashes and frames`);
-      await close();
-    }
+  matrix({ short: [5], long: [7, 44] }, (seed) => `of the run that a seed alone makes can be read, or is counted: seed ${seed}`, async (seed) => {
+    const { page, close } = await still(stand);
+    await act(page, "startAgain", String(seed));
+    await shows(page, (seed) => window.kvorum.scene.seed === seed, String(seed));
+    await act(page, "runSeed");
+    await shows(page, () => window.kvorum.scene.running === null && window.kvorum.scene.verdict?.isFinal);
+    await page.locator("[data-frame]").first().waitFor();
+    await lanesAreClear(page, `seed ${seed}`);
+    const frames = await boxesOf(page, "[data-frame]");
+    assert.ok(frames.length >= 2);
+    assert.equal((await boxesOf(page, "[data-frame] text")).length, frames.length, `seed ${seed}: each has words`);
+    assert.deepEqual(overlaps(await boxesOf(page, "[data-frame] rect"), 2), [], `seed ${seed}: frames`);
+    assert.deepEqual(overlaps([...(await boxesOf(page, "[data-crash] text")), ...(await boxesOf(page, "[data-frame] rect"))], 2), [], `seed ${seed}: crashes and frames`);
+    await close();
   });
 
   it("with all nodes down, ring and key stay, and a sentence says what to do", async () => {
-    const { page, close } = await open(stand.browser, stand.site.page);
-    await act(page, "pause");
+    const { page, close } = await still(stand);
     await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     for (const node of [0, 1, 2, 3, 4]) await act(page, "crashOrRevive", node);
     await pass(page, 3_000_000);
@@ -297,8 +288,7 @@ describe("what has happened", { timeout: HANG_MS }, () => {
   });
 
   it("a fallback that is down is drawn as down, and none is drawn that could not stand in", async () => {
-    const { page, close } = await open(stand.browser, stand.site.page);
-    await act(page, "pause");
+    const { page, close } = await still(stand);
     await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     const rows = () => page.locator("aside section").first().innerText();
     assert.doesNotMatch(await rows(), /fallback/);
@@ -319,25 +309,23 @@ describe("what has happened", { timeout: HANG_MS }, () => {
 });
 
 describe("on the stage", { timeout: HANG_MS }, () => {
-  it("the sentence about suspicions keeps off the ring", async () => {
-    for (const [width, height] of [[1440, 900], [1280, 800], [1280, 720]]) {
-      const { page, close } = await open(stand.browser, stand.site.page, { width, height });
-      await act(page, "pause");
-      await formed(page);
-      for (const node of [2, 3]) await act(page, "crashOrRevive", node);
-      await passUntil(page, (now) => [2, 3].every((node) => now.picture.nodes[node].reporters.length > 1), { sliceUs: 100_000, what: "both are reported" });
-      const [said] = await boxesOf(page, ".matrix .said");
-      assert.match(said.text, /Down/);
-      const dial = await page.evaluate(() => {
-        const { left, top, right, bottom } = document.querySelector("[data-stage] svg circle").getBoundingClientRect();
-        const band = Number(document.querySelector("[data-stage] svg circle").getAttribute("stroke-width"));
-        return { x: (left + right) / 2, y: (top + bottom) / 2, radius: (right - left) / 2 + band / 2 };
-      });
-      for (const y of [said.top, said.bottom]) {
-        assert.ok(Math.hypot(said.right - dial.x, y - dial.y) > dial.radius + 4, `${width}: ${JSON.stringify({ said, dial })}`);
-      }
-      await close();
+  const DESKTOPS = { short: [[1280, 720]], long: [[1440, 900], [1280, 800]] };
+  matrix(DESKTOPS, ([width, height]) => `the sentence about suspicions keeps off the ring: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await still(stand, { width, height });
+    await formed(page);
+    for (const node of [2, 3]) await act(page, "crashOrRevive", node);
+    await passUntil(page, (now) => [2, 3].every((node) => now.picture.nodes[node].reporters.length > 1), { sliceUs: 100_000, what: "both are reported" });
+    const [said] = await boxesOf(page, ".matrix .said");
+    assert.match(said.text, /Down/);
+    const dial = await page.evaluate(() => {
+      const { left, top, right, bottom } = document.querySelector("[data-stage] svg circle").getBoundingClientRect();
+      const band = Number(document.querySelector("[data-stage] svg circle").getAttribute("stroke-width"));
+      return { x: (left + right) / 2, y: (top + bottom) / 2, radius: (right - left) / 2 + band / 2 };
+    });
+    for (const y of [said.top, said.bottom]) {
+      assert.ok(Math.hypot(said.right - dial.x, y - dial.y) > dial.radius + 4, `${width}: ${JSON.stringify({ said, dial })}`);
     }
+    await close();
   });
 
   it("fifty nodes stand apart, are named where it matters, and are walked through by keys", async () => {
@@ -365,54 +353,52 @@ describe("on the stage", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("each of fifty nodes can be met: no two of their circles of 24 px meet", async () => {
-    for (const [width, height] of [[1440, 900], [1280, 800], [390, 844]]) {
-      const { page, close } = await open(stand.browser, linked({ nodes: 50 }), { width, height });
-      await act(page, "pause");
-      const middles = (await boxesOf(page, "[data-node]")).map(({ left, right, top, bottom }) => [(left + right) / 2, (top + bottom) / 2]);
-      assert.equal(middles.length, 50);
-      middles.forEach(([x, y], index) => {
-        const least = Math.min(...middles.flatMap(([otherX, otherY], other) => (other === index ? [] : [Math.hypot(otherX - x, otherY - y)])));
-        assert.ok(least >= 24, `${width}: node ${index}, ${least} px`);
-      });
-      await close();
-    }
+  const CROWDS = { short: [[390, 844]], long: [[1440, 900], [1280, 800]] };
+  matrix(CROWDS, ([width, height]) => `each of fifty nodes can be met: no two of their circles of 24 px meet: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await open(stand.browser, linked({ nodes: 50 }), { width, height });
+    await act(page, "pause");
+    const middles = (await boxesOf(page, "[data-node]")).map(({ left, right, top, bottom }) => [(left + right) / 2, (top + bottom) / 2]);
+    assert.equal(middles.length, 50);
+    middles.forEach(([x, y], index) => {
+      const least = Math.min(...middles.flatMap(([otherX, otherY], other) => (other === index ? [] : [Math.hypot(otherX - x, otherY - y)])));
+      assert.ok(least >= 24, `${width}: node ${index}, ${least} px`);
+    });
+    await close();
   });
 
-  it("more space between letters, words and lines hides nothing", async () => {
-    const SPACING = "* { line-height: 1.5 !important; letter-spacing: 0.12em !important; word-spacing: 0.16em !important; } p { margin-bottom: 2em !important; }";
-    for (const [width, height] of [[1440, 900], [1280, 800], [1100, 500], [390, 844], [360, 640]]) {
-      const { page, close } = await open(stand.browser, stand.site.page, { width, height });
-      await act(page, "pause");
-      await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
-      await act(page, "selectNode", 1);
-      await act(page, "crashOrRevive", 2);
-      await passUntil(page, (now) => now.picture.nodes[2].state === "down", { sliceUs: 100_000, what: "c is down" });
-      await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
-      const before = await page.evaluate(() => document.querySelector(".sample").clientWidth);
-      await page.evaluate((css) => {
-        const sheet = new CSSStyleSheet();
-        sheet.replaceSync(css);
-        document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
-      }, SPACING);
-      await shows(page, (before) => document.querySelector(".sample").clientWidth > before, before);
-      await drawn(page);
-      const where = `${width} × ${height}`;
-      assert.deepEqual(await page.evaluate(() => [document.documentElement.scrollWidth, document.documentElement.scrollHeight]), [width, height], where);
-      await lanesAreClear(page, where);
-      const cut = await page.evaluate(() =>
-        [...document.querySelectorAll("button, label, h1, h2, h2 > span, [data-verdict] > span, .legend li")].flatMap((element) => {
-          const style = getComputedStyle(element);
-          const isCut = style.overflow !== "visible" && (element.scrollWidth > element.clientWidth + 1 || element.scrollHeight > element.clientHeight + 1);
-          const { left, right, width } = element.getBoundingClientRect();
-          return !element.closest(".hidden-text") && width > 1 && (isCut || left < -1 || right > innerWidth + 1) ? [element.textContent.trim()] : [];
-        }),
-      );
-      assert.deepEqual(cut, [], where);
-      assert.deepEqual(overlaps(await boxesOf(page, "header button, header b, .transport button, .transport > span, .composer button, .composer label")), [], where);
-      assert.deepEqual(overlaps([...(await boxesOf(page, "[data-label]")), ...(await boxesOf(page, ".corner button, .corner select, .corner .meaning, .corner caption, .corner .said"))]), [], where);
-      await close();
-    }
+  const SPACING = "* { line-height: 1.5 !important; letter-spacing: 0.12em !important; word-spacing: 0.16em !important; } p { margin-bottom: 2em !important; }";
+  const SPACED = { short: [[1440, 900]], long: [[1280, 800], [1100, 500], [390, 844], [360, 640]] };
+  matrix(SPACED, ([width, height]) => `more space between letters, words and lines hides nothing: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await open(stand.browser, stand.site.page, { width, height });
+    await act(page, "pause");
+    await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
+    await act(page, "selectNode", 1);
+    await act(page, "crashOrRevive", 2);
+    await passUntil(page, (now) => now.picture.nodes[2].state === "down", { sliceUs: 100_000, what: "c is down" });
+    await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
+    const before = await page.evaluate(() => document.querySelector(".sample").clientWidth);
+    await page.evaluate((css) => {
+      const sheet = new CSSStyleSheet();
+      sheet.replaceSync(css);
+      document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
+    }, SPACING);
+    await shows(page, (before) => document.querySelector(".sample").clientWidth > before, before);
+    await drawn(page);
+    const where = `${width} × ${height}`;
+    assert.deepEqual(await page.evaluate(() => [document.documentElement.scrollWidth, document.documentElement.scrollHeight]), [width, height], where);
+    await lanesAreClear(page, where);
+    const cut = await page.evaluate(() =>
+      [...document.querySelectorAll("button, label, h1, h2, h2 > span, [data-verdict] > span, .legend li")].flatMap((element) => {
+        const style = getComputedStyle(element);
+        const isCut = style.overflow !== "visible" && (element.scrollWidth > element.clientWidth + 1 || element.scrollHeight > element.clientHeight + 1);
+        const { left, right, width } = element.getBoundingClientRect();
+        return !element.closest(".hidden-text") && width > 1 && (isCut || left < -1 || right > innerWidth + 1) ? [element.textContent.trim()] : [];
+      }),
+    );
+    assert.deepEqual(cut, [], where);
+    assert.deepEqual(overlaps(await boxesOf(page, "header button, header b, .transport button, .transport > span, .composer button, .composer label")), [], where);
+    assert.deepEqual(overlaps([...(await boxesOf(page, "[data-label]")), ...(await boxesOf(page, ".corner button, .corner select, .corner .meaning, .corner caption, .corner .said"))]), [], where);
+    await close();
   });
 
   it("with forced colours, nothing is told by a fill that is not there", async () => {
@@ -453,27 +439,26 @@ describe("on the stage", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("words in the figure of a request keep off each other", async () => {
-    for (const [width, height] of [[1440, 900], [1024, 768], [390, 844]]) {
-      const { page, close } = await open(stand.browser, stand.site.page, { width, height });
-      await act(page, "pause");
-      await formed(page);
-      await act(page, "crashOrRevive", 3);
-      await passUntil(page, (now) => now.picture.nodes[3].state === "down", { sliceUs: 100_000, what: "d is down" });
-      for (const [number, verb] of ["put", "put", "get", "put", "put", "get"].entries()) await send(page, { verb, key: `cart:${number}`, value: "milk", through: number % 3 });
-      await pass(page, 100_000);
-      if (width > 600) await act(page, "setView", "request");
-      else await page.getByRole("tab", { name: "Request" }).click();
-      for (const request of (await sceneOf(page)).requests) {
-        await act(page, "follow", request.number);
-        await shows(page, (number) => window.kvorum.scene.followed === number, request.number);
-        await page.locator(".figure text").first().waitFor(); // It is drawn once its width is known.
-        const words = await boxesOf(page, ".figure text.halo");
-        assert.ok(words.length >= 3, `${width}, request ${request.number}`);
-        assert.deepEqual(overlaps(words, 2), [], `${width}, request ${request.number}`);
-      }
-      await close();
+  const FIGURES = { short: [[1440, 900]], long: [[1024, 768], [390, 844]] };
+  matrix(FIGURES, ([width, height]) => `words in the figure of a request keep off each other: ${width} × ${height}`, async ([width, height]) => {
+    const { page, close } = await open(stand.browser, stand.site.page, { width, height });
+    await act(page, "pause");
+    await formed(page);
+    await act(page, "crashOrRevive", 3);
+    await passUntil(page, (now) => now.picture.nodes[3].state === "down", { sliceUs: 100_000, what: "d is down" });
+    for (const [number, verb] of ["put", "put", "get", "put", "put", "get"].entries()) await send(page, { verb, key: `cart:${number}`, value: "milk", through: number % 3 });
+    await pass(page, 100_000);
+    if (width > 600) await act(page, "setView", "request");
+    else await page.getByRole("tab", { name: "Request" }).click();
+    for (const request of (await sceneOf(page)).requests) {
+      await act(page, "follow", request.number);
+      await shows(page, (number) => window.kvorum.scene.followed === number, request.number);
+      await page.locator(".figure text").first().waitFor(); // It is drawn once its width is known.
+      const words = await boxesOf(page, ".figure text.halo");
+      assert.ok(words.length >= 3, `${width}, request ${request.number}`);
+      assert.deepEqual(overlaps(words, 2), [], `${width}, request ${request.number}`);
     }
+    await close();
   });
 
   it("a long number of a request keeps off the words beside it", async () => {

@@ -1,24 +1,19 @@
 /** The simulated cluster on the built page: what one can do with it, by virtual time. */
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
-import { HANG_MS, act, fixture, open, pass, passUntil, sceneOf, send, shows } from "./harness.mjs";
+import { describe } from "node:test";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
+import { native } from "../../../wasm/npm/test/native.mjs";
+import { HANG_MS, act, fixture, open, pass, passUntil, sceneOf, send, shows, withOnPost } from "./harness.mjs";
+import { still } from "./still.mjs";
 
 const stand = fixture();
-
-/** A page that stands still, with five nodes that know each other. */
-async function still(options) {
-  const tab = await open(stand.browser, stand.site.page, options);
-  await act(tab.page, "pause");
-  await shows(tab.page, () => !window.kvorum.scene.isPlaying);
-  return tab;
-}
 
 const ownersOf = (scene) => scene.picture.owners[scene.keyPicture.partition];
 const copyOf = (scene, node) => scene.keyPicture?.copies.find((copy) => copy.node === node && copy.hintFor === null);
 
 describe("a put", { timeout: HANG_MS }, () => {
   it("reaches its owners, message by message", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     await act(page, "setDraft", { verb: "put", key: "cart", value: "milk", through: 0 });
     await act(page, "send");
     await shows(page, () => window.kvorum.scene.requests.length === 1);
@@ -59,7 +54,7 @@ describe("a put", { timeout: HANG_MS }, () => {
 
 describe("many large values", { timeout: HANG_MS }, () => {
   it("become a table that can be looked into", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     await act(page, "selectNode", 0);
     await act(page, "fill");
     await shows(page, () => window.kvorum.scene.nodePicture?.shards.some((shard) => shard.tableCount > 0) === true);
@@ -69,7 +64,7 @@ describe("many large values", { timeout: HANG_MS }, () => {
 
 describe("an owner that stops", { timeout: HANG_MS }, () => {
   it("is Down by two reporters, misses a write, and gets it as a hint when it is back", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     const first = await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     const away = ownersOf(await sceneOf(page)).find((owner) => owner !== first.coordinator && owner !== 0);
     await act(page, "crashOrRevive", away);
@@ -105,7 +100,7 @@ describe("an owner that stops", { timeout: HANG_MS }, () => {
 
 describe("a ring that is cut in two", { timeout: HANG_MS }, () => {
   it("takes writes on both sides, keeps both as siblings when it is healed, and one put merges them", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     const base = await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     assert.equal(base.outcome, "done");
     await act(page, "cutHalves", [0, 1], [2, 3, 4]);
@@ -139,7 +134,7 @@ describe("a ring that is cut in two", { timeout: HANG_MS }, () => {
 
 describe("a link", { timeout: HANG_MS }, () => {
   it("shows the same trace in a fresh profile, and goes on the same from there", async () => {
-    const first = await still();
+    const first = await still(stand);
     await send(first.page, { verb: "put", key: "장바구니", value: "우유", through: 2 });
     await act(first.page, "slow", 1, 40);
     await act(first.page, "crashOrRevive", 3);
@@ -203,10 +198,10 @@ describe("a link into a drawn run", { timeout: HANG_MS }, () => {
 });
 
 describe("a seed", { timeout: HANG_MS }, () => {
-  it("makes the same trace in a worker, in a page and in Node, twice", async () => {
+  matrix({ short: [1], long: [2] }, (rounds) => `makes the native trace in a worker, in a page and in Node, ${rounds === 1 ? "once" : "twice"}`, async (rounds) => {
     const { Cluster } = await import(new URL("../../../wasm/npm/index.js", import.meta.url).href);
     const digests = {};
-    for (const round of [1, 2]) {
+    for (let round = 1; round <= rounds; round++) {
       const cluster = await Cluster.create({ seed: 7n });
       while (!cluster.run({ until: "end" }).reached);
       digests[`node ${round}`] = cluster.digest();
@@ -225,18 +220,13 @@ describe("a seed", { timeout: HANG_MS }, () => {
       await tab.close();
     }
     assert.equal(new Set(Object.values(digests)).size, 1, JSON.stringify(digests, null, 1));
-    if (process.env.KVORUM_BIN) {
-      // The native build, if there is one at hand.
-      const { execFileSync } = await import("node:child_process");
-      const report = JSON.parse(execFileSync(process.env.KVORUM_BIN, ["sim", "--seed", "7", "--json"], { encoding: "utf8" }));
-      assert.equal(JSON.stringify(report).includes(digests["node 1"]), true, JSON.stringify(report).slice(0, 400));
-    }
+    assert.equal(digests["node 1"], native("--seed", "7").trace_hash);
   });
 });
 
 describe("time", { timeout: HANG_MS }, () => {
   it("goes back one event, and forward to the very same", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     await pass(page, 50_000);
     await act(page, "step");
@@ -264,9 +254,16 @@ describe("time", { timeout: HANG_MS }, () => {
   });
 
   it("runs to the end of the default script by its button, to the digest of the command line", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
+    // It is shown only while the run lasts, which may be over before a test that polls has looked.
+    await page.evaluate(() => {
+      new MutationObserver((_, observer) => {
+        window.wasPartShown = [...document.querySelectorAll('[data-pace="end"]')].some((one) => one.checkVisibility() && one.textContent.includes("%"));
+        if (window.wasPartShown) observer.disconnect();
+      }).observe(document.body, { subtree: true, childList: true, characterData: true });
+    });
     await page.getByRole("button", { name: "Default script" }).click();
-    await page.locator('[data-pace="end"]').filter({ hasText: "%" }).waitFor();
+    await shows(page, () => window.wasPartShown);
     await shows(page, () => window.kvorum.scene.running === null && window.kvorum.scene.verdict?.isFinal === true);
     const { Cluster } = await import(new URL("../../../wasm/npm/index.js", import.meta.url).href);
     const cluster = await Cluster.create({ seed: 7n });
@@ -279,7 +276,7 @@ describe("time", { timeout: HANG_MS }, () => {
   });
 
   it("judges at the end what is broken on purpose and stays so", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     await act(page, "crashOrRevive", 1);
     await act(page, "runToEnd");
     await shows(page, () => window.kvorum.scene.running === null && window.kvorum.scene.verdict?.isFinal === true);
@@ -289,11 +286,18 @@ describe("time", { timeout: HANG_MS }, () => {
   });
 
   it("stops on its way to the end by a key, and goes on from there", async () => {
-    const { page, close } = await open(stand.browser, `${stand.site.page}?seed=7`);
+    const { page, close } = await open(stand.browser, `${stand.site.page}?seed=7`, { before: withOnPost });
+    // The second key comes from within the page, which the worker is never far ahead of. One from here could come after the end.
+    await page.evaluate(() => {
+      window.onPost = () => {
+        const { running } = window.kvorum.scene;
+        if (running?.goal !== "end" || running.part <= 0.05) return;
+        window.onPost = null;
+        document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "e", bubbles: true }));
+      };
+    });
     await page.keyboard.press("e");
-    await shows(page, () => window.kvorum.scene.running?.goal === "end" && window.kvorum.scene.running.part > 0.05);
-    await page.keyboard.press("e");
-    await shows(page, () => window.kvorum.scene.running === null);
+    await shows(page, () => window.onPost === null && window.kvorum.scene.running === null);
     const { verdict, isPlaying, events } = await sceneOf(page);
     assert.deepEqual([verdict.isFinal, isPlaying], [false, false]);
     await act(page, "runToEnd");
@@ -303,7 +307,7 @@ describe("time", { timeout: HANG_MS }, () => {
   });
 
   it("stands still, steps one event, and plays at its speed", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     const before = await sceneOf(page);
     await act(page, "step");
     await shows(page, (events) => window.kvorum.scene.events > events, before.events);
@@ -321,7 +325,7 @@ describe("time", { timeout: HANG_MS }, () => {
 
 /** The run that comes with the page, at its end, with the key that has two siblings. */
 async function recorded() {
-  const { page, close } = await still();
+  const { page, close } = await still(stand);
   await act(page, "openRecorded");
   await act(page, "pause");
   await shows(page, () => window.kvorum.scene.picture !== null && window.kvorum.scene.running === null);
@@ -384,7 +388,7 @@ async function passUntilSaid(page, isReached) {
 
 describe("a quorum above N", { timeout: HANG_MS }, () => {
   it("is refused in a sentence, and one that goes down with N is said", async () => {
-    const { page, close } = await still();
+    const { page, close } = await still(stand);
     await act(page, "setKeyspace", { r: 9 });
     await page.getByText("R 9 cannot be: a key has N 3 replicas").waitFor();
     // Wherever one looks.
@@ -401,7 +405,8 @@ describe("a quorum above N", { timeout: HANG_MS }, () => {
 
 describe("the simulation, left for a live cluster", { timeout: HANG_MS }, () => {
   it("is there again as it was", async () => {
-    const { page, close } = await still({ allow: /WebSocket|ERR_|Failed to/i });
+    const { page, close } = await open(stand.browser, stand.site.page, { allow: /WebSocket|ERR_|Failed to/i });
+    await act(page, "pause");
     await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     const here = await page.evaluate(() => window.kvorum.reproduction());
     await act(page, "setMode", "live", "127.0.0.1:1");

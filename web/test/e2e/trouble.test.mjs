@@ -1,8 +1,9 @@
 /** What goes wrong is said in a sentence, and the page stays usable. */
 import assert from "node:assert/strict";
 import { deflateRawSync } from "node:zlib";
-import { describe, it } from "node:test";
-import { HANG_MS, act, fixture, open, sceneOf, send, serve, shows } from "./harness.mjs";
+import { describe } from "node:test";
+import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
+import { FORMED_US, HANG_MS, act, fixture, open, sceneOf, send, serve, shows } from "./harness.mjs";
 
 const stand = fixture();
 
@@ -12,34 +13,38 @@ const words = (page) => page.evaluate(() => document.body.innerText);
 
 async function startsAgain(page) {
   await act(page, "startAgain", "7");
-  await shows(page, () => window.kvorum.scene.trouble === null && window.kvorum.scene.picture !== null);
+  await shows(page, (us) => window.kvorum.scene.trouble === null && window.kvorum.scene.picture !== null && window.kvorum.scene.nowUs >= us, FORMED_US);
   const put = await send(page, { verb: "put", key: "k", value: "v", through: 0 });
   assert.equal(put.outcome, "done");
 }
 
 describe("a bad address", { timeout: HANG_MS }, () => {
-  for (const [name, address, code, language, said] of [
-    ["a damaged link", "#v1.abc!", "badLink", "en", /link/i],
-    ["a link of another page", "#something", "badLink", "ko", /링크/],
-    ["a link with a wrong field", packed({ seed: "7", options: { nodes: 99 } }), "badLink", "en", /nodes/],
-    ["a script that is none", packed({ seed: "7", options: { nodes: 5 }, script: "at noon fly n0" }), "badScript", "en", /line 1: “noon” is no time/],
-    ["a script that is none, in Korean and nothing else", packed({ seed: "7", options: { nodes: 5 }, script: "at 1s fly n0" }), "badScript", "ko", /1번째 줄 “fly n0”: 없는 동작/],
-    ["a link that asks for more answers than there are replicas", packed({ seed: "7", options: { nodes: 5, n: 3, r: 9, w: 9 } }), "badLink", "en", /r is no whole number from 1 to 3/],
-    ["a link whose own quorum is above N", packed({ seed: "7", options: { nodes: 5, n: 2 }, quorum: { r: 1, w: 3 } }), "badLink", "ko", /quorum\.w/],
-    ["an unknown seed", "?seed=seven", "badSeed", "ko", /seven/],
-  ]) {
-    it(`says what is wrong with ${name}, and starts again`, async () => {
-      const tab = await open(stand.browser, `${stand.site.page}${address}`, { language });
-      const { trouble } = await sceneOf(tab.page);
-      assert.equal(trouble?.code, code);
-      // Whatever is said, it is in the language of the page, whose words may come a moment later.
-      await shows(tab.page, (language) => document.documentElement.lang === language, language);
-      assert.match(await words(tab.page), said);
-      if (language === "ko") assert.doesNotMatch(await words(tab.page), /\b(is no|cannot be|of the script|at most|whole number)\b/);
-      await startsAgain(tab.page);
-      await tab.close();
-    });
-  }
+  const ADDRESSES = {
+    // One of each code.
+    short: [
+      ["a damaged link", "#v1.abc!", "badLink", "en", /link/i],
+      ["a script that is none", packed({ seed: "7", options: { nodes: 5 }, script: "at noon fly n0" }), "badScript", "en", /line 1: “noon” is no time/],
+      ["an unknown seed", "?seed=seven", "badSeed", "ko", /seven/],
+    ],
+    long: [
+      ["a link of another page", "#something", "badLink", "ko", /링크/],
+      ["a link with a wrong field", packed({ seed: "7", options: { nodes: 99 } }), "badLink", "en", /nodes/],
+      ["a script that is none, in Korean and nothing else", packed({ seed: "7", options: { nodes: 5 }, script: "at 1s fly n0" }), "badScript", "ko", /1번째 줄 “fly n0”: 없는 동작/],
+      ["a link that asks for more answers than there are replicas", packed({ seed: "7", options: { nodes: 5, n: 3, r: 9, w: 9 } }), "badLink", "en", /r is no whole number from 1 to 3/],
+      ["a link whose own quorum is above N", packed({ seed: "7", options: { nodes: 5, n: 2 }, quorum: { r: 1, w: 3 } }), "badLink", "ko", /quorum\.w/],
+    ],
+  };
+  matrix(ADDRESSES, ([name]) => `says what is wrong with ${name}, and starts again`, async ([, address, code, language, said]) => {
+    const tab = await open(stand.browser, `${stand.site.page}${address}`, { language });
+    const { trouble } = await sceneOf(tab.page);
+    assert.equal(trouble?.code, code);
+    // Whatever is said, it is in the language of the page, whose words may come a moment later.
+    await shows(tab.page, (language) => document.documentElement.lang === language, language);
+    assert.match(await words(tab.page), said);
+    if (language === "ko") assert.doesNotMatch(await words(tab.page), /\b(is no|cannot be|of the script|at most|whole number)\b/);
+    await startsAgain(tab.page);
+    await tab.close();
+  });
 });
 
 describe("a browser that lacks something", { timeout: HANG_MS }, () => {
@@ -127,28 +132,27 @@ describe("a browser that lacks something", { timeout: HANG_MS }, () => {
 describe("a live address where nobody answers", { timeout: HANG_MS }, () => {
   const allow = /ERR_|Failed to|WebSocket/i;
 
-  for (const [language, said, opens, recorded] of [
-    ["en", /cannot be reached from here: no node answers there, or it does not let a page of another origin read/, "Open 127.0.0.1:1", "See a recorded run"],
-    ["ko", /여기서는 연결할 수 없어요.*노드가 없거나, 노드가 다른 출처의 페이지에 읽기를 허용하지 않아요/, "127.0.0.1:1 열기", "기록된 실행 보기"],
-  ]) {
-    it(`is no lost connection, and says both causes and what to do (${language})`, async () => {
-      const tab = await open(stand.browser, `${stand.site.page}?live=127.0.0.1:1`, { language, allow });
-      const { page } = tab;
-      const { live, trouble } = await sceneOf(page);
-      assert.deepEqual([live.status, trouble.code], ["unreachable", "unreachable"]);
-      for (const view of ["cluster", "request"]) {
-        await act(page, "setView", view);
-        await page.getByRole("alert").filter({ hasText: said }).waitFor();
-        assert.equal(await page.getByRole("link", { name: opens }).getAttribute("href"), "http://127.0.0.1:1/");
-        assert.doesNotMatch(await words(page), /lost|끊/);
-      }
-      // Whoever has no cluster sees a run all the same.
-      await page.getByRole("button", { name: recorded }).click();
-      await shows(page, () => window.kvorum.scene.mode === "simulated" && window.kvorum.scene.isPlaying && window.kvorum.scene.picture?.nodes.length === 5);
-      assert.equal((await sceneOf(page)).trouble, null);
-      await tab.close();
-    });
-  }
+  const WORDS = {
+    short: [["en", /cannot be reached from here: no node answers there, or it does not let a page of another origin read/, "Open 127.0.0.1:1", "See a recorded run"]],
+    long: [["ko", /여기서는 연결할 수 없어요.*노드가 없거나, 노드가 다른 출처의 페이지에 읽기를 허용하지 않아요/, "127.0.0.1:1 열기", "기록된 실행 보기"]],
+  };
+  matrix(WORDS, ([language]) => `is no lost connection, and says both causes and what to do (${language})`, async ([language, said, opens, recorded]) => {
+    const tab = await open(stand.browser, `${stand.site.page}?live=127.0.0.1:1`, { language, allow });
+    const { page } = tab;
+    const { live, trouble } = await sceneOf(page);
+    assert.deepEqual([live.status, trouble.code], ["unreachable", "unreachable"]);
+    for (const view of ["cluster", "request"]) {
+      await act(page, "setView", view);
+      await page.getByRole("alert").filter({ hasText: said }).waitFor();
+      assert.equal(await page.getByRole("link", { name: opens }).getAttribute("href"), "http://127.0.0.1:1/");
+      assert.doesNotMatch(await words(page), /lost|끊/);
+    }
+    // Whoever has no cluster sees a run all the same.
+    await page.getByRole("button", { name: recorded }).click();
+    await shows(page, () => window.kvorum.scene.mode === "simulated" && window.kvorum.scene.isPlaying && window.kvorum.scene.picture?.nodes.length === 5);
+    assert.equal((await sceneOf(page)).trouble, null);
+    await tab.close();
+  });
 });
 
 describe("a module that panics", { timeout: HANG_MS }, () => {
@@ -200,22 +204,20 @@ describe("a module that panics", { timeout: HANG_MS }, () => {
 });
 
 describe("a key or value beyond its limit", { timeout: HANG_MS }, () => {
-  it("is refused in its field, in the user's language, and nothing is sent", async () => {
-    for (const [language, said] of [["en", /65,536.*65,535/s], ["ko", /65,536.*65,535/s]]) {
-      const tab = await open(stand.browser, stand.site.page, { language });
-      await act(tab.page, "setDraft", { verb: "put", key: "k".repeat(65_536), value: "v", through: 0 });
-      await act(tab.page, "send");
-      await shows(tab.page, () => window.kvorum.scene.fieldTrouble !== null);
-      assert.deepEqual((await sceneOf(tab.page)).requests, []);
-      assert.match(await words(tab.page), said);
-      await act(tab.page, "setDraft", { key: "" });
-      await act(tab.page, "send");
-      assert.equal((await sceneOf(tab.page)).fieldTrouble.trouble.code, "emptyKey");
-      await act(tab.page, "setDraft", { key: "k", value: "" });
-      await act(tab.page, "pause");
-      const put = await send(tab.page, { verb: "put", key: "k", value: "", through: 0 });
-      assert.equal(put.outcome, "done");
-      await tab.close();
-    }
+  matrix({ short: ["en"], long: ["ko"] }, (language) => `is refused in its field, in the user's language, and nothing is sent (${language})`, async (language) => {
+    const tab = await open(stand.browser, stand.site.page, { language });
+    await act(tab.page, "setDraft", { verb: "put", key: "k".repeat(65_536), value: "v", through: 0 });
+    await act(tab.page, "send");
+    await shows(tab.page, () => window.kvorum.scene.fieldTrouble !== null);
+    assert.deepEqual((await sceneOf(tab.page)).requests, []);
+    assert.match(await words(tab.page), /65,536.*65,535/s);
+    await act(tab.page, "setDraft", { key: "" });
+    await act(tab.page, "send");
+    assert.equal((await sceneOf(tab.page)).fieldTrouble.trouble.code, "emptyKey");
+    await act(tab.page, "setDraft", { key: "k", value: "" });
+    await act(tab.page, "pause");
+    const put = await send(tab.page, { verb: "put", key: "k", value: "", through: 0 });
+    assert.equal(put.outcome, "done");
+    await tab.close();
   });
 });
