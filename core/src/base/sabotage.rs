@@ -1,7 +1,7 @@
 //! Named bugs that can be switched on at run time, to prove that the simulator's checkers catch them.
 //!
 //! Without the feature `sabotage` a [`Sabotage`] is empty and [`Sabotage::is`] is `false` at compile time, so no
-//! shipped artifact holds any of the broken paths.
+//! shipped artifact holds any of the broken paths. The unit tests of this crate can always switch them on.
 
 use core::fmt;
 
@@ -127,25 +127,25 @@ impl fmt::Display for Bug {
     }
 }
 
-/// Which bug is on, if any. Empty without the feature `sabotage`.
+/// Which bug is on, if any. Empty, except with the feature `sabotage` and in the unit tests of this crate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Sabotage {
-    #[cfg(feature = "sabotage")]
+    #[cfg(any(test, feature = "sabotage"))]
     bug: Option<Bug>,
 }
 
 impl Sabotage {
     /// No bug.
     pub const NONE: Sabotage = Sabotage {
-        #[cfg(feature = "sabotage")]
+        #[cfg(any(test, feature = "sabotage"))]
         bug: None,
     };
 
     /// One bug; `None` in a build that cannot break.
     pub fn with(bug: Bug) -> Option<Sabotage> {
-        #[cfg(feature = "sabotage")]
+        #[cfg(any(test, feature = "sabotage"))]
         return Some(Sabotage { bug: Some(bug) });
-        #[cfg(not(feature = "sabotage"))]
+        #[cfg(not(any(test, feature = "sabotage")))]
         {
             let _ = bug;
             None
@@ -155,9 +155,9 @@ impl Sabotage {
     /// Whether `bug` is on.
     #[inline(always)]
     pub fn is(&self, bug: Bug) -> bool {
-        #[cfg(feature = "sabotage")]
+        #[cfg(any(test, feature = "sabotage"))]
         return self.bug == Some(bug);
-        #[cfg(not(feature = "sabotage"))]
+        #[cfg(not(any(test, feature = "sabotage")))]
         {
             let _ = bug;
             false
@@ -167,7 +167,7 @@ impl Sabotage {
 
 /// How often it was asked in this process: what an order must never depend on. Exists to be misused by
 /// [`Bug::ProcessDependentOrder`].
-#[cfg(feature = "sabotage")]
+#[cfg(any(test, feature = "sabotage"))]
 pub fn process_count() -> u64 {
     use core::sync::atomic::{AtomicU32, Ordering};
     static COUNT: AtomicU32 = AtomicU32::new(0);
@@ -175,10 +175,10 @@ pub fn process_count() -> u64 {
 }
 
 /// Nothing in a build that cannot break.
-#[cfg(not(feature = "sabotage"))]
+#[cfg(not(any(test, feature = "sabotage")))]
 pub fn process_count() -> u64 {
     0
 }
 
 /// Whether this build can break on purpose. Shipped artifacts assert that it cannot.
-pub const IS_BUILT_IN: bool = cfg!(feature = "sabotage");
+pub const IS_BUILT_IN: bool = cfg!(any(test, feature = "sabotage"));

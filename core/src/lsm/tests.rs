@@ -11,7 +11,6 @@ mod index;
 mod lying;
 mod model;
 mod older;
-#[cfg(feature = "sabotage")]
 mod sabotage;
 mod waste;
 

@@ -126,7 +126,7 @@ fn voters_that_crash_as_soon_as_they_have_spoken_keep_their_word() {
 fn checkers_catch_the_bugs_of_this_layer() {
     let formed = World::formed(1, 3);
     for bug in [Bug::ReporterCountedTwice, Bug::PromiseNotSynced, Bug::ProposerPrefersOwn] {
-        let Some(sabotage) = Sabotage::with(bug) else { return };
+        let sabotage = Sabotage::with(bug).unwrap();
         let mut duels = (0..3_000).map(|seed| duel(&formed, seed, sabotage));
         assert!(duels.any(|world| !world.violations.is_empty()), "{bug}");
     }
