@@ -34,6 +34,7 @@ mod login;
 pub use early::answer_early;
 pub use events::Hub;
 pub use kv::{BulkReply, Entry, read_entries, write_entry};
+pub use page::{PageFiles, set_page};
 
 use crate::reactor::{ShardCell, Shared};
 use crate::stream::Stream;

@@ -8,15 +8,18 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::hash128;
 use std::fmt::Write;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
-/// Paths below the root, sorted, and their bytes. Empty if there was no page when this was built.
-static FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/page.rs"));
+/// The page's files: their paths below the root, sorted, and their bytes.
+pub type PageFiles = &'static [(&'static str, &'static [u8])];
+
+/// The binary holds the files, not this library, so that a new page does not compile the library again.
+static FILES: OnceLock<PageFiles> = OnceLock::new();
 
 /// What names each file's content.
 static TAGS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let tag = |(_, bytes): &(&str, &[u8])| format!("\"{:032x}\"", hash128(bytes));
-    FILES.iter().map(tag).collect()
+    files().iter().map(tag).collect()
 });
 
 /// Served at `/`.
@@ -25,6 +28,16 @@ const INDEX: &str = "index.html";
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
 /// Ask whether it is still this one.
 const ASK_AGAIN: &str = "no-cache";
+
+/// Sets the page that this process serves. Only the first call counts.
+pub fn set_page(files: PageFiles) {
+    FILES.get_or_init(|| files);
+}
+
+/// Empty if there was no page when the binary was built.
+fn files() -> PageFiles {
+    FILES.get_or_init(|| &[])
+}
 
 /// What is at no other path: the page and its parts.
 pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers: HeaderMap) -> Response {
@@ -35,7 +48,7 @@ pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers:
     let path = percent::decode(uri.path().strip_prefix('/').unwrap_or_default())
         .and_then(|path| String::from_utf8(path).ok());
     let path = path.as_deref().map(|path| if path.is_empty() { INDEX } else { path });
-    let found = path.and_then(|path| FILES.binary_search_by_key(&path, |(name, _)| name).ok());
+    let found = path.and_then(|path| files().binary_search_by_key(&path, |(name, _)| name).ok());
     let mut response = match found {
         Some(place) => serve(place, &headers),
         None if path == Some(INDEX) => no_page(&admin).into_response(),
@@ -51,7 +64,7 @@ pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers:
 }
 
 fn serve(place: usize, headers: &HeaderMap) -> Response {
-    let ((name, bytes), tag) = (FILES[place], &TAGS[place]);
+    let ((name, bytes), tag) = (files()[place], &TAGS[place]);
     let keep = if is_named_by_content(name) { FOR_EVER } else { ASK_AGAIN };
     let head = [(header::CACHE_CONTROL, keep), (header::ETAG, tag.as_str())];
     let known = headers.get(header::IF_NONE_MATCH).and_then(|known| known.to_str().ok());
@@ -159,9 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_files_are_in_the_order_they_are_looked_up_in() {
-        assert!(FILES.is_sorted_by_key(|(name, _)| *name));
-        assert!(FILES.is_empty() || FILES.binary_search_by_key(&INDEX, |(name, _)| name).is_ok());
+    fn a_module_is_served_as_webassembly() {
         assert_eq!(content_type("assets/kvorum_bg-12345678.wasm"), "application/wasm");
     }
 }

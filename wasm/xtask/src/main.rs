@@ -11,19 +11,21 @@ use wasm_bindgen_cli_support::Bindgen;
 /// The crates that become modules, the names of their bindings, and their files.
 const MODULES: &[(&str, &str, &str)] =
     &[("kvorum-wasm", "kvorum_wasm", "kvorum.wasm"), ("kvorum-store", "kvorum_store", "store.wasm")];
-const PROFILE: &str = "wasm-release";
 const TARGET: &str = "wasm32-unknown-unknown";
 /// What wasm-opt does; the same as in `wasm/Cargo.toml` for wasm-pack. The first kibibyte of memory is the far end of the
 /// stack, where nothing lies that is pointed to.
 const PASSES: &[&str] = &["--low-memory-unused", "--flatten", "--rereloop", FEW_INLINE, "-Oz", "-Oz", "-Oz"];
 /// Functions with one caller stay on their own too, unless they are tiny: the module is larger, but packs better by a twentieth.
 const FEW_INLINE: &str = "--one-caller-inline-max-function-size=10";
-const USAGE: &str = "usage: cargo run -p kvorum-xtask -- bindgen [--no-opt] [--names]
+const USAGE: &str = "usage: cargo run -p kvorum-xtask -- bindgen [--dev] [--no-opt] [--names] [MODULE…]
 
+  MODULE     kvorum.wasm or store.wasm; both if none is named
+  --dev      the everyday profile, without wasm-opt: several times as large, and built in a fraction of the time
   --no-opt   leave out wasm-opt: larger, and built sooner
   --names    keep the names of functions, to see what takes the room";
 
 struct Wishes {
+    profile: &'static str,
     is_optimized: bool,
     keeps_names: bool,
 }
@@ -35,13 +37,20 @@ fn main() -> ExitCode {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
-    if let Some(unknown) = flags.iter().find(|flag| !["--no-opt", "--names"].contains(flag)) {
-        eprintln!("`{unknown}` is no flag\n{USAGE}");
+    let is_module = |word: &&str| MODULES.iter().any(|(_, _, file)| file == word);
+    let is_known = |word: &&str| ["--dev", "--no-opt", "--names"].contains(word) || is_module(word);
+    if let Some(unknown) = flags.iter().find(|word| !is_known(word)) {
+        eprintln!("`{unknown}` is no flag and no module\n{USAGE}");
         return ExitCode::from(2);
     }
-    let wishes =
-        Wishes { is_optimized: !flags.contains(&"--no-opt"), keeps_names: flags.contains(&"--names") };
-    for module in MODULES {
+    let is_dev = flags.contains(&"--dev");
+    let wishes = Wishes {
+        profile: if is_dev { "wasm-dev" } else { "wasm-release" },
+        is_optimized: !is_dev && !flags.contains(&"--no-opt"),
+        keeps_names: flags.contains(&"--names"),
+    };
+    let wants_all = !flags.iter().any(is_module);
+    for module in MODULES.iter().filter(|(_, _, file)| wants_all || flags.contains(file)) {
         match bindgen(*module, &wishes) {
             Ok(line) => eprintln!("{line}"),
             Err(problem) => {
@@ -55,7 +64,7 @@ fn main() -> ExitCode {
 
 fn bindgen((package, name, file): (&str, &str, &str), wishes: &Wishes) -> Result<String, String> {
     let root = root()?;
-    let built = build(&root, package)?;
+    let built = build(&root, package, wishes.profile)?;
     let dist = root.join("wasm/npm/dist");
     let module = dist.join(file);
     let stamp = dist.join(format!("{name}.built-from"));
@@ -64,6 +73,8 @@ fn bindgen((package, name, file): (&str, &str, &str), wishes: &Wishes) -> Result
     if module.exists() && std::fs::read_to_string(&stamp).is_ok_and(|known| known == recipe) {
         return Ok(format!("{} is up to date", module.display()));
     }
+    // Without it, a module that is left half done is not taken for the one that the stamp describes.
+    let _ = std::fs::remove_file(&stamp);
     std::fs::create_dir_all(&dist).map_err(|error| format!("cannot make {}: {error}", dist.display()))?;
     Bindgen::new()
         .input_path(&built)
@@ -98,14 +109,14 @@ fn root() -> Result<PathBuf, String> {
 }
 
 /// Lets cargo build a module, and says where it lies.
-fn build(root: &Path, package: &str) -> Result<PathBuf, String> {
+fn build(root: &Path, package: &str, profile: &str) -> Result<PathBuf, String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command.current_dir(root).args(["build", "--locked", "-p", package, "--lib"]);
-    command.args(["--target", TARGET, "--profile", PROFILE]);
+    command.args(["--target", TARGET, "--profile", profile]);
     run(&mut command)?;
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
-    Ok(target.join(TARGET).join(PROFILE).join(format!("{}.wasm", package.replace('-', "_"))))
+    Ok(target.join(TARGET).join(profile).join(format!("{}.wasm", package.replace('-', "_"))))
 }
 
 /// What the output depends on: as long as it stays the same, there is nothing to do.
