@@ -7,6 +7,7 @@
 //! soak story S KEY [KIND]               what befell one key in a seed, by all members
 //! soak sabotage [NAME…] [--within N]   each bug (all without names): the first seed of 0..N whose checker catches it
 //! soak recorded FILE [--more N]        each bug at its recorded seed, and N seeds without it
+//! soak record FILE [--within N]        a new seed of 0..N into FILE for each bug that its recorded seed does not show
 //! soak away [DAYS] [--running N]        one node of five is down for so many days, 2 if not said; the others run for N of them
 //! ```
 //!
@@ -18,9 +19,10 @@
 #![allow(clippy::print_stdout)] // Its output is its purpose.
 
 mod away;
+mod sabotage;
 
 use kvorum_core::base::Bug;
-use kvorum_core::sim::{OpNumber, Options, RunReport, checker_of, run_options, run_twice, trace_of};
+use kvorum_core::sim::{OpNumber, Options, RunReport, run_options, run_twice, trace_of};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -39,14 +41,15 @@ fn main() -> ExitCode {
             ["story", seed, key, rest @ ..] => {
                 story(seed, key, rest.iter().find_map(|word| kind(word)).unwrap_or(Options::drawn))
             }
-            ["sabotage", rest @ ..] => sabotage(rest),
-            ["recorded", file, rest @ ..] => recorded(file, option(rest, "--more", 50)),
+            ["sabotage", rest @ ..] => sabotage::search(rest),
+            ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
+            ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", 500)),
             ["away", rest @ ..] => {
                 let days = rest.first().map_or(Ok(2), |days| days.parse());
                 let days = days.map_err(|_| "DAYS is a number".to_string());
                 days.and_then(|days| away::soak_away(days, option(rest, "--running", days).min(days)))
             }
-            _ => Err("usage: soak seeds A..B | soak sabotage [NAME…] [--within N] | soak recorded FILE"
+            _ => Err("usage: soak seeds A..B | soak sabotage [NAME…] [--within N] | soak recorded FILE | soak record FILE"
                 .to_string()),
         };
     match outcome {
@@ -225,92 +228,4 @@ fn soak(range: std::ops::Range<u64>, kind: Option<(&str, Make)>, twice_every: u6
         events.into_inner(),
     );
     failed == 0
-}
-
-fn run_bug(bug: Bug, seed: u64) -> Option<RunReport> {
-    let options = Options::sabotaged(seed, bug)?;
-    Some(if bug == Bug::ProcessDependentOrder { run_twice(options) } else { run_options(options) })
-}
-
-fn is_caught(bug: Bug, report: &RunReport) -> bool {
-    report.violations.iter().any(|violation| violation.checker == checker_of(bug))
-}
-
-fn sabotage(words: &[&str]) -> Result<bool, String> {
-    let within = option(words, "--within", 500);
-    let mut names: Vec<&str> = Vec::new();
-    let mut rest = words.iter();
-    while let Some(word) = rest.next() {
-        if *word == "--within" {
-            rest.next();
-        } else {
-            names.push(word);
-        }
-    }
-    let bugs: Vec<Bug> = if names.is_empty() {
-        Bug::ALL.to_vec()
-    } else {
-        let named = |name: &&str| Bug::named(name).ok_or_else(|| format!("there is no bug `{name}`"));
-        names.iter().map(named).collect::<Result<_, _>>()?
-    };
-    let mut all_caught = true;
-    std::panic::set_hook(Box::new(|_| {}));
-    println!("| bug | checker | first seed | also seen |\n|---|---|--:|---|");
-    for bug in bugs {
-        if Options::sabotaged(0, bug).is_none() {
-            return Err("this build cannot break: build it with --features sabotage".to_string());
-        }
-        let first = AtomicU64::new(u64::MAX);
-        let others = Mutex::new(std::collections::BTreeMap::<String, u64>::new());
-        on_all_cores(0..within, |seed| {
-            if seed > first.load(Ordering::Relaxed) {
-                return false;
-            }
-            // A broken machine may stop its process: that is a catch too, but not by the checker named for it.
-            let Ok(Some(report)) = std::panic::catch_unwind(|| run_bug(bug, seed)) else {
-                if let Ok(mut others) = others.lock() {
-                    *others.entry("panic".to_string()).or_default() += 1;
-                }
-                return true;
-            };
-            if is_caught(bug, &report) {
-                first.fetch_min(seed, Ordering::Relaxed);
-                return false;
-            }
-            if let (Some(violation), Ok(mut others)) = (report.violations.first(), others.lock()) {
-                *others.entry(violation.checker.to_string()).or_default() += 1;
-            }
-            true
-        });
-        let first = first.into_inner();
-        let others = others.into_inner().unwrap_or_default();
-        let others: Vec<String> =
-            others.iter().map(|(checker, count)| format!("{checker} {count}×")).collect();
-        let seed = if first == u64::MAX { format!("none in {within}") } else { first.to_string() };
-        println!("| {bug} | {} | {seed} | {} |", checker_of(bug), others.join(", "));
-        all_caught &= first != u64::MAX;
-    }
-    Ok(all_caught)
-}
-
-fn recorded(file: &str, more: u64) -> Result<bool, String> {
-    let text = std::fs::read_to_string(file).map_err(|error| format!("{file}: {error}"))?;
-    let mut missing: Vec<Bug> = Bug::ALL.to_vec();
-    let mut is_good = true;
-    for line in text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#')) {
-        let (name, seed) = line.split_once(' ').ok_or_else(|| format!("{file}: `{line}` is no NAME SEED"))?;
-        let bug = Bug::named(name).ok_or_else(|| format!("{file}: there is no bug `{name}`"))?;
-        let seed: u64 = seed.trim().parse().map_err(|_| format!("{file}: `{line}` names no seed"))?;
-        let report =
-            run_bug(bug, seed).ok_or("this build cannot break: build it with --features sabotage")?;
-        let caught = is_caught(bug, &report);
-        println!("{bug} at seed {seed}: {}", if caught { "caught" } else { "NOT CAUGHT" });
-        is_good &= caught;
-        missing.retain(|other| *other != bug);
-    }
-    for bug in missing {
-        println!("{bug}: no recorded seed");
-        is_good = false;
-    }
-    Ok(soak(0..more, None, u64::MAX) && is_good)
 }
