@@ -121,6 +121,8 @@ impl Cluster {
         let script = far.wrap(&binary(), cluster.root());
         for (index, place) in ends.iter().enumerate() {
             let node = cluster.add(&["--partitions", "64", "--insecure-without-auth"]);
+            // What clients hear during a cut depends on it.
+            node.request_time_ms = None;
             node.peer.set_ip(place.peers.into());
             node.listen.set_ip(place.clients.into());
             node.admin.set_ip(place.clients.into());

@@ -23,9 +23,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-/// Flags that keep a busy machine from failing a request. They change nothing that is stored.
-pub const PATIENT: &[&str] = &["--request-time", "10000"];
-
 /// The folder of this format's test data.
 pub fn data_of(format: u32) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("data/format-{format}"))

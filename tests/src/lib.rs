@@ -5,6 +5,7 @@
 
 pub mod cluster;
 pub mod node;
+mod ports;
 
 pub mod http;
 pub mod resp;

@@ -3,7 +3,9 @@
 //! Each connection writes keys of its own, one write at a time, with numbers that only grow: so what a key may hold
 //! afterwards is known exactly.
 
+use crate::node::PATIENCE;
 use crate::resp::{Client, Reply};
+use crate::wait::until_true;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -102,9 +104,15 @@ impl Load {
     }
     /// Waits until so many are acknowledged.
     pub fn wait_acked(&self, count: u64) {
-        crate::wait::until(Duration::from_secs(60), &format!("{count} writes are acknowledged"), || {
-            if self.acked() >= count { Ok(()) } else { Err(format!("{} are", self.acked())) }
-        });
+        // The deadline is for the next write, not for all: how many a second is the machine's matter.
+        loop {
+            let acked = self.acked();
+            if acked >= count {
+                return;
+            }
+            let what = format!("after {acked} of {count} writes, another one is acknowledged");
+            until_true(PATIENCE, &what, || self.acked() > acked);
+        }
     }
     /// Ends it.
     pub fn finish(self) -> Outcome {

@@ -5,21 +5,21 @@ use crate::resp::Client;
 use crate::wait::until;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::OpenOptions;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::ops::Range;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// A node answers or is gone within this.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub use crate::ports::free_address;
+
+/// A node answers or is gone within this. It only ends a test that fails, so it is long enough for a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The binary under test.
 pub fn binary() -> PathBuf {
-    let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/release/kvorum");
+    let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/debug/kvorum");
     let path = std::env::var_os("KVORUM_BIN").map_or(built, PathBuf::from);
-    assert!(path.is_file(), "{} is not there: `make build` first, or set KVORUM_BIN", path.display());
+    assert!(path.is_file(), "{} is not there: `make dev` first, or set KVORUM_BIN", path.display());
     path
 }
 
@@ -34,25 +34,6 @@ pub fn kvorum(args: &[&str]) -> Output {
 /// What a command said on stderr.
 pub fn complaint(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
-}
-
-/// Where free ports are looked for: below those that a system gives to connections by itself, which could take one
-/// before its node listens there.
-const PORTS: Range<u32> = 22_000..32_000;
-
-/// A free loopback address, another one for each call.
-pub fn free_address() -> SocketAddr {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Test processes that run side by side begin at different places.
-    let begin = std::process::id().wrapping_mul(997);
-    for _ in PORTS {
-        let offset = begin.wrapping_add(NEXT.fetch_add(1, Relaxed)) % PORTS.len() as u32;
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, (PORTS.start + offset) as u16));
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
-    }
-    panic!("loopback has no free port");
 }
 
 /// A node: its process runs or not, its folder and its ports stay the same.
@@ -73,6 +54,9 @@ pub struct Node {
     pub binary: PathBuf,
     /// How many files it may have open, if not as many as this process.
     pub open_files_max: Option<u32>,
+    /// Its `--request-time`, unless a flag says otherwise; `None` for the server's default. It is long, so that a slow
+    /// machine makes no request fail.
+    pub request_time_ms: Option<u32>,
     /// Environment variables for [`Node::spawn`].
     pub variables: Vec<(&'static str, String)>,
     child: Option<Child>,
@@ -90,6 +74,7 @@ impl Node {
             flags: flags.iter().map(|flag| flag.to_string()).collect(),
             binary: binary(),
             open_files_max: None,
+            request_time_ms: Some(10_000),
             variables: Vec::new(),
             child: None,
         }
@@ -134,6 +119,8 @@ impl Node {
             }
         };
         command.args(self.args(begin)).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        // As a variable: a flag replaces it, and a released build that lacks the setting ignores it.
+        command.envs(self.request_time_ms.map(|ms| ("KVORUM_REQUEST_TIME", ms.to_string())));
         command.envs(self.variables.clone());
         self.child = Some(command.spawn().expect("the server starts"));
     }
@@ -183,7 +170,7 @@ impl Node {
         kill_process(Pid::from_child(child), signal).expect("the process is ours");
         let stat = format!("/proc/{}/stat", child.id());
         let begin = Instant::now();
-        while signal == Signal::STOP && begin.elapsed() < Duration::from_secs(10) {
+        while signal == Signal::STOP && begin.elapsed() < PATIENCE {
             // Without /proc nobody can tell.
             let Ok(text) = std::fs::read_to_string(&stat) else { return };
             if text.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('T')) {

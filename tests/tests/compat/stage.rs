@@ -11,19 +11,13 @@ use rustix::process::Signal;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::Mutex;
 use tempfile::TempDir;
 
 type Outcome = Result<Answer, String>;
 /// Environment variables: names and values.
 type Variables<'a> = [(&'a str, &'a str)];
-
-/// How long a node waits for its disk and its replicas, unless a conversation says otherwise. With the default of 0.9 s, a
-/// busy machine would turn `OK` into `INDOUBT`.
-const REQUEST_TIME: (&str, &str) = ("KVORUM_REQUEST_TIME", "15000");
 
 /// Where one conversation takes place.
 pub struct Stage {
@@ -54,7 +48,7 @@ impl Stage {
     pub fn new(conversation: &Path, protocol: u8) -> Stage {
         let dir = tempfile::tempdir().expect("a temporary folder");
         let mut names = Names::from([("dir".into(), dir.path().display().to_string())]);
-        names.extend((1..=3).map(|number| (format!("free{number}"), address().to_string())));
+        names.extend((1..=3).map(|number| (format!("free{number}"), free_address().to_string())));
         let beside = conversation.parent().expect("a file lies in a folder").to_path_buf();
         Stage { dir, beside, protocol, nodes: vec![], at: 0, wires: [None, None], javascript: None, names }
     }
@@ -188,7 +182,7 @@ impl Stage {
     fn launch(&mut self, name: &str, flags: &[&str], variables: &Variables<'_>) -> &mut Node {
         let at = self.place(name).unwrap_or_else(|_| {
             let mut node = Node::new(self.dir.path(), name, &[]);
-            (node.listen, node.admin, node.peer) = (address(), address(), address());
+            (node.listen, node.admin, node.peer) = (free_address(), free_address(), free_address());
             for (port, address) in [("listen", node.listen), ("admin", node.admin), ("peer", node.peer)] {
                 self.names.insert(format!("{name}.{port}"), address.to_string());
             }
@@ -198,7 +192,7 @@ impl Stage {
         let node = &mut self.nodes[at];
         // A node wants names that live for ever, and a conversation has only a few.
         let kept = |(name, value): &(&str, &str)| (&*name.to_string().leak(), value.to_string());
-        node.variables = [REQUEST_TIME].iter().chain(variables).map(kept).collect();
+        node.variables = variables.iter().map(kept).collect();
         node.spawn(flags);
         node
     }
@@ -377,7 +371,7 @@ impl JavaScript {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests lie in the project");
         let package = root.join("wasm/npm");
         if !package.join("dist/kvorum.wasm").is_file() {
-            return Err("the npm package is not built: `make wasm` first".into());
+            return Err("the npm package is not built: `make dev` first".into());
         }
         // As if it had been installed, so that it is found by its name.
         std::fs::create_dir_all(dir.join("node_modules")).map_err(told)?;
@@ -399,17 +393,6 @@ impl JavaScript {
             Tree::Text(text) if text == "undefined" => Said::Word(text),
             value => Said::Value(value),
         }])
-    }
-}
-
-/// An address that is free and that no other conversation of this process was given.
-fn address() -> SocketAddr {
-    static GIVEN: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
-    loop {
-        let address = free_address();
-        if GIVEN.lock().unwrap_or_else(|error| error.into_inner()).insert(address) {
-            return address;
-        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! A copy of kept folders, with the nodes that run on it.
 
-use kvorum_tests::folders::{Held, PATIENT, Place, claim_ports, data_of, unpack};
+use kvorum_tests::folders::{Held, Place, claim_ports, data_of, unpack};
 use kvorum_tests::node::Node;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ impl Folders {
     }
     /// A node on free ports, not yet running.
     pub fn node(&self, name: &str) -> Node {
-        Node::new(self.dir.path(), name, PATIENT)
+        Node::new(self.dir.path(), name, &[])
     }
     /// A node at the addresses that it had.
     pub fn node_at(&self, place: &Place) -> Node {

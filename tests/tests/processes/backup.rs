@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 /// With little memory, keys are in tables as well as in memtables, and flushes happen during a backup.
-const FLAGS: [&str; 6] = ["--partitions", "64", "--memory", "8M", "--request-time", "5000"];
+const FLAGS: [&str; 4] = ["--partitions", "64", "--memory", "8M"];
 /// Keys that each writer overwrites in turn.
 const BUSY_COUNT: u64 = 50;
 
@@ -59,11 +59,11 @@ fn bytes_of(number: u64, length: usize) -> Vec<u8> {
 /// A new cluster of `count` nodes from a backup. All nodes start at once.
 fn restored(backup: &Path, count: usize) -> Cluster {
     let mut cluster = Cluster::empty();
-    let first = cluster.add(&FLAGS[4..]);
+    let first = cluster.add(&[]);
     done(&["restore", text(backup), "--data", text(&first.data), "--shards", "4"]);
     first.spawn(&[]);
     for index in 1..count {
-        cluster.add(&FLAGS[4..]);
+        cluster.add(&[]);
         cluster.spawn(index);
     }
     cluster.wait_whole();

@@ -31,14 +31,14 @@ fn keys_are_put_got_and_deleted_byte_for_byte() {
     assert_eq!(run(node, &["get", "a/b c%"]).stdout, b"hello");
     assert_eq!(node.client().ask(&["GET", "a/b c%"]).unwrap(), Reply::bulk("hello"));
     let mut child = Command::new(binary())
-        .args(["put", "bytes", "-", "--ttl", "100000", "--admin", &node.url()])
+        .args(["put", "bytes", "-", "--ttl", "100000000", "--admin", &node.url()])
         .stdin(Stdio::piped())
         .spawn()
         .unwrap();
     child.stdin.take().unwrap().write_all(&[0, 255, 10, 13]).unwrap();
     assert!(child.wait().unwrap().success());
     assert_eq!(run(node, &["get", "bytes"]).stdout, [0, 255, 10, 13]);
-    assert!(node.client().ask(&["PTTL", "bytes"]).unwrap().integer().unwrap() > 50_000);
+    assert!(node.client().ask(&["PTTL", "bytes"]).unwrap().integer().unwrap() > 50_000_000);
     assert_eq!(code(&run(node, &["del", "bytes", "a/b c%", "never"])), 0);
     let gone = run(node, &["get", "bytes"]);
     assert_eq!(code(&gone), 1);
@@ -131,7 +131,8 @@ fn an_export_is_imported_into_another_cluster_as_it_was() {
     }
     let ends = client.ask(&["TIME"]).unwrap().items()[0].text().unwrap().parse::<i64>().unwrap() + 1_000;
     assert_eq!(client.ask(&["SET", "ends", "v", "EXAT", &ends.to_string()]).unwrap(), Reply::ok());
-    assert_eq!(client.ask(&["SET", "ended", "old", "PX", "300"]).unwrap(), Reply::ok());
+    let ended_ms = ((ends + 1) * 1_000).to_string();
+    assert_eq!(client.ask(&["SET", "ended", "old", "PXAT", &ended_ms]).unwrap(), Reply::ok());
     let lines = from.root().join("all.jsonl");
     let lines = lines.to_str().unwrap();
     let exported = run(&from[0], &["export", lines]);
@@ -140,7 +141,9 @@ fn an_export_is_imported_into_another_cluster_as_it_was() {
 
     let mut client = to[0].client();
     assert_eq!(client.ask(&["SET", "ended", "new"]).unwrap(), Reply::ok());
-    std::thread::sleep(std::time::Duration::from_millis(400));
+    // As if that key had expired since the export.
+    let text = std::fs::read_to_string(lines).unwrap();
+    std::fs::write(lines, text.replace(&ended_ms, &((ends - 2_000) * 1_000).to_string())).unwrap();
     let imported = run(&to[0], &["import", lines, "--exported"]);
     assert_eq!(code(&imported), 0, "{}", complaint(&imported));
     let said = complaint(&imported);

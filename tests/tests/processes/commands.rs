@@ -6,6 +6,7 @@ use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 /// The answers to commands that are sent in one go, as a pipeline does.
 fn ask_all(client: &mut Client, commands: &[&str]) -> Vec<Reply> {
@@ -68,7 +69,7 @@ fn info_counts_what_happened() {
     let mut client = cluster[0].client();
     for (command, reply) in [
         ("SET a 1", Reply::ok()),
-        ("SET b 2 EX 100", Reply::ok()),
+        ("SET b 2 EX 100000", Reply::ok()),
         ("SET c 3 PX 1", Reply::ok()),
         ("GET a", Reply::bulk("1")),
         ("GET none", Reply::Null),
@@ -164,10 +165,10 @@ fn options_are_taken_or_refused_as_in_redis() {
     let mut client = cluster[0].client();
     let syntax = Reply::Error("ERR syntax error".into());
     for (line, reply) in [
-        ("SET k hello EX 1 EX 200", Reply::ok()),
-        ("TTL k", Reply::Integer(200)),
+        ("SET k hello EXAT 1 EXAT 9000000200", Reply::ok()),
+        ("EXPIRETIME k", Reply::Integer(9_000_000_200)),
         ("SET k hello KEEPTTL KEEPTTL", Reply::ok()),
-        ("TTL k", Reply::Integer(200)),
+        ("EXPIRETIME k", Reply::Integer(9_000_000_200)),
         ("SET k v EX 1 PX 1", syntax.clone()),
         ("SET k v EX 1 KEEPTTL", syntax.clone()),
         ("SET k v KEEPTTL EX 1", syntax.clone()),
@@ -175,8 +176,8 @@ fn options_are_taken_or_refused_as_in_redis() {
         ("SET k v NX EX", syntax.clone()),
         ("SET k v NX EX 0", Reply::Error("ERR invalid expire time in 'set' command".into())),
         ("GETEX k EX 5 PERSIST", syntax.clone()),
-        ("GETEX k EX 5 EX 300", Reply::bulk("hello")),
-        ("TTL k", Reply::Integer(300)),
+        ("GETEX k EXAT 5 EXAT 9000000300", Reply::bulk("hello")),
+        ("EXPIRETIME k", Reply::Integer(9_000_000_300)),
         ("GETEX k PERSIST PERSIST", Reply::bulk("hello")),
         ("TTL k", Reply::Integer(-1)),
         ("GETRANGE k 1 3", Reply::bulk("ell")),
@@ -199,6 +200,13 @@ fn options_are_taken_or_refused_as_in_redis() {
         ("AUTH default any", Reply::ok()),
     ] {
         assert_eq!(client.ask(&line.split(' ').collect::<Vec<_>>()).unwrap(), reply, "{line}");
+    }
+    for (line, seconds) in [("SET k hello EX 1 EX 200", 200), ("GETEX k EX 5 EX 300", 300)] {
+        let began = Instant::now();
+        assert_eq!(client.ask(&line.split(' ').collect::<Vec<_>>()).unwrap().error(), "", "{line}");
+        let left = client.ask(&["TTL", "k"]).unwrap().integer().unwrap();
+        let passed = began.elapsed().as_secs_f64().round() as i64;
+        assert!((seconds - passed..=seconds).contains(&left), "{line}: TTL {left} after {passed} s");
     }
     assert!(client.ask(&["AUTH", "nobody", "x"]).unwrap().error().starts_with("WRONGPASS"));
     assert!(client.ask(&["HELLO", "3", "AUTH", "nobody", "x"]).unwrap().error().starts_with("WRONGPASS"));

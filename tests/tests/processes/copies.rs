@@ -1,14 +1,12 @@
 //! Nodes that start on a copied data folder, or on one that has never joined a cluster.
 
 use kvorum_tests::cluster::{Cluster, Status};
-use kvorum_tests::node::{Node, complaint, free_address};
+use kvorum_tests::node::{Node, PATIENCE, complaint, free_address};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A node on other ports with a copy of the folder of `original`, which may be running.
 fn copy(root: &Path, original: &Node) -> Node {

@@ -2,7 +2,7 @@
 
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::load::{Load, Outcome, Plan};
-use kvorum_tests::node::Node;
+use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
@@ -13,8 +13,6 @@ use std::time::{Duration, Instant};
 
 /// Writes of a load in which something fails.
 const WRITES: u64 = 50_000;
-/// All owners agree within this after the load's end.
-const AGREED_WITHIN: Duration = Duration::from_secs(20);
 /// Far beyond the second that gaps and requests should stay below, because timings are not asserted.
 const GAP_MAX: Duration = Duration::from_secs(3);
 
@@ -57,7 +55,7 @@ fn round(cluster: &mut Cluster, victim: usize, fault: Fault) -> Outcome {
     let began = Instant::now();
     let mut hints = String::new();
     if has_fallbacks {
-        let (count, after) = until(Duration::from_secs(10), "fallbacks hold hints", || {
+        let (count, after) = until(PATIENCE, "fallbacks hold hints", || {
             let status = Status::of(&cluster[live].url())?;
             let state = status.state_of(&name);
             if status.hints > 0 { Ok(status.hints) } else { Err(format!("{name} is {state}")) }
@@ -80,7 +78,7 @@ fn round(cluster: &mut Cluster, victim: usize, fault: Fault) -> Outcome {
     }
     load.wait_acked(WRITES);
     let outcome = load.finish();
-    let agreed = cluster.wait_agreed(AGREED_WITHIN);
+    let agreed = cluster.wait_agreed(PATIENCE);
     let what = if fault == Fault::Kill { "kill -9" } else { "SIGSTOP" };
     let count = cluster.nodes.len();
     say(format!(
@@ -146,7 +144,7 @@ fn everything_acknowledged_is_there_after_all_three_were_killed_at_once() {
     for node in &cluster.nodes {
         outcome.assert_kept(node.listen);
     }
-    let agreed = cluster.wait_agreed(AGREED_WITHIN);
+    let agreed = cluster.wait_agreed(PATIENCE);
     say(format!(
         "kill -9 of all 3: {} writes acknowledged, none of {} keys lost; whole again after {:.1} s, agreed after {:.1} s more",
         outcome.acked(),

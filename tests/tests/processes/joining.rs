@@ -2,6 +2,7 @@
 
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::load::{Load, Plan};
+use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
@@ -55,7 +56,7 @@ fn a_fourth_node_takes_its_fair_share_under_load_and_nothing_is_lost() {
     wait_moved(&cluster, 4);
     let moved = began.elapsed();
     let outcome = load.finish();
-    let agreed = cluster.wait_agreed(Duration::from_secs(20));
+    let agreed = cluster.wait_agreed(PATIENCE);
     say(format!(
         "4th node joins: ready after {:.1} s, all moved after {:.1} s, agreed {:.1} s after the load; {}",
         ready.as_secs_f64(),
@@ -87,7 +88,7 @@ fn a_cluster_takes_writes_while_it_grows_from_one_node_to_three() {
     let acked = load.acked();
     load.wait_acked(acked + 1_000);
     let outcome = load.finish();
-    let agreed = cluster.wait_agreed(Duration::from_secs(20));
+    let agreed = cluster.wait_agreed(PATIENCE);
     say(format!(
         "from 1 node to 3 in {:.1} s, agreed after {:.1} s more; {}",
         whole.as_secs_f64(),
@@ -120,7 +121,7 @@ fn a_joiner_that_is_killed_in_the_midst_of_it_goes_on_when_it_is_back() {
     cluster.spawn(3);
     let moved = wait_moved(&cluster, 4);
     let outcome = load.finish();
-    cluster.wait_agreed(Duration::from_secs(20));
+    cluster.wait_agreed(PATIENCE);
     say(format!(
         "killed while joining: all moved {:.1} s after its return; {}",
         moved.as_secs_f64(),
@@ -139,7 +140,7 @@ fn clients_are_not_sent_to_a_node_that_is_down() {
     assert_eq!(slots(&mut client).0.len(), 3);
     let gone = i64::from(cluster[2].listen.port());
     cluster[2].kill();
-    let (_, took) = until(Duration::from_secs(20), "it is left out", || {
+    let (_, took) = until(PATIENCE, "it is left out", || {
         let (first, any) = slots(&mut client);
         assert_eq!(first.values().sum::<i64>(), 16_384, "every slot has a node");
         if any.contains_key(&gone) { Err(format!("{any:?}")) } else { Ok(()) }
@@ -148,7 +149,7 @@ fn clients_are_not_sent_to_a_node_that_is_down() {
     assert_eq!(Status::of(&cluster[0].url()).unwrap().state_of("n3"), "down");
     assert_eq!(client.ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
     cluster.spawn(2);
-    until(Duration::from_secs(20), "it is named again", || {
+    until(PATIENCE, "it is named again", || {
         if slots(&mut client).0.contains_key(&gone) { Ok(()) } else { Err("left out".into()) }
     });
 }

@@ -2,13 +2,14 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::{Load, Plan};
-use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{PATIENCE, binary, complaint, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
+use std::fs::File;
 use std::net::SocketAddr;
-use std::process::Output;
-use std::time::{Duration, Instant};
+use std::process::{Command, Output};
+use std::time::Instant;
 
 /// `kvorum node`, asked through `n1`.
 fn node(cluster: &Cluster, args: &[&str]) -> Output {
@@ -74,7 +75,7 @@ fn three_nodes_become_six_and_three_again_under_load_and_nothing_is_lost() {
     let outcome = load.finish();
     cluster.nodes.truncate(3);
     cluster.wait_whole();
-    cluster.wait_agreed(Duration::from_secs(20));
+    cluster.wait_agreed(PATIENCE);
     say(format!("three of six nodes left in {:.1} s; {}", took.as_secs_f64(), outcome.line()));
     nodes.into_iter().for_each(|node| outcome.assert_kept(node));
     outcome.assert_only_retryable();
@@ -121,7 +122,7 @@ fn a_dead_node_is_removed_and_brings_nothing_back() {
     assert!(complaint(&refused).contains("to take part again"), "{}", complaint(&refused));
     let mut gone = cluster.nodes.pop().expect("it was the fourth");
     cluster.wait_whole();
-    cluster.wait_agreed(Duration::from_secs(20));
+    cluster.wait_agreed(PATIENCE);
     assert_eq!(client.ask(&["DBSIZE"]).unwrap(), Reply::Integer(0));
     // Under its name a new one may begin.
     std::fs::remove_dir_all(&gone.data).expect("the folder is ours");
@@ -155,20 +156,20 @@ fn a_new_node_takes_the_place_of_another_and_copies_are_spread_over_zones() {
     let plan = node(&cluster, &["replace", "n4", "n5", "--plan"]);
     assert!(said(&plan).starts_with("n5 takes the place of n4: 48 partitions"), "{}", said(&plan));
     cluster.add(&flags);
-    let url = cluster[0].url();
-    let replaced = std::thread::scope(|scope| {
-        let replace = scope.spawn(|| kvorum(&["node", "replace", "n4", "n5", "--yes", "--admin", &url]));
-        until(PATIENCE, "it waits for n5", || {
-            let list = said(&node(&cluster, &["list"]));
-            if list.contains("until n5 has joined") { Ok(()) } else { Err(list) }
-        });
-        // The command looks twice a second, and tells the operator to start it.
-        std::thread::sleep(Duration::from_secs(2));
-        cluster.spawn(4);
-        replace.join().expect("the command ends")
+    let path = cluster.root().join("replace.out");
+    let output = File::create(&path).unwrap();
+    let mut replace = Command::new(binary());
+    replace.args(["node", "replace", "n4", "n5", "--yes", "--admin", &cluster[0].url()]);
+    let mut replace = replace.stdout(output.try_clone().unwrap()).stderr(output).spawn().unwrap();
+    let printed = || std::fs::read_to_string(&path).unwrap();
+    until(PATIENCE, "the list and the command say that it waits for n5", || {
+        let (list, text) = (said(&node(&cluster, &["list"])), printed());
+        let is_told = list.contains("until n5 has joined") && text.contains("waiting for n5");
+        if is_told { Ok(()) } else { Err(list + &text) }
     });
-    let text = said(&replaced);
-    assert!(replaced.status.success() && text.contains("waiting for n5"), "{text}");
+    cluster.spawn(4);
+    let (status, text) = (replace.wait().unwrap(), printed());
+    assert!(status.success(), "{text}");
     assert!(text.contains("n5 has taken the place of n4, whose process ends"), "{text}");
     expect_left(&mut cluster, 3);
     cluster.nodes.remove(3);

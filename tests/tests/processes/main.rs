@@ -1,7 +1,9 @@
 //! Real `kvorum` processes on loopback: what a user meets.
 //!
-//! The binary is `KVORUM_BIN`, else the release build. Run with `--test-threads 1`: the machine is small, and figures
-//! are printed. Timings are not asserted, except far beyond what they should be.
+//! The binary is `KVORUM_BIN`, else the everyday build. `make process-test` runs the tests side by side.
+//!
+//! A test waits for a condition, for at most `PATIENCE`, and prints its timings. If it has to race one of the server's
+//! own timers, its name ends in `_on_a_quiet_machine` and its comment names the timer. Such a test runs alone.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
 

@@ -2,7 +2,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::{Load, Plan};
-use kvorum_tests::node::{Node, complaint, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
@@ -31,8 +31,9 @@ fn what_two_shards_acknowledged_is_there_after_kill_9() {
     kept_after_kill("2");
 }
 
+/// The node gives its requests two seconds to end, and must not take much longer.
 #[test]
-fn a_node_told_to_end_ends_in_order_and_keeps_everything() {
+fn a_node_told_to_end_ends_in_order_and_keeps_everything_on_a_quiet_machine() {
     let mut cluster = Cluster::start(1, &[]);
     let load = Load::start(&Plan::through(&[cluster[0].listen]));
     load.wait_acked(500);
@@ -231,9 +232,7 @@ fn a_damaged_table_is_named_with_its_place() {
     for _ in 0..6_000 {
         assert_eq!(client.receive().unwrap(), Reply::ok());
     }
-    until_true(Duration::from_secs(20), "tables are there", || {
-        cluster[0].metric("kvorum_lsm_sstables") > 0.0
-    });
+    until_true(PATIENCE, "tables are there", || cluster[0].metric("kvorum_lsm_sstables") > 0.0);
     let data = cluster[0].data.display().to_string();
     let running = kvorum(&["check", &data]);
     assert!(complaint(&running).contains("another server runs on"), "{}", complaint(&running));

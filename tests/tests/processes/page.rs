@@ -4,16 +4,13 @@ use kvorum_core::base::trace::{Kind, Record, join, records};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http::{Answer, Message, WebSocket, get, request};
 use kvorum_tests::load::{Load, Plan};
-use kvorum_tests::node::Node;
+use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
-
-/// Far beyond the three seconds in which it should be so.
-const DOWN_WITHIN: Duration = Duration::from_secs(15);
+use std::time::Instant;
 
 fn picture(node: &Node, query: &str) -> Value {
     let answer = get(node.admin, &format!("/picture{query}")).unwrap();
@@ -58,7 +55,7 @@ fn members_draw_the_same_cluster_and_name_who_reported_a_dead_one() {
     }
     let began = Instant::now();
     cluster[2].kill();
-    until(DOWN_WITHIN, "both others draw n3 as down, and who says so", || {
+    until(PATIENCE, "both others draw n3 as down, and who says so", || {
         for node in &cluster.nodes[..2] {
             let drawn = &picture(node, "")["cluster"];
             let dead = &drawn["nodes"][2];
@@ -164,7 +161,7 @@ fn a_key_is_drawn_with_its_copies_and_a_wrong_one_is_refused() {
     let cluster = Cluster::start(3, &["--partitions", "64"]);
     assert_eq!(cluster[0].client().ask(&["SET", "city:KR:Seoul", "9411260"]).unwrap(), Reply::ok());
     for node in &cluster.nodes {
-        let (drawn, _) = until(Duration::from_secs(10), "all three hold it", || {
+        let (drawn, _) = until(PATIENCE, "all three hold it", || {
             let drawn = picture(node, "?key=city%3AKR%3ASeoul&node=1");
             let copies = drawn["key"]["copies"].as_array().unwrap();
             let is_whole =
@@ -251,7 +248,7 @@ impl Heard {
             if records(&self.words[new..]).any(|record| is_it(&record)) {
                 return;
             }
-            assert!(began.elapsed() < DOWN_WITHIN, "{what}: not heard of");
+            assert!(began.elapsed() < PATIENCE, "{what}: not heard of");
         }
     }
     /// Listens until it is told that requests are left out, which it is once a second.
@@ -259,7 +256,7 @@ impl Heard {
         let began = Instant::now();
         while !self.texts.iter().any(|text| text["sampled"].as_u64().is_some_and(|one_in| one_in > 1)) {
             self.hear();
-            assert!(began.elapsed() < DOWN_WITHIN, "nothing is said of sampling: {:?}", self.texts);
+            assert!(began.elapsed() < PATIENCE, "nothing is said of sampling: {:?}", self.texts);
         }
     }
 }

@@ -39,11 +39,13 @@ fn with_two_of_five_nodes_dead_no_read_says_that_a_key_is_not_there() {
     assert!(is_refused(&listed), "{listed:?}");
 }
 
+/// The requests must arrive before the failure detector declares the paused nodes down.
 #[test]
-fn a_request_that_waits_in_vain_says_whether_it_was_done() {
-    let cluster = Cluster::start(3, &["--request-time", "300"]);
+fn a_request_that_waits_in_vain_says_whether_it_was_done_on_a_quiet_machine() {
+    let cluster = Cluster::start(3, &[]);
     let mut client = cluster[0].client();
     assert_eq!(client.ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
+    assert_eq!(client.ask(&["CONFIG", "SET", "request-time", "300"]).unwrap(), Reply::ok());
     for node in &cluster.nodes[1..] {
         node.signal(Signal::STOP);
     }

@@ -5,10 +5,10 @@ use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until;
-use std::time::Duration;
 
+/// The questions must arrive within the second in which a first start listens for an older cluster.
 #[test]
-fn who_asks_a_new_node_at_once_is_answered_as_soon_as_it_serves() {
+fn who_asks_a_new_node_at_once_is_answered_as_soon_as_it_serves_on_a_quiet_machine() {
     let dir = tempfile::tempdir().unwrap();
     let mut node = Node::new(dir.path(), "n1", &["--n", "1", "--r", "1", "--w", "1"]);
     // A first start listens for a moment, so there is time to ask.
@@ -45,11 +45,12 @@ fn a_start_can_be_ended_before_it_is_done() {
     node.wait_ready();
 }
 
+/// The other members must connect within the second in which a first start listens for them.
 #[test]
-fn a_first_node_without_its_disk_hears_its_old_cluster_and_begins_no_new_one() {
+fn a_first_node_without_its_disk_hears_its_old_cluster_and_begins_no_new_one_on_a_quiet_machine() {
     let mut cluster = Cluster::start(3, &[]);
     cluster.wait_whole();
-    cluster.wait_agreed(Duration::from_secs(30));
+    cluster.wait_agreed(PATIENCE);
     assert_eq!(cluster[0].client().ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
     cluster[0].kill();
     std::fs::remove_dir_all(&cluster[0].data).unwrap();

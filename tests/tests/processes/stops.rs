@@ -3,6 +3,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
+use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
@@ -22,11 +23,12 @@ fn bulk(address: std::net::SocketAddr, keys: usize) -> serde_json::Value {
     serde_json::from_slice(&answer.body).unwrap_or_else(|error| panic!("{error}: {}", answer.text()))
 }
 
+/// The requests must arrive before the failure detector declares the paused nodes down.
 #[test]
-fn a_bulk_says_of_each_write_what_is_known_of_it() {
-    let mut cluster = Cluster::start(3, &[]);
+fn a_bulk_says_of_each_write_what_is_known_of_it_on_a_quiet_machine() {
+    let mut cluster = Cluster::start(3, &["--request-time", "900"]);
     cluster.wait_whole();
-    cluster.wait_agreed(Duration::from_secs(30));
+    cluster.wait_agreed(PATIENCE);
     for index in 1..3 {
         cluster[index].signal(Signal::STOP);
     }
@@ -35,7 +37,7 @@ fn a_bulk_says_of_each_write_what_is_known_of_it() {
     for index in 1..3 {
         cluster[index].signal(Signal::CONT);
     }
-    cluster.wait_agreed(Duration::from_secs(60));
+    cluster.wait_agreed(PATIENCE);
     let failed = said["failed"].as_array().unwrap();
     assert!(!failed.is_empty(), "{said}");
     let mut client = cluster[0].client();
@@ -62,24 +64,23 @@ fn clients_of_a_node_that_stops_are_answered_and_then_told() {
     cluster[0].signal(Signal::TERM);
     for client in &mut clients {
         assert_eq!(client.receive().unwrap(), Reply::ok());
-        until_true(Duration::from_secs(5), "the client is told", || client.is_closed());
+        until_true(PATIENCE, "the client is told", || client.is_closed());
     }
     let (status, _) = cluster[0].terminate();
     assert!(status.success(), "{status}");
 }
 
+/// The write must arrive before the failure detector declares the paused nodes down.
 #[test]
-fn a_write_over_http_that_a_stop_overtakes_is_not_called_undone() {
+fn a_write_over_http_that_a_stop_overtakes_is_not_called_undone_on_a_quiet_machine() {
     let mut cluster = Cluster::start(3, &[]);
-    cluster.wait_agreed(Duration::from_secs(30));
+    cluster.wait_agreed(PATIENCE);
     for index in 1..3 {
         cluster[index].signal(Signal::STOP);
     }
     let (address, before) = (cluster[0].admin, cluster[0].metric("kvorum_puts_total"));
     let asked = std::thread::spawn(move || http::request(address, "PUT", "/kv/k", &[], b"v"));
-    until_true(Duration::from_secs(5), "the write is under way", || {
-        cluster[0].metric("kvorum_puts_total") > before
-    });
+    until_true(PATIENCE, "the write is under way", || cluster[0].metric("kvorum_puts_total") > before);
     let (status, _) = cluster[0].terminate();
     assert!(status.success(), "{status}");
     for index in 1..3 {

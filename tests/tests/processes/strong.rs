@@ -5,8 +5,9 @@ use kvorum_core::sim::{Act, Call, Order, order_of};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
+use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::say;
+use kvorum_tests::{say, wait};
 use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -14,8 +15,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// How long a client waits for an answer: longer than a node does.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// The server's default, so that a node that stands still leaves some requests in doubt.
+const REQUEST_TIME: [&str; 2] = ["--request-time", "900"];
+/// How long a client waits for an answer during an ordeal: longer than a node does.
+const ANSWER_TIME: Duration = Duration::from_secs(3);
 const CLIENTS: usize = 32;
 /// All clients count there.
 const COUNTER: &str = "hits";
@@ -27,7 +30,11 @@ const AWAY: Duration = Duration::from_secs(2);
 const SECONDS: &str = "KVORUM_TEST_SECONDS";
 
 fn strong(address: SocketAddr) -> Option<Client> {
-    let mut client = Client::connect(address, PATIENCE).ok()?;
+    strong_within(address, PATIENCE)
+}
+
+fn strong_within(address: SocketAddr, patience: Duration) -> Option<Client> {
+    let mut client = Client::connect(address, patience).ok()?;
     client.ask(&["SELECT", "1"]).ok().filter(|reply| *reply == Reply::ok()).map(|_| client)
 }
 
@@ -60,7 +67,8 @@ fn client(index: usize, nodes: &[SocketAddr], began: Instant, stop: &AtomicBool)
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        let Some(open) = connection.take().or_else(|| strong(nodes[at % nodes.len()])) else {
+        let Some(open) = connection.take().or_else(|| strong_within(nodes[at % nodes.len()], ANSWER_TIME))
+        else {
             at += 1;
             std::thread::sleep(Duration::from_millis(20));
             continue;
@@ -90,6 +98,17 @@ fn client(index: usize, nodes: &[SocketAddr], began: Instant, stop: &AtomicBool)
     calls
 }
 
+/// The counter, as soon as it has reached `least`.
+fn count_of_at_least(node: SocketAddr, least: u64) -> u64 {
+    let mut client = strong(node).unwrap();
+    let read = || {
+        let reply = ask(&mut client, &format!("GET {COUNTER}"));
+        let count = reply.text().and_then(|text| text.parse().ok());
+        count.filter(|count| *count >= least).ok_or(format!("{reply:?}"))
+    };
+    wait::until(PATIENCE, &format!("the counter reaches {least}"), read).0
+}
+
 /// Has all clients ask while the cluster goes through an ordeal. Then there is an order of their calls that explains all answers.
 fn assert_linearizable(mut cluster: Cluster, ordeal: impl FnOnce(&mut Cluster)) {
     let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.listen).collect();
@@ -100,14 +119,12 @@ fn assert_linearizable(mut cluster: Cluster, ordeal: impl FnOnce(&mut Cluster)) 
     });
     let clients: Vec<_> = clients.collect();
     ordeal(&mut cluster);
+    // Fewer would prove nothing.
+    count_of_at_least(nodes[0], 1_001);
     stop.store(true, Ordering::Relaxed);
     let calls: Vec<(String, Call)> = clients.into_iter().flat_map(|client| client.join().unwrap()).collect();
 
-    let count = ask(&mut strong(nodes[0]).unwrap(), &format!("GET {COUNTER}"))
-        .text()
-        .unwrap()
-        .parse::<u64>()
-        .unwrap();
+    let count = count_of_at_least(nodes[0], 0);
     let adds = calls.iter().filter(|(_, call)| call.act == Act::Add(1));
     let told: Vec<u64> = adds.clone().filter_map(|(_, call)| call.ended?.1).collect();
     let in_doubt = adds.count() - told.len();
@@ -119,7 +136,6 @@ fn assert_linearizable(mut cluster: Cluster, ordeal: impl FnOnce(&mut Cluster)) 
     ));
     assert_eq!(distinct.len(), told.len(), "a number was given twice");
     assert!(told.len() as u64 <= count && count <= (told.len() + in_doubt) as u64);
-    assert!(count > 1_000, "too few to prove anything");
     // An order of a counter is told by its numbers; the other keys need a search.
     let mut of_keys: BTreeMap<String, Vec<Call>> = BTreeMap::new();
     calls.into_iter().for_each(|(key, call)| of_keys.entry(key).or_default().push(call));
@@ -146,7 +162,7 @@ fn kill_and_pause(cluster: &mut Cluster, victim: usize) {
 
 #[test]
 fn nothing_is_counted_twice_or_lost_while_nodes_die_and_stand_still() {
-    assert_linearizable(Cluster::start(3, &[]), |cluster| {
+    assert_linearizable(Cluster::start(3, &REQUEST_TIME), |cluster| {
         (0..3).for_each(|victim| kill_and_pause(cluster, victim));
     });
 }
@@ -185,7 +201,8 @@ fn a_lock_has_one_holder_and_only_that_one_releases_it() {
         "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) else return 0 end";
     let cluster = Cluster::start(3, &[]);
     let mut clients: Vec<Client> = cluster.nodes.iter().map(|node| strong(node.listen).unwrap()).collect();
-    let taken: Vec<Reply> = clients.iter_mut().map(|client| ask(client, "SET lock me NX PX 60000")).collect();
+    let taken: Vec<Reply> =
+        clients.iter_mut().map(|client| ask(client, "SET lock me NX PX 600000")).collect();
     assert_eq!(taken, [Reply::ok(), Reply::Null, Reply::Null]);
     assert_eq!(clients[1].ask(&["EVAL", RELEASE, "1", "lock", "you"]).unwrap(), Reply::Integer(0));
     assert_eq!(clients[2].ask(&["EVAL", RELEASE, "1", "lock", "me"]).unwrap(), Reply::Integer(1));

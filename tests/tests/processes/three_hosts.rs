@@ -33,6 +33,8 @@ impl Machine {
         for address in [&mut node.listen, &mut node.admin, &mut node.peer] {
             address.set_ip(host.address.into());
         }
+        // Requests during the cut are to time out as they do for users.
+        node.request_time_ms = None;
         node.binary = host.wrap(&binary(), folder);
         Machine { node, redis_cli: host.wrap(Path::new("redis-cli"), folder), certs, password_file }
     }

@@ -2,10 +2,9 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::{Load, Plan};
-use kvorum_tests::node::Node;
+use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::say;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 /// The build before this one: the binary that `KVORUM_FORMER_BIN` names, else this one, speaking only what that one spoke.
 fn downgrade(node: &mut Node) {
@@ -53,7 +52,7 @@ fn a_cluster_is_upgraded_node_by_node_under_load_and_nothing_is_lost() {
     cluster.spawn(3);
     cluster.wait_whole();
     let outcome = load.finish();
-    let agreed = cluster.wait_agreed(Duration::from_secs(60));
+    let agreed = cluster.wait_agreed(PATIENCE);
     say(format!("upgraded in turn, agreed after {:.1} s; {}", agreed.as_secs_f64(), outcome.line()));
     for node in &cluster.nodes {
         outcome.assert_kept(node.listen);

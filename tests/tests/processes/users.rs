@@ -192,7 +192,7 @@ fn all_nodes_have_the_same_users_through_races_crashes_and_joins() {
     // The flag restores access without a password. With the other nodes paused, a change must not be answered OK.
     cluster.nodes[0].kill();
     cluster.nodes[1..].iter().for_each(|node| node.signal(Signal::STOP));
-    cluster.nodes[0].spawn(&["--unlock-default-user"]);
+    cluster.nodes[0].spawn(&["--unlock-default-user", "--request-time", "900"]);
     cluster.nodes[0].wait_ready();
     play(&mut cluster.nodes[0].client(), "ACL SETUSER bob on -> INDOUBT");
 }

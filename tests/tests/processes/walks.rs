@@ -2,10 +2,9 @@
 //! they must end.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
 
 const DEAD_COUNT: usize = 100_000;
 
@@ -28,47 +27,23 @@ fn graveyard() -> Cluster {
     cluster
 }
 
-/// How many answers another client has before this command is answered, and that answer.
-fn answers_meanwhile(cluster: &Cluster, command: &[&str]) -> (usize, Reply) {
-    let (mut walker, mut other) = (cluster[0].client(), cluster[0].client());
-    other.ask(&["PING"]).unwrap();
-    let args: Vec<&[u8]> = command.iter().map(|arg| arg.as_bytes()).collect();
-    walker.push(&args);
-    walker.flush().unwrap();
-    let mut count = 0;
-    loop {
-        assert_eq!(other.ask(&["PING"]).unwrap(), Reply::Simple("PONG".into()));
-        if has_answer(&mut walker) {
-            return (count, walker.receive().unwrap());
-        }
-        count += 1;
-    }
-}
-
-fn has_answer(client: &mut Client) -> bool {
-    let stream = client.stream();
-    stream.set_nonblocking(true).unwrap();
-    let seen = stream.peek(&mut [0]);
-    stream.set_nonblocking(false).unwrap();
-    match seen {
-        Ok(count) => count > 0,
-        Err(error) => {
-            assert_eq!(error.kind(), ErrorKind::WouldBlock, "{error}");
-            false
-        }
-    }
-}
-
+/// Every turn of a data thread serves the clients that have sent something, so a walk lets others in by taking many
+/// turns. The test counts those: how many of them another client would use depends on when the system runs it.
 #[test]
 fn a_walk_over_dead_keys_lets_others_in() {
     let cluster = graveyard();
-    for command in [&["KEYS", "live:*"][..], &["RANDOMKEY"], &["FLUSHALL"]] {
-        // `RANDOMKEY` begins at a random place, and may find a living key close to it. Its longest walk counts.
-        let walks = if command[0] == "RANDOMKEY" { 20 } else { 1 };
-        let answers = (0..walks).map(|_| answers_meanwhile(&cluster, command));
-        let (count, reply) = answers.max_by_key(|(count, _)| *count).unwrap();
-        say(format!("{command:?} over {DEAD_COUNT} dead keys: another client had {count} answers meanwhile"));
-        assert!(count >= 5, "{command:?}: {count}");
+    let mut client = cluster[0].client();
+    // A turn asks for four pages. `KEYS` and `FLUSHALL` need one for each of 1,024 partitions. `RANDOMKEY` begins at a
+    // random place, and may stop after 8,192 keys, which are some 80 partitions. Its longest walk counts.
+    for (command, walks) in [(&["KEYS", "live:*"][..], 1), (&["RANDOMKEY"], 20), (&["FLUSHALL"], 1)] {
+        let walk = |_| {
+            let before = cluster[0].metric("kvorum_turns_total");
+            let reply = client.ask(command).unwrap();
+            ((cluster[0].metric("kvorum_turns_total") - before) as u64, reply)
+        };
+        let (turns, reply) = (0..walks).map(walk).max_by_key(|(turns, _)| *turns).unwrap();
+        say(format!("{command:?} over {DEAD_COUNT} dead keys took {turns} turns"));
+        assert!(turns >= if walks == 1 { 250 } else { 20 }, "{command:?}: {turns}");
         match command[0] {
             "KEYS" => assert_eq!(reply.items().len(), 3),
             "RANDOMKEY" => assert!(reply.text().unwrap().starts_with("live:")),
@@ -77,8 +52,9 @@ fn a_walk_over_dead_keys_lets_others_in() {
     }
 }
 
+/// The scan must be over before the node removes the dead keys, which it begins after 12 seconds.
 #[test]
-fn one_call_of_scan_ends_soon_and_a_whole_scan_finds_all() {
+fn one_call_of_scan_ends_soon_and_a_whole_scan_finds_all_on_a_quiet_machine() {
     let cluster = graveyard();
     let mut client = cluster[0].client();
     // Partitions without a living key are passed in one step: now most have one among their dead.

@@ -51,8 +51,11 @@ fn clients_are_listed_and_killed_by_their_user() {
 #[test]
 fn settings_change_by_command_and_by_sighup() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let cluster = Cluster::start(1, &["--partitions", "64", "--config", file.path().to_str().unwrap()]);
-    let node = &cluster.nodes[0];
+    let mut cluster = Cluster::empty();
+    let node = cluster.add(&["--partitions", "64", "--config", file.path().to_str().unwrap()]);
+    node.request_time_ms = None;
+    node.spawn(&["--bootstrap"]);
+    node.wait_ready();
     let mut client = node.client();
     play(
         &mut client,

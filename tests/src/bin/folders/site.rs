@@ -1,7 +1,7 @@
 //! Where the nodes of one set of folders run: a directory, and a hundred ports.
 
 use kvorum_tests::cluster::Status;
-use kvorum_tests::folders::{Held, PATIENT};
+use kvorum_tests::folders::Held;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::wait::until;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ pub struct Site<'a> {
 
 impl Site<'_> {
     fn node(&self, index: u16, flags: &[&str]) -> Node {
-        let mut node = Node::new(self.root, &format!("n{index}"), &[PATIENT, flags].concat());
+        let mut node = Node::new(self.root, &format!("n{index}"), flags);
         let address = |offset: u16| SocketAddr::from(([127, 0, 0, 1], self.ports + index * 10 + offset));
         (node.listen, node.admin, node.peer) = (address(1), address(2), address(3));
         node
