@@ -50,6 +50,10 @@ pub async fn watch(admin: Admin) {
         let departure = Departure { member: view.me, how: Leave::Refill };
         match (own, departure.is_under_way(&view.topology)) {
             (Refilling::NotYet, true) => own = Refilling::UnderWay,
+            // A refill can begin and end between two looks.
+            (Refilling::NotYet, false) if admin.shared.has_discarded.load(Ordering::Relaxed) => {
+                own = Refilling::UnderWay
+            }
             (Refilling::NotYet, false) => wish(&admin, &view, departure).await,
             (Refilling::UnderWay, false) => {
                 own = Refilling::Done;

@@ -5,6 +5,7 @@ use super::shared::Shared;
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::control::{Control, Input, Notice};
 use kvorum_core::node::{Wanted, wanted};
+use std::sync::atomic::Ordering;
 
 /// The control plane and what it is driven with. Runs on thread 0, beside shard 0.
 pub struct ControlDriver {
@@ -55,6 +56,7 @@ impl ControlDriver {
                     match notice {
                         Notice::Refused(why) => shared.fail(refused_by_cluster(&why)),
                         Notice::Left => shared.leave(),
+                        Notice::DataDamaged => shared.has_discarded.store(true, Ordering::Relaxed),
                         _ => {}
                     }
                 }

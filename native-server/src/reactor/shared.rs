@@ -116,6 +116,8 @@ pub struct Shared {
     has_left: AtomicBool,
     /// The disk has returned damaged data.
     pub is_damaged: AtomicBool,
+    /// This process has thrown its data away for that reason.
+    pub has_discarded: AtomicBool,
     /// Client connections open now, over all threads.
     pub connection_count: AtomicUsize,
     /// Client connections since the start.
@@ -151,6 +153,7 @@ impl Shared {
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
             is_damaged: AtomicBool::new(false),
+            has_discarded: AtomicBool::new(false),
             connection_count: AtomicUsize::new(0),
             connection_total: AtomicU64::new(0),
             clients: Mutex::new(BTreeMap::new()),

@@ -92,6 +92,12 @@ fn a_node_whose_data_is_damaged_is_refilled_by_the_others() {
         Ok(answer) if answer.status == 200 => Ok(()),
         other => Err(format!("{other:?}")),
     });
+    until(FILLED_WITHIN, "it knows that the damage is gone", || {
+        let status =
+            http::get(cluster[2].admin, "/status?local=1").map_err(|error| error.to_string())?.text();
+        if status.contains(r#""damaged":false"#) { Ok(()) } else { Err(cluster[2].log()) }
+    });
+    assert_eq!(cluster[2].log().matches("it is thrown away").count(), 1, "{}", cluster[2].log());
     cluster.wait_agreed(FILLED_WITHIN);
     cluster[0].kill();
     assert_eq!(count_there(&mut cluster[2].client(), 40_000), 800);
