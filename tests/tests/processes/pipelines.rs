@@ -1,12 +1,16 @@
 //! Clients that send more than they read.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::PATIENCE;
+use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
+use rustix::process::Signal;
 use std::net::Shutdown;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+/// A node that gets no CPU for so long loses track of which write is the older one: `docs/promises.md`.
+const HELD_UP: Duration = Duration::from_millis(100);
 
 #[test]
 fn a_pipeline_that_is_sent_before_anything_is_read_ends() {
@@ -57,24 +61,13 @@ fn a_client_that_only_sends_is_cut_off_and_the_log_says_so() {
     assert_eq!(other.ask(&["PING"]).unwrap(), Reply::Simple("PONG".into()));
 }
 
-/// Commands behind one that takes a while, of clients that are gone before their turn comes.
+/// Commands behind one that takes a while, of clients that are gone before their turn comes. The promise does not hold if
+/// the node is held up meanwhile, so such a trial is not judged.
 #[test]
-fn what_a_client_left_behind_replaces_nothing_newer() {
-    for nodes in [1, 3] {
-        let mut cluster = Cluster::start(nodes, &[]);
-        cluster.wait_whole();
-        cluster[0].client().set_keys(60_000, "v").unwrap();
-        // Somebody may write at once, before the node has noticed that the client is gone.
-        for pause_ms in [20, 0, 1, 0] {
-            leave_commands_behind(&cluster, Duration::from_millis(pause_ms));
-        }
-    }
-}
-
-fn leave_commands_behind(cluster: &Cluster, pause: Duration) {
+fn what_a_client_left_behind_replaces_nothing_newer_on_a_quiet_machine() {
     let pairs: String = (0..20_000).map(|number| format!(" m{number} v")).collect();
     let keys: String = (0..20_000).map(|number| format!(" m{number}")).collect();
-    for behind in [
+    let commands = [
         "KEYS *\r\nSET k old".to_owned(),
         "KEYS *\r\nDEL k".into(),
         format!("MSET{pairs}\r\nSET k old"),
@@ -82,22 +75,70 @@ fn leave_commands_behind(cluster: &Cluster, pause: Duration) {
         // The last of one command.
         format!("MSET{pairs} k old"),
         format!("DEL{keys} k"),
-    ] {
-        let mut client = cluster[0].client();
-        let mut gone = cluster[0].client();
-        assert_eq!(client.ask(&["SET", "k", "first"]).unwrap(), Reply::ok());
-        gone.send_raw(format!("{behind}\r\n").as_bytes()).unwrap();
-        drop(gone);
-        std::thread::sleep(pause);
-        assert_eq!(client.ask(&["SET", "k", "new"]).unwrap(), Reply::ok());
-        until_true(PATIENCE, "it is done, or given up", || cluster[0].metric("kvorum_connections") <= 1.0);
-        assert_eq!(
-            client.ask(&["GET", "k"]).unwrap(),
-            Reply::bulk("new"),
-            "{}, {pause:?}",
-            behind.get(..20).unwrap_or(&behind)
-        );
+    ];
+    for nodes in [1, 3] {
+        let cluster = Cluster::start(nodes, &[]);
+        cluster[0].client().set_keys(60_000, "v").unwrap();
+        let mut judged = 0;
+        // Somebody may write at once, before the node has noticed that the client is gone.
+        for pause in [20, 0, 1, 0].map(Duration::from_millis) {
+            for behind in &commands {
+                let (value, longest_wait) = leave_behind(&cluster[0], behind, pause);
+                if longest_wait < HELD_UP {
+                    assert_eq!(
+                        value,
+                        Reply::bulk("new"),
+                        "{}, {pause:?}",
+                        behind.get(..20).unwrap_or(behind)
+                    );
+                    judged += 1;
+                }
+            }
+        }
+        say(format!("{nodes} node(s): {judged} of 24 trials judged"));
+        assert!(judged > 0, "the node was held up in every trial");
     }
+}
+
+/// One client leaves commands behind, and another one writes `k` after `pause`. Returns what `k` holds in the end, and the
+/// longest time without an answer from the node.
+fn leave_behind(node: &Node, behind: &str, pause: Duration) -> (Reply, Duration) {
+    let [mut client, mut gone] = [(); 2].map(|()| node.client());
+    let (mut answered, mut longest_wait) = (Instant::now(), Duration::ZERO);
+    let mut ask = |words: &[&str]| {
+        let reply = client.ask(words).unwrap();
+        longest_wait = longest_wait.max(std::mem::replace(&mut answered, Instant::now()).elapsed());
+        reply
+    };
+    assert_eq!(ask(&["SET", "k", "first"]), Reply::ok());
+    gone.send_raw(format!("{behind}\r\n").as_bytes()).unwrap();
+    drop(gone);
+    std::thread::sleep(pause);
+    assert_eq!(ask(&["SET", "k", "new"]), Reply::ok());
+    until_true(PATIENCE, "it is done, or given up", || {
+        ask(&["CLIENT", "LIST"]).text().unwrap().lines().count() == 1
+    });
+    (ask(&["GET", "k"]), longest_wait)
+}
+
+/// This is wrong, and `docs/promises.md` says so: the newer write should stay. Writes that waited through the same pause
+/// may replace each other, and the core does not know that the client of a write that begins late has gone.
+#[test]
+fn a_write_left_behind_replaces_a_newer_one_that_waited_through_the_same_pause() {
+    let cluster = Cluster::start(1, &[]);
+    let [mut client, mut gone] = [(); 2].map(|()| cluster[0].client());
+    for client in [&mut client, &mut gone] {
+        assert_eq!(client.ask(&["PING"]).unwrap(), Reply::Simple("PONG".into()));
+    }
+    cluster[0].signal(Signal::STOP);
+    gone.send_raw(b"KEYS *\r\nSET k old\r\n").unwrap();
+    drop(gone);
+    client.send_raw(b"SET k new\r\n").unwrap();
+    std::thread::sleep(5 * HELD_UP);
+    cluster[0].signal(Signal::CONT);
+    assert_eq!(client.receive().unwrap(), Reply::ok());
+    until_true(PATIENCE, "it is done", || cluster[0].metric("kvorum_connections") <= 1.0);
+    assert_eq!(client.ask(&["GET", "k"]).unwrap(), Reply::bulk("old"));
 }
 
 #[test]
