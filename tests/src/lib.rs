@@ -16,6 +16,11 @@ pub mod wait;
 pub mod folders;
 pub mod network;
 
+/// `short` in `make test`, and `long` in `make test-long`: how often a test repeats a check, or with how much data.
+pub fn short_or_long<T>(short: T, long: T) -> T {
+    if std::env::var_os("KVORUM_TESTS").is_some_and(|run| run == "long") { long } else { short }
+}
+
 /// Prints a measured figure, also when the test that measured it passes.
 pub fn say(figure: impl std::fmt::Display) {
     use std::io::Write;

@@ -4,16 +4,15 @@ use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::load::{Load, Outcome, Plan};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::Reply;
-use kvorum_tests::say;
 use kvorum_tests::wait::until;
+use kvorum_tests::{say, short_or_long};
 use rustix::process::Signal;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Writes of a load in which something fails.
-const WRITES: u64 = 50_000;
-/// Far beyond the second that gaps and requests should stay below, because timings are not asserted.
+/// Far beyond the second that gaps and requests should stay below, and shorter than a stall: no request may wait for the
+/// node that has failed. The tests that check it need a quiet machine.
 const GAP_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, PartialEq)]
@@ -42,12 +41,13 @@ fn hinted_puts(through: &Node) -> i64 {
 
 /// One round: a load through all nodes but the victim, which fails and returns meanwhile.
 fn round(cluster: &mut Cluster, victim: usize, fault: Fault) -> Outcome {
+    let writes: u64 = short_or_long(15_000, 50_000);
     let has_fallbacks = cluster.nodes.len() > 3;
     let live = (victim + 1) % cluster.nodes.len();
     let name = cluster[victim].name.clone();
     let prefix = format!("{name}-fails");
     let load = Load::start(&Plan { prefix, ..Plan::through(&others(cluster, victim)) });
-    load.wait_acked(WRITES / 5);
+    load.wait_acked(writes / 5);
     match fault {
         Fault::Kill => cluster[victim].kill(),
         Fault::Stop => cluster[victim].signal(Signal::STOP),
@@ -67,7 +67,7 @@ fn round(cluster: &mut Cluster, victim: usize, fault: Fault) -> Outcome {
     }
     match fault {
         Fault::Kill => {
-            load.wait_acked(WRITES * 7 / 10);
+            load.wait_acked(writes * 7 / 10);
             cluster.spawn(victim);
         }
         Fault::Stop => {
@@ -76,7 +76,7 @@ fn round(cluster: &mut Cluster, victim: usize, fault: Fault) -> Outcome {
             cluster[victim].signal(Signal::CONT);
         }
     }
-    load.wait_acked(WRITES);
+    load.wait_acked(writes);
     let outcome = load.finish();
     let agreed = cluster.wait_agreed(PATIENCE);
     let what = if fault == Fault::Kill { "kill -9" } else { "SIGSTOP" };
@@ -97,33 +97,34 @@ fn round(cluster: &mut Cluster, victim: usize, fault: Fault) -> Outcome {
 
 fn rounds(count: usize, fault: Fault) {
     let mut cluster = Cluster::start(count, &[]);
-    let outcomes: Vec<Outcome> = (0..3).map(|victim| round(&mut cluster, victim, fault)).collect();
+    let outcomes: Vec<Outcome> =
+        (0..short_or_long(1, 3)).map(|victim| round(&mut cluster, victim, fault)).collect();
     let median = |of: fn(&Outcome) -> Duration| {
         let mut all: Vec<Duration> = outcomes.iter().map(of).collect();
         all.sort_unstable();
         all[all.len() / 2].as_millis()
     };
     let (gap, slowest) = (median(Outcome::longest_gap), median(Outcome::slowest));
-    say(format!("median of 3: longest gap {gap} ms, slowest request {slowest} ms"));
+    say(format!("median of {}: longest gap {gap} ms, slowest request {slowest} ms", outcomes.len()));
 }
 
 #[test]
-fn three_nodes_lose_nothing_whichever_is_killed() {
+fn three_nodes_lose_nothing_whichever_is_killed_on_a_quiet_machine() {
     rounds(3, Fault::Kill);
 }
 
 #[test]
-fn three_nodes_lose_nothing_whichever_stalls_for_four_seconds() {
+fn three_nodes_lose_nothing_whichever_stalls_for_four_seconds_on_a_quiet_machine() {
     rounds(3, Fault::Stop);
 }
 
 #[test]
-fn of_five_nodes_fallbacks_hold_hints_for_a_killed_one_and_hand_them_over() {
+fn of_five_nodes_fallbacks_hold_hints_for_a_killed_one_and_hand_them_over_on_a_quiet_machine() {
     rounds(5, Fault::Kill);
 }
 
 #[test]
-fn of_five_nodes_fallbacks_hold_hints_for_a_stalled_one_and_hand_them_over() {
+fn of_five_nodes_fallbacks_hold_hints_for_a_stalled_one_and_hand_them_over_on_a_quiet_machine() {
     rounds(5, Fault::Stop);
 }
 

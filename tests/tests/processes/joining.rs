@@ -75,8 +75,9 @@ fn a_fourth_node_takes_its_fair_share_under_load_and_nothing_is_lost() {
     outcome.assert_only_retryable();
 }
 
+/// Writes must not pause for three seconds, which only a wait for a timer would explain.
 #[test]
-fn a_cluster_takes_writes_while_it_grows_from_one_node_to_three() {
+fn a_cluster_takes_writes_while_it_grows_from_one_node_to_three_on_a_quiet_machine() {
     let mut cluster = Cluster::start(1, &[]);
     let load = Load::start(&Plan::through(&[cluster[0].listen]));
     load.wait_acked(1_000);

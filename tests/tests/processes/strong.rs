@@ -7,7 +7,7 @@ use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::{say, wait};
+use kvorum_tests::{say, short_or_long, wait};
 use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -163,7 +163,7 @@ fn kill_and_pause(cluster: &mut Cluster, victim: usize) {
 #[test]
 fn nothing_is_counted_twice_or_lost_while_nodes_die_and_stand_still() {
     assert_linearizable(Cluster::start(3, &REQUEST_TIME), |cluster| {
-        (0..3).for_each(|victim| kill_and_pause(cluster, victim));
+        (0..short_or_long(1, 3)).for_each(|victim| kill_and_pause(cluster, victim));
     });
 }
 
