@@ -6,9 +6,13 @@ cd "$(dirname "$0")/../.."
 as_root() {
   if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
 }
+apt_update() {
+  [ -n "${is_updated:-}" ] || as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq update
+  is_updated=1
+}
 apt() {
   echo "installing $* (apt)" >&2
-  as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq update
+  apt_update
   as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@" >/dev/null
 }
 has() { command -v "$1" >/dev/null 2>&1; }
@@ -45,7 +49,7 @@ for what in "$@"; do
       if [ ! -x .tools/promtool ]; then
         mkdir -p .tools
         if has promtool; then ln -sf "$(command -v promtool)" .tools/promtool; continue; fi
-        as_root apt-get -qq update
+        apt_update
         folder=$(mktemp -d)
         (cd "$folder" && { apt-get -qq download promtool 2>/dev/null || apt-get -qq download prometheus; } && dpkg-deb -x ./*.deb .)
         mv "$folder/usr/bin/promtool" .tools/
@@ -80,6 +84,11 @@ for what in "$@"; do
         .tools/venv/bin/pip -q install --disable-pip-version-check 'redis==8.1.0' \
           'Django==5.2.20' 'django-redis==7.0.0' 'limits==5.8.0' 'aiocache==0.12.3'
       fi
+      ;;
+    linters)
+      has shellcheck || apt shellcheck
+      [ -x .tools/venv/bin/mypy ] || .tools/venv/bin/pip -q install --disable-pip-version-check 'ruff==0.17.8' 'mypy==2.5.0'
+      npm_packages tests/lint
       ;;
     clients) npm_packages tests/clients ;;
     php) { has php && php -r 'exit((int) !extension_loaded("redis"));'; } || apt php-cli php-redis ;;
