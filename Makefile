@@ -1,131 +1,263 @@
-# Kvorum. `make demo` runs it, `make test` tests it; both install what a bare machine lacks.
+# Kvorum. `make demo` runs it and `make test` tests it; both install what a bare machine lacks.
 #
-# Given are only rustup with a stable toolchain, Node 20 and Python 3.
+# You need rustup with a stable toolchain, Node 20 and Python 3. Everything is built with the everyday profile (`dev` in
+# Cargo.toml), except by the targets whose description says "optimized".
 
 CARGO ?= cargo
-# For code that runs for seconds or not at all: optimizing it takes minutes.
-UNOPTIMIZED := --config profile.dev.opt-level=0
-BIN := target/release/kvorum
-SEEDS ?= 0..10000
-WITHIN ?= 500
-export KVORUM_BIN ?= $(CURDIR)/$(BIN)
+export CARGO
+MAKEFLAGS += --no-print-directory
+.DELETE_ON_ERROR:
+
+# Each runs a command line and prints its seconds. Side by side, BUILD shows the command's output only if it fails.
+STEP = @tests/tools/step.py $@
+BUILD = @tests/tools/step.py --quiet $@
+# Makes its targets at the same time. Cargo gets no job server: it would share the few slots with steps that only wait.
+SIDE_BY_SIDE = KVORUM_SIDE_BY_SIDE=1 $(MAKE) -s -j5
+NEED := tests/tools/need.sh
+# With the server among the packages, cargo picks the same features as for the binary, and compiles the core only once.
+NATIVE := --locked -p kvorum-server -p kvorum-tests -p kvorum-embed
+UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
 .PHONY: help
 help: ## What there is to make
-	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
+	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
 
-.PHONY: build
-build: ## The server, optimized
-	$(CARGO) build --release --locked -p kvorum-server
+# ---- The everyday commands
 
-.PHONY: demo
-demo: web build ## A 5-node cluster on this machine with 171,075 cities in it, and the page that shows it; Ctrl-C ends it
-	tests/tools/need.sh node redis-cli curl
+.PHONY: demo dev check test test-long
+demo: ## A 5-node cluster on this machine with 171,075 cities in it, and the page that shows it; Ctrl-C ends it
+	@echo "building the server and its page: about four minutes the first time"
+	@$(SIDE_BY_SIDE) server demo-tools
 	native-server/demo/demo.sh
+dev: ## The server with its page, into target/debug/kvorum, and both modules of the npm package
+	@$(SIDE_BY_SIDE) server store-module
 
-.PHONY: test
-test: ## Everything that must hold
-	tests/tools/need.sh rust wasm-target bare-metal-target redis-cli venv node clients php promtool faketime
-	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(MAKE) no-std
-	$(CARGO) test --workspace --locked --exclude kvorum-tests
-	$(CARGO) test -p kvorum-tests --profile quick --locked --test tidy
-	$(MAKE) web build soak-short sabotage-recorded wasm-test page-test
-	$(CARGO) test -p kvorum-tests --profile quick --locked --test '*' -- --test-threads 1
+CRATE ?= core
+check: fmt tidy unit-$(CRATE) ## Format, house rules, and the unit tests of CRATE: core, server or wasm. TEST=TEXT picks tests by name
 
-.PHONY: no-std
-no-std: ## The core builds without std, for WASM and for bare metal
-	$(CARGO) build $(UNOPTIMIZED) -p kvorum-core --locked --no-default-features --target wasm32-unknown-unknown
-	$(CARGO) build $(UNOPTIMIZED) -p kvorum-core --locked --no-default-features --target thumbv7em-none-eabihf
+test: ## Every kind of check, once
+	@tests/tools/step.py $@ '$(MAKE) test-steps'
+test-long: ## What only repeats a check: more seeds, browser matrices, kill loops, the optimized builds, the packed tarball
+	@tests/tools/step.py $@ '$(MAKE) test-long-steps'
 
-.PHONY: wasm wasm-test npm npm-check publish wasm-bench
-wasm: ## The module and its bindings, quickly, into wasm/npm/dist
-	tests/tools/need.sh wasm-target node npm-package
-	$(CARGO) run $(UNOPTIMIZED) --quiet --locked -p kvorum-xtask -- bindgen
-wasm-test: build wasm ## The package: its tests in Node, its types, the same digests in a page and a worker, stores in a browser
-	tests/tools/need.sh chromium
-	cd wasm/npm && npm run --silent test && npm run --silent test:types && npm run --silent test:browser && npm run --silent test:opfs && npm run --silent test:bundled
-.PHONY: web page-test page-bench screenshots
-web: wasm ## The page, into web/dist; a server that is built afterwards carries it
-	tests/tools/need.sh web
-	cd web && npm run --silent build
-page-test: web build ## The page: types, lint, units, and a real browser through all of it, simulated and live
-	tests/tools/need.sh chromium
-	cd web && npm run --silent check && npm run --silent lint && npm run --silent test && \
-		CHROMIUM="$$(command -v chromium)" npm run --silent test:e2e
-page-bench: web ## What a frame costs, how soon the first put is done: figures, not a test
-	tests/tools/need.sh chromium
-	cd web && CHROMIUM="$$(command -v chromium)" node test/e2e/bench.mjs
-screenshots: web build ## The pictures in docs/screenshots, anew
-	tests/tools/need.sh chromium
-	cd web && CHROMIUM="$$(command -v chromium)" node test/screenshots.mjs
-wasm-bench: build wasm ## Events a second in WebAssembly against native, and sizes
+# Process tests come last and on their own: they fill both cores, and some of them need a quiet machine.
+.PHONY: test-steps test-long-steps
+test-steps:
+	@$(SIDE_BY_SIDE) IN_ORDER=1 fmt tidy lint clippy no-std unit-core unit-server unit-wasm soak-short sabotage-recorded \
+		wasm-test page-test process-build
+	@$(MAKE) process-test
+test-long-steps:
+	@$(SIDE_BY_SIDE) FLAVOR=release optimized-server soak-long fuzz-short wasm-pack test-tools
+	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
+	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
+	@$(MAKE) npm-check miri
+
+# Only one cargo at a time can build in target/debug. This is their order in `make test`: first what others wait for.
+ifdef IN_ORDER
+server-library: | tidy
+unit-core: | server
+process-build: | unit-core
+unit-server: | process-build
+soak-short: | unit-server
+sabotage-recorded: | soak-short
+clippy: | sabotage-recorded
+no-std: | store-module rust-tools
+unit-wasm: | no-std
+fmt: | rust-tools
+endif
+
+# ---- Tools
+
+.PHONY: wasm-target rust-tools demo-tools test-tools lint-tools web-packages npm-packages wasm-pack
+wasm-target:
+	$(BUILD) '$(NEED) wasm-target'
+# Two runs of rustup must not overlap, nor two of apt.
+rust-tools: wasm-target
+	$(BUILD) '$(NEED) rust bare-metal-target'
+demo-tools:
+	$(BUILD) '$(NEED) node redis-cli curl'
+test-tools:
+	$(BUILD) '$(NEED) node chromium redis-cli ip php faketime promtool venv clients'
+lint-tools: test-tools
+	$(BUILD) '$(NEED) venv linters'
+web-packages:
+	$(BUILD) '$(NEED) node web'
+npm-packages:
+	$(BUILD) '$(NEED) node npm-package'
+wasm-pack:
+	$(BUILD) '$(NEED) wasm-pack'
+
+# ---- Building. Cargo, xtask and the rule for web/dist each do nothing if their inputs are unchanged.
+
+RELEASE_BIN := $(CURDIR)/target/release/kvorum
+# Which modules go into wasm/npm/dist, and so into the page: dev or release.
+FLAVOR ?= dev
+# xtask runs for seconds, and optimizing it takes minutes.
+BINDGEN = $(CARGO) run $(UNOPTIMIZED) --locked -p kvorum-xtask -- bindgen $(if $(filter dev,$(FLAVOR)),--dev)
+WASM_OPT = $(if $(filter release,$(FLAVOR)),npm-packages)
+
+.PHONY: build wasm web server-library server optimized-library optimized-server cluster-module store-module page
+build: ## The optimized server, into target/release/kvorum, with the page that was built last
+	$(STEP) '$(CARGO) build --release --locked -p kvorum-server'
+wasm: ## The optimized modules and their bindings, into wasm/npm/dist
+	@$(MAKE) FLAVOR=release store-module
+web: ## The optimized page, into web/dist; a server that is built afterwards carries it
+	@$(MAKE) FLAVOR=release page
+
+# The library does not contain the page, so the two are built side by side.
+server-library:
+	$(BUILD) '$(CARGO) build --locked -p kvorum-server --lib'
+server: server-library page
+	$(BUILD) '$(CARGO) build --locked -p kvorum-server'
+optimized-library:
+	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server --lib'
+optimized-server: optimized-library page store-module
+	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server'
+
+cluster-module: wasm-target $(WASM_OPT)
+	$(BUILD) '$(BINDGEN) kvorum.wasm'
+store-module: cluster-module
+	$(BUILD) '$(BINDGEN) store.wasm'
+wasm/npm/dist/kvorum.wasm: cluster-module ;
+
+# Folders are among them, so that a removed file counts too.
+PAGE_INPUTS := $(shell find web/src wasm/npm/lib) $(wildcard web/*.html web/*.js web/*.ts web/*.json)
+page: web/dist/index.html
+# The compiler cannot know that a page has appeared where there was none: native-server/embed says why.
+web/dist/index.html: wasm/npm/dist/kvorum.wasm $(PAGE_INPUTS) | web-packages
+	@tests/tools/step.py --quiet page 'touch native-server/src/main.rs && cd web && npm run --silent build'
+
+# ---- Checks of the source
+
+.PHONY: fmt tidy clippy lint no-std
+fmt:
+	$(STEP) '$(CARGO) fmt --all --check'
+tidy:
+	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-tidy'
+clippy: rust-tools
+	$(BUILD) '$(CARGO) clippy --workspace --all-targets --locked -- -D warnings'
+lint: lint-tools store-module npm-packages ## ruff, mypy, shellcheck, eslint and tsc on the files that are not exempt
+	$(STEP) tests/lint/run.sh
+# The modules show the same for WebAssembly.
+no-std: rust-tools ## The core compiles without std, for bare metal
+	$(BUILD) '$(CARGO) check --profile wasm-dev --locked -p kvorum-core --no-default-features --target thumbv7em-none-eabihf'
+
+# ---- Rust tests
+
+.PHONY: unit-core unit-server unit-wasm process-build process-test fuzz-short miri
+unit-core:
+	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
+unit-server:
+	$(STEP) '$(CARGO) test --quiet $(NATIVE) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+unit-wasm:
+	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
+
+SUITE ?= $(if $(TEST),processes,*)
+process-build: server
+	$(BUILD) '$(CARGO) build $(NATIVE) --test "*"'
+process-test: test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages) ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one
+	$(STEP) 'tests/tools/process_tests.py --suite "$(SUITE)" $(if $(RECORD),--record) $(TEST)'
+
+fuzz-short: ## Random bytes for every decoder, from a new seed
+	$(STEP) 'KVORUM_FUZZ=$(or $(KVORUM_FUZZ),10) KVORUM_FUZZ_SEED=$(or $(KVORUM_FUZZ_SEED),$(shell date +%s)) \
+		$(CARGO) test --quiet --locked -p kvorum-core --lib any_bytes'
+miri: ## The core's small tests under Miri, if there is a nightly toolchain
+	$(STEP) tests/tools/miri.sh
+
+# ---- The simulator
+
+SEEDS ?= 0..10000
+WITHIN ?= 500
+KINDS := --many-pages --late-trees --collecting --leaving --strong
+# The server is not among the packages: it refuses to build with named bugs.
+SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
+
+.PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-record
+soak-short: ## 50 seeds of the simulator, and 10 of each other kind
+	$(STEP) '$(call seeds,0..50,0..10)'
+soak-long: ## The next seeds: up to 300, and up to 100 of each other kind
+	$(STEP) '$(call seeds,50..300,10..100)'
+seeds = $(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(1) --twice 20 && \
+	for kind in $(KINDS); do target/debug/soak seeds $(2) $$kind || exit 1; done
+soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong or another kind
+	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
+
+sabotage: ## Every named bug is caught by its checker within WITHIN seeds
+	$(STEP) '$(SABOTAGE) sabotage --within $(WITHIN)'
+sabotage-recorded: ## Every named bug at its recorded seed, and 50 seeds without one
+	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt --more 50'
+sabotage-record: ## Finds a new seed for each named bug that its recorded seed has stopped showing
+	$(STEP) '$(SABOTAGE) record tests/data/sabotage.txt --within $(WITHIN)'
+
+# ---- The npm package and the page
+
+CHROMIUM = CHROMIUM="$$(command -v chromium)"
+# What the tests below compare with, or start as live nodes.
+SERVER = $(if $(filter dev,$(FLAVOR)),server,optimized-server)
+
+.PHONY: wasm-test wasm-test-node wasm-test-browser wasm-test-long page-test page-check page-test-browser page-test-long
+wasm-test: wasm-test-node wasm-test-browser ## The package: its tests in Node, its types, the same digests in a page, stores in a browser
+wasm-test-node: store-module npm-packages $(SERVER)
+	$(STEP) 'cd wasm/npm && npm run --silent test && npm run --silent test:types'
+wasm-test-browser: wasm-test-node test-tools
+	$(STEP) 'cd wasm/npm && npm run --silent test:browser'
+wasm-test-long: store-module npm-packages $(SERVER) test-tools
+	$(STEP) 'cd wasm/npm && npm run --silent test:long'
+
+page-test: page-check page-test-browser ## The page: types, lint, units, and a real browser, simulated and live
+page-check: page store-module
+	$(STEP) 'cd web && npm run --silent check && npm run --silent lint && npm run --silent test'
+page-test-browser: page-check $(SERVER) test-tools
+	$(STEP) 'cd web && $(CHROMIUM) npm run --silent test:e2e'
+page-test-long: page $(SERVER) test-tools
+	$(STEP) 'cd web && $(CHROMIUM) npm run --silent test:long'
+
+# ---- Measuring and publishing
+
+.PHONY: bench wasm-bench page-bench screenshots npm npm-check publish dist dist-check clean
+bench: build ## Figures of the optimized server against peers, short; ALL=1 for all peers; writes docs/bench.md
+	$(NEED) redis-server redis-cli etcd rocksdb
+	tests/peers/bench.sh
+wasm-bench: build wasm ## Events a second in the optimized module against native, and sizes
 	node wasm/npm/bench.mjs
+page-bench: web ## What a frame of the optimized page costs, how soon the first put is done: figures, not a test
+	$(NEED) chromium
+	cd web && $(CHROMIUM) node test/e2e/bench.mjs
+screenshots: web ## The pictures in docs/screenshots, from the optimized page
+	@$(MAKE) build
+	$(NEED) chromium
+	cd web && KVORUM_BIN="$(RELEASE_BIN)" $(CHROMIUM) node test/screenshots.mjs
 
 # As it is published: by wasm-pack, which must find the tools of our versions and download none. Each module has a folder of its
 # own, for wasm-pack optimizes every module that lies beside its output, and the second time makes it pack worse.
 NPM_OUT := target/npm
-npm: ## The package `kvorum` as it is published, a tarball in target/npm
-	tests/tools/need.sh wasm-target node npm-package wasm-pack
+npm: wasm-target npm-packages wasm-pack ## The optimized package `kvorum` as it is published, a tarball in target/npm
 	rm -rf wasm/npm/dist $(NPM_OUT) && mkdir -p wasm/npm/dist $(NPM_OUT)
-	for crate in wasm wasm/store; do \
+	$(STEP) 'for crate in wasm wasm/store; do \
 		PATH="$(CURDIR)/.tools/cargo/bin:$(CURDIR)/wasm/npm/node_modules/.bin:$$PATH" wasm-pack build $$crate --target web \
 			--profile wasm-release --mode no-install --no-pack --no-typescript --out-dir "$(CURDIR)/$(NPM_OUT)/$$crate" -- --locked || exit 1; \
 		mv $(NPM_OUT)/$$crate/kvorum_*.js wasm/npm/dist/ || exit 1; \
-	done
+	done'
 	mv $(NPM_OUT)/wasm/kvorum_wasm_bg.wasm wasm/npm/dist/kvorum.wasm
 	mv $(NPM_OUT)/wasm/store/kvorum_store_bg.wasm wasm/npm/dist/store.wasm
 	cd wasm/npm && npm pack --silent --pack-destination ../../$(NPM_OUT)
 npm-check: build npm ## That tarball in a fresh project: in Node, in a page and a worker; publint, attw, sizes
-	tests/tools/need.sh chromium
-	node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz
+	$(NEED) chromium
+	$(STEP) 'KVORUM_BIN="$(RELEASE_BIN)" node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz'
 publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-run uploads nothing
 	npm publish $(DRY_RUN) --access public $(NPM_OUT)/kvorum-*.tgz
 	$(CARGO) publish $(DRY_RUN) --locked -p kvorum-core
 
 # musl, because a static glibc still loads shared libraries to look up host names.
 STATIC := $(shell uname -m)-unknown-linux-musl
-.PHONY: dist dist-check
-dist: web ## A static Linux binary with the page, a tarball, a .deb and the context of an image, into target/packages
-	tests/tools/need.sh musl dpkg-deb
+dist: web ## An optimized static Linux binary with the page, a tarball, a .deb and the context of an image, into target/packages
+	$(NEED) musl dpkg-deb
 	CC_$(subst -,_,$(STATIC))=musl-gcc $(CARGO) build --profile dist --locked -p kvorum-server --target $(STATIC)
 	deploy/pack.sh target/$(STATIC)/dist/kvorum target/packages
 dist-check: dist ## That binary in an empty root folder, and the .deb under systemd in a throw-away Debian; needs root or sudo
-	tests/tools/need.sh curl redis-cli ip debian-root
+	$(NEED) curl redis-cli ip debian-root
 	tests/dist/empty-root.sh target/packages/kvorum
 	tests/dist/deb.sh target/packages/kvorum_*.deb
 
-.PHONY: soak-short soak
-soak-short: ## 300 seeds of the simulator, and 100 each with many pages, late trees, collection, and nodes that leave
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds 0..300 --twice 20
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds 0..100 --many-pages
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds 0..100 --late-trees
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds 0..100 --collecting
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds 0..100 --leaving
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds 0..100 --strong
-soak: ## Many seeds: SEEDS=A..B (default 0..10000)
-	$(CARGO) run --profile quick --locked -p kvorum-tests --bin soak -- seeds $(SEEDS)
-
-# A bug that could be switched on must never share a target folder with what is shipped: cargo would unify the feature.
-SABOTAGE := $(CARGO) run --profile quick --locked -p kvorum-tests --features sabotage --target-dir target-sabotage --bin soak --
-.PHONY: sabotage sabotage-recorded
-sabotage: ## Every named bug is caught by its checker within WITHIN seeds
-	$(SABOTAGE) sabotage --within $(WITHIN)
-sabotage-recorded: ## Every named bug at its recorded seed, and 50 seeds without one
-	$(SABOTAGE) recorded tests/data/sabotage.txt --more 50
-
-.PHONY: bench
-bench: build ## Figures against peers, short; ALL=1 for all peers; writes docs/bench.md
-	tests/tools/need.sh redis-server redis-cli etcd rocksdb
-	tests/peers/bench.sh
-
-.PHONY: fuzz-short miri
-fuzz-short: ## A short fuzz of every decoder (nightly)
-	tests/tools/nightly.sh fuzz
-miri: ## The core's small tests under Miri (nightly)
-	tests/tools/nightly.sh miri
-
-.PHONY: clean
 clean: ## Forget what was built and what the demo left
 	rm -rf target target-* .kvorum-demo .tools web/dist wasm/npm/dist

@@ -2,7 +2,7 @@
 # Five nodes on loopback, 171,075 cities in them, and lines to try. With three, everybody would own everything. Ctrl-C ends it; what it left is used again.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-bin=${KVORUM_BIN:-target/release/kvorum}
+bin=${KVORUM_BIN:-target/debug/kvorum}
 home=.kvorum-demo
 # A node that was killed starts again after so many seconds.
 away=15
