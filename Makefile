@@ -52,7 +52,8 @@ test-long-steps:
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
 	@$(MAKE) npm-check miri
 
-# Only one cargo at a time can build in target/debug. This is their order in `make test`: first what others wait for.
+# The order in `make test`. Only one cargo at a time can build in target/debug, so those steps form a chain, with the
+# server first. A compiler often uses one core only, so the other steps are spread along that chain.
 ifdef IN_ORDER
 server-library: | tidy
 unit-core: | server
@@ -60,9 +61,11 @@ process-build: | unit-core
 unit-server: | process-build
 soak-short: | unit-server
 sabotage-recorded: | soak-short
-clippy: | sabotage-recorded
-no-std: | store-module rust-tools
+clippy: | soak-short
+no-std: | store-module unit-core
 unit-wasm: | no-std
+page-check: | server
+page-test-browser: | process-build
 fmt: | rust-tools
 endif
 
