@@ -47,10 +47,10 @@ test-steps:
 		wasm-test page-test process-build
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release optimized-server soak-long fuzz-short wasm-pack test-tools
-	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
+	@$(SIDE_BY_SIDE) FLAVOR=release optimized-server tarball soak-long fuzz-short test-tools
+	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release tarball-test wasm-test-long page-test-long
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
-	@$(MAKE) npm-check miri
+	@$(MAKE) miri
 
 # The order in `make test`. Only one cargo at a time can build in target/debug, so those steps form a chain, with the
 # server first. A compiler often uses one core only, so the other steps are spread along that chain.
@@ -177,11 +177,10 @@ SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --
 
 .PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-record
 soak-short: ## 50 seeds of the simulator, and 10 of each other kind
-	$(STEP) '$(call seeds,0..50,0..10)'
-soak-long: ## The next seeds: up to 300, and up to 100 of each other kind
-	$(STEP) '$(call seeds,50..300,10..100)'
-seeds = $(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(1) --twice 20 && \
-	for kind in $(KINDS); do target/debug/soak seeds $(2) $$kind || exit 1; done
+	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && $(call seeds,target/debug/soak,0..50,0..10)'
+soak-long: optimized-library ## The next seeds, optimized: up to 300, and up to 100 of each other kind
+	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,50..300,10..100)'
+seeds = $(1) seeds $(2) --twice 20 && for kind in $(KINDS); do $(1) seeds $(3) $$kind || exit 1; done
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong or another kind
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
 
@@ -217,7 +216,7 @@ page-test-long: page $(SERVER) test-tools
 
 # ---- Measuring and publishing
 
-.PHONY: bench wasm-bench page-bench screenshots npm npm-check publish dist dist-check clean
+.PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check clean
 bench: build ## Figures of the optimized server against peers, short; ALL=1 for all peers; writes docs/bench.md
 	$(NEED) redis-server redis-cli etcd rocksdb
 	tests/peers/bench.sh
@@ -234,19 +233,25 @@ screenshots: web ## The pictures in docs/screenshots, from the optimized page
 # As it is published: by wasm-pack, which must find the tools of our versions and download none. Each module has a folder of its
 # own, for wasm-pack optimizes every module that lies beside its output, and the second time makes it pack worse.
 NPM_OUT := target/npm
-npm: wasm-target npm-packages wasm-pack ## The optimized package `kvorum` as it is published, a tarball in target/npm
-	rm -rf wasm/npm/dist $(NPM_OUT) && mkdir -p wasm/npm/dist $(NPM_OUT)
-	$(STEP) 'for crate in wasm wasm/store; do \
+# It is packed from a copy, so that tests can use wasm/npm/dist meanwhile.
+tarball: wasm-target npm-packages wasm-pack
+	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/package/dist
+	$(BUILD) 'for crate in wasm wasm/store; do \
 		PATH="$(CURDIR)/.tools/cargo/bin:$(CURDIR)/wasm/npm/node_modules/.bin:$$PATH" wasm-pack build $$crate --target web \
 			--profile wasm-release --mode no-install --no-pack --no-typescript --out-dir "$(CURDIR)/$(NPM_OUT)/$$crate" -- --locked || exit 1; \
-		mv $(NPM_OUT)/$$crate/kvorum_*.js wasm/npm/dist/ || exit 1; \
+		mv $(NPM_OUT)/$$crate/kvorum_*.js $(NPM_OUT)/package/dist/ || exit 1; \
 	done'
-	mv $(NPM_OUT)/wasm/kvorum_wasm_bg.wasm wasm/npm/dist/kvorum.wasm
-	mv $(NPM_OUT)/wasm/store/kvorum_store_bg.wasm wasm/npm/dist/store.wasm
-	cd wasm/npm && npm pack --silent --pack-destination ../../$(NPM_OUT)
+	@mv $(NPM_OUT)/wasm/kvorum_wasm_bg.wasm $(NPM_OUT)/package/dist/kvorum.wasm
+	@mv $(NPM_OUT)/wasm/store/kvorum_store_bg.wasm $(NPM_OUT)/package/dist/store.wasm
+	@cp -R $(filter-out %/dist %/node_modules,$(wildcard wasm/npm/*)) $(NPM_OUT)/package/
+	@cd $(NPM_OUT)/package && npm pack --silent --pack-destination ..
+tarball-test:
+	$(STEP) 'KVORUM_BIN="$(RELEASE_BIN)" node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz'
+npm: tarball ## The optimized package `kvorum` as it is published, a tarball in target/npm
+	rm -rf wasm/npm/dist && cp -R $(NPM_OUT)/package/dist wasm/npm/
 npm-check: build npm ## That tarball in a fresh project: in Node, in a page and a worker; publint, attw, sizes
 	$(NEED) chromium
-	$(STEP) 'KVORUM_BIN="$(RELEASE_BIN)" node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz'
+	@$(MAKE) tarball-test
 publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-run uploads nothing
 	npm publish $(DRY_RUN) --access public $(NPM_OUT)/kvorum-*.tgz
 	$(CARGO) publish $(DRY_RUN) --locked -p kvorum-core
