@@ -17,6 +17,7 @@ pub use rule::{KeyUse, Rule, Secret, as_word};
 pub use user::User;
 pub use users::{Change, Users};
 
+use crate::unusable::Unusable;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
@@ -129,12 +130,12 @@ impl fmt::Debug for Access {
 
 impl Access {
     /// Reads the password file, if there is one. An unlocked node ignores the cluster's rules for `default`.
-    pub fn read(file: Option<&Path>, is_unlocked: bool) -> Result<Access, String> {
+    pub fn read(file: Option<&Path>, is_unlocked: bool) -> Result<Access, Unusable> {
         let access = Access(Arc::new(Parts { file: file.map(Into::into), is_unlocked, ..Parts::default() }));
         access.renew().map(|()| access)
     }
     /// Reads the file again. Clients that are logged in stay so.
-    pub fn renew(&self) -> Result<(), String> {
+    pub fn renew(&self) -> Result<(), Unusable> {
         let password = self.0.file.as_deref().map(read_password).transpose()?;
         self.0.state.write().unwrap_or_else(PoisonError::into_inner).password = password;
         Ok(())

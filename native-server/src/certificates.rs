@@ -5,10 +5,11 @@
 //! and it has to bear [`NODE_NAME`]: whoever has another certificate of the authority is no node.
 
 use crate::stream::Tls;
+use crate::unusable::Unusable;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::client::verify_server_name;
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -60,13 +61,13 @@ struct Parts {
 
 impl Certificates {
     /// Reads a folder; without one nothing is encrypted.
-    pub fn read(folder: Option<&Path>, checks_clients: bool) -> Result<Certificates, String> {
+    pub fn read(folder: Option<&Path>, checks_clients: bool) -> Result<Certificates, Unusable> {
         let Some(path) = folder else { return Ok(Certificates::default()) };
         let parts = RwLock::new(Arc::new(Parts::read(path)?));
         Ok(Certificates(Some(Arc::new(Folder { path: path.into(), checks_clients, parts }))))
     }
     /// Reads the folder again, for connections that are made from now on.
-    pub fn renew(&self) -> Result<(), String> {
+    pub fn renew(&self) -> Result<(), Unusable> {
         let Some(folder) = &self.0 else { return Ok(()) };
         let parts = Arc::new(Parts::read(&folder.path)?);
         *folder.parts.write().unwrap_or_else(PoisonError::into_inner) = parts;
@@ -127,13 +128,21 @@ pub fn provider() -> Arc<CryptoProvider> {
 }
 
 impl Parts {
-    fn read(folder: &Path) -> Result<Parts, String> {
+    fn read(folder: &Path) -> Result<Parts, Unusable> {
         let failed =
             |file: &str, why: &dyn Display| format!("--certs {}: {why}", folder.join(file).display());
-        let certificates = |file: &str| {
+        let unread = |file: &str, why: pem::Error| match &why {
+            pem::Error::Io(error) => Unusable::of_file(failed(file, &why), error),
+            _ => failed(file, &why).into(),
+        };
+        let certificates = |file: &str| -> Result<_, Unusable> {
             let read = CertificateDer::pem_file_iter(folder.join(file)).and_then(Iterator::collect);
-            let read: Vec<CertificateDer<'static>> = read.map_err(|why| failed(file, &why))?;
-            if read.is_empty() { Err(failed(file, &"there is no certificate in it")) } else { Ok(read) }
+            let read: Vec<CertificateDer<'static>> = read.map_err(|why| unread(file, why))?;
+            if read.is_empty() {
+                Err(failed(file, &"there is no certificate in it").into())
+            } else {
+                Ok(read)
+            }
         };
         let mut roots = RootCertStore::empty();
         for certificate in certificates(CA_FILE)? {
@@ -141,14 +150,21 @@ impl Parts {
         }
         let (roots, chain) = (Arc::new(roots), certificates(NODE_FILE)?);
         let key = PrivateKeyDer::from_pem_file(folder.join(NODE_KEY_FILE));
-        let key = key.map_err(|why| failed(NODE_KEY_FILE, &why))?;
+        let key = key.map_err(|why| unread(NODE_KEY_FILE, why))?;
         let provider = provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
         let verifier = NodesOnly(verifier.map_err(|why| failed(CA_FILE, &why))?);
         // What the others would refuse is better refused here and now.
         verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()).map_err(|why| match why {
-            Error::InvalidCertificate(why) => failed(NODE_FILE, &format!("no node would take it: {why}")),
-            other => failed(NODE_FILE, &other),
+            Error::InvalidCertificate(why) => Unusable {
+                message: failed(NODE_FILE, &format!("no node would take it: {why}")),
+                // The clock may be wrong, or a renewal under way.
+                may_pass: matches!(
+                    why,
+                    CertificateError::NotValidYetContext { .. } | CertificateError::ExpiredContext { .. }
+                ),
+            },
+            other => failed(NODE_FILE, &other).into(),
         })?;
         // rustls tells the end of a certificate only when it refuses it for that.
         let never = UnixTime::since_unix_epoch(Duration::MAX);

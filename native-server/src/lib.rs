@@ -22,6 +22,7 @@ pub mod engine;
 pub mod access;
 pub mod certificates;
 pub mod tuning;
+pub mod unusable;
 
 pub mod clock;
 pub mod disk;

@@ -4,6 +4,7 @@
 //! A node pays for the slow hash until the right password has come once, and compares digests from then on.
 
 use crate::hex::{from_hex, to_hex};
+use crate::unusable::Unusable;
 use ring::{digest, pbkdf2};
 use std::fmt;
 use std::num::NonZeroU32;
@@ -128,14 +129,14 @@ pub fn random<const BYTES: usize>() -> Result<[u8; BYTES], String> {
 }
 
 /// The first line of the file, which has no other.
-pub fn read_password(file: &Path) -> Result<Vec<u8>, String> {
+pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     use std::io::Read;
     let failed = |why: &dyn fmt::Display| format!("--password-file {}: {why}", file.display());
     let mut bytes = Vec::new();
-    let opened = std::fs::File::open(file).map_err(|error| failed(&error))?;
+    let opened = std::fs::File::open(file).map_err(|error| Unusable::of_file(failed(&error), &error))?;
     opened.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| failed(&error))?;
     if bytes.len() as u64 > BYTES_MAX {
-        return Err(failed(&format!("a password has at most {BYTES_MAX} bytes")));
+        return Err(failed(&format!("a password has at most {BYTES_MAX} bytes")).into());
     }
     // Editors on Windows put a byte-order mark first.
     if bytes.starts_with(b"\xef\xbb\xbf") {
@@ -145,7 +146,7 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, String> {
         bytes.pop_if(|last| *last == end);
     }
     if bytes.is_empty() || bytes.contains(&b'\n') {
-        return Err(failed(&"it holds the password on one line, and nothing else"));
+        return Err(failed(&"it holds the password on one line, and nothing else").into());
     }
     Ok(bytes)
 }

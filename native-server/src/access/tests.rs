@@ -6,7 +6,7 @@ fn access(text: &[u8]) -> Result<Access, String> {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("password");
     std::fs::write(&file, text).unwrap();
-    Access::read(Some(&file), false)
+    Ok(Access::read(Some(&file), false)?)
 }
 
 fn set(users: &mut Users, id: u64, name: &str, rules: &str) -> Result<usize, String> {
@@ -38,7 +38,7 @@ fn a_password_is_the_one_line_of_its_file() {
     }
     assert!(
         Access::read(Some(Path::new("/nowhere")), false)
-            .is_err_and(|why| why.contains("--password-file /nowhere"))
+            .is_err_and(|why| why.message.contains("--password-file /nowhere"))
     );
     assert_eq!(format!("{:?}", access(b"s3cret").unwrap()), "by password");
 }

@@ -298,11 +298,12 @@ mod tests {
         // Its own authority does not know it.
         std::fs::copy(theirs.join(CA_FILE), out.join(CA_FILE)).unwrap();
         assert!(
-            Certificates::read(Some(&out), false).is_err_and(|why| why.contains("no node would take it"))
+            Certificates::read(Some(&out), false)
+                .is_err_and(|why| why.message.contains("no node would take it"))
         );
         // A key of another certificate.
         std::fs::copy(ours.join(CA_FILE), out.join(CA_FILE)).unwrap();
         std::fs::copy(ours.join(CA_KEY_FILE), out.join(NODE_KEY_FILE)).unwrap();
-        assert!(Certificates::read(Some(&out), false).is_err_and(|why| why.contains(NODE_KEY_FILE)));
+        assert!(Certificates::read(Some(&out), false).is_err_and(|why| why.message.contains(NODE_KEY_FILE)));
     }
 }

@@ -37,7 +37,7 @@ pub fn run(command: &ConfigCommand) -> u8 {
     let settings = match Settings::gather(&server, flags, |name| std::env::var_os(name)) {
         Ok(settings) => settings,
         Err(why) => {
-            complain(why);
+            complain(why.message);
             return MISTAKE;
         }
     };

@@ -162,7 +162,7 @@ impl std::fmt::Debug for Password {
 }
 
 fn password(file: &str) -> Result<Password, String> {
-    read_password(Path::new(file)).map(Password)
+    Ok(Password(read_password(Path::new(file))?))
 }
 
 /// Where keys are.
@@ -232,8 +232,8 @@ fn parse() -> Result<Cli, u8> {
     let typed = line.split_off(2);
     let settings = Settings::gather(&config::server_command(), &typed, |name| std::env::var_os(name))
         .map_err(|why| {
-            complain(why);
-            MISTAKE
+            complain(&why.message);
+            why.status()
         })?;
     line.extend(settings.flags.iter().cloned());
     Cli::try_parse_from(line).map_err(|error| config::refuse(&error, &settings))

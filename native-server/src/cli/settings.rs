@@ -3,6 +3,7 @@
 //! What the environment and the file say is put behind the flags, as if it had been typed there. So one parser checks all of
 //! it, and every flag is a setting without being named here.
 
+use crate::unusable::Unusable;
 use clap::{Arg, ArgAction, Command};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -65,7 +66,7 @@ impl Settings {
         server: &Command,
         typed: &[OsString],
         variable: impl Fn(&str) -> Option<OsString>,
-    ) -> Result<Settings, String> {
+    ) -> Result<Settings, Unusable> {
         let mut settings = Settings { flags: typed.to_vec(), origins: BTreeMap::new() };
         for name in typed.iter().filter_map(|word| flag_name(word)) {
             settings.origins.insert(name.into(), Origin::Flag);
@@ -85,7 +86,8 @@ impl Settings {
                 return Err(format!(
                     "{}: `{name}` is no setting; `kvorum config show` lists them",
                     path.display()
-                ));
+                )
+                .into());
             };
             let said =
                 said_by_file(found.1, value).map_err(|why| format!("{}: `{name}`: {why}", path.display()))?;
@@ -180,13 +182,14 @@ fn said_by_file(arg: &Arg, value: Value) -> Result<Vec<OsString>, String> {
     }
 }
 
-fn read(path: &Path) -> Result<Table, String> {
-    let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+fn read(path: &Path) -> Result<Table, Unusable> {
+    let text = std::fs::read_to_string(path)
+        .map_err(|error| Unusable::of_file(format!("{}: {error}", path.display()), &error))?;
     // The parser's own text quotes the line, which may hold a password.
     text.parse().map_err(|error: toml::de::Error| {
         let before = text.bytes().take(error.span().map_or(0, |span| span.start));
         let line = 1 + before.filter(|byte| *byte == b'\n').count();
-        format!("{}: TOML parse error at line {line}: {}", path.display(), error.message())
+        format!("{}: TOML parse error at line {line}: {}", path.display(), error.message()).into()
     })
 }
 
@@ -227,7 +230,7 @@ mod tests {
         };
         let server = Line::command();
         let settings = Settings::gather(&server, &typed, variable)
-            .map_err(|why| why.replace(&path.display().to_string(), "FILE"))?;
+            .map_err(|why| why.message.replace(&path.display().to_string(), "FILE"))?;
         let added =
             settings.flags[typed.len()..].iter().map(|flag| flag.to_str().unwrap().to_owned()).collect();
         Ok((added, settings))

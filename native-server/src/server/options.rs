@@ -5,6 +5,7 @@ use super::advertise::Advertise;
 use crate::access::Access;
 use crate::certificates::Certificates;
 use crate::tuning::Tunables;
+use crate::unusable::Unusable;
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, Start};
@@ -201,11 +202,13 @@ pub fn bytes_of(text: &str) -> Result<u64, String> {
 }
 
 /// The address of a flag, looked up.
-fn address_of(flag: &str, text: &str) -> Result<SocketAddr, String> {
-    let found = text.to_socket_addrs().map_err(|error| {
-        format!("--{flag} {text}: {error}; give it as HOST:PORT, for example 127.0.0.1:7379")
+fn address_of(flag: &str, text: &str) -> Result<SocketAddr, Unusable> {
+    let mut found = text.to_socket_addrs().map_err(|error| Unusable {
+        message: format!("--{flag} {text}: {error}; give it as HOST:PORT, for example 127.0.0.1:7379"),
+        may_pass: error.kind() != std::io::ErrorKind::InvalidInput,
     })?;
-    found.into_iter().next().ok_or_else(|| format!("--{flag} {text}: no address has that name"))
+    let message = format!("--{flag} {text}: no address has that name");
+    found.next().ok_or(Unusable { message, may_pass: true })
 }
 
 /// The addresses to listen on.
@@ -234,7 +237,7 @@ impl ServerOptions {
     }
     /// Finds what would make a start fail, without opening a port or the data folder.
     pub fn check_ahead(&self) -> Result<(), String> {
-        let addresses = self.check()?;
+        let addresses = self.check(self.addresses()?)?;
         self.check_seed(addresses)?;
         let Addresses { listen, plain, admin, peer } = addresses;
         let mut seen = std::collections::BTreeSet::new();
@@ -248,21 +251,24 @@ impl ServerOptions {
         if self.data.try_exists().is_ok_and(|exists| !exists) && self.start(0).is_none() {
             return Err("a new data folder needs --bootstrap or --join".into());
         }
-        self.secrets().map(drop)
+        Ok(self.secrets().map(drop)?)
     }
     /// Reads the password and the certificates.
-    pub fn secrets(&self) -> Result<(Access, Certificates), String> {
+    pub fn secrets(&self) -> Result<(Access, Certificates), Unusable> {
         let access = Access::read(self.password_file.as_deref(), self.unlock_default_user)?;
         Ok((access, Certificates::read(self.certs.as_deref(), self.require_client_certs)?))
     }
-    /// What does not fit, in one sentence with what to do.
-    pub fn check(&self) -> Result<Addresses, String> {
-        let addresses = Addresses {
+    /// Looks up the addresses to listen on.
+    pub fn addresses(&self) -> Result<Addresses, Unusable> {
+        Ok(Addresses {
             listen: address_of("listen", &self.listen)?,
             plain: self.listen_plain.as_ref().map(|plain| address_of("listen-plain", plain)).transpose()?,
             admin: address_of("admin", &self.admin)?,
             peer: address_of("peer", &self.peer)?,
-        };
+        })
+    }
+    /// What does not fit, in one sentence with what to do.
+    pub fn check(&self, addresses: Addresses) -> Result<Addresses, String> {
         let (by_password, by_certificate) =
             (("--password-file", self.password_file.is_some()), ("--certs", self.certs.is_some()));
         let ports = [
@@ -396,7 +402,7 @@ mod tests {
     fn a_node_cannot_join_itself() {
         let check = |flags: &[&str]| {
             let options = options(&[flags, &["--insecure-without-auth"]].concat());
-            options.check().and_then(|addresses| options.check_seed(addresses))
+            options.check(options.addresses()?).and_then(|addresses| options.check_seed(addresses))
         };
         for flags in [
             &["--join", "127.0.0.1:7381"][..],
@@ -417,7 +423,10 @@ mod tests {
 
     #[test]
     fn a_port_for_others_is_guarded_or_said_to_be_open() {
-        let check = |flags: &[&str]| options(&[flags, &["--join", "h:1"]].concat()).check();
+        let check = |flags: &[&str]| {
+            let options = options(&[flags, &["--join", "h:1"]].concat());
+            options.check(options.addresses()?)
+        };
         let (password, certs) = (&["--password-file", "p"][..], &["--certs", "c"][..]);
         let plain = [certs, &["--listen-plain", "0.0.0.0:7378"]].concat();
         for (flags, guard) in [

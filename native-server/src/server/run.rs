@@ -22,6 +22,7 @@ use crate::reactor::{
     ShardCell, ShardDriver, ShardMail, Shared, Stage, WAKER,
 };
 use crate::tuning::Tuning;
+use crate::unusable::Unusable;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard};
@@ -71,6 +72,12 @@ impl From<String> for Failure {
     }
 }
 
+impl From<Unusable> for Failure {
+    fn from(unusable: Unusable) -> Failure {
+        Failure { status: unusable.status(), message: unusable.message }
+    }
+}
+
 pub(super) fn random() -> Result<u64, String> {
     getrandom::u64().map_err(|error| format!("the system gives no random numbers: {error}"))
 }
@@ -80,9 +87,8 @@ pub type Reread = fn() -> Result<Box<ServerOptions>, String>;
 
 /// Runs a node until it is told to stop.
 pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
-    let mistake = |message| Failure { message, status: 2 };
-    let addresses = options.check().map_err(mistake)?;
-    let (access, certificates) = options.secrets().map_err(mistake)?;
+    let addresses = options.check(options.addresses()?).map_err(Unusable::from)?;
+    let (access, certificates) = options.secrets()?;
     if options.unlock_default_user {
         tracing::warn!(
             "--unlock-default-user: `default` may do everything on this node; start without the flag when you are done"
@@ -553,10 +559,11 @@ fn watch_signals(
                     reread().map(|options| shared.settings.tuning.set(options.tunables()))
                 });
                 // One broken file does not hold the others back.
-                let failures: Vec<_> = [access.renew(), certificates.renew(), tune]
-                    .into_iter()
-                    .filter_map(Result::err)
-                    .collect();
+                let failures: Vec<_> =
+                    [access.renew().map_err(String::from), certificates.renew().map_err(String::from), tune]
+                        .into_iter()
+                        .filter_map(Result::err)
+                        .collect();
                 failures.iter().for_each(|why| {
                     tracing::error!("{why}; for this part what was read before stays in force, and the others were read again")
                 });

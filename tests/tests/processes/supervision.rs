@@ -93,3 +93,39 @@ fn the_files_in_deploy_name_only_settings_that_exist() {
         }
     }
 }
+
+/// The unit of the package does not start a node again after status 2.
+#[test]
+fn only_what_no_restart_repairs_ends_with_status_2() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let (ca, early, late, broken) = (path("ca"), path("early"), path("late"), path("broken"));
+    run(binary(), &["cert", "ca", "--certs", &ca]);
+    for (made, out) in [("+2d", &early), ("-2d", &late), ("+0d", &broken)] {
+        let command = ["cert", "node", "localhost", "--days", "1", "--certs", &ca, "--out", out];
+        run("faketime", &[&["-f", made, binary().to_str().unwrap()], &command[..]].concat());
+    }
+    let (missing, nonsense) = (path("not-mounted"), path("broken/node.key"));
+    std::fs::write(&nonsense, "two\nlines").unwrap();
+    let node = Node::new(folder.path(), "n1", &["--bootstrap"]);
+    for (flag, value, status) in [
+        ("--config", &missing, 1),
+        ("--password-file", &missing, 1),
+        ("--certs", &missing, 1),
+        ("--certs", &early, 1),
+        ("--certs", &late, 1),
+        ("--config", &nonsense, 2),
+        ("--password-file", &nonsense, 2),
+        ("--certs", &broken, 2),
+    ] {
+        let output = node.refused(&[flag, value]);
+        assert_eq!(output.status.code(), Some(status), "{flag} {value}: {}", complaint(&output));
+        assert!(complaint(&output).contains(value) && !node.data.exists(), "{}", complaint(&output));
+    }
+    // The name is no valid one, so no resolver is asked for it.
+    for (listen, status) in [("not..resolved:7379", 1), ("no-port", 2)] {
+        let output =
+            kvorum(&["server", "--data", &path("n2"), "--name", "n2", "--bootstrap", "--listen", listen]);
+        assert_eq!(output.status.code(), Some(status), "{listen}: {}", complaint(&output));
+    }
+}
