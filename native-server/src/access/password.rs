@@ -1,15 +1,17 @@
 //! Passwords: the file that holds one, and the hashes that the cluster keeps.
 //!
 //! Redis' ACL rules give a password as text or as its SHA-256. So the cluster keeps a slow, salted hash of that SHA-256.
-//! A node pays for the slow hash until the right password has come once, and compares digests from then on.
+//! A node pays for the slow hash until the right password has come once, and compares digests from then on. Until
+//! then it pays once for each wrong password, so clients that repeat an old one do not hold up those with the right one.
 
 use crate::hex::{from_hex, to_hex};
 use crate::unusable::Unusable;
 use ring::{digest, pbkdf2};
+use std::collections::HashSet;
 use std::fmt;
 use std::num::NonZeroU32;
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{Mutex, Semaphore};
 
 /// Longest password file.
@@ -18,6 +20,9 @@ const BYTES_MAX: u64 = 4 << 10;
 const SCHEME: &str = "pbkdf2-sha256-200000";
 /// The first login of a user must end well within the one second that some clients wait.
 const ROUNDS: NonZeroU32 = NonZeroU32::new(200_000).expect("it is not 0");
+
+/// Most wrong passwords that one hash remembers. A fleet has only a few old ones.
+const WRONG_COUNT_MAX: usize = 256;
 
 /// The SHA-256 of a password.
 #[derive(Clone, Copy)]
@@ -48,12 +53,13 @@ impl fmt::Debug for Digest {
 }
 
 /// A password as the cluster keeps it. Its text is `SCHEME:salt:hash`.
-#[derive(Debug)]
 pub struct Hash {
     salt: [u8; 16],
     hash: Digest,
     /// The digest that matched, once one has.
     known: OnceLock<Digest>,
+    /// Digests that did not match, until one has.
+    wrong: std::sync::Mutex<HashSet<[u8; 32]>>,
     /// Checks of one hash take turns, so a flood of logins as one user delays other users by one check only.
     turn: Mutex<()>,
 }
@@ -62,7 +68,13 @@ impl Hash {
     /// Hashes with a new salt. Slow.
     pub fn new(digest: Digest) -> Result<Hash, String> {
         let salt = random()?;
-        Ok(Hash { salt, hash: derive(salt, digest), known: digest.into(), turn: Mutex::default() })
+        Ok(Hash {
+            salt,
+            hash: derive(salt, digest),
+            known: digest.into(),
+            wrong: Default::default(),
+            turn: Mutex::default(),
+        })
     }
     /// Reads its text.
     pub fn parse(text: &str) -> Option<Hash> {
@@ -71,31 +83,52 @@ impl Hash {
             salt: array(salt)?,
             hash: Digest::parse(hash)?,
             known: OnceLock::new(),
+            wrong: Default::default(),
             turn: Mutex::default(),
         })
     }
     /// Whether it is the hash of this digest, if that is known without the slow function.
     pub fn recall(&self, digest: Digest) -> Option<bool> {
-        self.known.get().map(|known| *known == digest)
+        match self.known.get() {
+            Some(known) => Some(*known == digest),
+            None => self.wrong().contains(&digest.0).then_some(false),
+        }
     }
     /// Whether it is the hash of this digest. May be slow.
     pub fn matches(&self, digest: Digest) -> bool {
         self.recall(digest).unwrap_or_else(|| self.note(digest, derive(self.salt, digest)))
     }
     /// The same on another thread. All logins together use one core at most.
-    pub async fn check(&self, digest: Digest) -> bool {
+    pub async fn check(self: &Arc<Hash>, digest: Digest) -> bool {
         static CORES: Semaphore = Semaphore::const_new(1);
         let _turn = self.turn.lock().await;
         if let Some(is_right) = self.recall(digest) {
             return is_right;
         }
-        let (core, salt) = (CORES.acquire().await, self.salt);
-        // The permit goes with the work, which runs on even if the client stops waiting.
-        let derived = tokio::task::spawn_blocking(move || (derive(salt, digest), core)).await;
-        derived.is_ok_and(|(derived, _)| self.note(digest, derived))
+        let (core, hash) = (CORES.acquire().await, self.clone());
+        // The work runs on if the client stops waiting, so it holds the permit and notes the result for the next login.
+        let checked = tokio::task::spawn_blocking(move || (hash.matches(digest), core)).await;
+        checked.is_ok_and(|(is_right, _)| is_right)
     }
     fn note(&self, digest: Digest, derived: Digest) -> bool {
-        derived == self.hash && *self.known.get_or_init(|| digest) == digest
+        let is_right = derived == self.hash && *self.known.get_or_init(|| digest) == digest;
+        let mut wrong = self.wrong();
+        if is_right || wrong.len() >= WRONG_COUNT_MAX {
+            *wrong = HashSet::new();
+        }
+        if !is_right {
+            wrong.insert(digest.0);
+        }
+        is_right
+    }
+    fn wrong(&self) -> MutexGuard<'_, HashSet<[u8; 32]>> {
+        self.wrong.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Hash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(hidden)")
     }
 }
 
@@ -155,4 +188,24 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
 fn is_same(one: &[u8], other: &[u8]) -> bool {
     let differ = one.iter().zip(other).fold(0, |differ, (a, b)| std::hint::black_box(differ | (a ^ b)));
     one.len() == other.len() && differ == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_password_costs_one_slow_hash_and_only_so_many_are_remembered() {
+        let (old, right) = (Digest::of(b"old"), Digest::of(b"right"));
+        let hash = Hash::parse(&Hash::new(right).unwrap().to_string()).unwrap();
+        assert_eq!(hash.recall(old), None);
+        assert!(!hash.matches(old));
+        assert_eq!((hash.recall(old), hash.recall(right)), (Some(false), None));
+        for number in 0..3 * WRONG_COUNT_MAX {
+            assert!(!hash.note(Digest::of(&number.to_le_bytes()), old));
+            assert!(hash.wrong().len() <= WRONG_COUNT_MAX);
+        }
+        assert!(hash.matches(right) && hash.wrong().is_empty());
+        assert_eq!((hash.recall(old), hash.recall(right)), (Some(false), Some(true)));
+    }
 }

@@ -245,3 +245,19 @@ fn the_admin_port_grants_what_the_same_commands_would() {
         }
     }
 }
+
+/// After a start, the node knows only the slow hash of the right password.
+#[test]
+fn clients_with_an_old_password_lock_nobody_out() {
+    let mut cluster = Cluster::start(1, FLAGS);
+    play(&mut cluster[0].client(), "ACL SETUSER app on >right ~* +@all");
+    cluster[0].kill();
+    cluster[0].spawn(&[]);
+    cluster[0].wait_ready();
+    let mut outdated: Vec<Client> = (0..500).map(|_| cluster[0].client()).collect();
+    outdated.iter_mut().for_each(|client| client.send_raw(b"AUTH app old\r\n").unwrap());
+    play(&mut cluster[0].client(), "AUTH app right");
+    for client in &mut outdated {
+        assert!(client.receive().unwrap().error().starts_with("WRONGPASS"));
+    }
+}
