@@ -6,6 +6,7 @@
 
 use crate::hex::{from_hex, to_hex};
 use crate::unusable::Unusable;
+use encoding_rs::{Encoding, UTF_8};
 use ring::{digest, pbkdf2};
 use std::collections::HashSet;
 use std::fmt;
@@ -171,9 +172,16 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     if bytes.len() as u64 > BYTES_MAX {
         return Err(failed(&format!("a password has at most {BYTES_MAX} bytes")).into());
     }
-    // Editors on Windows put a byte-order mark first.
-    if bytes.starts_with(b"\xef\xbb\xbf") {
-        bytes.drain(..3);
+    // Editors on Windows put a byte-order mark first. PowerShell writes UTF-16, and Notepad can.
+    if let Some((encoding, mark_bytes)) = Encoding::for_bom(&bytes) {
+        bytes.drain(..mark_bytes);
+        if encoding != UTF_8 {
+            let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes);
+            let text = text.ok_or_else(|| failed(&"it begins like UTF-16, but is none: save it as UTF-8"))?;
+            bytes = text.as_bytes().to_vec();
+        }
+    } else if is_ascii_in_utf16(&bytes) {
+        return Err(failed(&"it looks like UTF-16 without a byte-order mark: save it as UTF-8").into());
     }
     for end in [b'\n', b'\r'] {
         bytes.pop_if(|last| *last == end);
@@ -182,6 +190,13 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
         return Err(failed(&"it holds the password on one line, and nothing else").into());
     }
     Ok(bytes)
+}
+
+/// Whether exactly every second byte is zero. Other files with zeros may be passwords of random bytes.
+fn is_ascii_in_utf16(bytes: &[u8]) -> bool {
+    let has_zeros_at =
+        |place| bytes.iter().enumerate().all(|(index, byte)| (*byte == 0) == (index % 2 == place));
+    bytes.len() >= 4 && (has_zeros_at(0) || has_zeros_at(1))
 }
 
 /// Whether two texts are the same, in a time that does not tell where they differ.
@@ -193,6 +208,25 @@ fn is_same(one: &[u8], other: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_password_in_utf16_is_read_as_typed_or_refused_by_name() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            read_password(file.path())
+        };
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let utf16 = |text: &str| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+            for text in ["\u{feff}s3crét 암호", "\u{feff}s3crét 암호\r\n"] {
+                assert_eq!(read(&utf16(text)).unwrap(), "s3crét 암호".as_bytes());
+            }
+            for bytes in [utf16("s3cret"), utf16("s3cret\r\n"), utf16("\u{feff}s3cret")[..7].to_vec()] {
+                assert!(read(&bytes).unwrap_err().message.contains("UTF-16"), "{bytes:?}");
+            }
+        }
+        assert_eq!(read(b"\x9c\0\x01\xf7").unwrap(), b"\x9c\0\x01\xf7");
+    }
 
     #[test]
     fn a_wrong_password_costs_one_slow_hash_and_only_so_many_are_remembered() {
