@@ -83,13 +83,18 @@ fn check(server: &clap::Command, settings: &Settings) -> u8 {
         complain(why);
         return MISTAKE;
     }
-    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let unknown = unknown_variables(server, names);
-    if !unknown.is_empty() {
-        complain(format!("no settings, and ignored: {}", unknown.join(", ")));
+    if let Some(ignored) = ignored_variables(server) {
+        complain(ignored);
         return MISTAKE;
     }
     say(Ok("no mistake was found".into()), false)
+}
+
+/// Names the variables that look like settings and are none. Never their values: one may be a password.
+pub fn ignored_variables(server: &clap::Command) -> Option<String> {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let unknown = unknown_variables(server, names);
+    (!unknown.is_empty()).then(|| format!("no settings, and ignored: {}", plain(&unknown.join(", "))))
 }
 
 /// The settings of this running server, with its file as it is now.

@@ -259,6 +259,9 @@ fn server(options: &ServerOptions) -> u8 {
         log.flush();
         std::process::abort();
     }));
+    if let Some(ignored) = config::ignored_variables(&config::server_command()) {
+        tracing::warn!("{ignored}; `kvorum config show` lists the settings");
+    }
     let status = match serve(options, config::reread) {
         Ok(()) => DONE,
         Err(failure) => {

@@ -71,3 +71,16 @@ fn a_mistake_in_the_settings_is_found_before_a_node_meets_it() {
     let (status, said) = config(&whole, &[]);
     assert!(status == Some(2) && said.contains(path), "{said}");
 }
+
+#[test]
+fn a_variable_that_is_no_setting_is_named_without_its_value_and_the_node_starts() {
+    let mut cluster = Cluster::empty();
+    let node = cluster.add(&["--partitions", "64"]);
+    node.variables = vec![("KVORUM_PASSWORD", "s3cret".into()), ("KVORUM_SERVICE_HOST", "kvorum".into())];
+    node.spawn(&["--bootstrap"]);
+    node.wait_ready();
+    node.terminate();
+    let log = node.log();
+    assert!(log.lines().any(|line| line.contains("WARN") && line.contains("KVORUM_PASSWORD")), "{log}");
+    assert!(!log.contains("s3cret") && !log.contains("KVORUM_SERVICE_HOST"), "{log}");
+}
