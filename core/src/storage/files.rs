@@ -7,9 +7,9 @@ use core::{
     sync::atomic::{AtomicU64, Ordering},
 };
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, DirBuilder, File, OpenOptions},
     io,
-    os::unix::fs::FileExt,
+    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
@@ -54,11 +54,12 @@ impl Clone for FileStorage {
 }
 
 impl FileStorage {
-    /// The files of `directory`, which is made if it is not there.
+    /// The files of `directory`, which is made if it is not there. Only their owner may read new files and folders.
     pub fn open(directory: impl AsRef<Path>) -> Result<FileStorage, StorageError> {
         let directory = directory.as_ref().to_path_buf();
         let is_new = !directory.is_dir();
-        fs::create_dir_all(&directory).map_err(|error| failure(None, "open", &error))?;
+        let made = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
+        made.map_err(|error| failure(None, "open", &error))?;
         if let Some(parent) = directory.parent().filter(|_| is_new) {
             // Its name should survive a power cut as what is in it does. Some file systems cannot promise that.
             let _ = File::open(parent).and_then(|parent| parent.sync_all());
@@ -150,8 +151,9 @@ fn failure(file: Option<FileId>, call: &'static str, error: &io::Error) -> Stora
 
 impl Storage for FileStorage {
     fn create(&mut self, file: FileId) -> Result<(), StorageError> {
-        let made = self
-            .open_anyhow(|| OpenOptions::new().read(true).write(true).create_new(true).open(self.path(file)));
+        let made = self.open_anyhow(|| {
+            OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(self.path(file))
+        });
         made.map(drop).map_err(|error| failure(Some(file), "create", &error))
     }
 

@@ -7,7 +7,7 @@ use kvorum_core::lsm::{Db, Error as EngineError};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{DirBuilder, File, OpenOptions, create_dir_all, rename};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// The folder of a node.
@@ -146,6 +146,22 @@ impl DataDir {
         }
         Ok(())
     }
+    /// Closes the shards' folders to other accounts. Earlier versions left them open, and the data folder itself keeps its rights:
+    /// it may be a mount point.
+    pub fn make_private(&self) {
+        for folder in (0..self.shard_count).map(|index| self.shard(index)) {
+            let Ok(mode) = folder.metadata().map(|metadata| metadata.permissions().mode()) else { continue };
+            if mode & 0o077 != 0
+                && let Err(error) =
+                    std::fs::set_permissions(&folder, PermissionsExt::from_mode(mode & !0o077))
+            {
+                tracing::warn!(
+                    "other accounts may be able to read {}: {error}; run `chmod 700` on it",
+                    folder.display()
+                );
+            }
+        }
+    }
     /// Where it is.
     pub fn root(&self) -> &Path {
         &self.root
@@ -283,7 +299,6 @@ mod tests {
 
     #[test]
     fn only_its_owner_can_read_a_new_data_dir() {
-        use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("nodes/n1");
         DataDir::open(&root, 1, 7).unwrap();

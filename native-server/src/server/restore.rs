@@ -15,8 +15,7 @@ use kvorum_core::control::Control;
 use kvorum_core::data::Loader;
 use kvorum_core::lsm::{Error as EngineError, Options as EngineOptions};
 use kvorum_core::ring::partition_of_key;
-use std::fs::{self, DirBuilder, File};
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 /// The memtables of all shards together.
@@ -98,9 +97,7 @@ fn load(backup: &Backup, options: &RestoreOptions, bar: &ProgressBar) -> Result<
     let failed = |error: EngineError| format!("cannot write to {}: {error}", options.data.display());
     let mut loaders = Vec::new();
     for index in 0..data.shard_count {
-        let folder = data.shard(index);
-        DirBuilder::new().mode(0o700).create(&folder).map_err(io_failure("create", &folder))?;
-        let mut disk = Disk::open(folder).map_err(|error| failed(error.into()))?;
+        let mut disk = Disk::open(data.shard(index)).map_err(|error| failed(error.into()))?;
         disk.set_open_max(8);
         let memtable_bytes = MEMTABLE_BYTES / u32::from(data.shard_count);
         let engine = EngineOptions { memtable_bytes, hash_seed: random()?, ..EngineOptions::default() };

@@ -186,6 +186,7 @@ fn open_data(options: &ServerOptions) -> Result<DataDir, Failure> {
             data.shard_count
         );
     }
+    data.make_private();
     Ok(data)
 }
 

@@ -7,6 +7,7 @@ use kvorum_tests::say;
 use kvorum_tests::wait::{until, until_true};
 use rustix::process::Signal;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -275,5 +276,29 @@ fn clients_with_a_foreign_or_expired_certificate_are_refused_and_logged_once() {
         assert!(!pings(name) && !pings(name));
         until_true(PATIENCE, why, || node.log().contains(why));
         assert_eq!(node.log().matches(why).count(), 1);
+    }
+}
+
+#[test]
+fn other_accounts_cannot_read_the_data_also_in_a_folder_that_existed() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut node = Node::new(folder.path(), "n1", &["--partitions", "64", "--shards", "2"]);
+    let open = |path: &Path| fs::set_permissions(path, PermissionsExt::from_mode(0o755)).unwrap();
+    let of_others = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o077;
+    fs::create_dir(&node.data).unwrap();
+    open(&node.data);
+    let shards = ["shard-0", "shard-1"].map(|name| node.data.join(name));
+    for _ in 0..2 {
+        node.spawn(&["--bootstrap"]);
+        node.wait_ready();
+        node.terminate();
+        assert_eq!(of_others(&node.data), 0o055, "a mount point keeps its rights");
+        for shard in &shards {
+            let files: Vec<_> = fs::read_dir(shard).unwrap().map(|entry| entry.unwrap().path()).collect();
+            assert!(!files.is_empty() && files.iter().all(|file| of_others(file) == 0), "{files:?}");
+            assert_eq!(of_others(shard), 0);
+            // As the released versions left it.
+            open(shard);
+        }
     }
 }
