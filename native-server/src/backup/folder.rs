@@ -22,6 +22,17 @@ pub fn io_failure<'a>(verb: &'a str, path: &'a Path) -> impl Fn(io::Error) -> St
     move |error| format!("cannot {verb} {}: {error}", path.display())
 }
 
+/// A folder that a command is to write to. What looks like an address or like stdout is refused: it would become a local
+/// folder of that name, which in a container is gone with the container.
+pub fn local_folder(path: PathBuf) -> Result<PathBuf, String> {
+    let text = path.to_string_lossy();
+    let is_address = text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/'));
+    if is_address || text == "-" {
+        return Err("only a local folder can be written: give one, and copy it elsewhere afterwards".into());
+    }
+    Ok(path)
+}
+
 /// Makes the names in a folder durable.
 pub fn sync_folder(folder: &Path) -> Result<(), String> {
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(io_failure("sync", folder))

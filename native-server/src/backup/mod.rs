@@ -10,7 +10,7 @@ mod manifest;
 
 pub mod wire;
 
-pub use folder::{Backup, Unfinished, claim_folder, io_failure, sync_folder};
+pub use folder::{Backup, Unfinished, claim_folder, io_failure, local_folder, sync_folder};
 pub use keys::Entry;
 pub use manifest::Manifest;
 

@@ -6,7 +6,8 @@ use super::client::Client;
 use super::{AdminOptions, say};
 use crate::admin::percent;
 use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
-use crate::backup::{Backup, Manifest, Unfinished};
+use crate::backup::{Backup, Manifest, Unfinished, local_folder};
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use collect::{Collector, Members};
 use indicatif::{ProgressBar, ProgressFinish};
@@ -29,7 +30,7 @@ pub struct BackupOptions {
     #[command(subcommand)]
     command: Option<BackupCommand>,
     /// A new or empty folder for the backup
-    #[arg(value_name = "DIR", required = true)]
+    #[arg(value_name = "DIR", required = true, value_parser = PathBufValueParser::new().try_map(local_folder))]
     folder: Option<PathBuf>,
     #[command(flatten)]
     admin: AdminOptions,

@@ -5,10 +5,11 @@
 
 use super::data_dir::{DataDir, RESTORING};
 use super::run::{Failure, random};
-use crate::backup::{Backup, Entry, claim_folder, io_failure, sync_folder};
+use crate::backup::{Backup, Entry, claim_folder, io_failure, local_folder, sync_folder};
 use crate::command::local::new_lineage;
 use crate::disk::Disk;
 use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use indicatif::{ProgressBar, ProgressFinish};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::Control;
@@ -36,7 +37,7 @@ pub struct RestoreOptions {
     /// Folder that `kvorum backup` has written
     pub backup: PathBuf,
     /// A new or empty data folder for the first node
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(local_folder))]
     pub data: PathBuf,
     /// Shards of that node: a power of two up to 16
     #[arg(long, value_name = "K", default_value_t = 1, value_parser = shard_count)]

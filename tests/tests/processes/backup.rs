@@ -333,3 +333,23 @@ fn a_backup_works_over_tls_with_a_password() {
     assert!(!said.contains("its admin port"), "{said}");
     assert_eq!(ask(&mut restored(&backup, 1)[0].client(), &[b"GET", b"k"]), Reply::bulk("v"));
 }
+
+#[test]
+fn an_address_does_not_become_a_local_folder() {
+    let cluster = Cluster::start(1, &FLAGS);
+    let folder = tempfile::tempdir().unwrap();
+    let run = |args: &[&str]| Command::new(binary()).args(args).current_dir(&folder).output().unwrap();
+    let url = cluster[0].url();
+    assert!(run(&["backup", "./odd://name", "--admin", &url]).status.success());
+    for place in ["s3://bucket/monday", "file:///monday", "-"] {
+        for args in [["backup", place, "--admin", &url], ["restore", "./odd://name", "--data", place]] {
+            let output = run(&args);
+            assert!(
+                output.status.code() == Some(2) && complaint(&output).contains("local folder"),
+                "{output:?}"
+            );
+        }
+    }
+    let names: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    assert_eq!(names, ["odd:"]);
+}
