@@ -3,10 +3,11 @@
 
 use super::client::{Answer, Client};
 use super::status::Status;
-use super::{DONE, KeysOptions, NOT_DONE, PARTLY, complain};
+use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::admin::{Entry, read_entries};
 use bytes::Bytes;
 use clap::Args;
+use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::fs::{File, rename};
 use std::io::{BufWriter, Write};
@@ -15,6 +16,13 @@ use std::time::Duration;
 
 /// When a value ends, in Unix milliseconds.
 pub(super) const EXPIRES_COLUMN: &str = "expires_at_ms";
+
+/// With `--for-spreadsheet`, the name of each column ends with this, and each cell begins with [`TEXT_MARK`].
+pub(super) const TEXT_SUFFIX: &str = "_text";
+/// A spreadsheet takes what begins with it for text, and not for a formula, a number or a date.
+pub(super) const TEXT_MARK: char = '\'';
+/// A spreadsheet may run a cell that begins with one of these. Some skip blanks first.
+const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 
 /// A page that may be tried again is, this often.
 const TRIES: u32 = 8;
@@ -35,13 +43,46 @@ complete.")]
 pub struct ExportOptions {
     /// A .jsonl or .csv file; created or replaced
     file: PathBuf,
+    /// Begin each cell of a .csv file with an apostrophe, so that a spreadsheet keeps it as text and runs no formula
+    #[arg(long)]
+    for_spreadsheet: bool,
     #[command(flatten)]
     at: KeysOptions,
 }
 
 enum Target {
     Lines(BufWriter<File>),
-    Csv(Box<csv::Writer<BufWriter<File>>>),
+    Csv(Box<Table>),
+}
+
+/// A CSV file that is being written.
+struct Table {
+    out: csv::Writer<BufWriter<File>>,
+    is_for_spreadsheet: bool,
+    /// Cells that a spreadsheet may run.
+    formula_count: u64,
+}
+
+impl Table {
+    fn begin(mut file: BufWriter<File>, is_for_spreadsheet: bool) -> Table {
+        let (suffix, quotes) =
+            if is_for_spreadsheet { (TEXT_SUFFIX, QuoteStyle::Always) } else { ("", QuoteStyle::Necessary) };
+        // Errors here come again with the first row. Without the byte-order mark, Excel reads a code page.
+        if is_for_spreadsheet {
+            let _ = file.write_all("\u{feff}".as_bytes());
+        }
+        let mut out = csv::WriterBuilder::new().quote_style(quotes).from_writer(file);
+        let _ = out.write_record(["key", "value", EXPIRES_COLUMN].map(|name| format!("{name}{suffix}")));
+        Table { out, is_for_spreadsheet, formula_count: 0 }
+    }
+    fn write(&mut self, cells: [&str; 3]) -> csv::Result<()> {
+        if self.is_for_spreadsheet {
+            return self.out.write_record(cells.map(|cell| format!("{TEXT_MARK}{cell}")));
+        }
+        let is_formula = |cell: &&&str| cell.trim_start().starts_with(FORMULA_STARTS);
+        self.formula_count += cells.iter().filter(is_formula).count() as u64;
+        self.out.write_record(cells)
+    }
 }
 
 impl Target {
@@ -60,22 +101,22 @@ impl Target {
                 }
                 writeln!(out, "{}", serde_json::Value::Object(map)).map_err(|error| error.to_string())
             }
-            Target::Csv(out) => {
+            Target::Csv(table) => {
                 let text = |bytes| std::str::from_utf8(bytes).ok();
                 let expires = if *expires_at_ms == 0 { String::new() } else { expires_at_ms.to_string() };
                 let (Some(key_text), Some(value_text)) = (text(key), text(value)) else {
                     let key = String::from_utf8_lossy(key);
                     return Err(format!("key {key}: it or its value is no UTF-8 text; export to .jsonl"));
                 };
-                out.write_record([key_text, value_text, &expires]).map_err(|error| error.to_string())
+                table.write([key_text, value_text, &expires]).map_err(|error| error.to_string())
             }
         }
     }
     fn finish(self) -> Result<(), String> {
         let file = match self {
             Target::Lines(out) => out.into_inner().map_err(|error| error.to_string())?,
-            Target::Csv(out) => {
-                let out = out.into_inner().map_err(|error| error.to_string())?;
+            Target::Csv(table) => {
+                let out = table.out.into_inner().map_err(|error| error.to_string())?;
                 out.into_inner().map_err(|error| error.to_string())?
             }
         };
@@ -94,6 +135,10 @@ pub fn run(options: &ExportOptions) -> u8 {
             return NOT_DONE;
         }
     };
+    if options.for_spreadsheet && !is_csv {
+        complain("--for-spreadsheet is for a file whose name ends in .csv");
+        return MISTAKE;
+    }
     let mut part = options.file.clone().into_os_string();
     part.push(".part");
     let part = PathBuf::from(part);
@@ -105,10 +150,7 @@ pub fn run(options: &ExportOptions) -> u8 {
         }
     };
     let mut target = if is_csv {
-        let mut writer = csv::Writer::from_writer(file);
-        // An error here comes again with the first row.
-        let _ = writer.write_record(["key", "value", EXPIRES_COLUMN]);
-        Target::Csv(Box::new(writer))
+        Target::Csv(Box::new(Table::begin(file, options.for_spreadsheet)))
     } else {
         Target::Lines(file)
     };
@@ -118,6 +160,15 @@ pub fn run(options: &ExportOptions) -> u8 {
     }
     let count = pages(&Client::of_keys(&options.at), &mut target, &bar);
     bar.finish_and_clear();
+    if let Target::Csv(table) = &target
+        && table.formula_count > 0
+    {
+        complain(format!(
+            "warning: {} cells begin with =, +, - or @, and a spreadsheet may run them as formulas; export with \
+             --for-spreadsheet to open the file in one",
+            table.formula_count
+        ));
+    }
     let result = match count {
         Ok(()) => {
             target.finish().and_then(|()| rename(&part, &options.file).map_err(|error| error.to_string()))

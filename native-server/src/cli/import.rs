@@ -5,6 +5,7 @@
 //! `template` makes the key of a `row`, and `lanes` sends both to the node.
 
 use super::client::Client;
+use super::export::TEXT_SUFFIX;
 use super::{DONE, KeysOptions, NOT_DONE, PARTLY, complain};
 use crate::admin::Entry;
 use clap::{Args, ValueEnum};
@@ -138,7 +139,9 @@ pub fn run(options: &ImportOptions) -> u8 {
     };
     let wanted = match &template {
         Some(template) => template.columns().map(|name| vec![name.to_owned()]).collect(),
-        None => ["key", "value"].map(|name| vec![name.to_owned(), format!("{name}_hex")]).into(),
+        None => ["key", "value"]
+            .map(|name| vec![name.to_owned(), format!("{name}_hex"), format!("{name}{TEXT_SUFFIX}")])
+            .into(),
     };
     let form = Form {
         delimiter: options.delimiter,

@@ -304,3 +304,52 @@ fn an_import_that_loses_its_node_says_how_to_resume_and_that_works() {
         }
     }
 }
+
+#[test]
+fn an_export_warns_of_formulas_or_keeps_every_cell_text_for_a_spreadsheet() {
+    let cluster = Cluster::start(1, &["--partitions", "64"]);
+    let node = &cluster[0];
+    let (mut client, path) = (node.client(), cluster.root().join("all.csv"));
+    let path = path.to_str().unwrap();
+    let export = |flags: &[&str]| {
+        let output = run(node, &[&["export", path], flags].concat());
+        assert_eq!(code(&output), 0, "{}", complaint(&output));
+        (std::fs::read_to_string(path).unwrap(), complaint(&output))
+    };
+    assert_eq!(client.ask(&["SET", "007", "a=b", "PXAT", "9000000000000"]).unwrap(), Reply::ok());
+    assert!(!export(&[]).1.contains("spreadsheet"));
+    let marked =
+        "\u{feff}\"key_text\",\"value_text\",\"expires_at_ms_text\"\n\"'007\",\"'a=b\",\"'9000000000000\"\n";
+    assert_eq!(export(&["--for-spreadsheet"]).0, marked);
+
+    let pairs = [
+        ("=2*3", "+1"),
+        ("at", "@SUM(A1)"),
+        ("tab", "\t-1"),
+        ("''", "'x"),
+        ("", ""),
+        ("키", " \"a\",\r\nb "),
+    ];
+    for (key, value) in pairs {
+        assert_eq!(client.ask(&["SET", key, value]).unwrap(), Reply::ok());
+    }
+    let (text, said) = export(&[]);
+    assert!(
+        text.contains("\n=2*3,+1,\n") && said.contains("4 cells") && said.contains("--for-spreadsheet"),
+        "{said}"
+    );
+    let (text, said) = export(&["--for-spreadsheet"]);
+    assert!(!said.contains("warning"), "{said}");
+    assert_eq!(client.ask(&["FLUSHALL"]).unwrap(), Reply::ok());
+    assert_eq!(code(&run(node, &["import", path, "--exported"])), 0);
+    for (key, value) in pairs {
+        assert_eq!(client.ask(&["GET", key]).unwrap(), Reply::bulk(value), "{key}");
+    }
+    assert_eq!(client.ask(&["PEXPIRETIME", "007"]).unwrap(), Reply::Integer(9_000_000_000_000));
+
+    // As a spreadsheet that hides the apostrophes saves it.
+    std::fs::write(path, text.replace("\"'", "\"")).unwrap();
+    let refused = run(node, &["import", path, "--exported"]);
+    assert!(code(&refused) != 0 && complaint(&refused).contains("apostrophe"), "{}", complaint(&refused));
+    assert_eq!(code(&run(node, &["export", &path.replace(".csv", ".jsonl"), "--for-spreadsheet"])), 2);
+}

@@ -1,7 +1,7 @@
 //! One row of a file, with its columns and its text as a JSON object.
 
 use crate::admin::Entry;
-use crate::cli::export::EXPIRES_COLUMN;
+use crate::cli::export::{EXPIRES_COLUMN, TEXT_MARK, TEXT_SUFFIX};
 use crate::hex::from_hex;
 use bytes::Bytes;
 use serde::Deserialize;
@@ -69,6 +69,9 @@ impl Row {
     }
     /// What `kvorum export` wrote as this row.
     pub fn exported(&self) -> Result<Entry, String> {
+        if self.value("key")?.is_none() && self.value(&format!("key{TEXT_SUFFIX}"))?.is_some() {
+            return self.without_marks()?.exported();
+        }
         let bytes = |name: &str| match (self.value(name)?, self.value(&format!("{name}_hex"))?) {
             (Some(Value::Text(text)), None) => Ok(Bytes::from(text.clone())),
             (None, Some(Value::Text(text))) => from_hex(text.as_bytes())
@@ -85,6 +88,20 @@ impl Row {
         let expires_at_ms =
             expires_at_ms.ok_or_else(|| format!("its column '{EXPIRES_COLUMN}' is no time"))?;
         Ok(Entry { key: bytes("key")?, value: bytes("value")?, expires_at_ms })
+    }
+    /// A row of `export --for-spreadsheet` as a plain export has it.
+    fn without_marks(&self) -> Result<Row, String> {
+        let names: Arc<[String]> = ["key", "value", EXPIRES_COLUMN].map(String::from).into();
+        let unmarked = |name: &String| {
+            let name = format!("{name}{TEXT_SUFFIX}");
+            // If a spreadsheet has dropped the marks, a second apostrophe could not be told from the first.
+            let text = self.column(&name)?.strip_prefix(TEXT_MARK).map(String::from);
+            text.ok_or_else(|| {
+                format!("its column '{name}' has lost the apostrophe that the export put first")
+            })
+        };
+        let fields = names.iter().map(unmarked).collect::<Result<_, _>>()?;
+        Ok(Row::from_fields(&names, fields, String::new()))
     }
 }
 
