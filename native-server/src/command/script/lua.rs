@@ -22,8 +22,9 @@ const TIME_MAX: Duration = Duration::from_millis(200);
 const LOOK_EVERY: u32 = 200;
 /// Most memory of a state.
 const MEMORY_MAX: usize = 64 << 20;
-/// Most scripts that a state keeps compiled.
+/// Most scripts that a state keeps compiled, and the bytes of their texts.
 const COMPILED_MAX: usize = 1_000;
+const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
 /// Deepest nesting of what a script returns.
 const DEPTH_MAX: usize = 100;
 /// Most bytes of what a script returns.
@@ -103,6 +104,8 @@ struct Machine {
     lua: Lua,
     compile: Function,
     compiled: HashMap<String, Function>,
+    /// Of their texts. They share the memory of the state with the script that runs.
+    compiled_bytes: usize,
 }
 
 thread_local! {
@@ -202,7 +205,7 @@ impl Machine {
         })?;
         let glue = lua.load(include_str!("glue.lua")).set_name("=glue");
         let compile = glue.call((late, search, sha1hex, encode, decode, Value::NULL))?;
-        Ok(Machine { lua, compile, compiled: HashMap::new() })
+        Ok(Machine { lua, compile, compiled: HashMap::new(), compiled_bytes: 0 })
     }
     /// What runs a script, or why it is none.
     fn compiled(&mut self, script: &Script) -> mlua::Result<Result<Function, Said>> {
@@ -215,9 +218,12 @@ impl Machine {
             let text = format!("ERR Error compiling script: {}", problem.unwrap_or_default());
             return Ok(Err(Said::Error(text.into_bytes())));
         };
-        if self.compiled.len() >= COMPILED_MAX {
+        if self.compiled.len() >= COMPILED_MAX || self.compiled_bytes + script.text.len() > COMPILED_BYTES_MAX
+        {
             self.compiled.clear();
+            self.compiled_bytes = 0;
         }
+        self.compiled_bytes += script.text.len();
         self.compiled.insert(script.name.clone(), body.clone());
         Ok(Ok(body))
     }

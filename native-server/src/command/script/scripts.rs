@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 /// Most scripts that were loaded for good, and their bytes.
 const LOADED_MAX: usize = 10_000;
 const LOADED_BYTES_MAX: usize = 64 << 20;
-/// Most that came with `EVAL` only: the oldest is forgotten then.
+/// Most that came with `EVAL` only, and their bytes: the oldest are forgotten then. The longest script fits.
 const PASSING_MAX: usize = 500;
+const PASSING_BYTES_MAX: usize = 16 << 20;
 
 /// A script.
 #[derive(Debug)]
@@ -69,6 +70,7 @@ struct Known {
     loaded: HashMap<String, Arc<Script>>,
     loaded_bytes: usize,
     passing: HashMap<String, Arc<Script>>,
+    passing_bytes: usize,
     order: VecDeque<String>,
 }
 
@@ -102,10 +104,11 @@ impl Scripts {
                 known.loaded_bytes += text.len();
                 known.loaded.insert(name, script.clone());
             } else {
-                if known.order.len() >= PASSING_MAX
+                known.passing_bytes += text.len();
+                while (known.order.len() >= PASSING_MAX || known.passing_bytes > PASSING_BYTES_MAX)
                     && let Some(oldest) = known.order.pop_front()
                 {
-                    known.passing.remove(&oldest);
+                    known.passing_bytes -= known.passing.remove(&oldest).map_or(0, |script| script.text.len());
                 }
                 known.order.push_back(name.clone());
                 known.passing.insert(name, script.clone());
@@ -140,5 +143,18 @@ mod tests {
         assert!(is_known("return 0") && !is_known("return 1") && is_known("return 2"));
         scripts.clear();
         assert!(!is_known("return 0"));
+    }
+
+    #[test]
+    fn the_texts_of_eval_are_bounded_in_bytes() {
+        let scripts = Scripts::default();
+        let mebibyte = |number: u8| vec![number; 1 << 20];
+        let is_known = |number| scripts.get(name_of(&mebibyte(number)).as_bytes()).is_some();
+        for number in 0..20 {
+            scripts.load(&mebibyte(number), false).unwrap();
+        }
+        assert!(!is_known(3) && is_known(4) && is_known(19));
+        let longest = scripts.load(&vec![b' '; PASSING_BYTES_MAX], false).unwrap();
+        assert!(!is_known(19) && scripts.get(longest.name.as_bytes()).is_some());
     }
 }
