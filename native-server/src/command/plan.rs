@@ -197,7 +197,7 @@ fn plan_other(
         }
         Verb::Cluster if is(args.get(1), "countkeysinslot") && args.len() == 3 => count_in_slot(args, node),
         verb @ (Verb::Multi | Verb::Exec | Verb::Discard | Verb::Watch | Verb::Unwatch) => {
-            transaction::plan(verb, args, session, node, out)
+            transaction::plan(verb, args, session, node, now_ms, out)
         }
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             script::plan(spec, args, session, node, now_ms, out)

@@ -1,6 +1,9 @@
 //! `MULTI`: commands are gathered, and `EXEC` carries them out.
 //!
-//! Each command is judged when it is gathered, so a transaction that is refused has done nothing. On one key of a strong
+//! Each command is judged when it is gathered, so a transaction that is refused has done nothing. It is
+//! planned at `EXEC`, for a time to live counts from then.
+//!
+//! On one key of a strong
 //! keyspace all commands are one step, and `WATCH` of that key makes it depend on nothing having changed. On several keys each
 //! command is a step by itself, as in a pipeline.
 
@@ -8,7 +11,7 @@ use super::arguments::{Wrong, wrong};
 use super::plan::plan_one;
 use super::task::Task;
 use super::{Answer, Moment, NodeFacts, Plan, Session, TaskKind, Verb, find, refuse, strong};
-use crate::resp::{Args, Replies};
+use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Op, Reply};
@@ -24,7 +27,7 @@ const BYTES_MAX: usize = 64 << 20;
 /// Commands behind a `MULTI`.
 #[derive(Debug, Default)]
 pub struct Queue {
-    steps: Vec<Step>,
+    commands: Vec<Queued>,
     bytes: usize,
     /// One of them was refused: nothing will be done.
     is_broken: bool,
@@ -39,6 +42,14 @@ pub struct Watched {
     pub key: Bytes,
     /// Set by the answer to `WATCH`.
     pub version: Arc<OnceLock<Version>>,
+}
+
+#[derive(Debug)]
+enum Queued {
+    /// Answered already.
+    Said(Vec<u8>),
+    /// About keys.
+    Command(OwnedArgs),
 }
 
 #[derive(Debug)]
@@ -82,28 +93,23 @@ pub fn gather(
         Some(spec) if spec.verb == Verb::Select || spec.flags.contains("noscript") => {
             Err(wrong(format!("'{}' is not allowed in a transaction", spec.name)))
         }
-        _ => {
-            let (_, plan) =
-                plan_one(args, session, node, now_ms, &mut Replies::new(&mut said, out.protocol()));
-            match plan {
-                Plan::Answered if said.starts_with(b"-") => Err(wrong("")),
-                Plan::Answered => Ok(Step::Said(said.clone())),
-                Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
-                Plan::Run(task) => Ok(Step::Run(task)),
-                plan @ (Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => return Some((verb, plan)),
-            }
-        }
+        _ => match plan_queued(args, session, node, now_ms, &mut said) {
+            Plan::Answered if said.starts_with(b"-") => Err(wrong("")),
+            Plan::Answered => Ok(Queued::Said(said.clone())),
+            Plan::Ask { .. } | Plan::Run(_) => Ok(Queued::Command(OwnedArgs::of(args))),
+            plan @ (Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => return Some((verb, plan)),
+        },
     };
     let queue = session.queue.get_or_insert_default();
     queue.bytes += args.iter().map(<[u8]>::len).sum::<usize>();
     match refused {
-        Ok(_) if queue.steps.len() >= COMMANDS_MAX || queue.bytes > BYTES_MAX => {
+        Ok(_) if queue.commands.len() >= COMMANDS_MAX || queue.bytes > BYTES_MAX => {
             queue.is_broken = true;
-            queue.steps.clear();
+            queue.commands.clear();
             out.error("ERR", "a transaction takes 10000 commands and 64 MiB at most");
         }
-        Ok(step) => {
-            queue.steps.push(step);
+        Ok(command) => {
+            queue.commands.push(command);
             out.simple("QUEUED");
         }
         Err(wrong) => {
@@ -114,18 +120,53 @@ pub fn gather(
     Some((verb, Plan::Answered))
 }
 
+/// Plans a command of a transaction. If it is answered at once, that goes into `said`.
+#[inline(never)] // The planner is inlined into it, and large.
+fn plan_queued(
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    said: &mut Vec<u8>,
+) -> Plan {
+    let protocol = session.protocol;
+    plan_one(args, session, node, now_ms, &mut Replies::new(said, protocol)).1
+}
+
+/// What a queued command is to do now.
+fn step_of(queued: Queued, session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Step, Wrong> {
+    let command = match queued {
+        Queued::Said(said) => return Ok(Step::Said(said)),
+        Queued::Command(command) => command,
+    };
+    let mut said = Vec::new();
+    match plan_queued(command.as_args(), session, node, now_ms, &mut said) {
+        Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
+        Plan::Run(task) => Ok(Step::Run(task)),
+        // Its script was flushed since, for example.
+        _ => {
+            let why = String::from_utf8_lossy(&said);
+            Err(abort(&format!(
+                "one of its commands is refused now: {}",
+                why.trim_start_matches('-').trim_end()
+            )))
+        }
+    }
+}
+
 /// `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
 pub fn plan(
     verb: Verb,
     args: Args<'_>,
     session: &mut Session,
     node: &dyn NodeFacts,
+    now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, Wrong> {
     match verb {
         Verb::Multi if session.queue.is_some() => return Err(wrong("MULTI calls can not be nested")),
         Verb::Multi => session.queue = Some(Queue::default()),
-        Verb::Exec => return exec(session, node),
+        Verb::Exec => return exec(session, node, now_ms),
         Verb::Discard => {
             session.queue.take().ok_or_else(|| wrong("DISCARD without MULTI"))?;
             session.watched = None;
@@ -154,7 +195,7 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
     Ok(Plan::Ask { op: Op::Get { key, r: None }, answer })
 }
 
-fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
+fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, Wrong> {
     let queue = session.queue.take().ok_or_else(|| wrong("EXEC without MULTI"))?;
     let watched = session.watched.take();
     if queue.is_broken {
@@ -163,8 +204,10 @@ fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
     if queue.is_outdated {
         return Err(abort("the rights of the user have changed since MULTI"));
     }
+    let steps = queue.commands.into_iter().map(|queued| step_of(queued, session, node, now_ms));
+    let steps = steps.collect::<Result<Vec<Step>, Wrong>>()?;
     let is_one_step = |op: &Op| !matches!(op, Op::Explain { .. });
-    let mut asked = queue.steps.iter().filter_map(|step| match step {
+    let mut asked = steps.iter().filter_map(|step| match step {
         Step::Ask(op, _) => Some(op.key().filter(|_| is_one_step(op))),
         Step::Run(_) => Some(None),
         Step::Said(_) => None,
@@ -172,7 +215,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
     let first = asked.next().flatten().cloned();
     let key = first.filter(|first| strong::is_strong(session, node) && asked.all(|key| key == Some(first)));
     // Without commands about keys it is still told whether the key has changed.
-    let is_keyless = queue.steps.iter().all(|step| matches!(step, Step::Said(_)));
+    let is_keyless = steps.iter().all(|step| matches!(step, Step::Said(_)));
     let key = key.or_else(|| watched.as_ref().filter(|_| is_keyless).map(|watched| watched.key.clone()));
     if let Some(watched) = &watched
         && key.as_ref() != Some(&watched.key)
@@ -180,7 +223,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
         return Err(abort("after WATCH all commands have to be about the watched key"));
     }
     let together = key.map(|key| (key, watched.map(|watched| watched.version)));
-    let kind = TaskKind::Transaction(Box::new(Transaction::new(queue.steps, together)));
+    let kind = TaskKind::Transaction(Box::new(Transaction::new(steps, together)));
     Ok(Plan::Run(Box::new(Task::new(kind))))
 }
 

@@ -6,5 +6,5 @@
 mod parser;
 mod reply;
 
-pub use parser::{Args, Limits, Parser, Step};
+pub use parser::{Args, Limits, OwnedArgs, Parser, Step};
 pub use reply::{Protocol, Replies};

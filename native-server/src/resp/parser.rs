@@ -108,6 +108,31 @@ impl<'a> Args<'a> {
     }
 }
 
+/// A copy of a command's arguments that outlives the receive buffer.
+#[derive(Debug, Default)]
+pub struct OwnedArgs {
+    bytes: Vec<u8>,
+    ranges: Vec<(u32, u32)>,
+}
+
+impl OwnedArgs {
+    /// Copies them.
+    pub fn of(args: Args<'_>) -> OwnedArgs {
+        let mut owned = OwnedArgs::default();
+        owned.bytes.reserve_exact(args.iter().map(<[u8]>::len).sum());
+        for argument in args.iter() {
+            let from = owned.bytes.len() as u32;
+            owned.bytes.extend_from_slice(argument);
+            owned.ranges.push((from, owned.bytes.len() as u32));
+        }
+        owned
+    }
+    /// The arguments.
+    pub fn as_args(&self) -> Args<'_> {
+        Args { bytes: &self.bytes, ranges: &self.ranges }
+    }
+}
+
 /// Where the parser of one connection stands. Offsets count from the first byte of the current command, which the
 /// caller keeps at the start of what it passes to [`Parser::parse`].
 #[derive(Debug, Default)]

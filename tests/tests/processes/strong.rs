@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 /// The server's default, so that a node that stands still leaves some requests in doubt.
 const REQUEST_TIME: [&str; 2] = ["--request-time", "900"];
@@ -310,4 +310,42 @@ fn a_transaction_depends_on_the_key_that_it_watches() {
         Reply::Simple("PONG".into()),
     ];
     assert_eq!(replies[5].items(), said);
+}
+
+#[test]
+fn a_time_to_live_in_a_transaction_counts_from_exec() {
+    const HOUR_MS: i64 = 3_600_000;
+    let cluster = Cluster::start(1, &["--partitions", "64"]);
+    let now_ms = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    let both = [
+        "SET k 0 PX 3600000",
+        "SETEX k 3600 0",
+        "PEXPIRE k 3600000",
+        "GETEX k EX 3600",
+        "KV.PUT k 0 TTL 3600000",
+    ];
+    let of_strong = ["SET k 0 XX PX 3600000", "EVAL return(redis.call('EXPIRE',KEYS[1],3600)) 1 k"];
+    for (database, commands) in [(0, both.to_vec()), (1, [&both[..4], &of_strong].concat())] {
+        let mut client = cluster[0].client();
+        ask(&mut client, &format!("SELECT {database}"));
+        for command in commands {
+            let replies = ["SET k 0", "MULTI", command].map(|line| ask(&mut client, line));
+            assert_eq!(replies[2], Reply::Simple("QUEUED".into()), "{command}");
+            std::thread::sleep(Duration::from_millis(20));
+            let before = now_ms();
+            assert_eq!(ask(&mut client, "EXEC").items().len(), 1, "{command}");
+            let counted_from = ask(&mut client, "PEXPIRETIME k").integer().unwrap() - HOUR_MS;
+            assert!((before..=now_ms()).contains(&counted_from), "{command}: {} ms", counted_from - before);
+        }
+    }
+
+    let mut client = strong(cluster[0].listen).unwrap();
+    let name = ask(&mut client, "SCRIPT LOAD return(1)").text().unwrap();
+    for line in ["MULTI", "SET other 1", &format!("EVALSHA {name} 0")] {
+        assert_eq!(ask(&mut client, line).error(), "");
+    }
+    ask(&mut cluster[0].client(), "SCRIPT FLUSH");
+    let refused = ask(&mut client, "EXEC");
+    assert!(refused.error().starts_with("EXECABORT") && refused.error().contains("NOSCRIPT"), "{refused:?}");
+    assert_eq!(ask(&mut client, "GET other"), Reply::Null);
 }
