@@ -47,10 +47,9 @@ test-steps:
 		wasm-test page-test process-build
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release optimized-server tarball soak-long fuzz-short test-tools
+	@$(SIDE_BY_SIDE) FLAVOR=release optimized-server tarball miri soak-long fuzz-short test-tools
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release tarball-test wasm-test-long page-test-long
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
-	@$(MAKE) miri
 
 # The order in `make test`. Only one cargo at a time can build in target/debug, so those steps form a chain, with the
 # server first. A compiler often uses one core only, so the other steps are spread along that chain.
@@ -164,7 +163,7 @@ process-test: test-tools $(if $(filter processes,$(SUITE)),,store-module npm-pac
 fuzz-short: ## Random bytes for every decoder, from a new seed
 	$(STEP) 'KVORUM_FUZZ=$(or $(KVORUM_FUZZ),10) KVORUM_FUZZ_SEED=$(or $(KVORUM_FUZZ_SEED),$(shell date +%s)) \
 		$(CARGO) test --quiet --locked -p kvorum-core --lib any_bytes'
-miri: ## The core's small tests under Miri, if there is a nightly toolchain
+miri: wasm-target ## The core's small tests under Miri, if there is a nightly toolchain
 	$(STEP) tests/tools/miri.sh
 
 # ---- The simulator
