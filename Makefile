@@ -16,6 +16,12 @@ SIDE_BY_SIDE = KVORUM_SIDE_BY_SIDE=1 $(MAKE) -s -j5
 NEED := tests/tools/need.sh
 # With the server among the packages, cargo picks the same features as for the binary, and compiles the core only once.
 NATIVE := --locked -p kvorum-server -p kvorum-tests -p kvorum-embed
+# Only the command line sets these: a variable of that name in the environment must not leave tests out.
+TEST :=
+SUITE = $(if $(TEST),processes,*)
+RECORD :=
+KIND :=
+CRATE := core
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
 .PHONY: help
@@ -32,7 +38,6 @@ demo: ## A 5-node cluster on this machine with 171,075 cities in it, and the pag
 dev: ## The server with its page, into target/debug/kvorum, and both modules of the npm package
 	@$(SIDE_BY_SIDE) server store-module
 
-CRATE ?= core
 check: fmt tidy unit-$(CRATE) ## Format, house rules, and the unit tests of CRATE: core, server or wasm. TEST=TEXT picks tests by name
 
 test: ## Every kind of check, once
@@ -93,7 +98,7 @@ wasm-pack:
 
 RELEASE_BIN := $(CURDIR)/target/release/kvorum
 # Which modules go into wasm/npm/dist, and so into the page: dev or release.
-FLAVOR ?= dev
+FLAVOR := dev
 # xtask runs for seconds, and optimizing it takes minutes.
 BINDGEN = $(CARGO) run $(UNOPTIMIZED) --locked -p kvorum-xtask -- bindgen $(if $(filter dev,$(FLAVOR)),--dev)
 WASM_OPT = $(if $(filter release,$(FLAVOR)),npm-packages)
@@ -154,7 +159,6 @@ unit-server:
 unit-wasm:
 	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
 
-SUITE ?= $(if $(TEST),processes,*)
 process-build: server
 	$(BUILD) '$(CARGO) build $(NATIVE) --test "*"'
 process-test: test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages) ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one

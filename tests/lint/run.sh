@@ -9,10 +9,13 @@ while IFS= read -r -d '' file; do
   [ -f "$file" ] || continue
   kind=$file
   # A script without an extension is what its first line says.
-  [[ ${file##*/} == *.* ]] || kind=$(head -c 100 "$file" | tr -d '\0' | sed -n '1s/^#!.*[/ ]\([a-z]*\)[0-9.]*\( -.*\)\{0,1\}$/#!\1/p')
+  if [[ ${file##*/} != *.* ]]; then
+    line=$(head -c 200 "$file" | tr -d '\0\r' | sed -n 1p)
+    [[ $line =~ ^#!.*[/\ ](python|node|(ba|da|k)?sh)[0-9.]*([[:space:]]|$) ]] && kind="#!${BASH_REMATCH[1]}"
+  fi
   case "$kind" in
     *.py | '#!python') python+=("$file") ;;
-    *.sh | *.bash | '#!sh' | '#!bash') shell+=("$file") ;;
+    *.sh | *.bash | '#!'*sh) shell+=("$file") ;;
     web/*) ;;
     *.js | *.mjs | *.cjs | '#!node') javascript+=("$file") ;;
   esac
@@ -34,7 +37,7 @@ check() {
 check ${#python[@]} ruff .tools/venv/bin/ruff check --quiet --config tests/lint/ruff.toml ${python[@]+"${python[@]}"}
 check ${#python[@]} mypy .tools/venv/bin/mypy --strict --no-error-summary --scripts-are-modules --follow-imports silent \
   --ignore-missing-imports --allow-untyped-calls --cache-dir target/lint/mypy ${python[@]+"${python[@]}"}
-check ${#shell[@]} shellcheck shellcheck ${shell[@]+"${shell[@]}"}
+check ${#shell[@]} shellcheck shellcheck --external-sources --source-path SCRIPTDIR ${shell[@]+"${shell[@]}"}
 check ${#javascript[@]} eslint tests/lint/node_modules/.bin/eslint --max-warnings 0 --config tests/lint/eslint.config.js \
   ${javascript[@]+"${javascript[@]}"}
 check ${#package[@]} tsc node tests/lint/types.js ${package[@]+"${package[@]}"}
