@@ -176,11 +176,13 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     if let Some((encoding, mark_bytes)) = Encoding::for_bom(&bytes) {
         bytes.drain(..mark_bytes);
         if encoding != UTF_8 {
+            // A line end that `echo` has appended in single bytes would be read as a letter.
             let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes);
+            let text = text.filter(|_| !bytes.ends_with(b"\r\n"));
             let text = text.ok_or_else(|| failed(&"it begins like UTF-16, but is none: save it as UTF-8"))?;
             bytes = text.as_bytes().to_vec();
         }
-    } else if is_ascii_in_utf16(&bytes) {
+    } else if looks_like_utf16(&bytes) {
         return Err(failed(&"it looks like UTF-16 without a byte-order mark: save it as UTF-8").into());
     }
     for end in [b'\n', b'\r'] {
@@ -192,11 +194,11 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     Ok(bytes)
 }
 
-/// Whether exactly every second byte is zero. Other files with zeros may be passwords of random bytes.
-fn is_ascii_in_utf16(bytes: &[u8]) -> bool {
-    let has_zeros_at =
-        |place| bytes.iter().enumerate().all(|(index, byte)| (*byte == 0) == (index % 2 == place));
-    bytes.len() >= 4 && (has_zeros_at(0) || has_zeros_at(1))
+/// Whether every second byte is a control character, as in UTF-16 of an alphabet. Some zeros alone prove nothing: a password
+/// may be random bytes.
+fn looks_like_utf16(bytes: &[u8]) -> bool {
+    let has_controls_at = |place| bytes.iter().skip(place).step_by(2).all(|byte| *byte < b' ');
+    bytes.len() >= 4 && (has_controls_at(0) || has_controls_at(1))
 }
 
 /// Whether two texts are the same, in a time that does not tell where they differ.
@@ -221,7 +223,9 @@ mod tests {
             for text in ["\u{feff}s3crét 암호", "\u{feff}s3crét 암호\r\n"] {
                 assert_eq!(read(&utf16(text)).unwrap(), "s3crét 암호".as_bytes());
             }
-            for bytes in [utf16("s3cret"), utf16("s3cret\r\n"), utf16("\u{feff}s3cret")[..7].to_vec()] {
+            let marked = utf16("\u{feff}s3cret");
+            let broken = [marked[..7].to_vec(), [&marked[..], b"\r\n"].concat()];
+            for bytes in ["s3cret", "s3cret\r\n", "пароль"].map(utf16).into_iter().chain(broken) {
                 assert!(read(&bytes).unwrap_err().message.contains("UTF-16"), "{bytes:?}");
             }
         }
