@@ -26,7 +26,9 @@ pub fn io_failure<'a>(verb: &'a str, path: &'a Path) -> impl Fn(io::Error) -> St
 /// folder of that name, which in a container is gone with the container.
 pub fn local_folder(path: PathBuf) -> Result<PathBuf, String> {
     let text = path.to_string_lossy();
-    let is_address = text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/'));
+    // `s3://bucket`, `host:/folder` or `user@host:folder`. A name such as `02:00:00` is a folder.
+    let first = text.split('/').next().unwrap_or_default();
+    let is_address = first.split_once(':').is_some_and(|(host, rest)| rest.is_empty() || host.contains('@'));
     if is_address || text == "-" {
         return Err("only a local folder can be written: give one, and copy it elsewhere afterwards".into());
     }

@@ -341,7 +341,8 @@ fn an_address_does_not_become_a_local_folder() {
     let run = |args: &[&str]| Command::new(binary()).args(args).current_dir(&folder).output().unwrap();
     let url = cluster[0].url();
     assert!(run(&["backup", "./odd://name", "--admin", &url]).status.success());
-    for place in ["s3://bucket/monday", "file:///monday", "-"] {
+    assert!(run(&["backup", "02:00:00", "--admin", &url]).status.success());
+    for place in ["s3://bucket/monday", "file:///monday", "host:/monday", "me@host:monday", "-"] {
         for args in [["backup", place, "--admin", &url], ["restore", "./odd://name", "--data", place]] {
             let output = run(&args);
             assert!(
@@ -350,6 +351,7 @@ fn an_address_does_not_become_a_local_folder() {
             );
         }
     }
-    let names: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-    assert_eq!(names, ["odd:"]);
+    let mut names: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    names.sort();
+    assert_eq!(names, ["02:00:00", "odd:"]);
 }
