@@ -7,7 +7,7 @@ use kvorum_core::lsm::{Db, Error as EngineError};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{DirBuilder, File, OpenOptions, create_dir_all, rename};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// The folder of a node.
@@ -219,7 +219,7 @@ impl DataDir {
 
 fn lock(root: &Path) -> Result<File, String> {
     let lock_path = root.join("lock");
-    let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&lock_path);
+    let lock = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&lock_path);
     let lock = lock.map_err(|error| said("cannot open", &lock_path, &error))?;
     flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
         rustix::io::Errno::WOULDBLOCK => format!(
@@ -268,7 +268,7 @@ fn write_node(root: &Path, store: u64, shard_count: u8, was_whole: bool) -> Resu
 /// Whole or not at all, also after a power cut: written beside, synced, renamed, folder synced.
 fn write_safely(root: &Path, name: &str, text: &str) -> std::io::Result<()> {
     let temporary = root.join(format!("{name}.tmp"));
-    let mut file = File::create(&temporary)?;
+    let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     rename(&temporary, root.join(name))?;

@@ -293,6 +293,7 @@ fn other_accounts_cannot_read_the_data_also_in_a_folder_that_existed() {
         node.wait_ready();
         node.terminate();
         assert_eq!(of_others(&node.data), 0o055, "a mount point keeps its rights");
+        assert_eq!(["node", "lock"].map(|name| of_others(&node.data.join(name))), [0, 0]);
         for shard in &shards {
             let files: Vec<_> = fs::read_dir(shard).unwrap().map(|entry| entry.unwrap().path()).collect();
             assert!(!files.is_empty() && files.iter().all(|file| of_others(file) == 0), "{files:?}");
