@@ -12,8 +12,10 @@ fn peak_mib(pid: u32) -> u64 {
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() >> 10
 }
 
+/// A value must reach its owners within its time-out, which has 100 ms for each MiB. Else it is sent again, and waits
+/// behind itself.
 #[test]
-fn clients_that_write_large_values_at_once_do_not_fill_the_memory() {
+fn clients_that_write_large_values_at_once_do_not_fill_the_memory_on_a_quiet_machine() {
     let cluster = Cluster::start(3, &["--memory", "256M"]);
     let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.listen).collect();
     // First what a node has in memory after a while: records in use.
