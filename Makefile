@@ -52,8 +52,9 @@ test-steps:
 		wasm-test page-test process-build
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release optimized-server tarball miri soak-long fuzz-short test-tools
-	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release tarball-test wasm-test-long page-test-long
+	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long fuzz-short test-tools
+	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
+	@$(MAKE) tarball-test
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
 
 # The order in `make test`. Only one cargo at a time can build in target/debug, so those steps form a chain, with the
@@ -71,6 +72,8 @@ unit-wasm: | no-std
 page-check: | server
 page-test-browser: | process-build
 fmt: | rust-tools
+# In `make test-long`: wasm-pack then finds the modules compiled.
+tarball: | store-module
 endif
 
 # ---- Tools
@@ -236,7 +239,7 @@ screenshots: web ## The pictures in docs/screenshots, from the optimized page
 # As it is published: by wasm-pack, which must find the tools of our versions and download none. Each module has a folder of its
 # own, for wasm-pack optimizes every module that lies beside its output, and the second time makes it pack worse.
 NPM_OUT := target/npm
-# It is packed from a copy, so that tests can use wasm/npm/dist meanwhile.
+# It is packed from a copy, so that wasm/npm/dist stays as other steps need it.
 tarball: wasm-target npm-packages wasm-pack
 	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/package/dist
 	$(BUILD) 'for crate in wasm wasm/store; do \
