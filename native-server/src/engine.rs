@@ -224,7 +224,8 @@ impl Engine {
         let mut state = lock(&self.inner.state);
         state.db.freeze();
         loop {
-            if let Some(error) = state.db.refusing() {
+            // Being overloaded is the state that this call works off.
+            if let Some(error) = state.db.refusing().filter(|error| *error != Error::Overloaded) {
                 return Err(error);
             }
             let job = state.db.job();
