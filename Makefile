@@ -199,7 +199,6 @@ sabotage-record: ## Finds a new seed for each named bug that its recorded seed h
 
 # ---- The npm package and the page
 
-CHROMIUM = CHROMIUM="$$(command -v chromium)"
 # What the tests below compare with, or start as live nodes.
 SERVER = $(if $(filter dev,$(FLAVOR)),server,optimized-server)
 
@@ -216,9 +215,9 @@ page-test: page-check page-test-browser ## The page: types, lint, units, and a r
 page-check: page store-module
 	$(STEP) 'cd web && npm run --silent check && npm run --silent lint && npm run --silent test'
 page-test-browser: page-check $(SERVER) test-tools
-	$(STEP) 'cd web && $(CHROMIUM) npm run --silent test:e2e'
+	$(STEP) 'cd web && npm run --silent test:e2e'
 page-test-long: page $(SERVER) test-tools
-	$(STEP) 'cd web && $(CHROMIUM) npm run --silent test:long'
+	$(STEP) 'cd web && npm run --silent test:long'
 
 # ---- Measuring and publishing
 
@@ -230,11 +229,11 @@ wasm-bench: build wasm ## Events a second in the optimized module against native
 	node wasm/npm/bench.mjs
 page-bench: web ## What a frame of the optimized page costs, how soon the first put is done: figures, not a test
 	$(NEED) chromium
-	cd web && $(CHROMIUM) node test/e2e/bench.mjs
+	cd web && node test/e2e/bench.mjs
 screenshots: web ## The pictures in docs/screenshots, from the optimized page
 	@$(MAKE) build
 	$(NEED) chromium
-	cd web && KVORUM_BIN="$(RELEASE_BIN)" $(CHROMIUM) node test/screenshots.mjs
+	cd web && KVORUM_BIN="$(RELEASE_BIN)" node test/screenshots.mjs
 
 # As it is published: by wasm-pack, which must find the tools of our versions and download none. Each module has a folder of its
 # own, for wasm-pack optimizes every module that lies beside its output, and the second time makes it pack worse.

@@ -1,5 +1,5 @@
 /**
- * What the built page costs: `CHROMIUM=$(command -v chromium) node test/e2e/bench.mjs`. Figures, not tests: a busy machine
+ * What the built page costs: `node test/e2e/bench.mjs`. Figures, not tests: a busy machine
  * says little. Script, style, layout and paint come from Chromium's own trace of the main thread, frame by frame.
  */
 import { act, launch, open, sceneOf, serve, shows } from "./harness.mjs";
