@@ -56,6 +56,8 @@ pub struct Config {
     pub peer: String,
     /// What was restored goes before it; but the node to join is told if this one has other addresses than it had.
     pub start: Start,
+    /// The newest peer protocol that it speaks.
+    pub protocol: u16,
     /// A random number of the host, another one at every start.
     pub entropy: u64,
     /// Which bug is built in.

@@ -16,7 +16,7 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{Liveness, Member, PartitionState, Report, Topology};
+use crate::ring::{Extension, Liveness, Member, PartitionState, Report, Topology};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -270,7 +270,7 @@ impl Control {
         };
         let next = evolution::evolve(&current.topology, &wishes)?;
         let mut bytes = Vec::new();
-        next.encode(&mut bytes);
+        next.encode_extended(&current.extension, &mut bytes);
         Some(bytes.into())
     }
 
@@ -299,7 +299,7 @@ impl Control {
         let follows = |next: &Topology, current: &Current| {
             next.lineage == current.topology.lineage && next.epoch.0 == current.topology.epoch.0 + 1
         };
-        let Some(next) = decoded(&proposal.value) else { return };
+        let Some((next, _)) = decoded(&proposal.value) else { return };
         if self.current.as_ref().is_some_and(|current| follows(&next, current)) {
             self.proposer.on_round(proposal.ballot.round);
             self.voter.on_accept(now, from, proposal, &mut self.keeper, &mut self.out);
@@ -319,11 +319,11 @@ impl Control {
     }
     /// A decided topology.
     pub(super) fn on_topology(&mut self, bytes: &Bytes) {
-        if let Some(topology) = decoded(bytes) {
-            self.learn(topology);
+        if let Some((topology, extension)) = decoded(bytes) {
+            self.learn(topology, extension);
         }
     }
-    pub(super) fn learn(&mut self, topology: Topology) {
+    pub(super) fn learn(&mut self, topology: Topology, extension: Extension) {
         let newest = self.learned.as_ref().map(|learned| &learned.topology);
         let newest = newest.or(self.current.as_ref().map(|current| &current.topology));
         if newest.is_some_and(|newest| topology.lineage != newest.lineage || topology.epoch <= newest.epoch) {
@@ -345,10 +345,11 @@ impl Control {
             Err(reason) => return self.leave(&topology, reason),
         };
         let mut bytes = Vec::new();
-        topology.encode(&mut bytes);
+        topology.encode_extended(&extension, &mut bytes);
         let bytes = Bytes::from(bytes);
         let version = self.keeper.keep(SLOT_TOPOLOGY, bytes.clone());
-        self.learned = Some(Learned { topology: Arc::new(topology), bytes, me, version });
+        let (topology, extension) = (Arc::new(topology), Arc::new(extension));
+        self.learned = Some(Learned { topology, extension, bytes, me, version });
     }
     /// This node is a member no more. One that has handed over all that it held keeps that in mind, so that its next start
     /// says so at once. The data of any other may be all that is left one day.
@@ -372,7 +373,7 @@ impl Control {
     }
     /// A topology is durable: it is in force here from now on.
     pub(super) fn adopt(&mut self, now: Micros, learned: Learned) {
-        let Learned { topology, bytes, me, .. } = learned;
+        let Learned { topology, extension, bytes, me, .. } = learned;
         let before = self.current.take();
         let is_refilling = |topology: &Topology| topology.member(me).is_some_and(|member| member.refilling);
         let (is_away, is_void) =
@@ -412,7 +413,7 @@ impl Control {
         self.join_at = None;
         self.schedule = Schedule::default();
         self.schedule.look_again(now);
-        self.current = Some(Current { topology, bytes, hash, me });
+        self.current = Some(Current { topology, extension, bytes, hash, me });
     }
     /// Tells everybody that a newer topology is in force, and those that it lets in what it is.
     pub(super) fn announce(&mut self) {
@@ -473,9 +474,9 @@ fn ask(epoch: Epoch, questions: impl Iterator<Item = (MemberId, Question<Bytes>)
     }
 }
 
-fn decoded(bytes: &[u8]) -> Option<Topology> {
+fn decoded(bytes: &[u8]) -> Option<(Topology, Extension)> {
     let mut r = Reader::new(bytes);
-    let topology = Topology::decode(&mut r).ok()?;
+    let decided = Topology::decode_extended(&mut r).ok()?;
     r.finish().ok()?;
-    Some(topology)
+    Some(decided)
 }

@@ -3,7 +3,7 @@
 use super::{Assignment, Departure, KeyspaceWish, UsersWish};
 use crate::base::{Epoch, MemberId};
 use crate::message::ControlMessage;
-use crate::ring::{Report, View};
+use crate::ring::{ClusterView, Report};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -60,7 +60,7 @@ pub enum Destination {
 #[derive(Debug, Clone)]
 pub enum Output {
     /// From now on shards and drivers see the cluster like this.
-    View(Arc<View>),
+    View(Arc<ClusterView>),
     /// Send this; it may get lost.
     Send {
         /// To whom.

@@ -69,7 +69,10 @@ use crate::base::trace::Kind;
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, Random, Reader, checksum};
 use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{Keyspace, Liveness, Mode, PartitionState, Report, Topology, View};
+use crate::ring::{
+    ClusterView, EXTENSION_PROTOCOL, Extension, Keyspace, Liveness, Mode, PartitionState, Report, Topology,
+    View,
+};
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
@@ -125,7 +128,7 @@ pub struct Control {
     /// When a node that is no member asks again.
     join_at: Option<Micros>,
     schedule: Schedule,
-    view: Option<Arc<View>>,
+    view: Option<Arc<ClusterView>>,
     /// The latest time seen.
     now: Micros,
     /// What the wall clock showed then.
@@ -140,6 +143,7 @@ pub struct Control {
 #[derive(Debug, Clone)]
 struct Current {
     topology: Arc<Topology>,
+    extension: Arc<Extension>,
     bytes: Bytes,
     hash: u64,
     me: MemberId,
@@ -149,6 +153,7 @@ struct Current {
 #[derive(Debug, Clone)]
 struct Learned {
     topology: Arc<Topology>,
+    extension: Arc<Extension>,
     bytes: Bytes,
     me: MemberId,
     /// Its version in the keeper.
@@ -230,10 +235,12 @@ impl Control {
         }
         if let Some(bytes) = slot(SLOT_TOPOLOGY) {
             let mut r = Reader::new(bytes);
-            let topology = Topology::decode(&mut r).map_err(|error| damaged("topology", error))?;
+            let decided = Topology::decode_extended(&mut r);
+            let (topology, extension) = decided.map_err(|error| damaged("topology", error))?;
             let me = self.number_in(&topology)?;
             let bytes = Bytes::copy_from_slice(bytes);
-            self.adopt(self.now, Learned { topology: Arc::new(topology), bytes, me, version: 0 });
+            let (topology, extension) = (Arc::new(topology), Arc::new(extension));
+            self.adopt(self.now, Learned { topology, extension, bytes, me, version: 0 });
         }
         Ok(())
     }
@@ -247,11 +254,16 @@ impl Control {
             Start::Bootstrap(birth) => {
                 let topology = self.born(*birth);
                 match topology.check() {
-                    Ok(()) => self.learn(topology),
+                    Ok(()) => self.learn(topology, self.first_extension()),
                     Err(error) => self.refuse(format!("a cluster cannot be born like this: {error}")),
                 }
             }
         }
+    }
+    /// The founder of a cluster is all of its members.
+    fn first_extension(&self) -> Extension {
+        let protocol = if self.config.protocol >= EXTENSION_PROTOCOL { EXTENSION_PROTOCOL } else { 0 };
+        Extension { protocol, ..Extension::default() }
     }
     /// The first topology of a new cluster.
     fn born(&self, birth: Birth) -> Topology {
@@ -329,7 +341,7 @@ impl Control {
         self.due
     }
     /// The latest view published; `None` before the node is a member.
-    pub fn view(&self) -> Option<&Arc<View>> {
+    pub fn view(&self) -> Option<&Arc<ClusterView>> {
         self.view.as_ref()
     }
     /// Takes the events since the last call.
@@ -550,7 +562,9 @@ impl Control {
         if !is_same {
             let topology = current.topology.clone();
             let (me, returns) = (current.me, self.returns);
-            let view = Arc::new(View { topology, me, liveness, unreachable, clocks_ahead, returns });
+            let view = View { topology, me, liveness, unreachable, clocks_ahead, returns };
+            let view =
+                Arc::new(ClusterView { extension: current.extension.clone(), ..ClusterView::plain(view) });
             self.view = Some(view.clone());
             self.out.outputs.push_back(Output::View(view));
         }

@@ -8,7 +8,7 @@ use super::strong::Record;
 use crate::base::{DecodeError, KeyspaceId, MemberId, PartitionId, Reader, Sabotage};
 use crate::lsm::Scan;
 use crate::register::{Acceptor, Proposal};
-use crate::ring::{Keyspace, Mode, View};
+use crate::ring::{ClusterView, Keyspace, Mode};
 use crate::value::Content;
 use crate::version::{Cell, Collected, Hlc};
 use alloc::{sync::Arc, vec::Vec};
@@ -50,7 +50,7 @@ impl BackupKey {
 
 impl Shard {
     /// The view by which this shard works; `None` before the node is a member, and while its data is void.
-    pub fn backup_view(&self) -> Option<Arc<View>> {
+    pub fn backup_view(&self) -> Option<Arc<ClusterView>> {
         self.view.clone().filter(|_| !self.is_void)
     }
     /// All ranges in which it has hints.

@@ -409,7 +409,7 @@ mod tests {
         let (mut shard, ..) = Shard::open(NOW, config, &mut disk, &mut cache).unwrap();
         let wall = NOW.wall.as_millis();
         let mut answer_to = |view: &View, op, millis| {
-            shard.handle(NOW, Input::View(Arc::new(view.clone())));
+            shard.handle(NOW, Input::View(Arc::new(crate::ring::ClusterView::plain(view.clone()))));
             let key = Bytes::from_static(b"k");
             let (partition, _) = shard.cell_key(KeyspaceId(0), &key);
             let stamp = Stamp { hlc: Hlc::from_millis(millis), member: MemberId(1) };

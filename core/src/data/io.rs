@@ -5,7 +5,7 @@ use super::{Reply, Request, RequestId};
 use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex};
 use crate::lsm;
 use crate::message::DataMessage;
-use crate::ring::{Report, View};
+use crate::ring::{ClusterView, Report};
 use crate::storage::Storage;
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -67,7 +67,7 @@ pub enum Input {
         message: DataMessage,
     },
     /// The cluster looks like this from now on.
-    View(Arc<View>),
+    View(Arc<ClusterView>),
     /// A log write ended.
     Log(lsm::LogDone),
     /// A log sync ended.

@@ -12,7 +12,7 @@ use super::groups::group_of;
 use super::shard::Shard;
 use crate::base::{BTreeMap, Bug, MemberId, Micros, Now, PartitionId};
 use crate::message::{DataMessage, OpId};
-use crate::ring::{Liveness, View};
+use crate::ring::{ClusterView, Liveness};
 use alloc::vec::Vec;
 
 /// How long a member is waited for that says nothing.
@@ -54,7 +54,7 @@ impl Shard {
         self.returned.awaited.range(first..).next().is_some_and(|((of, _), _)| *of == group)
     }
     /// Notices that this node is back: it has just started, others had taken it for gone, or it stood still.
-    pub(super) fn notice_return(&mut self, old: Option<&View>, view: &View) {
+    pub(super) fn notice_return(&mut self, old: Option<&ClusterView>, view: &ClusterView) {
         if old.is_none_or(|old| old.returns != view.returns) {
             self.begin_return(view);
         }
@@ -70,7 +70,7 @@ impl Shard {
             self.begin_return(&view);
         }
     }
-    fn begin_return(&mut self, view: &View) {
+    fn begin_return(&mut self, view: &ClusterView) {
         self.returned = Returned { op: self.op_id(), since: self.now.mono, awaited: BTreeMap::new() };
         let others = || view.topology.members.iter().filter(|member| member.id != view.me);
         for group in self.groups() {

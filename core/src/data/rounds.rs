@@ -24,7 +24,7 @@ use super::shard::Shard;
 use super::waits::{Until, Waiter};
 use crate::base::{BTreeMap, Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex};
 use crate::message::{DataMessage, OpId, RoundStep};
-use crate::ring::{Member, View};
+use crate::ring::{ClusterView, Member};
 use crate::version::Hlc;
 
 /// A member that has not said that it is done is asked again after this.
@@ -80,30 +80,30 @@ impl Shard {
         }
     }
     /// Whether no partition of a group moves.
-    fn is_settled(&self, view: &View, group: u8) -> bool {
+    fn is_settled(&self, view: &ClusterView, group: u8) -> bool {
         let mut states = partitions_of(&view.topology, group).map(|(_, state)| state);
         states.all(|state| state.next.is_empty() && state.releasing.is_empty())
     }
     /// Partitions of a group that this node owns.
-    fn owned(view: &View, group: u8) -> impl Iterator<Item = PartitionId> + '_ {
+    fn owned(view: &ClusterView, group: u8) -> impl Iterator<Item = PartitionId> + '_ {
         let partitions = partitions_of(&view.topology, group).map(|(partition, _)| partition);
         partitions.filter(|partition| view.owns(*partition))
     }
-    fn has_collectable(&self, view: &View, group: u8, through: Hlc) -> bool {
+    fn has_collectable(&self, view: &ClusterView, group: u8, through: Hlc) -> bool {
         Shard::owned(view, group).any(|partition| self.store.trees.is_due(partition, through))
     }
     /// Whether something is still to be removed that the last round has set free.
-    fn is_collecting(&self, view: &View, group: u8) -> bool {
+    fn is_collecting(&self, view: &ClusterView, group: u8) -> bool {
         Shard::owned(view, group).any(|partition| self.is_being_collected(partition))
     }
     /// Whether this node may still hold what it gave away. Should the partition come back to it, so would the old values.
-    fn has_leftovers(&self, view: &View, group: u8) -> bool {
+    fn has_leftovers(&self, view: &ClusterView, group: u8) -> bool {
         let store = &self.store;
         let may_hold = |partition| !store.rebuild.is_read(partition) || store.trees.holds(partition);
         partitions_of(&view.topology, group)
             .any(|(partition, _)| !view.owns(partition) && may_hold(partition))
     }
-    fn begin_round(&mut self, view: &View, group: u8, through: Hlc) {
+    fn begin_round(&mut self, view: &ClusterView, group: u8, through: Hlc) {
         let skips = self.config.sabotage.is(Bug::AbsentMemberSkipped);
         let is_awaited = |member: &&Member| !member.away && (!skips || view.is_usable(member.id));
         let led = Led {

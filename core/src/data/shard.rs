@@ -46,7 +46,7 @@ use crate::base::trace::Trace;
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, hash_key};
 use crate::lsm;
 use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX, RefusedWhy, WriteAnswer};
-use crate::ring::{Durability, Keyspace, Mode, PartitionState, View, partition_of_key};
+use crate::ring::{ClusterView, Durability, Keyspace, Mode, PartitionState, partition_of_key};
 use crate::storage::Storage;
 use crate::version::Stamp;
 use alloc::collections::VecDeque;
@@ -89,7 +89,7 @@ pub(super) enum Running {
 pub struct Shard {
     pub(super) config: Config,
     pub(super) now: Now,
-    pub(super) view: Option<Arc<View>>,
+    pub(super) view: Option<Arc<ClusterView>>,
     pub(super) store: Store,
     pub(super) actors: Option<Actors>,
     pub(super) peers: Peers,
@@ -492,7 +492,7 @@ impl Shard {
             _ => {} // Of an operation that is over.
         }
     }
-    fn on_view(&mut self, view: Arc<View>) {
+    fn on_view(&mut self, view: Arc<ClusterView>) {
         if self.actors.is_none() {
             let config = &self.config;
             self.actors = Some(Actors::new(view.me, config.shard, config.entropy, config.sabotage));
@@ -683,7 +683,8 @@ impl Shard {
             && self.store.hints.count() == 0
     }
     pub(super) fn is_refilling(&self) -> bool {
-        let me = |view: &Arc<View>| view.topology.member(view.me).is_some_and(|member| member.refilling);
+        let me =
+            |view: &Arc<ClusterView>| view.topology.member(view.me).is_some_and(|member| member.refilling);
         self.view.as_ref().is_some_and(me)
     }
     pub(super) fn state_of(&self, partition: PartitionId) -> Option<&PartitionState> {

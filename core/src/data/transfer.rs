@@ -21,7 +21,7 @@ use crate::base::trace::Kind;
 use crate::base::{BTreeMap, BTreeSet};
 use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
 use crate::message::{DataMessage, OpId, PagedCell, Position, Pull, TreeSums};
-use crate::ring::{PartitionState, Report, View};
+use crate::ring::{ClusterView, PartitionState, Report};
 use crate::version::Hlc;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -70,7 +70,7 @@ struct Want {
 
 /// Whether an owner has to be merged from, whoever else was. What it holds goes when the partition does, and the other copy of
 /// some write may have been a hint that a lost member kept. One that leaves is waited for.
-fn is_needed(view: &View, partition: PartitionId, owner: MemberId) -> bool {
+fn is_needed(view: &ClusterView, partition: PartitionId, owner: MemberId) -> bool {
     let gives_up = view.partition(partition).is_some_and(|state| {
         !state.next.is_empty() && state.owners.contains(&owner) && !state.next.contains(&owner)
     });
@@ -86,7 +86,7 @@ pub(super) struct PullOp {
 
 impl Shard {
     /// The topology changed: who gains, loses, refills or drops what?
-    pub(super) fn on_ownership(&mut self, old: Option<&View>, new: &View) {
+    pub(super) fn on_ownership(&mut self, old: Option<&ClusterView>, new: &ClusterView) {
         let me = new.me;
         // One that was away waits until the others know that it is back.
         let is_refilling = self.is_refilling() && !new.topology.is_away(me);
@@ -153,7 +153,7 @@ impl Shard {
         }
     }
     /// Deletes this store's data if the topology says that it is void: the node was away for too long, or its disk is damaged.
-    pub(super) fn empty_if_void(&mut self, view: &View) {
+    pub(super) fn empty_if_void(&mut self, view: &ClusterView) {
         let void = view.topology.member(view.me).map_or(Epoch(0), |member| member.void);
         self.is_void = void > self.store.emptied;
         if self.config.sabotage.is(Bug::VoidDataKept) {
@@ -219,7 +219,7 @@ impl Shard {
         }
     }
     /// Begins as many pulls as there is room for.
-    fn begin_pulls(&mut self, view: &View) {
+    fn begin_pulls(&mut self, view: &ClusterView) {
         let running = self.transfer.wanted.values().filter(|want| want.pulling.is_some()).count();
         let idle: Vec<PartitionId> = self
             .transfer
@@ -238,7 +238,7 @@ impl Shard {
     }
     /// Owners that can be merged from, and how many of them are enough: with fewer, a write acknowledged by W owners
     /// could be missed.
-    fn sources(&self, view: &View, partition: PartitionId) -> (Members, usize) {
+    fn sources(&self, view: &ClusterView, partition: PartitionId) -> (Members, usize) {
         let Some(state) = view.partition(partition) else { return (SmallVec::new(), 0) };
         let whole = |member: &&MemberId| {
             **member != view.me && view.topology.member(**member).is_some_and(|member| !member.refilling)
@@ -253,7 +253,7 @@ impl Shard {
         (sources, enough)
     }
     /// Begins to merge from the next owner; `false` if none can be reached.
-    fn pull_next(&mut self, view: &View, partition: PartitionId) -> bool {
+    fn pull_next(&mut self, view: &ClusterView, partition: PartitionId) -> bool {
         let (mut sources, enough) = self.sources(view, partition);
         let Some(want) = self.transfer.wanted.get(&partition) else { return false };
         sources.retain(|source| !want.done.contains(source));
@@ -368,7 +368,7 @@ impl Shard {
             && self.store.repaired.through(partition) == Hlc(0)
     }
     /// Asks an owner how far each group is repaired of which a partition comes here: a pull of next to nothing.
-    fn ask_repaired(&mut self, view: &View) {
+    fn ask_repaired(&mut self, view: &ClusterView) {
         let mut asked = 0u16;
         let unheard: Vec<PartitionId> =
             self.transfer.wanted.keys().copied().filter(|partition| self.is_new_to(*partition)).collect();

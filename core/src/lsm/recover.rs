@@ -130,8 +130,8 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
     let trusts = options.sabotage.is(Bug::LogNotRewritten);
     let settled = if trusts { Err(Error::NoSpace) } else { settle_anew(storage, &state, &kept, format) };
     let Settled { state, segments, place } = match settled {
-        // A log of an older format cannot stay where it is.
-        Err(Error::NoSpace) if format == Format::LATEST => {
+        // A log of format 0 cannot stay where it is.
+        Err(Error::NoSpace) if format > Format(0) => {
             if !trusts {
                 rewrite::in_place(storage, &segments)?;
             }

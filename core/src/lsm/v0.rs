@@ -7,7 +7,7 @@
 //!  table  ├ number ┼ file bytes ┼ entries ┼ deletes ┼ dead ┼ from ┼ to ┼ removed ranges ┼ top index ┤
 //! ```
 //!
-//! Format 1 has them as well; of the engine it changes the records of the log only (`frame`). The rest of format 0 is drawn
+//! Formats 1 and 2 have them as well; of the engine, 1 changes the records of the log only (`frame`). The rest of format 0 is drawn
 //! where it is read in place: `record`, `batch`, `table`, `block`, `filter`, `ranges`. A
 //! format that changes one of them gets a reader of its own beside it.
 

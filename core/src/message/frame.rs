@@ -25,7 +25,7 @@ pub struct Protocols {
 
 impl Protocols {
     /// What this build speaks.
-    pub const ALL: Protocols = Protocols { oldest: 1, newest: 3 };
+    pub const ALL: Protocols = Protocols { oldest: 1, newest: 4 };
 
     /// The newest that both speak; `None` if there is none.
     pub fn common(self, other: Protocols) -> Option<u16> {

@@ -6,12 +6,14 @@
 mod route;
 
 mod picture;
+mod problems;
 
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
     actors, dot_text, key_picture, node_picture, suspicions,
 };
+pub use problems::{Code, Disk, Facts, Problem, Severity, problems};
 pub use route::{Addressee, Wanted, addressee, partition_of, shard_of, told, wanted};
 
 use crate::base::{MemberId, Micros, Now, ShardIndex};
@@ -19,7 +21,7 @@ use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
 use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
 use crate::lsm;
 use crate::message::PeerMessage;
-use crate::ring::View;
+use crate::ring::ClusterView;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -252,7 +254,7 @@ impl Node {
         names.join(", ")
     }
     /// The latest view; `None` before the node is a member.
-    pub fn view(&self) -> Option<&Arc<View>> {
+    pub fn view(&self) -> Option<&Arc<ClusterView>> {
         self.control.view()
     }
     /// Its control plane.

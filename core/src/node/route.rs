@@ -5,7 +5,7 @@ use crate::base::{PartitionId, ShardIndex};
 use crate::control::{self, Destination, Notice};
 use crate::data::{self, Op, Request, ToControl};
 use crate::message::{ControlMessage, PeerMessage};
-use crate::ring::{View, partition_of_key};
+use crate::ring::{ClusterView, partition_of_key};
 use alloc::sync::Arc;
 
 /// Who within a node a message or request is for.
@@ -42,7 +42,7 @@ pub fn shard_of(request: &Request, partition_count: Option<u16>, shard_count: u8
 #[derive(Debug, Clone)]
 pub enum Wanted {
     /// From now on every shard and every link sees the cluster like this.
-    View(Arc<View>),
+    View(Arc<ClusterView>),
     /// For one shard.
     Shard(ShardIndex, data::Input),
     /// For another node.

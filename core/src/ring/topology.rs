@@ -2,15 +2,17 @@
 //!
 //! There is one decided topology for each epoch. Its bytes are what the members vote on and what each of them stores;
 //! `v0` is the first format, `v1` adds members that leave or have left, `v2` adds zones, replacements and members that are
-//! refilled after a long absence, `v3` adds what a keyspace promises, and `v4` adds users.
+//! refilled after a long absence, `v3` adds what a keyspace promises, `v4` adds users, and `v5` adds the [`Extension`].
 
 mod v0;
 mod v1;
 mod v2;
 mod v3;
 mod v4;
+mod v5;
 
 use super::claim::Claimants;
+use super::extension::Extension;
 use crate::base::{DecodeError, Epoch, Format, KeyspaceId, MemberId, PartitionId, Reader};
 use crate::version::Resolve;
 use alloc::{string::String, vec::Vec};
@@ -227,7 +229,7 @@ impl core::error::Error for TopologyError {}
 
 impl Topology {
     /// The latest format that [`Topology::decode`] reads.
-    pub const FORMAT_LATEST: Format = Format(4);
+    pub const FORMAT_LATEST: Format = Format(5);
 
     /// Q, the number of partitions.
     pub fn partition_count(&self) -> u16 {
@@ -310,6 +312,11 @@ impl Topology {
             _ => v4::encode(self, bytes),
         }
     }
+    /// Appends the bytes of a decision: this topology with its extension.
+    #[doc(hidden)]
+    pub fn encode_extended(&self, extension: &Extension, bytes: &mut Vec<u8>) {
+        if extension.is_in_force() { v5::encode(self, extension, bytes) } else { self.encode(bytes) }
+    }
     /// All keyspaces but the strong one that nobody has changed.
     pub fn named_keyspaces(&self) -> impl Iterator<Item = &Keyspace> {
         named(&self.keyspaces)
@@ -331,18 +338,29 @@ impl Topology {
     }
     /// Reads what [`Topology::encode`] wrote, from bytes that may be anything.
     pub fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
+        Topology::decode_extended(r).map(|(topology, _)| topology)
+    }
+    /// Reads what [`Topology::encode_extended`] wrote, from bytes that may be anything.
+    #[doc(hidden)]
+    pub fn decode_extended(r: &mut Reader<'_>) -> Result<(Topology, Extension), DecodeError> {
+        let mut extension = Extension::default();
         let mut topology = match Format::of_mark(u32::from(r.u8()?), MARK) {
             Some(Format(0)) => v0::decode(r)?,
             Some(Format(1)) => v1::decode(r)?,
             Some(Format(2)) => v2::decode(r)?,
             Some(Format(3)) => v3::decode(r)?,
             Some(Format(4)) => v4::decode(r)?,
+            Some(Format(5)) => {
+                let topology;
+                (topology, extension) = v5::decode(r)?;
+                topology
+            }
             Some(later) => return Err(r.error_newer(later)),
             None => return Err(r.error("a topology")),
         };
         topology.keyspaces = Keyspace::with_strong(topology.keyspaces);
         topology.check().map_err(|broken| r.error(broken.0))?;
-        Ok(topology)
+        Ok((topology, extension))
     }
     /// Whether everything in it fits together.
     pub fn check(&self) -> Result<(), TopologyError> {

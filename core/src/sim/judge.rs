@@ -9,7 +9,7 @@ use super::verdict::{Checker, Verdict, Violation, ViolationPicture};
 use super::world::World;
 use crate::base::{Micros, PartitionId, Sabotage};
 use crate::data::{Audit, read_cell};
-use crate::ring::{Durability, Liveness, Mode, View, partition_of_key};
+use crate::ring::{ClusterView, Durability, Liveness, Mode, partition_of_key};
 use crate::storage::MemoryDisk;
 use crate::version::Cell;
 use alloc::format;
@@ -84,7 +84,7 @@ impl World {
     }
     /// What is not yet at rest, as the nodes see it; `None` if everything is.
     fn unsettled(&self) -> Option<String> {
-        let mut views: Vec<(NodeIndex, &Arc<View>)> = Vec::new();
+        let mut views: Vec<(NodeIndex, &Arc<ClusterView>)> = Vec::new();
         for host in &self.hosts {
             let index = host.index;
             if matches!(host.leaving, Some(Leaving::Wished(_))) {
@@ -139,7 +139,7 @@ impl World {
         self.disagreement(&views)
     }
     /// Owners whose trees differ, and those who hold what is not theirs.
-    fn disagreement(&self, views: &[(NodeIndex, &Arc<View>)]) -> Option<String> {
+    fn disagreement(&self, views: &[(NodeIndex, &Arc<ClusterView>)]) -> Option<String> {
         let (_, view) = views.first()?;
         let mut roots: Vec<Option<(NodeIndex, u128)>> = alloc::vec![None; view.topology.partitions.len()];
         for (index, own) in views {
@@ -168,7 +168,7 @@ impl World {
     }
     /// What lies on the disks, whatever the nodes believe.
     fn judge_disks(&mut self) {
-        let mut audits: Vec<(NodeIndex, Arc<View>, Audit)> = Vec::new();
+        let mut audits: Vec<(NodeIndex, Arc<ClusterView>, Audit)> = Vec::new();
         for index in 0..self.hosts.len() {
             let node = NodeIndex(index as u8);
             let Some(view) = self.node(node).and_then(|node| node.view()).cloned() else { continue };
@@ -210,7 +210,11 @@ impl World {
         self.judge_history(&finals);
     }
     /// What the owners of a key hold together, and who disagrees.
-    fn final_key(&self, key: u16, audits: &[(NodeIndex, Arc<View>, Audit)]) -> (FinalKey, Option<String>) {
+    fn final_key(
+        &self,
+        key: u16,
+        audits: &[(NodeIndex, Arc<ClusterView>, Audit)],
+    ) -> (FinalKey, Option<String>) {
         let name = self.history.key_name(key);
         let mut agreed: Option<(NodeIndex, Option<&Bytes>)> = None;
         let mut whole: Option<Cell> = None;

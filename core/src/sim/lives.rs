@@ -53,6 +53,9 @@ impl World {
         } else {
             Start::Join { seed: World::address(seed, 7381) }
         };
+        // In a run with upgrades, the nodes of the beginning run the oldest build up to their first restart.
+        let is_former = options.upgrades && !has_lived && node.0 < options.nodes;
+        host.protocol = if is_former { Protocols::ALL.oldest } else { Protocols::ALL.newest };
         let config = control::Config {
             name: node.to_string(),
             store: host.store,
@@ -60,6 +63,7 @@ impl World {
             admin: World::address(node, 7380),
             peer: World::address(node, 7381),
             start,
+            protocol: host.protocol,
             entropy: host.entropy(),
             sabotage: options.sabotage,
             trace: true,
@@ -67,11 +71,6 @@ impl World {
         let engine = self.engine_options();
         let now = self.now;
         let Some(host) = self.host(node) else { return };
-        if options.upgrades {
-            // The nodes of the beginning run the build before this one, up to their first restart.
-            let is_former = !has_lived && node.0 < options.nodes;
-            host.protocol = if is_former { Protocols::ALL.oldest } else { Protocols::ALL.newest };
-        }
         match host.start(now, config, &engine, &options) {
             Ok(()) => {
                 self.emit(node, Kind::Restarted, &[]);

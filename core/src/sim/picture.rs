@@ -10,7 +10,7 @@ use crate::node::{
     ClusterPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places, RequestCounts,
     key_picture, node_picture, suspicions,
 };
-use crate::ring::{Liveness, View};
+use crate::ring::{ClusterView, Liveness};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -189,11 +189,11 @@ impl World {
         }
     }
     /// Of those who run, who knows the newest topology.
-    pub(super) fn best_view(&self) -> Option<(&crate::node::Node, &Arc<View>)> {
+    pub(super) fn best_view(&self) -> Option<(&crate::node::Node, &Arc<ClusterView>)> {
         let nodes = self.hosts.iter().filter_map(|host| host.node.as_ref());
         let views = nodes.filter_map(|node| Some((node, node.view()?)));
         // The first of the newest.
-        views.fold(None, |best: Option<(&crate::node::Node, &Arc<View>)>, (node, view)| match best {
+        views.fold(None, |best: Option<(&crate::node::Node, &Arc<ClusterView>)>, (node, view)| match best {
             Some((_, known)) if known.topology.epoch >= view.topology.epoch => best,
             _ => Some((node, view)),
         })

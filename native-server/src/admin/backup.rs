@@ -9,7 +9,7 @@ use axum::extract::{Query, State};
 use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
 use kvorum_core::data::{BackupKey, BackupRange, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,7 +72,7 @@ async fn at_shard<T: Send + 'static>(
     admin: &Admin,
     index: usize,
     look: impl FnOnce(&mut Shard, &Disk) -> T + Send + 'static,
-) -> Result<(Arc<View>, T), String> {
+) -> Result<(Arc<ClusterView>, T), String> {
     let (sender, receiver) = oneshot::channel();
     let look = move |shard: &mut Shard, disk: &Disk, _: &mut BlockCache| {
         let _ = sender.send(shard.backup_view().map(|view| (view, look(shard, disk))));

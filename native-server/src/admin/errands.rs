@@ -10,7 +10,7 @@ use crate::command::{Errand, ErrandDone, Wrong};
 use crate::reactor::{Caller, Mail};
 use kvorum_core::base::Epoch;
 use kvorum_core::control::{Input, MemberSnapshot, UsersWish};
-use kvorum_core::ring::{Liveness, View};
+use kvorum_core::ring::{ClusterView, Liveness, View};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -102,7 +102,7 @@ async fn prepare(admin: &Admin, view: &View, id: u64, change: Change) -> Result<
 }
 
 /// Repeats the wish until the users have changed, by it or by another one.
-async fn decide(admin: &Admin, wish: UsersWish) -> Arc<View> {
+async fn decide(admin: &Admin, wish: UsersWish) -> Arc<ClusterView> {
     loop {
         if let Some(view) = admin.shared.view().filter(|view| !wish.is_open(&view.topology)) {
             return view;

@@ -41,7 +41,7 @@ pub async fn first_message(admin: &Admin) -> Value {
 async fn whole(admin: &Admin, asked: &Asked) -> Value {
     let view = admin.shared.view();
     let view = view.as_deref();
-    let places = view.map(Places::of).unwrap_or_default();
+    let places = view.map(|view| Places::of(view)).unwrap_or_default();
     let shards = admin.pictures(asked.key.as_deref()).await;
     let node = match view {
         Some(view) if asked.node => Some(node(admin, view, &places, shards.clone()).await),

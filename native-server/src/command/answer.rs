@@ -9,7 +9,7 @@ use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Named, Refusal, Reply, version_of};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use kvorum_core::value::Version;
 use kvorum_core::version::{Cell, Sibling, encode_context};
 use std::sync::{Arc, OnceLock};
@@ -86,7 +86,7 @@ pub struct Moment {
 }
 
 /// A refusal in words, with a member by its name: numbers are the cluster's own business.
-pub fn words(refusal: &Refusal, view: Option<&View>) -> String {
+pub fn words(refusal: &Refusal, view: Option<&ClusterView>) -> String {
     let member = refusal.whose_clock().and_then(|id| view?.topology.member(id));
     match member {
         Some(member) => Named(refusal, &member.name).to_string(),
@@ -95,7 +95,7 @@ pub fn words(refusal: &Refusal, view: Option<&View>) -> String {
 }
 
 /// Says why nothing was done, or that nobody knows.
-pub fn refuse(refusal: &Refusal, view: Option<&View>, out: &mut Replies<'_>) {
+pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'_>) {
     out.error(refusal.code(), &words(refusal, view));
 }
 
@@ -120,7 +120,7 @@ fn part_of<'a>(value: Option<&'a Bytes>, part: &Part) -> &'a [u8] {
 impl Answer {
     /// Appends the answer.
     #[inline]
-    pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&View>, out: &mut Replies<'_>) {
+    pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         match (self, reply) {
             (Answer::Value, Reply::Read(read)) => match winner(&read.cell, moment).and_then(Sibling::value) {
                 Some(value) => out.bulk(value),

@@ -8,7 +8,7 @@ use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
 use kvorum_core::message::Protocols;
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ pub trait NodeFacts {
         false
     }
     /// The cluster as this node sees it; `None` before it is a member.
-    fn view(&self) -> Option<&Arc<View>>;
+    fn view(&self) -> Option<&Arc<ClusterView>>;
     /// The wall clock in microseconds.
     fn now_us(&self) -> u64;
     /// What changes.

@@ -10,7 +10,7 @@ use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use kvorum_core::version::Sibling;
 use std::collections::VecDeque;
 
@@ -287,7 +287,7 @@ impl Task {
         self.outstanding == 0
     }
     /// Appends the answer.
-    pub fn encode(&self, view: Option<&View>, out: &mut Replies<'_>) {
+    pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         if let Some(refusal) = &self.refusal {
             return refuse(refusal, view, out);
         }

@@ -15,7 +15,7 @@ use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Op, Reply};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Version, When};
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -331,7 +331,7 @@ impl Transaction {
         }
     }
     /// Appends the answer to `EXEC`.
-    pub fn encode(&self, view: Option<&View>, out: &mut Replies<'_>) {
+    pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         match &self.end {
             Some(End::Changed) => return out.null_array(),
             Some(End::Refused(Reply::Refused(refusal))) => return refuse(refusal, view, out),

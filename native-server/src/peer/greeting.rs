@@ -4,7 +4,7 @@
 use crate::certificates::Certificates;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Hello, Protocols};
-use kvorum_core::ring::{Member, View};
+use kvorum_core::ring::{ClusterView, Member};
 
 /// Who this node says it is.
 #[derive(Debug, Clone)]
@@ -30,7 +30,7 @@ pub enum Sender {
 
 impl Greeting {
     /// The hello to send, under a view.
-    pub fn hello(&self, view: Option<&View>) -> Hello {
+    pub fn hello(&self, view: Option<&ClusterView>) -> Hello {
         Hello {
             protocols: self.protocols,
             lineage: view.map_or(0, |view| view.topology.lineage),
@@ -40,7 +40,7 @@ impl Greeting {
         }
     }
     /// Judges a hello; `Err` says why the connection cannot be.
-    pub fn judge(&self, hello: &Hello, view: Option<&View>) -> Result<Sender, String> {
+    pub fn judge(&self, hello: &Hello, view: Option<&ClusterView>) -> Result<Sender, String> {
         if self.protocols.common(hello.protocols).is_none() {
             return Err(format!(
                 "node '{}' speaks peer protocol {}, this build speaks {}: upgrade the older of the two, one version at a time",
@@ -48,7 +48,9 @@ impl Greeting {
             ));
         }
         let Some(view) = view else { return Ok(Sender::Stranger) };
-        if hello.lineage != 0 && hello.lineage != view.topology.lineage {
+        // After `kvorum recover --keep`, the kept members differ in their lineage until they have talked.
+        let is_member = view.topology.members.iter().any(|member| member.store == hello.store);
+        if hello.lineage != 0 && hello.lineage != view.topology.lineage && !is_member {
             return Err(format!(
                 "node '{}' belongs to another cluster ({:016x}, this one is {:016x}): check its --join address, or \
                  give it an empty data dir",
@@ -62,8 +64,10 @@ impl Greeting {
 /// A member is whom the topology names by name and store, also when it had not yet heard so when it said hello. A node
 /// that lost its store is a stranger until it is decided otherwise, and so is one with this node's own store: a copy of
 /// its data dir, which may be asked who it is.
-pub fn sender(hello: &Hello, view: &View) -> Sender {
-    let may_be = hello.lineage == 0 || hello.lineage == view.topology.lineage;
+pub fn sender(hello: &Hello, view: &ClusterView) -> Sender {
+    let may_be = hello.lineage == 0
+        || hello.lineage == view.topology.lineage
+        || view.extension.former_lineages.contains(&hello.lineage);
     let is_it = |member: &&Member| {
         member.name == hello.name
             && member.store == hello.store
@@ -78,7 +82,7 @@ pub fn sender(hello: &Hello, view: &View) -> Sender {
 mod tests {
     use super::*;
     use kvorum_core::base::{Epoch, KeyspaceId};
-    use kvorum_core::ring::{Durability, Keyspace, Mode, PartitionState, Topology};
+    use kvorum_core::ring::{Durability, Keyspace, Mode, PartitionState, Topology, View};
     use kvorum_core::version::Resolve;
     use std::sync::Arc;
 
@@ -117,7 +121,7 @@ mod tests {
     fn members_are_known_strangers_may_ask_and_foreigners_are_refused() {
         let certificates = Certificates::default();
         let me = Greeting { name: "a".into(), store: 100, protocols: Protocols::ALL, certificates };
-        let view = view();
+        let view = ClusterView::plain(view());
         let hello = |lineage, member: Option<u16>, name: &str, store| Hello {
             protocols: Protocols::ALL,
             lineage,
@@ -131,7 +135,12 @@ mod tests {
         assert_eq!(judge(hello(7, Some(9), "z", 109)), Ok(Sender::Stranger));
         assert_eq!(judge(hello(0, None, "c", 102)), Ok(Sender::Stranger));
         assert_eq!(judge(hello(0, None, "b", 101)), Ok(Sender::Member(MemberId(1))));
-        assert!(judge(hello(8, Some(1), "b", 101)).is_err());
+        assert!(judge(hello(8, Some(1), "b", 999)).is_err());
+        assert_eq!(
+            judge(hello(8, Some(1), "b", 101)),
+            Ok(Sender::Stranger),
+            "it may have run `recover --keep`"
+        );
         assert_eq!(judge(hello(7, Some(0), "a", 100)), Ok(Sender::Stranger), "a copy of its folder");
         let speaks = |oldest, newest| {
             let protocols = Protocols { oldest, newest };

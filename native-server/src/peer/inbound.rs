@@ -7,7 +7,7 @@ use crate::stream::{ReadOutcome, Stream};
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Frame, Hello, PeerMessage, frame_bytes, split_frame};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -58,7 +58,7 @@ impl Inbound {
     pub fn read(
         &mut self,
         me: &Greeting,
-        (view, view_version): (Option<&View>, u64),
+        (view, view_version): (Option<&ClusterView>, u64),
         scratch: &mut [u8],
         mut take: impl FnMut(Received),
     ) -> Result<(), String> {
@@ -93,7 +93,7 @@ impl Inbound {
         &mut self,
         bytes: &Bytes,
         me: &Greeting,
-        (view, view_version): (Option<&View>, u64),
+        (view, view_version): (Option<&ClusterView>, u64),
         take: &mut impl FnMut(Received),
     ) -> Result<usize, String> {
         let mut at = 0;
@@ -123,7 +123,7 @@ impl Inbound {
         Ok(at)
     }
     /// The answer fits any socket buffer, so one write does; a peer that is gone will not miss it.
-    fn greet(&mut self, me: &Greeting, view: Option<&View>) {
+    fn greet(&mut self, me: &Greeting, view: Option<&ClusterView>) {
         let mut bytes = Vec::new();
         Frame::encode(&mut bytes, 0, |bytes| me.hello(view).encode(bytes));
         let _ = self.stream.write(&bytes);

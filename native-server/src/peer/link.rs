@@ -8,7 +8,7 @@ use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Stream};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::message::{Frame, Hello, PeerMessage, Protocols, split_frame};
-use kvorum_core::ring::{Member, View};
+use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 
@@ -244,7 +244,13 @@ impl Link {
         Change::Down
     }
     /// The socket said something.
-    pub fn ready(&mut self, now: Micros, me: &Greeting, view: Option<&View>, scratch: &mut [u8]) -> Change {
+    pub fn ready(
+        &mut self,
+        now: Micros,
+        me: &Greeting,
+        view: Option<&ClusterView>,
+        scratch: &mut [u8],
+    ) -> Change {
         if let State::Greeting { stream, is_connected: is_connected @ false, .. } = &mut self.state {
             match stream.is_connected() {
                 Ok(true) => {}
@@ -270,7 +276,7 @@ impl Link {
         if change == Change::Down { change } else { self.flush(now).max_with(change) }
     }
     /// After its hello a peer has nothing to say here but that it goes.
-    fn read(&mut self, now: Micros, me: &Greeting, view: Option<&View>, scratch: &mut [u8]) -> Change {
+    fn read(&mut self, now: Micros, me: &Greeting, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
         loop {
             let stream = match &mut self.state {
                 State::Greeting { stream, .. } | State::Up { stream } => stream,
@@ -294,7 +300,13 @@ impl Link {
             }
         }
     }
-    fn greeted(&mut self, now: Micros, hello: Option<Hello>, me: &Greeting, view: Option<&View>) -> Change {
+    fn greeted(
+        &mut self,
+        now: Micros,
+        hello: Option<Hello>,
+        me: &Greeting,
+        view: Option<&ClusterView>,
+    ) -> Change {
         let judged = match &hello {
             None => Err(NO_HELLO.to_owned()),
             Some(hello) => me.judge(hello, view),

@@ -5,7 +5,7 @@ use super::Greeting;
 use super::link::{Change, Link};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::message::PeerMessage;
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use mio::{Interest, Registry, Token};
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -66,7 +66,7 @@ impl Links {
         place
     }
     /// The cluster looks like this now: a link for each other member, none for those that went.
-    pub fn set_view(&mut self, now: Micros, view: &View) {
+    pub fn set_view(&mut self, now: Micros, view: &ClusterView) {
         self.members.clear();
         let is_member = |link: &Link| {
             let others = view.topology.members.iter().filter(|member| member.id != view.me);
@@ -133,7 +133,7 @@ impl Links {
         }
     }
     /// The socket of a link said something.
-    pub fn ready(&mut self, now: Micros, place: usize, view: Option<&View>, scratch: &mut [u8]) {
+    pub fn ready(&mut self, now: Micros, place: usize, view: Option<&ClusterView>, scratch: &mut [u8]) {
         let Some(link) = self.links.get_mut(place).and_then(Option::as_mut) else { return };
         let change = link.ready(now, &self.me, view, scratch);
         if link.is_up() && !link.is_dirty {

@@ -5,7 +5,7 @@ use super::{Errands, Family, Histogram, Mail, Mailbox, ShardCell, ShardMail, Sta
 use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
 use kvorum_core::data::{Counters, Refusal};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
@@ -108,7 +108,7 @@ pub struct Shared {
     /// Who listens to events.
     pub events: Box<dyn Events>,
     is_listened_to: AtomicBool,
-    view: RwLock<Option<Arc<View>>>,
+    view: RwLock<Option<Arc<ClusterView>>>,
     view_version: AtomicU64,
     stage: AtomicU8,
     /// Why the node cannot go on, if it cannot.
@@ -165,11 +165,11 @@ impl Shared {
         self.view_version.load(Ordering::Acquire)
     }
     /// The latest view.
-    pub fn view(&self) -> Option<Arc<View>> {
+    pub fn view(&self) -> Option<Arc<ClusterView>> {
         self.view.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
     /// Publishes a view to all threads.
-    pub fn set_view(&self, view: Arc<View>) {
+    pub fn set_view(&self, view: Arc<ClusterView>) {
         // First, so that no thread serves by this view with older rights.
         if let Err(why) = self.settings.access.adopt(&view.topology.users) {
             return self.fail(why);

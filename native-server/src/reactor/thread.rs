@@ -33,7 +33,7 @@ use kvorum_core::base::trace::Trace;
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::control::Input as ControlInput;
 use kvorum_core::data::{Reply, Request, RequestId};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token};
 use std::collections::VecDeque;
@@ -121,7 +121,7 @@ pub struct DataThread {
     links: Links,
     /// In a box, for it is taken out in every turn.
     control: Option<Box<ControlDriver>>,
-    view: Option<Arc<View>>,
+    view: Option<Arc<ClusterView>>,
     view_version: u64,
     tasks: Vec<TaskSlot>,
     free_tasks: Vec<u32>,

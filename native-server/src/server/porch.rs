@@ -11,7 +11,7 @@ use crate::reactor::{Guest, silence};
 use crate::resp::{Args, Limits, Parser, Replies, Step};
 use crate::stream::{AsyncStream, Stream};
 use kvorum_core::base::Micros;
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -284,7 +284,7 @@ impl NodeFacts for Early {
     fn is_loading(&self) -> bool {
         true
     }
-    fn view(&self) -> Option<&Arc<View>> {
+    fn view(&self) -> Option<&Arc<ClusterView>> {
         None
     }
     fn now_us(&self) -> u64 {

@@ -429,6 +429,7 @@ fn control(
         (None, false) => return Err(homeless()),
     };
     let config = ControlConfig {
+        protocol: options.peer_protocol,
         name: settings.name.clone(),
         store: settings.store,
         listen: settings.listen.clone(),

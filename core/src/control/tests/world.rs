@@ -8,7 +8,7 @@ use crate::control::{
     Birth, Config, Control, Departure, Destination, Input, KeyspaceWish, Leave, Notice, Output, Start,
 };
 use crate::message::{ControlMessage, Word};
-use crate::ring::{Durability, Liveness, Mode, Report, View};
+use crate::ring::{ClusterView, Durability, Liveness, Mode, Report, View};
 use crate::sim::{ControlChecker, Violation};
 use crate::version::Resolve;
 use alloc::collections::VecDeque;
@@ -55,7 +55,7 @@ struct Node {
     moves: u32,
     /// Its disk refuses writes.
     is_full: bool,
-    view: Option<Arc<View>>,
+    view: Option<Arc<ClusterView>>,
     wake_at: Option<Micros>,
 }
 
@@ -199,6 +199,7 @@ impl World {
     fn config(&self, index: usize, name: &str) -> Config {
         let node = &self.nodes[index];
         Config {
+            protocol: crate::message::Protocols::ALL.newest,
             name: name.to_string(),
             store: node.store,
             listen: format!("{}/listen{}", address(index), node.moves),
@@ -487,7 +488,7 @@ impl World {
     pub fn control(&self, index: usize) -> &Control {
         self.nodes[index].control.as_ref().expect("the node runs")
     }
-    pub fn view(&self, index: usize) -> Option<&Arc<View>> {
+    pub fn view(&self, index: usize) -> Option<&Arc<ClusterView>> {
         self.nodes[index].view.as_ref()
     }
     pub fn is_running(&self, index: usize) -> bool {

@@ -79,7 +79,7 @@ impl Alone {
             unreadable: Vec::new(),
             disk_queue: Vec::new(),
         };
-        alone.tell(Input::View(Arc::new(alone.view.clone())));
+        alone.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(alone.view.clone()))));
         alone.come_home(0);
         alone
     }
@@ -88,7 +88,7 @@ impl Alone {
         self.starts += 1;
         let config = Config { entropy: self.starts << 20, page_cells_max, cells_at_open: 0, ..config() };
         self.shard = Shard::open(self.now, config, &mut self.disk, &mut self.cache).unwrap().0;
-        self.tell(Input::View(Arc::new(self.view.clone())));
+        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
         self.come_home(0);
     }
     /// Every member says how many hints it keeps for this one, until it asks no more.
@@ -107,7 +107,7 @@ impl Alone {
         let state = &mut topology.partitions[usize::from(partition.0)];
         state.since = topology.epoch;
         change(state);
-        self.tell(Input::View(Arc::new(self.view.clone())));
+        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
     }
     pub fn tell(&mut self, input: Input) {
         self.shard.handle(self.now, input);

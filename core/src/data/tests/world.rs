@@ -155,7 +155,7 @@ impl World {
         for (index, member) in self.members.iter_mut().enumerate() {
             let view = View { me: MemberId(index as u16), ..self.view.clone() };
             let now = Now { wall: clocks.wall + member.ahead, ..clocks };
-            member.shard.handle(now, Input::View(Arc::new(view)));
+            member.shard.handle(now, Input::View(Arc::new(crate::ring::ClusterView::plain(view))));
         }
     }
     /// Lets so many milliseconds go by.

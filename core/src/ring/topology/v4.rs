@@ -10,6 +10,11 @@ use alloc::vec::Vec;
 
 pub(super) fn encode(topology: &Topology, bytes: &mut Vec<u8>) {
     Writer(bytes).u8(Format(4).mark(MARK) as u8);
+    encode_rest(topology, bytes);
+}
+
+/// All but the first byte.
+pub(super) fn encode_rest(topology: &Topology, bytes: &mut Vec<u8>) {
     v3::encode_rest(topology, bytes);
     Writer(bytes).bytes(&topology.users);
 }

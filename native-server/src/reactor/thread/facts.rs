@@ -4,7 +4,7 @@ use super::super::cell::ShardCell;
 use super::super::mailbox::Mail;
 use super::super::shared::Shared;
 use crate::command::{ClientInfo, NodeFacts, NodeLoad, NodeSettings};
-use kvorum_core::ring::View;
+use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,13 +12,13 @@ use std::sync::atomic::Ordering;
 /// Made for one command. The view is the thread's own, so it stays the same while the command is planned.
 pub(super) struct Facts<'a> {
     pub(super) shared: &'a Shared,
-    pub(super) view: Option<&'a Arc<View>>,
+    pub(super) view: Option<&'a Arc<ClusterView>>,
 }
 impl NodeFacts for Facts<'_> {
     fn settings(&self) -> &NodeSettings {
         &self.shared.settings
     }
-    fn view(&self) -> Option<&Arc<View>> {
+    fn view(&self) -> Option<&Arc<ClusterView>> {
         self.view
     }
     fn now_us(&self) -> u64 {

@@ -1,0 +1,429 @@
+//! The list of a node's problems: what is wrong as far as this node knows, and what an operator can do about it.
+//!
+//! This is the only place that decides what counts as a problem. The status, the metrics and the simulator's operator all
+//! read this list. A problem goes away with its cause, so the list has no memory.
+
+use crate::base::{MemberId, Now, PartitionId};
+use crate::quorum::Electorate;
+use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, wall_offset_ms};
+use alloc::{format, string::String, vec::Vec};
+use serde::Serialize;
+
+/// Garbage collection counts as held up once something deleted or expired has stayed for so long.
+const UNCOLLECTED_SECONDS_MAX: u64 = 600;
+/// A certificate is a problem once it ends within this time.
+const CERTIFICATE_SECONDS_MIN: i64 = 14 * 86_400;
+/// Most members that a sentence names.
+const NAME_COUNT_MAX: usize = 8;
+
+/// What kind of problem it is. Alert rules match the names, so they never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Code {
+    /// The node has not been admitted to a cluster yet.
+    NoMember,
+    /// Too few members answer to serve some partitions, or to decide a topology.
+    NoQuorum,
+    /// So many voters have lost their data folders that no topology can be decided any more.
+    MajorityLost,
+    /// Acknowledged writes may be lost, and requests are refused until an operator accepts that.
+    LossNotAccepted,
+    /// A member runs on an old copy of its data folder.
+    FolderPutBack,
+    /// A member is down.
+    MemberDown,
+    /// The disk will soon be full.
+    DiskLow,
+    /// The disk is too full for writes that add data.
+    DiskFull,
+    /// The disk has failed, or has returned damaged data.
+    DiskFailed,
+    /// The node cannot store the newest topology.
+    BehindTopology,
+    /// A wall clock disagrees with the others.
+    Clock,
+    /// The node's certificate has expired, or will soon.
+    Certificate,
+    /// Deleted and expired data stays on the disks.
+    RemovalHeldUp,
+}
+
+impl Code {
+    /// All codes, for a metric that has a series for each.
+    pub const ALL: [Code; 13] = {
+        use Code::*;
+        [
+            NoMember,
+            NoQuorum,
+            MajorityLost,
+            LossNotAccepted,
+            FolderPutBack,
+            MemberDown,
+            DiskLow,
+            DiskFull,
+            DiskFailed,
+            BehindTopology,
+            Clock,
+            Certificate,
+            RemovalHeldUp,
+        ]
+    };
+
+    /// The stable name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Code::NoMember => "no-member",
+            Code::NoQuorum => "no-quorum",
+            Code::MajorityLost => "majority-lost",
+            Code::LossNotAccepted => "loss-not-accepted",
+            Code::FolderPutBack => "folder-put-back",
+            Code::MemberDown => "member-down",
+            Code::DiskLow => "disk-low",
+            Code::DiskFull => "disk-full",
+            Code::DiskFailed => "disk-failed",
+            Code::BehindTopology => "behind-topology",
+            Code::Clock => "clock",
+            Code::Certificate => "certificate",
+            Code::RemovalHeldUp => "removal-held-up",
+        }
+    }
+}
+
+/// How urgent a problem is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Requests fail now.
+    Critical,
+    /// Requests succeed, but somebody should look.
+    Warning,
+}
+
+/// One entry of the list.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Problem {
+    /// Its kind.
+    pub code: Code,
+    /// How urgent it is.
+    pub severity: Severity,
+    /// What is wrong, as one sentence. It calls members by their names, so it reads the same on any node.
+    pub message: String,
+    /// What the operator can do.
+    pub next_step: String,
+}
+
+/// The state of a node's disk.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Disk {
+    /// There is room.
+    #[default]
+    Fine,
+    /// All writes are still taken, but not for long.
+    Low {
+        /// What is left, the reserve included.
+        free_bytes: u64,
+    },
+    /// Writes that add data are refused.
+    Full {
+        /// What is left, the reserve included.
+        free_bytes: u64,
+    },
+    /// A write or a sync has failed, for this reason.
+    Failed(String),
+    /// A read has returned damaged data.
+    Damaged,
+}
+
+/// What the shards and the driver of a node know, beside the view.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Facts {
+    /// The node's name.
+    pub name: String,
+    /// The state of its disk.
+    pub disk: Disk,
+    /// It knows a newer topology than the one in force, and cannot store it.
+    pub is_behind_topology: bool,
+    /// Seconds until its certificate ends, if it has one; negative once it has.
+    pub certificate_left_seconds: Option<i64>,
+    /// Age of the oldest deleted or expired key that a shard still keeps.
+    pub uncollected_seconds: u64,
+    /// The most by which the hybrid clock of a shard is ahead of the wall clock.
+    pub stamps_ahead_seconds: u64,
+}
+
+/// The problems of a node, the critical ones first. `view` is `None` until the node is a member.
+pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Problem> {
+    let mut list = List(Vec::new());
+    list.of_node(facts);
+    match view {
+        Some(view) => {
+            list.of_quorum(view);
+            list.of_folders(view);
+            list.of_members(view);
+            list.of_clocks(now, view, &facts.name);
+            list.of_removal(now, view, facts);
+        }
+        None => list.critical(
+            Code::NoMember,
+            format!("{} is no member of a cluster yet", facts.name),
+            "check --join, and run `kvorum status` at that member: it says what keeps it from admitting nodes",
+        ),
+    }
+    let (critical, warnings): (Vec<Problem>, Vec<Problem>) =
+        list.0.into_iter().partition(|problem| problem.severity == Severity::Critical);
+    critical.into_iter().chain(warnings).collect()
+}
+
+struct List(Vec<Problem>);
+
+impl List {
+    fn critical(&mut self, code: Code, message: String, next_step: &str) {
+        self.0.push(Problem { code, severity: Severity::Critical, message, next_step: next_step.into() });
+    }
+    fn warning(&mut self, code: Code, message: String, next_step: &str) {
+        self.0.push(Problem { code, severity: Severity::Warning, message, next_step: next_step.into() });
+    }
+    fn of_node(&mut self, facts: &Facts) {
+        let name = &facts.name;
+        let make_room = "delete keys, enlarge the disk, raise --disk-max, or add a node";
+        match &facts.disk {
+            Disk::Fine => {}
+            Disk::Low { free_bytes } => self.warning(
+                Code::DiskLow,
+                format!("the disk of {name} is nearly full: {} MiB are free", free_bytes >> 20),
+                make_room,
+            ),
+            Disk::Full { free_bytes } => self.critical(
+                Code::DiskFull,
+                format!(
+                    "the disk of {name} is full ({} MiB free): it refuses writes that add data",
+                    free_bytes >> 20
+                ),
+                make_room,
+            ),
+            Disk::Failed(why) => self.critical(
+                Code::DiskFailed,
+                format!("the disk of {name} has failed, and it takes no writes: {why}"),
+                "check the disk and restart the node; with an empty data folder the others refill it",
+            ),
+            Disk::Damaged => self.critical(
+                Code::DiskFailed,
+                format!("the disk of {name} has returned damaged data"),
+                "check the disk; the others refill the node once all of them are up",
+            ),
+        }
+        if facts.is_behind_topology {
+            self.critical(
+                Code::BehindTopology,
+                format!("{name} cannot store the newest topology"),
+                &format!("free some space on its disk, or stop it and run `kvorum node remove {name}`"),
+            );
+        }
+        let renew = "replace it, for example with `kvorum cert node`, and send SIGHUP";
+        match facts.certificate_left_seconds {
+            Some(..=0) => {
+                self.critical(Code::Certificate, format!("the certificate of {name} has expired"), renew)
+            }
+            Some(left @ ..CERTIFICATE_SECONDS_MIN) => self.warning(
+                Code::Certificate,
+                format!("the certificate of {name} expires in {}", duration(left.unsigned_abs())),
+                renew,
+            ),
+            _ => {}
+        }
+    }
+    fn of_quorum(&mut self, view: &ClusterView) {
+        let topology = &*view.topology;
+        let voters = topology.voters();
+        let has_majority = |is_missing: &dyn Fn(MemberId) -> bool| {
+            voters.iter().filter(|voter| !is_missing(**voter)).count() * 2 > voters.len()
+        };
+        if !has_majority(&|voter| view.emptied.contains(&voter)) {
+            let lost = names(view, |member| view.emptied.contains(&member.id));
+            return self.critical(
+                Code::MajorityLost,
+                format!("{lost} came back with an empty data folder: too few voters are left to admit anybody"),
+                "start them with their folders; if those are lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor",
+            );
+        }
+        let is_silent = |member| is_silent(view, member);
+        let partitions = (0..topology.partition_count()).map(PartitionId);
+        let lacks_majority = |partition: &PartitionId| {
+            let electorate = Electorate::of_partition(view, *partition);
+            electorate.is_some_and(|owners| !owners.is_decided(|owner| !is_silent(owner)))
+        };
+        let unserved = partitions.filter(lacks_majority).count();
+        let silent = names(view, |member| is_silent(member.id) && !member.is_given_up());
+        let message =
+            format!("{unserved} of {} partitions lack a majority of their owners", topology.partitions.len());
+        if !has_majority(&is_silent) {
+            self.critical(
+                Code::NoQuorum,
+                format!("{message}, and no change of members can be decided: no answer from {silent}"),
+                "start these nodes, or repair the network; if their data is lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor",
+            );
+        } else if unserved > 0 && !silent.is_empty() {
+            self.critical(
+                Code::NoQuorum,
+                format!("{message}: no answer from {silent}"),
+                "start these nodes, or run `kvorum node remove NAME` for each that is gone for good",
+            );
+        } else if unserved > 0 {
+            let refilling = names(view, |member| member.refilling);
+            self.critical(
+                Code::NoQuorum,
+                format!("{message} until the data of {refilling} is restored from the others"),
+                "wait: `kvorum status` shows the progress",
+            );
+        }
+    }
+    fn of_folders(&mut self, view: &ClusterView) {
+        let (topology, extension) = (&*view.topology, &*view.extension);
+        let is_unnoted =
+            |id| view.put_back.contains(&id) || (id == view.me && view.folder == Folder::PutBack);
+        let put_back =
+            names(view, |member| is_unnoted(member.id) || extension.is_put_back(topology, member.id));
+        if !put_back.is_empty() {
+            self.warning(
+                Code::FolderPutBack,
+                format!(
+                    "the data folder of {put_back} is an old copy: it does not vote until it is refilled"
+                ),
+                "keep the other members running: they refill it",
+            );
+        }
+        let voters = topology.voters();
+        let trusted = voters.iter().filter(|voter| !is_unnoted(**voter)).count();
+        let accept = "run `kvorum node accept-loss`, which first says what is at stake";
+        if trusted < voters.len().div_ceil(2) || (trusted * 2 == voters.len() && trusted > 1) {
+            self.critical(
+                Code::LossNotAccepted,
+                format!("too few members are left to refill {put_back}, whose data folders are old copies"),
+                accept,
+            );
+        } else if !extension.at_risk.is_empty() {
+            let (count, all) = (extension.at_risk.len(), topology.partitions.len());
+            self.critical(
+                Code::LossNotAccepted,
+                format!("{count} of {all} partitions may have lost acknowledged writes: their strong keys are refused"),
+                accept,
+            );
+        }
+    }
+    fn of_members(&mut self, view: &ClusterView) {
+        let is_down =
+            |member: &&Member| view.liveness_of(member.id) == Liveness::Down && !member.is_given_up();
+        for Member { name, .. } in view.topology.members.iter().filter(is_down) {
+            self.warning(
+                Code::MemberDown,
+                format!("{name} is down"),
+                &format!("start it, or run `kvorum node remove {name}` if it is gone for good"),
+            );
+        }
+    }
+    fn of_clocks(&mut self, now: Now, view: &ClusterView, own_name: &str) {
+        let own_error_ms = view.own_clock_error_ms(now);
+        if let Some(error_ms) = own_error_ms {
+            self.critical(
+                Code::Clock,
+                format!(
+                    "the clock of {own_name} is {} most members' clocks: it refuses writes that depend on the time",
+                    difference(error_ms)
+                ),
+                "correct that clock, for example with NTP",
+            );
+        }
+        for (member, ahead_ms) in differing_clocks(now, view) {
+            let name = &member.name;
+            self.warning(
+                Code::Clock,
+                format!("the clock of {name} is {} that of {own_name}", difference(ahead_ms)),
+                "correct the clock that is wrong, for example with NTP",
+            );
+        }
+    }
+    fn of_removal(&mut self, now: Now, view: &ClusterView, facts: &Facts) {
+        let stays = "deleted and expired data stays on the disks";
+        if facts.stamps_ahead_seconds * 1_000 > CLOCK_TOLERANCE_MS && view.topology.members.len() > 1 {
+            let ahead = duration(facts.stamps_ahead_seconds);
+            self.warning(
+                Code::RemovalHeldUp,
+                format!("writes are stamped {ahead} ahead of the clock of {}, for a clock was wrong: {stays} that long", facts.name),
+                "check the clocks; to end it sooner, run `kvorum export` and import the keys into a new cluster",
+            );
+        }
+        let behind =
+            differing_clocks(now, view).find(|(_, ahead_ms)| *ahead_ms < 0).map(|(member, _)| &member.name);
+        let behind =
+            behind.or(view.own_clock_error_ms(now).filter(|error_ms| *error_ms < 0).map(|_| &facts.name));
+        if let Some(name) = behind {
+            self.warning(
+                Code::RemovalHeldUp,
+                format!("{stays} while the clock of {name} is behind the others"),
+                "correct the clock that is wrong, for example with NTP",
+            );
+        }
+        let is_missing = |member: &Member| !member.away && view.liveness_of(member.id) == Liveness::Down;
+        let missing = names(view, |member| is_missing(member) && !member.is_given_up());
+        if !missing.is_empty() {
+            self.warning(
+                Code::RemovalHeldUp,
+                format!("{stays} until {missing} is back or removed"),
+                "start it, or run `kvorum node remove NAME` if it is gone for good",
+            );
+        } else if behind.is_none() && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
+            self.warning(
+                Code::RemovalHeldUp,
+                format!("{stays}, at {} for {} now", facts.name, duration(facts.uncollected_seconds)),
+                "see `kvorum status`: a move, a refill or a member that takes no writes holds it up",
+            );
+        }
+    }
+}
+
+/// Whether this node cannot count on a member now. Suspicions count: the last node of three finds no second reporter.
+fn is_silent(view: &ClusterView, member: MemberId) -> bool {
+    let is_put_back = view.put_back.contains(&member);
+    let is_unreachable = view.unreachable.contains(&member) && !is_put_back;
+    member != view.me && (view.liveness_of(member) != Liveness::Up || is_unreachable)
+}
+
+/// Members whose clocks disagree with this node's, and by how much they are ahead. None if this node's own clock is wrong.
+fn differing_clocks(now: Now, view: &ClusterView) -> impl Iterator<Item = (&Member, i64)> {
+    let clocks = if view.own_clock_error_ms(now).is_none() { &view.clocks[..] } else { &[] };
+    clocks.iter().filter_map(move |(member, offset_ms)| {
+        let ahead_ms = offset_ms - wall_offset_ms(now);
+        Some((view.topology.member(*member)?, ahead_ms))
+            .filter(|_| ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS)
+    })
+}
+
+/// The names of some members, separated by commas.
+fn names(view: &ClusterView, is_named: impl Fn(&Member) -> bool) -> String {
+    let members = view.topology.members.iter().filter(|member| is_named(member));
+    let names: Vec<&str> = members.map(|member| member.name.as_str()).collect();
+    match names.len().checked_sub(NAME_COUNT_MAX) {
+        Some(more @ 1..) => format!("{} and {more} more", names[..NAME_COUNT_MAX].join(", ")),
+        _ => names.join(", "),
+    }
+}
+
+fn difference(ahead_ms: i64) -> String {
+    format!(
+        "{} {}",
+        duration(ahead_ms.unsigned_abs() / 1_000),
+        if ahead_ms > 0 { "ahead of" } else { "behind" }
+    )
+}
+
+fn duration(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7_000 => format!("{} min", (seconds + 30) / 60),
+        7_000..172_800 => format!("{} h", (seconds + 1_800) / 3_600),
+        _ => format!("{} days", (seconds + 43_200) / 86_400),
+    }
+}
+
+#[cfg(test)]
+mod tests;

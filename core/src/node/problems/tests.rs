@@ -1,0 +1,87 @@
+//! Each bad state is on the list with its way out, and a healthy node's list is empty.
+
+use super::*;
+use crate::base::Micros;
+use crate::ring::fixture;
+use alloc::{sync::Arc, vec};
+
+const NOW: Now = Now { mono: Micros(0), wall: Micros(1_000_000_000_000) };
+
+fn cluster(members: u16) -> ClusterView {
+    ClusterView::plain(fixture::view(members, 3))
+}
+
+fn list(view: &ClusterView) -> Vec<Problem> {
+    problems(NOW, Some(view), &Facts { name: "n0".into(), ..Facts::default() })
+}
+
+fn codes(view: &ClusterView) -> Vec<Code> {
+    list(view).iter().map(|problem| problem.code).collect()
+}
+
+#[test]
+fn a_healthy_node_has_no_problems() {
+    assert_eq!(list(&cluster(3)), []);
+}
+
+#[test]
+fn one_dead_member_of_three_names_node_remove() {
+    let mut view = cluster(3);
+    view.view.liveness = vec![(MemberId(2), Liveness::Down)];
+    assert_eq!(codes(&view), [Code::MemberDown, Code::RemovalHeldUp]);
+    assert!(list(&view)[0].next_step.contains("`kvorum node remove n2`"));
+}
+
+#[test]
+fn the_last_node_of_three_has_no_quorum_although_nobody_is_down() {
+    let mut view = cluster(3);
+    view.view.liveness = vec![(MemberId(1), Liveness::Suspect), (MemberId(2), Liveness::Suspect)];
+    let [problem] = &list(&view)[..] else { panic!("{:?}", list(&view)) };
+    assert_eq!((problem.code, problem.severity), (Code::NoQuorum, Severity::Critical));
+    assert!(problem.message.contains("n1, n2") && problem.next_step.contains("kvorum recover"));
+    view.emptied = vec![MemberId(1), MemberId(2)];
+    assert_eq!(codes(&view), [Code::MajorityLost]);
+}
+
+#[test]
+fn old_copies_need_the_operator_only_if_too_few_others_are_left() {
+    let mut view = cluster(3);
+    view.put_back = vec![MemberId(2)];
+    assert_eq!(codes(&view), [Code::FolderPutBack]);
+    view.folder = Folder::PutBack;
+    assert_eq!(codes(&view), [Code::LossNotAccepted, Code::FolderPutBack]);
+    let mut view = cluster(5);
+    Arc::make_mut(&mut view.extension).at_risk = vec![PartitionId(3)];
+    assert!(list(&view)[0].next_step.contains("`kvorum node accept-loss`"));
+}
+
+#[test]
+fn a_clock_that_holds_up_removal_is_named() {
+    let (mut view, own) = (cluster(3), wall_offset_ms(NOW));
+    view.clocks = vec![(MemberId(1), own), (MemberId(2), own - 7_200_000)];
+    assert_eq!(codes(&view), [Code::Clock, Code::RemovalHeldUp]);
+    assert!(list(&view)[1].message.contains("the clock of n2 is behind"));
+    view.clocks[0].1 -= 7_200_000;
+    assert_eq!(codes(&view), [Code::Clock]);
+    assert!(list(&view)[0].message.starts_with("the clock of n0 is 2 h ahead of most"));
+    let facts = Facts { stamps_ahead_seconds: 31_536_000, ..Facts::default() };
+    assert!(problems(NOW, Some(&cluster(3)), &facts)[0].message.contains("365 days ahead"));
+}
+
+#[test]
+fn the_disk_and_the_certificate_are_problems_before_they_fail() {
+    let found = |disk, certificate_left_seconds| {
+        let facts = Facts { disk, certificate_left_seconds, ..Facts::default() };
+        let list = problems(NOW, Some(&cluster(3)), &facts);
+        list.iter().map(|problem| (problem.code, problem.severity)).collect::<Vec<_>>()
+    };
+    assert_eq!(found(Disk::Fine, Some(90 * 86_400)), []);
+    assert_eq!(
+        found(Disk::Low { free_bytes: 1 << 30 }, Some(-1)),
+        [(Code::Certificate, Severity::Critical), (Code::DiskLow, Severity::Warning)]
+    );
+    assert_eq!(
+        found(Disk::Full { free_bytes: 0 }, Some(86_400)),
+        [(Code::DiskFull, Severity::Critical), (Code::Certificate, Severity::Warning)]
+    );
+}

@@ -1,0 +1,129 @@
+//! All that the control plane of a node tells its shards and its driver: a [`View`], and what came later than that type.
+//!
+//! Programs build a `View` by naming all of its fields, so it cannot get new ones.
+
+use super::extension::Extension;
+use super::view::{Liveness, View};
+use crate::base::{MemberId, Now, Order};
+use alloc::{sync::Arc, vec::Vec};
+use core::ops::Deref;
+
+/// How far a clock may be from another one and still agree with it.
+pub const CLOCK_TOLERANCE_MS: u64 = 10_000;
+
+/// A [`View`] with the extension of its topology and with what this node has found out about itself and the others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterView {
+    /// The topology, and who answers.
+    pub view: View,
+    /// Decided together with the topology.
+    pub extension: Arc<Extension>,
+    /// The wall clocks of other members, sorted by member: milliseconds by which each is ahead of this node's *monotonic*
+    /// clock. So a jump of this node's wall clock shows at once.
+    pub clocks: Vec<(MemberId, i64)>,
+    /// Whether this node's folder is the newest that it ever had.
+    pub folder: Folder,
+    /// Members that have not compared this node's folder with what they know of it since it started, sorted. Shards neither
+    /// talk nor listen to them.
+    pub unchecked: Vec<MemberId>,
+    /// Other members that run on an old copy of their folder, which the topology does not show yet. Sorted.
+    pub put_back: Vec<MemberId>,
+    /// Members under whose name a node with an empty folder waits to be admitted, sorted.
+    pub emptied: Vec<MemberId>,
+    /// Set while this node wants a member marked away: its shards have the other owners compare their data first.
+    pub comparison: Option<Comparison>,
+}
+
+/// What a node knows about the age of its own data folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Folder {
+    /// It has just started, and waits for what the members that are up know. It serves nothing yet.
+    Unchecked,
+    /// No member that has answered knows of a newer state of it.
+    Current,
+    /// It is an old copy, and the topology does not show that yet. The node neither votes nor serves.
+    PutBack,
+}
+
+/// A request of the control plane that all members but one deliver their hints and compare their data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Comparison {
+    /// The member that is down.
+    pub without: MemberId,
+    /// Names the request: the result of an earlier one does not count.
+    pub number: u64,
+}
+
+impl ClusterView {
+    /// A view with nothing beyond it.
+    pub fn plain(view: View) -> ClusterView {
+        ClusterView {
+            view,
+            extension: Arc::default(),
+            clocks: Vec::new(),
+            folder: Folder::Current,
+            unchecked: Vec::new(),
+            put_back: Vec::new(),
+            emptied: Vec::new(),
+            comparison: None,
+        }
+    }
+    /// Whether a member has answered since this node started, nobody suspects it, and its data is whole.
+    pub fn is_surely_up(&self, id: MemberId) -> bool {
+        self.is_usable(id)
+            && self.liveness_of(id) == Liveness::Up
+            && self.unchecked.binary_search(&id).is_err()
+    }
+    /// Milliseconds by which this node's wall clock is ahead of the median of the others, if it disagrees with a majority of
+    /// all members. Negative if it is behind.
+    pub fn own_clock_error_ms(&self, now: Now) -> Option<i64> {
+        let own = wall_offset_ms(now);
+        let others = self.clocks.iter().map(|(_, offset)| *offset);
+        let mut apart: Vec<i64> = others.filter(|offset| offset.abs_diff(own) > CLOCK_TOLERANCE_MS).collect();
+        if apart.len() * 2 <= self.topology.members.len() {
+            return None;
+        }
+        apart.order();
+        Some(own - apart[(apart.len() - 1) / 2])
+    }
+}
+
+/// Milliseconds by which the wall clock is ahead of the monotonic one. It changes only when the wall clock is set.
+#[inline]
+pub fn wall_offset_ms(now: Now) -> i64 {
+    (now.wall.0 as i64 - now.mono.0 as i64) / 1_000
+}
+
+impl Deref for ClusterView {
+    type Target = View;
+
+    #[inline]
+    fn deref(&self) -> &View {
+        &self.view
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Micros;
+    use crate::ring::fixture;
+
+    #[test]
+    fn a_clock_is_wrong_only_against_a_majority_of_all_members() {
+        let error = |members, others: &[i64], own: u64| {
+            let clocks = (1..).map(MemberId).zip(others.iter().copied()).collect();
+            let view = ClusterView { clocks, ..ClusterView::plain(fixture::view(members, 2)) };
+            view.own_clock_error_ms(Now {
+                mono: Micros::from_secs(5),
+                wall: Micros::from_millis(5_000 + own),
+            })
+        };
+        assert_eq!(error(3, &[100_000, 101_000], 110_000), None);
+        assert_eq!(error(3, &[100_000, 101_000], 110_500), None, "one of the two agrees");
+        assert_eq!(error(3, &[100_000, 101_000], 7_300_000), Some(7_200_000));
+        assert_eq!(error(3, &[100_000, 101_000], 40_000), Some(-60_000));
+        assert_eq!(error(3, &[100_000], 7_300_000), None, "one other clock of three is no majority");
+        assert_eq!(error(2, &[100_000], 7_300_000), None, "two clocks cannot tell which is wrong");
+    }
+}

@@ -1,0 +1,115 @@
+//! What the members decide together with a topology, beyond the fields of [`Topology`].
+//!
+//! Programs build a `Topology` by naming all of its fields, so it cannot get new ones. The register's value is both: a
+//! topology of format 5 has the extension behind its other bytes.
+//!
+//! ```text
+//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┤       a count before each list
+//!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
+//! ```
+
+use super::topology::Topology;
+use crate::base::{DecodeError, Epoch, MemberId, PartitionId, Reader, Writer};
+use alloc::vec::Vec;
+
+/// The first peer protocol whose members read an [`Extension`] and follow the rules that depend on one.
+pub const EXTENSION_PROTOCOL: u16 = 4;
+
+/// The part of a decision that only members of peer protocol 4 can read. It is empty until all members speak that.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Extension {
+    /// The peer protocol that all members speak, or 0 while some may speak an older one than 4. It never goes down.
+    pub protocol: u16,
+    /// Members that were marked away after the other owners had all of their writes, until they are refilled. Nothing is
+    /// lost with their data.
+    pub redundant: Vec<MemberId>,
+    /// Partitions that have lost so many copies that acknowledged writes may be gone, sorted. Their strong keys are refused
+    /// until an operator accepts the loss.
+    pub at_risk: Vec<PartitionId>,
+    /// Partitions that each owner merges from all members that may hold a part of them, sorted. They serve no request
+    /// meanwhile.
+    pub merging: Vec<PartitionId>,
+    /// For each member whose folder was ever put back from a copy: the last time that this was noticed.
+    pub put_back: Vec<PutBack>,
+    /// Lineages that `kvorum recover --keep` has ended. A member whose folder is still of one of them changes over.
+    pub former_lineages: Vec<u64>,
+}
+
+/// The cluster has taken note that a member runs on an old copy of its folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PutBack {
+    /// The member.
+    pub member: MemberId,
+    /// The random number of the start in which it noticed that.
+    pub start: u64,
+    /// The epoch that took note.
+    pub epoch: Epoch,
+}
+
+impl Extension {
+    /// Whether the rules that need all members are in force.
+    pub fn is_in_force(&self) -> bool {
+        self.protocol >= EXTENSION_PROTOCOL
+    }
+    /// Whether acknowledged writes of a partition may be lost, and nobody has accepted that.
+    #[inline]
+    pub fn is_at_risk(&self, partition: PartitionId) -> bool {
+        self.at_risk.binary_search(&partition).is_ok()
+    }
+    /// Whether the owners of a partition are merging it from all its copies.
+    #[inline]
+    pub fn is_merging(&self, partition: PartitionId) -> bool {
+        self.merging.binary_search(&partition).is_ok()
+    }
+    /// Whether the cluster has taken note of what `member` found out in that start.
+    pub fn knows_put_back(&self, member: MemberId, start: u64) -> bool {
+        self.put_back.iter().any(|noted| (noted.member, noted.start) == (member, start))
+    }
+    /// Whether `member` is being refilled because its folder was put back.
+    pub fn is_put_back(&self, topology: &Topology, member: MemberId) -> bool {
+        let void = topology.member(member).map(|member| member.void);
+        self.put_back.iter().any(|noted| noted.member == member && Some(noted.epoch) == void)
+    }
+    pub(super) fn encode(&self, w: &mut Writer<'_>) {
+        w.u16(self.protocol);
+        w.varint(self.redundant.len() as u64);
+        self.redundant.iter().for_each(|member| w.u16(member.0));
+        for partitions in [&self.at_risk, &self.merging] {
+            w.varint(partitions.len() as u64);
+            partitions.iter().for_each(|partition| w.u16(partition.0));
+        }
+        w.varint(self.put_back.len() as u64);
+        for noted in &self.put_back {
+            w.u16(noted.member.0);
+            w.u64(noted.start);
+            w.varint(noted.epoch.0);
+        }
+        w.varint(self.former_lineages.len() as u64);
+        self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
+    }
+    pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
+        let mut extension = Extension { protocol: r.u16()?, ..Extension::default() };
+        if !extension.is_in_force() {
+            return Err(r.error("a peer protocol of 4 or later"));
+        }
+        for _ in 0..r.count(2)? {
+            extension.redundant.push(MemberId(r.u16()?));
+        }
+        for partitions in [&mut extension.at_risk, &mut extension.merging] {
+            for _ in 0..r.count(2)? {
+                partitions.push(PartitionId(r.u16()?));
+            }
+            if !partitions.is_sorted_by(|a, b| a < b) {
+                return Err(r.error("partitions in order"));
+            }
+        }
+        for _ in 0..r.count(11)? {
+            let member = MemberId(r.u16()?);
+            extension.put_back.push(PutBack { member, start: r.u64()?, epoch: Epoch(r.varint()?) });
+        }
+        for _ in 0..r.count(8)? {
+            extension.former_lineages.push(r.u64()?);
+        }
+        Ok(extension)
+    }
+}

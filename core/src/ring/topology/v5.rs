@@ -1,0 +1,55 @@
+//! Topologies of format 5: those of clusters whose members all speak peer protocol 4.
+//!
+//! ```text
+//!  ├ 6 ┼ as in format 4, behind its first byte ┼ extension ┤       see `ring/extension.rs`
+//! ```
+
+use super::{MARK, Topology, v4};
+use crate::base::{DecodeError, Format, Reader, Writer};
+use crate::ring::Extension;
+use alloc::vec::Vec;
+
+pub(super) fn encode(topology: &Topology, extension: &Extension, bytes: &mut Vec<u8>) {
+    Writer(bytes).u8(Format(5).mark(MARK) as u8);
+    v4::encode_rest(topology, bytes);
+    extension.encode(&mut Writer(bytes));
+}
+
+/// Reads on behind the first byte.
+pub(super) fn decode(r: &mut Reader<'_>) -> Result<(Topology, Extension), DecodeError> {
+    Ok((v4::decode(r)?, Extension::decode(r)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{Epoch, MemberId, PartitionId};
+    use crate::ring::{PutBack, fixture};
+    use alloc::vec;
+
+    #[test]
+    fn a_topology_has_the_bytes_of_format_5_only_with_an_extension_in_force() {
+        let topology = (*fixture::view(3, 3).topology).clone();
+        let mut bytes = Vec::new();
+        topology.encode_extended(&Extension::default(), &mut bytes);
+        assert_eq!(bytes, fixture::bytes(&topology));
+        let extension = Extension {
+            protocol: 4,
+            redundant: vec![MemberId(2)],
+            at_risk: vec![PartitionId(3), PartitionId(5)],
+            merging: vec![PartitionId(7)],
+            put_back: vec![PutBack { member: MemberId(1), start: 9, epoch: Epoch(8) }],
+            former_lineages: vec![6],
+        };
+        bytes.clear();
+        topology.encode_extended(&extension, &mut bytes);
+        let tail: [&[u8]; 3] = [
+            &[4, 0, 1, 2, 0, 2, 3, 0, 5, 0, 1, 7, 0], // Protocol, redundant, at risk, merging.
+            &[1, 1, 0, 9, 0, 0, 0, 0, 0, 0, 0, 8],    // Put back.
+            &[1, 6, 0, 0, 0, 0, 0, 0, 0],             // Former lineages.
+        ];
+        assert!(bytes[0] == 6 && bytes.ends_with(&tail.concat()));
+        assert_eq!(Topology::decode(&mut Reader::new(&bytes)).as_ref(), Ok(&topology));
+        assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
+    }
+}
