@@ -112,6 +112,22 @@ bugs! {
     RemovedKeyTakesAnything = "removed-key-takes-anything",
     /// Requests from before the removal of a strong key are taken for new ones.
     RemovedRequestsForgotten = "removed-requests-forgotten",
+    /// Members remove what has expired by the clock of whoever leads the round.
+    RoundTrustsOneClock = "round-trusts-one-clock",
+    /// A node alone removes what has expired by its wall clock.
+    LoneNodeTrustsClock = "lone-node-trusts-clock",
+    /// A member is marked away although the other owners have not compared their data.
+    AwayWithoutComparison = "away-without-comparison",
+    /// A member is marked away although only two voters remain.
+    AwayLeavesTwoVoters = "away-leaves-two-voters",
+    /// A member deletes its old data although too few others can refill it.
+    EmptiedWithoutSources = "emptied-without-sources",
+    /// A node whose folder is an old copy goes on as if nothing had happened.
+    OldFolderBelieved = "old-folder-believed",
+    /// Strong keys are served although a majority of their owners has lost its data.
+    LossNotNoticed = "loss-not-noticed",
+    /// The owners of a recovered cluster do not merge what the kept members hold.
+    RecoverSkipsMerge = "recover-skips-merge",
 }
 
 impl Bug {

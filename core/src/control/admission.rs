@@ -179,6 +179,20 @@ impl Admission {
             has_moved.then_some((member.id, request.peer.as_str()))
         })
     }
+    /// Members whose name a node with another folder asks for, while nobody with theirs answers. Sorted.
+    pub fn emptied(&self, now: Micros, topology: &Topology) -> Vec<MemberId> {
+        if self.pending.is_empty() {
+            return Vec::new();
+        }
+        let is_emptied = |member: &&Member| {
+            self.pending.get(&member.name).is_some_and(|pending| {
+                pending.is_gone
+                    && pending.request.store != member.store
+                    && now.since(pending.last_at) <= FORGOTTEN
+            })
+        };
+        topology.members.iter().filter(is_emptied).map(|member| member.id).collect()
+    }
     /// Requests that a new topology has granted; they are over.
     pub fn follow(&mut self, topology: &Topology) -> Vec<JoinRequest> {
         let is_in = |request: &JoinRequest| {

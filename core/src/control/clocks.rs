@@ -2,10 +2,11 @@
 //!
 //! A wrong clock makes values expire at the wrong time, and other nodes refuse puts that are stamped too far ahead.
 //! Only an operator can correct a clock, so a notice names the member. Two clocks alone cannot tell which of them is
-//! wrong.
+//! wrong. Shards get the readings relative to the monotonic clock, so that they notice a jump of their own clock at once.
 
 use super::Notice;
 use crate::base::{BTreeMap, BTreeSet, MemberId, Micros, Now};
+use crate::ring::wall_offset_ms;
 use crate::version::SKEW_MS_MAX;
 use alloc::vec::Vec;
 
@@ -13,13 +14,21 @@ use alloc::vec::Vec;
 const APART_MS: u64 = 1_000;
 /// Below this all is well again: a clock near the border is not told of again and again.
 const TOGETHER_MS: u64 = 500;
+/// Stamps have 48 bits for their milliseconds.
+const WALL_MS_MAX: u64 = 1 << 48;
 /// An answer that was on its way for longer says too little about a clock.
 const TRIP_MAX: Micros = Micros::from_millis(400);
+/// A reading replaces the one that the shards have only if it differs by more: each change makes a new view.
+const STEP_MS: u64 = 400;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Clocks {
     /// Milliseconds by which a member's clock is ahead of this node's; negative if it is behind.
     ahead_ms: BTreeMap<MemberId, i64>,
+    /// The same against this node's monotonic clock.
+    offsets_ms: BTreeMap<MemberId, i64>,
+    /// This node's own offset when it was last looked at.
+    own_offset_ms: Option<i64>,
     /// Of whom the operator was told.
     told: BTreeSet<MemberId>,
 }
@@ -32,13 +41,26 @@ impl Clocks {
             return None;
         }
         let own_ms = now.wall.as_millis().saturating_sub(trip.as_millis() / 2);
-        let ahead_ms = shown_ms as i64 - own_ms as i64;
+        let ahead_ms = shown_ms.min(WALL_MS_MAX) as i64 - own_ms as i64;
         self.ahead_ms.insert(member, ahead_ms);
+        let offset_ms = wall_offset_ms(now).saturating_add(ahead_ms);
+        if self.offsets_ms.get(&member).is_none_or(|known| known.abs_diff(offset_ms) > STEP_MS) {
+            self.offsets_ms.insert(member, offset_ms);
+        }
         if ahead_ms.unsigned_abs() >= APART_MS && self.told.insert(member) {
             return Some(Notice::ClocksApart { member, ahead_ms });
         }
         let is_mended = ahead_ms.unsigned_abs() < TOGETHER_MS && self.told.remove(&member);
         is_mended.then_some(Notice::ClocksTogether(member))
+    }
+    /// Whether this node's own clock was set since the last call. The others may have been set with it.
+    pub fn was_set(&mut self, now: Now) -> bool {
+        let offset_ms = wall_offset_ms(now);
+        self.own_offset_ms.replace(offset_ms).is_some_and(|known| known.abs_diff(offset_ms) > SKEW_MS_MAX / 2)
+    }
+    /// The readings for [`crate::ring::ClusterView::clocks`].
+    pub fn offsets_ms(&self) -> impl Iterator<Item = (MemberId, i64)> + '_ {
+        self.offsets_ms.iter().map(|(member, offset_ms)| (*member, *offset_ms))
     }
     /// By how much the clock of `member` is ahead; `None` while it has not told.
     pub fn ahead_ms(&self, member: MemberId) -> Option<i64> {
@@ -55,6 +77,7 @@ impl Clocks {
     /// Follows the members.
     pub fn follow(&mut self, is_member: impl Fn(MemberId) -> bool) {
         self.ahead_ms.retain(|member, _| is_member(*member));
+        self.offsets_ms.retain(|member, _| is_member(*member));
         self.told.retain(|member| is_member(*member));
     }
 }

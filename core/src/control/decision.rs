@@ -5,18 +5,19 @@
 //! when to propose it, and a register of the members decides it, with `voter` as this node's vote. A decided topology is
 //! in force here once it is durable.
 
+use super::away::Candidate;
 use super::evolution::{self, Wishes};
 use super::keeper::SLOT_TOPOLOGY;
 use super::outbox::Outbox;
 use super::reports::{Reports, Subject, holds};
 use super::schedule::Schedule;
-use super::{Control, Current, Learned, Notice, admission};
+use super::{Control, Current, Departure, Learned, Leave, Notice, admission};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{Extension, Liveness, Member, PartitionState, Report, Topology};
+use crate::ring::{EXTENSION_PROTOCOL, Extension, Liveness, Member, PartitionState, Report, Topology};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -178,42 +179,89 @@ impl Control {
             peer: self.config.peer.clone(),
         }
     }
-    fn look(&mut self, now: Micros) {
-        self.mention_move(now);
-        let Some(current) = &self.current else { return };
-        let joins = self.admission.granted(now, &current.topology);
-        let departures = self.departures.wished(now);
-        let assignments = self.assignments.wished(now);
-        let keyspaces = self.keyspaces.wished(now);
-        let users = self.users.wished(now);
-        let is_awaited = |member: &Member| !member.leaving && !member.successor.is_empty();
-        if !(joins.is_empty()
-            && departures.is_empty()
-            && assignments.is_empty()
-            && keyspaces.is_empty()
-            && users.is_empty())
-            || current.topology.members.iter().any(is_awaited)
-        {
-            // Wishes end when they are not repeated, and what is in the way of a successor may end at any time.
-            self.schedule.look_again_by(now + Micros::from_millis(500));
+    /// An operator accepts the loss of data, if there is any to accept.
+    pub(super) fn accept_loss(&mut self, now: Micros) {
+        let is_at_risk = self.current.as_ref().is_some_and(|current| !current.extension.at_risk.is_empty());
+        if is_at_risk || !self.put_back.wished(now).is_empty() {
+            self.accepted_loss.note(now, (), |_, _| true);
+            self.schedule.look_again(now);
         }
+    }
+    /// Has the shards compare their data if a member could be marked away but for that.
+    fn check_away(&mut self, departures: &[Departure]) {
+        let Some(Current { topology, extension, .. }) = &self.current else { return };
+        let is_possible = |departure: &&Departure| {
+            departure.how == Leave::Away
+                && !departure.is_under_way(topology)
+                && departure.obstacle(topology, |id| self.ledger.is_down(id)).is_none()
+        };
+        let member =
+            departures.iter().find(is_possible).filter(|_| extension.is_in_force()).map(|it| it.member);
+        let candidate = |member| Candidate {
+            member,
+            incarnation: self.ledger.incarnation_of(member),
+            epoch: topology.epoch,
+        };
+        self.away.follow(member.map(candidate));
+    }
+    /// Gathers what is wished and known now.
+    fn with_wishes<T>(&mut self, now: Micros, judge: impl FnOnce(&Topology, &Wishes<'_>) -> T) -> Option<T> {
+        let departures = self.departures.wished(now);
+        self.check_away(&departures);
+        let current = self.current.as_ref()?;
+        let speaks = |member: &Member| {
+            member.id == current.me || member.is_given_up() || self.folder.has_answered(member.id)
+        };
         let wishes = Wishes {
-            joins: &joins,
+            joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
-            assignments: &assignments,
-            keyspaces: &keyspaces,
-            users: &users,
+            assignments: &self.assignments.wished(now),
+            keyspaces: &self.keyspaces.wished(now),
+            users: &self.users.wished(now),
             reports: &self.reports,
             adopted: &self.adopted(),
             long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
+            extension: &current.extension,
+            all_speak_extension: self.config.protocol >= EXTENSION_PROTOCOL
+                && current.topology.members.iter().all(speaks),
+            redundant: self.away.redundant(),
+            put_back: &self.put_back.wished(now),
+            accepts_loss: !self.accepted_loss.wished(now).is_empty(),
+            sabotage: self.config.sabotage,
         };
-        let amount = evolution::amount(&current.topology, &wishes);
-        // A client waits for a change of users, and no other member knows of it, so this node does not wait for its turn.
-        let before = if users.is_empty() {
-            self.first_live().take_while(|id| !self.is_me(*id)).count() as u64
-        } else {
-            0
-        };
+        Some(judge(&current.topology, &wishes))
+    }
+    fn look(&mut self, now: Micros) {
+        self.mention_move(now);
+        if let Some((start, me)) = self.folder.put_back().zip(self.current.as_ref().map(|current| current.me))
+        {
+            self.on_put_back(now, me, start);
+            self.ledger.members().for_each(|member| self.out.say(member, Word::PutBack { start }));
+            self.schedule.look_again_at(now + MOVE_AGAIN);
+        }
+        let judged = self.with_wishes(now, |topology, wishes| {
+            let is_awaited = |member: &Member| !member.leaving && !member.successor.is_empty();
+            let is_wished = !(wishes.joins.is_empty()
+                && wishes.departures.is_empty()
+                && wishes.assignments.is_empty()
+                && wishes.keyspaces.is_empty()
+                && wishes.users.is_empty()
+                && wishes.put_back.is_empty());
+            // No other member knows of a change of users or of a comparison, so this node does not wait for its turn.
+            let is_own = !wishes.users.is_empty() || wishes.redundant.is_some();
+            (
+                evolution::amount(topology, wishes),
+                is_wished || topology.members.iter().any(is_awaited),
+                is_own,
+            )
+        });
+        let Some((amount, may_change, is_own)) = judged else { return };
+        if may_change {
+            // Wishes end when they are not repeated, and what is in the way of a successor may end at any time.
+            self.schedule.look_again_by(now + Micros::from_millis(500));
+        }
+        let before =
+            if is_own { 0 } else { self.first_live().take_while(|id| !self.is_me(*id)).count() as u64 };
         let found = (amount, self.voter.pending_since());
         self.schedule.plan(now, found, before, self.proposer.not_before());
     }
@@ -235,6 +283,9 @@ impl Control {
     }
     /// A voter answers a question of this node. The ballot says which: no two attempts share one.
     pub(super) fn on_answer(&mut self, now: Micros, from: MemberId, answer: Answer<Bytes>) {
+        if !self.folder.is_checked_by(from) {
+            return; // With this node's own vote it might be a majority.
+        }
         match self.proposer.on_answer(now, from, answer) {
             Step::Open => {}
             Step::Promised(found) => self.on_promised(now, found),
@@ -256,21 +307,9 @@ impl Control {
         ask(current.topology.epoch, self.proposer.propose(now, value), &mut self.out);
     }
     fn own_value(&mut self, now: Micros) -> Option<Bytes> {
-        let current = self.current.as_ref()?;
-        let joins = self.admission.granted(now, &current.topology);
-        let wishes = Wishes {
-            joins: &joins,
-            departures: &self.departures.wished(now),
-            assignments: &self.assignments.wished(now),
-            keyspaces: &self.keyspaces.wished(now),
-            users: &self.users.wished(now),
-            reports: &self.reports,
-            adopted: &self.adopted(),
-            long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
-        };
-        let next = evolution::evolve(&current.topology, &wishes)?;
+        let (next, extension) = self.with_wishes(now, evolution::evolve)??;
         let mut bytes = Vec::new();
-        next.encode_extended(&current.extension, &mut bytes);
+        next.encode_extended(&extension, &mut bytes);
         Some(bytes.into())
     }
 
@@ -284,7 +323,15 @@ impl Control {
         } else if epoch > current.topology.epoch {
             self.fetcher.want(epoch, from);
         }
-        epoch == current.topology.epoch && current.topology.voters().contains(&current.me)
+        let voters = current.topology.voters();
+        // An old copy has forgotten promises. Of two voters, the other one has taken part in every vote.
+        let is_trusted = self.folder.put_back().is_none()
+            || voters.len() == 2
+            || !self.accepted_loss.wished(self.now).is_empty();
+        epoch == current.topology.epoch
+            && voters.contains(&current.me)
+            && is_trusted
+            && self.folder.is_checked_by(from)
     }
     pub(super) fn on_prepare(&mut self, now: Micros, from: MemberId, epoch: Epoch, ballot: Ballot) {
         if self.may_vote(from, epoch) {
@@ -326,7 +373,12 @@ impl Control {
     pub(super) fn learn(&mut self, topology: Topology, extension: Extension) {
         let newest = self.learned.as_ref().map(|learned| &learned.topology);
         let newest = newest.or(self.current.as_ref().map(|current| &current.topology));
-        if newest.is_some_and(|newest| topology.lineage != newest.lineage || topology.epoch <= newest.epoch) {
+        let follows = |newest: &Arc<Topology>| match topology.lineage == newest.lineage {
+            true => topology.epoch > newest.epoch,
+            // Only the members that `kvorum recover` has kept change over.
+            false => extension.former_lineages.contains(&newest.lineage) && self.number_in(&topology).is_ok(),
+        };
+        if !newest.is_none_or(follows) {
             return;
         }
         let known = self.learned.as_ref().map(|learned| learned.me);
@@ -387,7 +439,19 @@ impl Control {
             self.out.notice(Notice::Joined(me));
         }
         self.out.notice(Notice::Adopted(topology.epoch));
-        if is_refilling(&topology) && !was_refilling {
+        if before.as_ref().is_some_and(|before| before.topology.lineage != topology.lineage) {
+            self.out.notice(Notice::Recovered);
+        }
+        let at_risk_before = before.as_ref().map_or(0, |before| before.extension.at_risk.len());
+        match extension.at_risk.len() {
+            count if count > at_risk_before => self.out.notice(Notice::AtRisk(count as u32)),
+            0 if at_risk_before > 0 => self.out.notice(Notice::LossAccepted),
+            _ => {}
+        }
+        let is_put_back = extension.put_back.iter().any(|noted| noted.member == me);
+        let is_put_back =
+            is_put_back && (extension.is_put_back(&topology, me) || self.folder.put_back().is_some());
+        if is_refilling(&topology) && !was_refilling && !is_put_back {
             self.out.notice(match () {
                 () if is_away => Notice::WasAway,
                 () if is_void => Notice::DataDamaged,
@@ -410,6 +474,15 @@ impl Control {
         });
         self.keyspaces.keep(|wish| !wish.is_done(&topology));
         self.users.keep(|wish| wish.is_open(&topology));
+        self.put_back.keep(|(member, start)| {
+            topology.member(*member).is_some() && !extension.knows_put_back(*member, *start)
+        });
+        let is_open = !extension.at_risk.is_empty() || !self.put_back.wished(now).is_empty();
+        self.accepted_loss.keep(|()| is_open);
+        self.folder.follow(now, &topology, &extension, me);
+        if before.is_some() {
+            self.folder.on_written();
+        }
         self.join_at = None;
         self.schedule = Schedule::default();
         self.schedule.look_again(now);

@@ -6,6 +6,9 @@ use crate::ring::{Liveness, Member, Topology, View, claim};
 use alloc::{format, string::String, vec::Vec};
 use serde::Serialize;
 
+/// With fewer voters, the next failure would leave no majority that could take a member back.
+const AWAY_VOTER_COUNT_MIN: usize = 3;
+
 /// How a member leaves, for good or until it is refilled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leave {
@@ -100,16 +103,8 @@ impl Departure {
                 "{name} answers: drain it, or stop it first if it is to go without its data"
             )),
             Leave::Remove { accept_loss: true } => None,
-            Leave::Remove { accept_loss: false } | Leave::Away => {
-                match at_risk(topology, member.id, is_down) {
-                    0 => None,
-                    count => obstacle(format!(
-                        "in {count} of {} partitions writes may be lost that only {name} and other lost members have \
-                     acknowledged: if {name} can be started once more, do that; else say --accept-loss",
-                        topology.partitions.len()
-                    )),
-                }
-            }
+            Leave::Remove { accept_loss: false } => loss_obstacle(topology, member, is_down),
+            Leave::Away => away_obstacle(topology, member, is_down),
         }
     }
     /// What follows from it, as far as a node can tell by its view.
@@ -169,6 +164,49 @@ pub(super) fn voters_obstacle(topology: &Topology, is_down: impl Fn(MemberId) ->
     ))
 }
 
+/// No acknowledged write may be only on members that are lost or down.
+pub(super) fn loss_obstacle(
+    topology: &Topology,
+    member: &Member,
+    is_down: impl Fn(MemberId) -> bool,
+) -> Option<Obstacle> {
+    let (name, count) = (&member.name, at_risk(topology, member.id, is_down));
+    if count == 0 {
+        return None;
+    }
+    obstacle(format!(
+        "in {count} of {} partitions writes may be lost that only {name} and other members that are down or lost have \
+         acknowledged: start those that can be started; else say --accept-loss",
+        topology.partitions.len()
+    ))
+}
+
+/// Nobody asks for this, so it must cost neither data nor the ability to decide.
+fn away_obstacle(
+    topology: &Topology,
+    member: &Member,
+    is_down: impl Fn(MemberId) -> bool,
+) -> Option<Obstacle> {
+    let name = &member.name;
+    let others = || topology.members.iter().filter(|other| other.id != member.id);
+    if others().filter(|other| !other.refilling && !other.leaving).count() < AWAY_VOTER_COUNT_MIN {
+        return obstacle(format!("fewer than {AWAY_VOTER_COUNT_MIN} voters would remain without {name}"));
+    }
+    // Any member may keep hints for the other owners, but one that is away itself.
+    let shares = |other: MemberId| {
+        topology
+            .partitions
+            .iter()
+            .any(|state| state.owners.contains(&member.id) && state.owners.contains(&other))
+    };
+    let is_missing =
+        |other: &&Member| if other.away { shares(other.id) } else { is_down(other.id) || other.refilling };
+    if let Some(other) = others().find(is_missing) {
+        return passing(format!("the others can go on without {name} when {} is back and whole", other.name));
+    }
+    loss_obstacle(topology, member, is_down)
+}
+
 /// What it keeps for others must get home before it goes, so all of them have to be there.
 fn drain_obstacle(
     topology: &Topology,
@@ -214,15 +252,15 @@ fn refill_obstacle(
     }
 }
 
-/// Partitions in which acknowledged writes may be lost, because only `gone` and members that lost their data had them.
+/// Partitions in which acknowledged writes may be lost, because only `gone` and members that are lost or down had them.
 fn at_risk(topology: &Topology, gone: MemberId, is_down: impl Fn(MemberId) -> bool) -> u32 {
     let w = topology.keyspaces.iter().map(|keyspace| usize::from(keyspace.w)).min().unwrap_or(1);
-    let is_lost = |id: MemberId| id == gone || topology.member(id).is_none_or(|member| member.refilling);
+    let is_lost =
+        |id: MemberId| id == gone || is_down(id) || topology.member(id).is_none_or(|member| member.refilling);
     let may_lose = |owners: &[MemberId]| {
         let lost = owners.iter().filter(|owner| is_lost(**owner)).count();
         // It may have stood in for an owner that is away.
-        let stood_in =
-            !owners.contains(&gone) && owners.iter().any(|owner| is_lost(*owner) || is_down(*owner));
+        let stood_in = !owners.contains(&gone) && owners.iter().any(|owner| is_lost(*owner));
         lost + usize::from(stood_in) >= w.min(owners.len())
     };
     topology.partitions.iter().filter(|state| may_lose(&state.owners)).count() as u32

@@ -10,13 +10,14 @@
 //! It knows no ballots, no messages and no time. Its result counts only if the register decides it.
 
 use super::assignment::{Assigned, Assignment};
-use super::departure::{Departure, Leave};
+use super::departure::{Departure, Leave, loss_obstacle, voters_obstacle};
 use super::keyspaces::KeyspaceWish;
 use super::reports::{Reports, Subject, holds};
+use super::safeguards::extend;
 use super::users::UsersWish;
-use crate::base::{Epoch, KeyspaceId, MemberId, Order, PartitionId};
+use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Former, Member, PartitionState, Topology, claim};
+use crate::ring::{Extension, Former, Member, PartitionState, Topology, claim};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.
@@ -40,6 +41,18 @@ pub(super) struct Wishes<'a> {
     pub adopted: &'a [(MemberId, Option<Epoch>)],
     /// Members that have been Down long enough to be replaced without their data.
     pub long_down: &'a [MemberId],
+    /// The extension of the topology in force.
+    pub extension: &'a Extension,
+    /// Every member is known to speak the protocol that has extensions.
+    pub all_speak_extension: bool,
+    /// A member that is down, and whose writes are all on the other owners.
+    pub redundant: Option<MemberId>,
+    /// Members that run on old copies of their folders, each with the start in which it found that out.
+    pub put_back: &'a [(MemberId, u64)],
+    /// An operator accepts that acknowledged writes may be lost.
+    pub accepts_loss: bool,
+    /// Which bug is built in.
+    pub sabotage: Sabotage,
 }
 
 /// How much there is to do.
@@ -58,13 +71,15 @@ pub(super) fn partitions(topology: &Topology) -> impl Iterator<Item = (Partition
 }
 
 impl Wishes<'_> {
-    fn is_ready(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
+    pub(super) fn is_ready(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
         state.ready.contains(&member) || self.reports.has(Subject::Transferred(id), member, state.since)
     }
     /// Whether every owner to be has merged the partition.
     fn can_settle(&self, id: PartitionId, state: &PartitionState) -> bool {
         let mut new = state.next.iter().filter(|member| state.is_to_merge(**member));
-        !state.next.is_empty() && new.all(|member| self.is_ready(id, state, *member))
+        !state.next.is_empty()
+            && !self.extension.is_merging(id)
+            && new.all(|member| self.is_ready(id, state, *member))
     }
     /// Whether a former owner may drop the partition: it has handed over, and nobody who answers can still ask it.
     fn can_release(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
@@ -87,7 +102,22 @@ impl Wishes<'_> {
     }
     /// Whether a member may leave now.
     fn may_leave(&self, topology: &Topology, departure: &Departure) -> bool {
-        !departure.is_under_way(topology) && departure.obstacle(topology, |id| self.is_down(id)).is_none()
+        let is_down = |id| self.is_down(id);
+        if departure.is_under_way(topology) {
+            return false;
+        }
+        if departure.how != Leave::Away {
+            return departure.obstacle(topology, is_down).is_none();
+        }
+        if self.sabotage.is(Bug::AwayLeavesTwoVoters) {
+            let is_safe = |member| {
+                loss_obstacle(topology, member, is_down).or(voters_obstacle(topology, is_down)).is_none()
+            };
+            return is_down(departure.member) && topology.member(departure.member).is_some_and(is_safe);
+        }
+        let is_compared =
+            self.redundant == Some(departure.member) || self.sabotage.is(Bug::AwayWithoutComparison);
+        is_compared && departure.obstacle(topology, is_down).is_none()
     }
     /// Members that should leave: an operator asks for it, or their replacement has joined.
     fn leavers(&self, topology: &Topology) -> Vec<Departure> {
@@ -186,14 +216,17 @@ pub(super) fn amount(topology: &Topology, wishes: &Wishes<'_>) -> Amount {
     }
     let is_settled =
         |member: &Member| wishes.can_be_whole(topology, member) || wishes.is_back(topology, member);
-    if topology.members.iter().any(is_settled) || wishes.users.iter().any(|wish| wish.is_open(topology)) {
+    if topology.members.iter().any(is_settled)
+        || wishes.users.iter().any(|wish| wish.is_open(topology))
+        || wishes.changes_extension(topology)
+    {
         amount = Amount::All;
     }
     amount
 }
 
 /// The topology that follows, or `None` if there is nothing to change.
-pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<Topology> {
+pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<(Topology, Extension)> {
     let mut next = topology.clone();
     next.epoch = Epoch(topology.epoch.0.checked_add(1)?);
     for member in topology.members.iter().filter(|member| wishes.can_be_whole(topology, member)) {
@@ -213,6 +246,13 @@ pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<Topolog
     }
     let is_smaller = part(&mut next, topology, wishes);
     let is_grown = admit(&mut next, topology, wishes);
+    let is_forced = |departure: &Departure| {
+        departure.how == Leave::Remove { accept_loss: true }
+            && departure.is_under_way(&next)
+            && !departure.is_under_way(topology)
+    };
+    let is_accepted = wishes.accepts_loss || wishes.departures.iter().any(is_forced);
+    let extension = extend(&mut next, topology, wishes, is_accepted);
     if is_rezoned || is_smaller || is_grown {
         reclaim(&mut next);
     }
@@ -220,8 +260,9 @@ pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<Topolog
     let is_changed = next.members != topology.members
         || next.partitions != topology.partitions
         || next.keyspaces != topology.keyspaces
-        || next.users != topology.users;
-    (is_changed && next.check().is_ok()).then_some(next)
+        || next.users != topology.users
+        || extension != *wishes.extension;
+    (is_changed && next.check().is_ok()).then_some((next, extension))
 }
 
 fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
@@ -278,7 +319,7 @@ fn come_back(topology: &mut Topology, request: &JoinRequest) {
 }
 
 /// A member has to be refilled. What it had merged, and what it had still to hand over, is gone.
-fn lose_data(topology: &mut Topology, id: MemberId) {
+pub(super) fn lose_data(topology: &mut Topology, id: MemberId) {
     set_refilling(topology, id, true);
     for state in &mut topology.partitions {
         state.ready.retain(|ready| *ready != id);
@@ -286,7 +327,7 @@ fn lose_data(topology: &mut Topology, id: MemberId) {
     }
 }
 
-/// Members that the others went on without are back: they throw away what they hold, and are refilled.
+/// Members that the others went on without are back: they throw away what they hold once its sources are up, and are refilled.
 fn take_back(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) {
     let epoch = next.epoch;
     for Member { id, .. } in topology.members.iter().filter(|member| wishes.is_back(topology, member)) {
@@ -440,8 +481,14 @@ mod tests {
                 reports: &Reports::default(),
                 adopted: &adopted,
                 long_down,
+                extension: &Extension::default(),
+                all_speak_extension: false,
+                redundant: None,
+                put_back: &[],
+                accepts_loss: false,
+                sabotage: Sabotage::NONE,
             };
-            evolve(&topology, &wishes).is_some_and(|next| next.members[1].is_given_up())
+            evolve(&topology, &wishes).is_some_and(|(next, _)| next.members[1].is_given_up())
         };
         assert!(!is_given_up(&[]), "it may be back at any moment");
         assert!(is_given_up(&[MemberId(1)]));

@@ -1,16 +1,22 @@
-//! Founds a new cluster from one member that still holds the data.
+//! Founds a new cluster from members that still hold the data.
 //!
-//! This is for a cluster that has lost too many voters to decide anything. A member whose own data is whole becomes the
-//! only member of a new cluster and keeps all that it holds; other nodes then join as they join any young cluster. The
-//! new cluster has another lineage, so members of the old one cannot mix with it.
+//! This is for a cluster that has lost too many voters to decide anything. A member whose own data is whole founds a new
+//! lineage, so members of the old one cannot mix with it. It may keep other survivors: they change over with their data
+//! when they start, and each partition is merged from all of them before it serves. Other nodes then join as they join any
+//! young cluster.
 
 use super::Control;
 use super::keeper::SLOT_TOPOLOGY;
-use crate::base::{Epoch, Kept, Reader};
-use crate::ring::{PartitionState, Topology};
+use crate::base::{Epoch, Kept, KeyspaceId, MemberId, PartitionId, Reader};
+use crate::ring::{EXTENSION_PROTOCOL, Extension, Member, PartitionState, Topology, claim};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
+
+/// A kept member may know later epochs than the founder. The new lineage begins so far above them.
+const EPOCHS_SKIPPED: u64 = 1_000_000;
+/// Most earlier lineages whose members can still change over, if `recover` is run again and again.
+const FORMER_LINEAGE_COUNT_MAX: usize = 8;
 
 /// What a member would found, and what that costs. Nothing has happened yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +29,11 @@ pub struct Founding {
     pub others: Vec<String>,
     /// Partitions that it holds whole.
     pub held: u16,
-    /// All partitions. The keys of those that it does not hold are gone in the new cluster.
+    /// How many partitions have no owner left among the founder and the kept members, how many have one, and so on.
+    pub owners_left: Vec<u16>,
+    /// Partitions that have lost so many owners that they may lack acknowledged writes.
+    pub at_risk: u16,
+    /// All partitions.
     pub partitions: u16,
     /// To be kept in this slot.
     pub slot: u8,
@@ -41,11 +51,14 @@ pub enum FoundingError {
     Unreadable,
     /// Its own data was lost and had not come back.
     Refilling,
+    /// No member has this name, as far as it knows.
+    Unknown(String),
 }
 
 impl fmt::Display for FoundingError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            FoundingError::Unknown(name) => return write!(f, "it knows no member called {name}"),
             FoundingError::NoMember => "it belongs to no cluster",
             FoundingError::Unreadable => "what it kept of its cluster cannot be read",
             FoundingError::Refilling => "its own data was lost and had not come back from the others yet",
@@ -55,48 +68,87 @@ impl fmt::Display for FoundingError {
 impl core::error::Error for FoundingError {}
 
 impl Control {
-    /// What the member that kept this would found under a new lineage. `store` is the number of its data folder.
-    pub fn founding(kept: &Kept, store: u64, lineage: u64) -> Result<Founding, FoundingError> {
+    /// What the member that kept this would found under a new lineage, together with the members named in `keep`. `store` is
+    /// the number of its data folder.
+    pub fn founding(
+        kept: &Kept,
+        store: u64,
+        lineage: u64,
+        keep: &[String],
+    ) -> Result<Founding, FoundingError> {
         let bytes = kept[usize::from(SLOT_TOPOLOGY)].as_deref().ok_or(FoundingError::NoMember)?;
-        let old = Topology::decode(&mut Reader::new(bytes)).map_err(|_| FoundingError::Unreadable)?;
-        let mut me =
+        let (old, before) =
+            Topology::decode_extended(&mut Reader::new(bytes)).map_err(|_| FoundingError::Unreadable)?;
+        let me =
             old.members.iter().find(|member| member.store == store).ok_or(FoundingError::NoMember)?.clone();
-        if me.refilling {
+        if let Some(name) = keep.iter().find(|name| old.member_named(name).is_none()) {
+            return Err(FoundingError::Unknown(name.clone()));
+        }
+        let stays = |member: &&Member| member.id == me.id || keep.contains(&member.name);
+        let is_whole =
+            |id: &&MemberId| old.member(**id).is_some_and(|member| stays(&member) && !member.refilling);
+        if !old.members.iter().any(|member| is_whole(&&member.id)) {
             return Err(FoundingError::Refilling);
         }
-        // Whom it was to hand over to is gone.
-        me.leaving = false;
-        let held = old.partitions.iter().filter(|state| state.owners.contains(&me.id)).count();
-        let others = old.members.iter().filter(|member| member.id != me.id).map(|member| member.name.clone());
-        let others = others.collect();
-        // Votes about the epoch after the old one are over.
-        let epoch = Epoch(old.epoch.0.saturating_add(1));
-        let state = PartitionState { owners: vec![me.id], since: epoch, ..PartitionState::default() };
-        let partitions = old.partition_count();
-        let (name, peer) = (me.name.clone(), me.peer.clone());
-        let new = Topology {
-            lineage,
-            epoch,
-            members: vec![me],
-            former: old.former,
-            partitions: vec![state; usize::from(partitions)],
-            // Numbers of members are in versions of cells: none is given twice.
-            next_member: old.next_member,
-            keyspaces: old.keyspaces,
-            users: old.users,
+        let n = old.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
+        let w = old.keyspaces.iter().map(|keyspace| usize::from(keyspace.w)).min().unwrap_or(1);
+        let (mut owners_left, mut at_risk) = (vec![0; n + 1], 0);
+        for state in &old.partitions {
+            let left = state.owners.iter().filter(is_whole).count();
+            owners_left[left.min(n)] += 1;
+            at_risk += u16::from(state.owners.len() - left >= w.min(state.owners.len()));
+        }
+        let held =
+            old.partitions.iter().filter(|state| !me.refilling && state.owners.contains(&me.id)).count()
+                as u16;
+        let others =
+            old.members.iter().filter(|member| !stays(member)).map(|member| member.name.clone()).collect();
+        // Whom they were to hand over to is gone, and what they hold is all that is left.
+        let as_it_is = |member: &Member| Member {
+            refilling: false,
+            leaving: false,
+            successor: String::new(),
+            away: false,
+            void: Epoch(0),
+            ..member.clone()
         };
+        let members: Vec<Member> = old.members.iter().filter(stays).map(as_it_is).collect();
+        let is_alone = members.len() == 1;
+        // Votes about the epoch after the old one are over.
+        let epoch = Epoch(old.epoch.0.saturating_add(if is_alone { 1 } else { EPOCHS_SKIPPED }));
+        let old_owners: Vec<Vec<MemberId>> =
+            old.partitions.iter().map(|state| state.owners.clone()).collect();
+        let mut extension = Extension { protocol: EXTENSION_PROTOCOL, ..Extension::default() };
+        if !is_alone {
+            extension.merging = (0..old.partition_count()).map(PartitionId).collect();
+            let lineages = [old.lineage].into_iter().chain(before.former_lineages);
+            extension.former_lineages = lineages.take(FORMER_LINEAGE_COUNT_MAX).collect();
+        }
+        // Numbers of members are in versions of cells: `next_member` stays, so that none is given twice.
+        let mut new = Topology { lineage, epoch, members, partitions: Vec::new(), ..old };
+        let state = |owners| PartitionState { owners, since: epoch, ..PartitionState::default() };
+        new.partitions = claim(&old_owners, &new.claimants(), n).owners.into_iter().map(state).collect();
         new.check().map_err(|_| FoundingError::Unreadable)?;
         let mut bytes = Vec::new();
-        new.encode(&mut bytes);
-        let (slot, bytes) = (SLOT_TOPOLOGY, bytes.into());
-        Ok(Founding { name, peer, others, held: held as u16, partitions, slot, bytes })
+        new.encode_extended(&extension, &mut bytes);
+        let (slot, bytes, partitions) = (SLOT_TOPOLOGY, bytes.into(), new.partition_count());
+        Ok(Founding {
+            name: me.name,
+            peer: me.peer,
+            others,
+            held,
+            owners_left,
+            at_risk,
+            partitions,
+            slot,
+            bytes,
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::MemberId;
     use crate::ring::fixture;
 
     fn kept(topology: &Topology) -> Kept {
@@ -114,7 +166,7 @@ mod tests {
         old.partitions[5].owners = vec![MemberId(0)];
         let calm = old.members[2].clone();
         old.members[2].leaving = true;
-        let founding = Control::founding(&kept(&old), store, 99).unwrap();
+        let founding = Control::founding(&kept(&old), store, 99, &[]).unwrap();
         assert_eq!((founding.held, founding.partitions), (63, 64));
         assert_eq!(founding.others.len(), 2);
         let new = Topology::decode(&mut Reader::new(&founding.bytes)).unwrap();
@@ -124,12 +176,27 @@ mod tests {
     }
 
     #[test]
+    fn kept_members_share_the_partitions_and_merge_all_of_them() {
+        let old = (*fixture::view(4, 3).topology).clone();
+        let found = |keep: &str| Control::founding(&kept(&old), old.members[0].store, 99, &[keep.into()]);
+        assert_eq!(found("n9"), Err(FoundingError::Unknown("n9".into())));
+        let founding = found("n1").unwrap();
+        assert_eq!(
+            (founding.held, &founding.owners_left[..], founding.at_risk),
+            (48, &[0, 32, 32, 0][..], 32)
+        );
+        let (new, extension) = Topology::decode_extended(&mut Reader::new(&founding.bytes)).unwrap();
+        assert!(new.partitions.iter().all(|state| state.owners.len() == 2));
+        assert_eq!((extension.merging.len(), extension.former_lineages), (64, vec![old.lineage]));
+    }
+
+    #[test]
     fn strangers_and_members_that_lost_their_data_found_nothing() {
         let mut old = (*fixture::view(3, 3).topology).clone();
         let store = old.members[1].store;
-        assert_eq!(Control::founding(&Kept::default(), store, 9), Err(FoundingError::NoMember));
-        assert_eq!(Control::founding(&kept(&old), 12345, 9), Err(FoundingError::NoMember));
+        assert_eq!(Control::founding(&Kept::default(), store, 9, &[]), Err(FoundingError::NoMember));
+        assert_eq!(Control::founding(&kept(&old), 12345, 9, &[]), Err(FoundingError::NoMember));
         old.members[1].refilling = true;
-        assert_eq!(Control::founding(&kept(&old), store, 9), Err(FoundingError::Refilling));
+        assert_eq!(Control::founding(&kept(&old), store, 9, &[]), Err(FoundingError::Refilling));
     }
 }

@@ -9,7 +9,7 @@ use super::{Control, Destination, Notice, Output};
 use crate::base::trace::{Kind, split};
 use crate::base::{Epoch, MemberId, Micros, Now, Writer};
 use crate::control::keeper::SLOT_INCARNATION;
-use crate::message::{ControlMessage, Header, News, Suspicion, Word};
+use crate::message::{ControlMessage, Header, News, StartMark, Suspicion, Word};
 use crate::ring::Former;
 use alloc::vec::Vec;
 
@@ -25,6 +25,14 @@ impl Control {
     pub(super) fn hear(&mut self, now: Micros, header: &Header) -> bool {
         let Some(current) = &self.current else { return false };
         let (epoch, me) = (current.topology.epoch, current.me);
+        if current.extension.former_lineages.contains(&header.lineage) {
+            // A member that `kvorum recover` has kept does not know of it yet.
+            let kept = current.topology.member(header.member).filter(|member| member.store == header.store);
+            if let Some(address) = kept.map(|member| member.peer.clone()) {
+                self.welcome(address);
+            }
+            return false;
+        }
         if header.lineage != current.topology.lineage || header.member == me {
             return false;
         }
@@ -48,6 +56,8 @@ impl Control {
         }
         if header.epoch > epoch {
             self.on_newer(header);
+        } else if self.learned.is_none() {
+            self.folder.on_level(header.member);
         }
         let own = News { member: header.member, incarnation: header.incarnation, epoch: header.epoch };
         for news in core::iter::once(&own).chain(&header.news) {
@@ -156,11 +166,34 @@ impl Control {
     }
     /// A member that was probed says what its clock shows.
     pub(super) fn on_clock(&mut self, now: Micros, from: MemberId, nonce: u64, wall_ms: u64) {
-        let Some(sent) = self.prober.started_at(from, nonce) else { return };
+        if let Some(sent) = self.prober.started_at(from, nonce) {
+            self.read_clock(now, from, wall_ms, sent);
+        }
+    }
+    /// A member's clock showed this between `sent` and now.
+    pub(super) fn read_clock(&mut self, now: Micros, from: MemberId, wall_ms: u64, sent: Micros) {
         let now = Now { mono: now, wall: self.wall };
         if let Some(notice) = self.clocks.on_told(now, from, wall_ms, sent) {
             self.out.notice(notice);
         }
+    }
+    /// A member says what it knows of this node's folder.
+    pub(super) fn on_start_known(&mut self, now: Micros, from: MemberId, mark: Option<StartMark>) {
+        let is_first = !self.folder.has_answered(from);
+        if self.folder.on_answer(now, from, mark, &mut self.out) || is_first {
+            self.schedule.look_again(now);
+        }
+    }
+    /// A member, which may be this node, runs on an old copy of its folder.
+    pub(super) fn on_put_back(&mut self, now: Micros, member: MemberId, start: u64) {
+        if self.current.as_ref().is_none_or(|current| current.extension.knows_put_back(member, start)) {
+            return;
+        }
+        if !self.put_back.wished(now).contains(&(member, start)) {
+            self.out.notice(Notice::FolderPutBack(member));
+            self.schedule.look_again(now);
+        }
+        self.put_back.note(now, (member, start), |known, new| known.0 == new.0);
     }
     pub(super) fn on_ack(&mut self, now: Micros, from: MemberId, nonce: u64) {
         let Some(started) = self.prober.on_ack(from, nonce, &mut self.out) else { return };
@@ -185,6 +218,8 @@ impl Control {
         }
         if up {
             self.broken.remove(&member);
+            // A machine that was restored with its memory does not start, but it connects again.
+            self.folder.ask(now, member, &mut self.out);
         } else {
             self.broken.entry(member).or_insert(now);
         }

@@ -43,6 +43,17 @@ pub enum Input {
     Furnish(KeyspaceWish),
     /// An operator changes the users. To be repeated likewise; replaces this node's earlier wish.
     SetUsers(UsersWish),
+    /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
+    AcceptLoss,
+    /// A shard of this node has written data.
+    Written,
+    /// The members have compared a group of partitions, as [`ClusterView::comparison`] asked.
+    Compared {
+        /// Of the request.
+        number: u64,
+        /// Which group.
+        group: u8,
+    },
     /// Time passed.
     Wake,
 }
@@ -108,9 +119,17 @@ pub enum Notice {
     ClocksTogether(MemberId),
     /// This node's data dir is not the one that the cluster knows under its name: it will be refilled.
     StoreLost,
-    /// This node was away for so long that the others have gone on without it: what it holds is thrown away, and it is
-    /// refilled.
+    /// This node was away for so long that the others have gone on without it: what it holds is thrown away once the
+    /// other owners are up, and it is refilled.
     WasAway,
     /// This node's data is damaged: it is thrown away, and the others refill it.
     DataDamaged,
+    /// The data folder of a member, which may be this node, is an old copy: it does not vote until it is refilled.
+    FolderPutBack(MemberId),
+    /// So many partitions may have lost acknowledged writes. Their strong keys are refused until an operator accepts that.
+    AtRisk(u32),
+    /// An operator has accepted the loss.
+    LossAccepted,
+    /// This node has changed over to the lineage that `kvorum recover --keep` founded.
+    Recovered,
 }

@@ -1,4 +1,5 @@
-//! Keeps the state that must survive a restart: the topology in force, this voter's promises, and the incarnation.
+//! Keeps the state that must survive a restart: the topology in force, this voter's promises, the incarnation and
+//! the record of starts.
 //!
 //! It owns no disk. It hands out bytes with a ticket, and the state counts as durable when the ticket is confirmed.
 
@@ -12,6 +13,8 @@ pub(super) const SLOT_TOPOLOGY: u8 = 0;
 pub(super) const SLOT_ACCEPTOR: u8 = 1;
 /// The greatest incarnation used.
 pub(super) const SLOT_INCARNATION: u8 = 2;
+/// The starts of this folder, and the newest one of each other member.
+pub(super) const SLOT_STARTS: u8 = 3;
 
 /// When bytes that were not confirmed are handed out again: a full disk may have refused them.
 const AGAIN_AFTER: Micros = Micros::from_millis(1_000);

@@ -19,30 +19,37 @@
 //!
 //! - `config`, `io` and `snapshot` are the values that go in and out;
 //! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
+//! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
 //! - `decision` leads from a wish to a topology in force, with `admission` (who may join), `departure` (who may leave),
-//!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`,
+//!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
 //!   `repeated` (wishes of operators), `reports` (what shards say),
-//!   `evolution` (the next topology), `schedule` (when to propose it) and `voter` (this node's vote);
+//!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
+//!   `schedule` (when to propose it) and `voter` (this node's vote);
 //! - `keeper` waits for the disk, `fetcher` gets a topology that this node missed, `outbox` collects outputs, and
-//!   `founding` starts a new cluster from one surviving member.
+//!   `founding` starts a new cluster from surviving members.
 
 mod config;
 mod io;
 mod snapshot;
 
 mod clocks;
+mod folder_check;
 mod gossip;
 mod ledger;
 mod prober;
+mod starts;
 
 mod admission;
 mod assignment;
+mod away;
 mod decision;
 mod departure;
 mod evolution;
 mod keyspaces;
+mod loss;
 mod repeated;
 mod reports;
+mod safeguards;
 mod schedule;
 mod users;
 mod voter;
@@ -61,30 +68,34 @@ pub use founding::{Founding, FoundingError};
 pub use io::{Destination, Input, Notice, Output};
 pub use keyspaces::KeyspaceWish;
 pub use ledger::{REPORTERS_NEEDED, Suspected};
+pub use loss::Loss;
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use users::UsersWish;
 
 use crate::base::BTreeMap;
 use crate::base::trace::Kind;
-use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, Random, Reader, checksum};
+use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, Order, Random, Reader, checksum};
 use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Word};
 use crate::register::{Answer, Proposal, Proposer};
 use crate::ring::{
-    ClusterView, EXTENSION_PROTOCOL, Extension, Keyspace, Liveness, Mode, PartitionState, Report, Topology,
-    View,
+    ClusterView, EXTENSION_PROTOCOL, Extension, Folder, Keyspace, Liveness, Mode, PartitionState, Report,
+    Topology, View,
 };
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
+use away::AwayCheck;
 use bytes::Bytes;
 use clocks::Clocks;
 use fetcher::Fetcher;
-use keeper::{Keeper, SLOT_ACCEPTOR, SLOT_INCARNATION, SLOT_TOPOLOGY};
+use folder_check::FolderCheck;
+use keeper::{Keeper, SLOT_ACCEPTOR, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY};
 use ledger::Ledger;
 use outbox::Outbox;
 use prober::Prober;
 use repeated::Repeated;
 use reports::Reports;
 use schedule::Schedule;
+use starts::Starts;
 use voter::Voter;
 
 /// Shortest pause of a proposer of topologies that another one was faster than.
@@ -120,6 +131,11 @@ pub struct Control {
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceWish>,
     users: Repeated<UsersWish>,
+    /// Members that say that their folders were put back, each with the start in which it found that out.
+    put_back: Repeated<(MemberId, u64)>,
+    accepted_loss: Repeated<()>,
+    folder: FolderCheck,
+    away: AwayCheck,
     /// Stores under the numbers of former members that are not those that left: disks that were replaced before.
     revenants: Vec<u64>,
     reports: Reports,
@@ -166,6 +182,17 @@ impl Control {
         let mut random = Random::named(config.entropy, "control");
         let prober = Prober::new(now.mono, random.fork("prober"));
         let proposer = Proposer::new(random.fork("proposer"), PROPOSER_PAUSE);
+        let starts = kept[usize::from(SLOT_STARTS)].as_deref().map(Starts::decode).transpose();
+        // A node that speaks an older protocol could not ask.
+        let is_new = !Control::was_member(&kept) || config.protocol < EXTENSION_PROTOCOL;
+        let record = starts.clone().ok().flatten().unwrap_or_default();
+        let folder = FolderCheck::new(
+            now.mono,
+            record,
+            is_new,
+            Random::named(config.entropy, "folder"),
+            config.sabotage,
+        );
         let mut control = Control {
             out: Outbox::new(config.trace),
             keeper: Keeper::new(),
@@ -184,6 +211,10 @@ impl Control {
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
             users: Repeated::default(),
+            put_back: Repeated::default(),
+            accepted_loss: Repeated::default(),
+            folder,
+            away: AwayCheck::default(),
             revenants: Vec::new(),
             reports: Reports::default(),
             fetcher: Fetcher::default(),
@@ -198,7 +229,9 @@ impl Control {
             refused: None,
             config,
         };
-        match control.restore(&kept) {
+        let starts = starts
+            .map_err(|error| format!("the record of starts kept in this data dir cannot be read: {error}"));
+        match starts.and_then(|_| control.restore(&kept)) {
             Ok(()) => control.begin(now.mono),
             Err(reason) => control.refuse(reason),
         }
@@ -296,6 +329,7 @@ impl Control {
     }
     /// Takes what happened.
     pub fn handle(&mut self, now: Now, input: Input) {
+        let was_set = self.clocks.was_set(now);
         self.wall = now.wall;
         let now = now.mono.max(self.now);
         self.now = now;
@@ -304,6 +338,11 @@ impl Control {
         }
         if self.due.is_some_and(|due| now.since(due) > STALL) {
             self.prober.on_stall(now);
+        }
+        if was_set {
+            for member in self.ledger.members() {
+                self.folder.ask(now, member, &mut self.out);
+            }
         }
         match input {
             Input::Message { from, message } => self.on_message(now, from, message),
@@ -325,6 +364,16 @@ impl Control {
             }
             Input::SetUsers(wish) => {
                 self.users.note(now, wish, |_, _| true);
+                self.schedule.look_again(now);
+            }
+            Input::AcceptLoss => {
+                self.accept_loss(now);
+                // Voters whose folders were put back vote only once they have heard of it.
+                self.ledger.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
+            }
+            Input::Written => self.folder.on_written(),
+            Input::Compared { number, group } => {
+                self.away.on_compared(number, group);
                 self.schedule.look_again(now);
             }
             Input::Wake => {}
@@ -439,6 +488,17 @@ impl Control {
             }
             Word::Reports(reports) => self.on_reports(now, from, &reports),
             Word::Joining(request) => self.on_join(now, request, false),
+            Word::Start { nonce, sent, mark } => {
+                let mark = self.folder.on_asked(now, from, mark, &mut self.out);
+                self.out.say(from, Word::StartKnown { nonce, sent, wall_ms: self.wall.as_millis(), mark });
+            }
+            Word::StartKnown { nonce, sent, wall_ms, mark } if self.folder.has_asked(nonce) => {
+                self.read_clock(now, from, wall_ms, sent);
+                self.on_start_known(now, from, mark);
+            }
+            Word::StartKnown { .. } => {}
+            Word::PutBack { start } => self.on_put_back(now, from, start),
+            Word::AcceptLoss => self.accept_loss(now),
         }
     }
     fn on_report(&mut self, now: Micros, report: Report) {
@@ -449,6 +509,7 @@ impl Control {
     fn on_persisted(&mut self, now: Micros, ticket: u64) {
         self.keeper.on_persisted(ticket);
         self.voter.release(&self.keeper, &mut self.out);
+        self.folder.on_persisted(now, &self.keeper, &mut self.out);
         let durable = self.keeper.durable(SLOT_TOPOLOGY);
         if let Some(learned) = self.learned.take_if(|learned| learned.version <= durable) {
             self.adopt(now, learned);
@@ -462,6 +523,10 @@ impl Control {
         }
         if self.current.is_some() {
             self.watch(now);
+            let is_down = |id| self.ledger.is_down(id);
+            let is_silent =
+                |id| self.broken.contains_key(&id) || self.ledger.liveness_of(now, id) != Liveness::Up;
+            self.folder.tick(now, (is_silent, is_down), &mut self.keeper, &mut self.out);
             self.fetch(now);
             self.tell_reports(now);
             self.ask_again(now);
@@ -550,21 +615,42 @@ impl Control {
             .map(|id| (id, self.ledger.liveness_of(now, id)))
             .filter(|(_, liveness)| *liveness != Liveness::Up)
             .collect();
-        let unreachable: Vec<MemberId> = self.broken.keys().copied().collect();
-        let clocks_ahead = self.clocks.too_far_ahead();
-        let is_same = self.view.as_ref().is_some_and(|view| {
-            Arc::ptr_eq(&view.topology, &current.topology)
-                && view.liveness == liveness
-                && view.unreachable == unreachable
-                && view.clocks_ahead == clocks_ahead
-                && view.returns == self.returns
-        });
-        if !is_same {
-            let topology = current.topology.clone();
-            let (me, returns) = (current.me, self.returns);
-            let view = View { topology, me, liveness, unreachable, clocks_ahead, returns };
-            let view =
-                Arc::new(ClusterView { extension: current.extension.clone(), ..ClusterView::plain(view) });
+        let unchecked: Vec<MemberId> = self.folder.awaited().collect();
+        let mut put_back: Vec<MemberId> =
+            self.put_back.wished(now).into_iter().map(|(member, _)| member).collect();
+        put_back.retain(|member| *member != current.me);
+        put_back.order();
+        let mut unreachable: Vec<MemberId> = self.broken.keys().chain(&put_back).copied().collect();
+        if self.folder.state() != Folder::Unchecked {
+            unreachable.extend_from_slice(&unchecked);
+        }
+        unreachable.order();
+        unreachable.dedup();
+        let (topology, me, returns) = (current.topology.clone(), current.me, self.returns);
+        let mut view = ClusterView {
+            view: View {
+                topology,
+                me,
+                liveness,
+                unreachable,
+                clocks_ahead: self.clocks.too_far_ahead(),
+                returns,
+            },
+            extension: current.extension.clone(),
+            clocks: self.clocks.offsets_ms().collect(),
+            folder: self.folder.state(),
+            unchecked,
+            put_back,
+            emptied: self.admission.emptied(now, &current.topology),
+            comparison: self.away.comparison(),
+        };
+        let now = Now { mono: now, wall: self.wall };
+        if !view.clocks_ahead.is_empty() && view.own_clock_error_ms(now).is_some() {
+            view.view.clocks_ahead.clear(); // It is this node's clock that is behind.
+        }
+        // Shared topologies and extensions are compared by their addresses.
+        if self.view.as_deref() != Some(&view) {
+            let view = Arc::new(view);
             self.view = Some(view.clone());
             self.out.outputs.push_back(Output::View(view));
         }
@@ -586,6 +672,7 @@ impl Control {
         if let Some(current) = &self.current {
             due.push(self.prober.wake_at());
             due.extend(self.ledger.wake_at());
+            due.extend(self.folder.wake_at());
             due.extend(self.fetcher.wake_at(self.newest_epoch(current)));
             due.extend(self.reports.wake_at());
             due.extend(self.proposer.wake_at());

@@ -104,7 +104,9 @@ fn is_awaited(topology: &Topology, member: MemberId, subject: Subject, epoch: Ep
     let (Subject::Transferred(id) | Subject::Refilled(id) | Subject::HandedOver(id)) = subject;
     let Some(state) = topology.partition(id).filter(|state| state.since == epoch) else { return false };
     match subject {
-        Subject::Transferred(_) => state.is_to_merge(member) && !state.ready.contains(&member),
+        Subject::Transferred(_) if state.is_to_merge(member) => !state.ready.contains(&member),
+        // An owner says so only of a partition that is being merged from all members.
+        Subject::Transferred(_) => state.owners.contains(&member),
         Subject::Refilled(_) => {
             topology.member(member).is_some_and(|member| member.refilling) && holds(state, member)
         }

@@ -65,8 +65,15 @@ pub(super) struct Lacking {
 }
 
 impl Shard {
-    /// Whether this node has agreed with all other owners since `round` asked for it. Begins with that if it has not.
-    pub(super) fn agrees(&mut self, leader: MemberId, group: u8, round: OpId) -> bool {
+    /// Whether this node has agreed with all other owners since `round` asked for it. Begins with that if it has not. The round
+    /// may leave out a member.
+    pub(super) fn agrees(
+        &mut self,
+        leader: MemberId,
+        group: u8,
+        round: OpId,
+        without: Option<MemberId>,
+    ) -> bool {
         if let Some(agreement) = self.agreements.0.get(&group).filter(|found| found.round == round) {
             return agreement.awaited == 0 && agreement.todo.is_empty();
         }
@@ -75,7 +82,7 @@ impl Shard {
             .map(|(_, state)| state)
             .filter(|state| state.owners.contains(&view.me))
             .flat_map(|state| state.owners.iter().copied())
-            .filter(|owner| *owner != view.me && !view.topology.is_away(*owner))
+            .filter(|owner| *owner != view.me && Some(*owner) != without && !view.topology.is_away(*owner))
             .filter(|owner| !self.config.sabotage.is(Bug::AbsentMemberSkipped) || view.is_usable(*owner))
             .collect();
         peers.order();

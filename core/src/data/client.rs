@@ -259,6 +259,13 @@ pub enum Refusal {
         /// By how much.
         ahead_ms: u64,
     },
+    /// Not done: it depends on the time, and this node's clock disagrees with those of most members.
+    WrongClock {
+        /// By how much it is ahead of theirs; negative if it is behind.
+        ahead_ms: i64,
+    },
+    /// Not done: the partition may have lost acknowledged writes, and no operator has accepted that.
+    LossNotAccepted,
     /// Not done: key or value beyond its limit.
     TooLarge {
         /// "key" or "value".
@@ -283,7 +290,7 @@ impl Refusal {
     pub fn code(&self) -> &'static str {
         match self {
             Refusal::TryAgain(_) | Refusal::CameLate { .. } => "TRYAGAIN",
-            Refusal::ClusterDown { .. } => "CLUSTERDOWN",
+            Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
             Refusal::InDoubt { .. } => "INDOUBT",
             _ => "ERR",
@@ -349,6 +356,13 @@ impl Refusal {
             Refusal::ClockSkew { ahead_ms, .. } => {
                 write!(f, "not done: stamped {ahead_ms} ms ahead of the clock of {by}; check both clocks")
             }
+            Refusal::WrongClock { ahead_ms } => {
+                let (seconds, way) = (ahead_ms.unsigned_abs() / 1_000, if *ahead_ms > 0 { "ahead of" } else { "behind" });
+                write!(f, "not done: it depends on the time, and the clock of this node is {seconds} s {way} most members' clocks")
+            }
+            Refusal::LossNotAccepted => f.write_str(
+                "not done: too many owners of the key have lost their data, so it may be out of date; see `kvorum node accept-loss`",
+            ),
             Refusal::TooLarge { what, bytes, bytes_max } => {
                 write!(f, "not done: a {what} of {bytes} bytes; at most {bytes_max} are taken")
             }

@@ -2,17 +2,18 @@
 //! gone.
 //!
 //! It may go once its partition is *repaired through* the time of its death: then no copy of what it replaced can come
-//! back (`rounds.rs`). A member without others knows that at once. A tree knows for each of its leaves from when on
+//! back (`rounds.rs`). A member without others knows that at once, but trusts its clock only so far (`wall_clock.rs`). A tree knows for each of its leaves from when on
 //! something there can be collected. So only those are read, a few cells at a time, and a store in which nothing died
 //! costs nothing.
 
 use super::access::Then;
-use super::key::{hash_range, place_in};
+use super::key::{Place, hash_range, place_in};
 use super::page::{PageRange, ScanFor};
 use super::shard::Shard;
 use super::store::Held;
 use super::stored::Stored;
 use super::timers::Timer;
+use super::wall_clock::TrustedTime;
 use crate::base::{Bug, Micros, PartitionId};
 use crate::lsm::{self, Lookup, ScanPage};
 use crate::version::{Collected, Hlc};
@@ -29,6 +30,10 @@ const THIN_PAUSE: Micros = Micros(80);
 const FLUSH_AFTER: Micros = Micros::from_secs(15);
 /// What could not be collected is looked at again after this.
 const AGAIN_AFTER_MS: u64 = 10_000;
+/// How often a node alone keeps its trusted time: after a crash it goes on from there.
+const KEEP_TRUSTED_EVERY: Micros = Micros::from_secs(5);
+/// The same while it holds nothing that expires.
+const KEEP_TRUSTED_IDLE_EVERY: Micros = Micros::from_secs(60);
 
 /// Which leaves are being looked through.
 #[derive(Debug, Clone, Default)]
@@ -41,15 +46,81 @@ pub(super) struct Collection {
     is_reading: bool,
     /// How many removals waited for a flush when they were last looked at, and since when it is so many.
     unflushed: (u64, Micros),
+    /// While the node is alone.
+    trusted: Option<TrustedTime>,
+    /// The latest expiry of a value that was removed, in Unix milliseconds.
+    removed_end_ms: u64,
 }
 
 impl Shard {
     /// By when something of a partition must have been dead to go.
     pub(super) fn free_through(&self, partition: PartitionId) -> Hlc {
-        if self.is_only_member() || self.config.sabotage.is(Bug::CollectedWithoutProof) {
-            return Hlc::from_millis(self.wall_ms()); // There is no other copy.
+        if self.config.sabotage.is(Bug::CollectedWithoutProof) {
+            return Hlc::from_millis(self.wall_ms());
         }
-        self.store.repaired.free(partition)
+        if let Some(through) = self.store.alone_through.filter(|_| self.is_only_member()) {
+            return through; // There is no other copy.
+        }
+        self.store.repaired.free(partition).min(self.earliest_time())
+    }
+    /// The same for one cell. A node alone removes a cell without a live value whatever its stamps say.
+    fn free_through_for(&self, place: &Place<&[u8]>, held: &Stored) -> Hlc {
+        let through = self.free_through(place.partition);
+        if self.is_only_member() && held.weight(place.keyspace, place.key).until_ms <= through.millis() {
+            return self.store.clock.last().max(Hlc::from_millis(self.wall_ms()));
+        }
+        through
+    }
+    /// The time that both this node's own clock and the one that it goes by have reached.
+    pub(super) fn earliest_time(&self) -> Hlc {
+        if self.config.sabotage.is(Bug::RoundTrustsOneClock) {
+            return Hlc(u64::MAX);
+        }
+        Hlc::from_millis(self.time.own().wall.min(self.now.wall).as_millis())
+    }
+    /// Advances the trusted time while this node is the only member.
+    pub(super) fn tend_trusted_time(&mut self) {
+        let Some(view) = &self.view else { return };
+        if view.topology.members.len() > 1 {
+            (self.collection.trusted, self.store.alone_through) = (None, None);
+            if self.store.trusted_kept.is_some() {
+                let _ = self.store.keep_trusted(None); // Tried again in a moment.
+            }
+            return;
+        }
+        let now = self.now;
+        let trusted = self.collection.trusted.get_or_insert_with(|| {
+            // A folder that has none yet has seen the time of its last write.
+            let written =
+                Some(Micros::from_millis(self.store.clock.last().millis())).filter(|time| time.0 > 0);
+            TrustedTime::new(
+                self.store.trusted_kept.unwrap_or(written.unwrap_or(now.wall).min(now.wall)),
+                now.mono,
+            )
+        });
+        trusted.advance(now);
+        let through = if self.config.sabotage.is(Bug::LoneNodeTrustsClock) {
+            now.wall
+        } else {
+            trusted.wall().min(now.wall)
+        };
+        self.store.alone_through = Some(Hlc::from_millis(through.as_millis()));
+        self.keep_trusted_time(if self.store.trees.expects_any() {
+            KEEP_TRUSTED_EVERY
+        } else {
+            KEEP_TRUSTED_IDLE_EVERY
+        });
+    }
+    /// Writes the trusted time if it has advanced by so much. A write that fails only delays removal after the next start.
+    pub(super) fn keep_trusted_time(&mut self, step: Micros) {
+        let Some(time) = self.collection.trusted.map(|trusted| trusted.wall()) else { return };
+        if self.store.trusted_kept.is_none_or(|kept| kept + step <= time) {
+            let _ = self.store.keep_trusted(Some(time));
+        }
+    }
+    /// The latest expiry of a value that was removed since the start, in Unix milliseconds. No clock may make it lie ahead.
+    pub fn removed_end_ms(&self) -> u64 {
+        self.collection.removed_end_ms
     }
     /// Whether something of a partition can go and is still here.
     pub(super) fn is_being_collected(&self, partition: PartitionId) -> bool {
@@ -107,7 +178,7 @@ impl Shard {
         let (looked_at, mut found) = (page.entries.len(), 0);
         for (cell_key, value) in page.entries {
             let (Some(place), Ok(held)) = (place_in(&cell_key), Stored::decode(&value)) else { continue };
-            let through = self.free_through(place.partition);
+            let through = self.free_through_for(&place, &held);
             if self.config.sabotage.is(Bug::SeenForgottenEarly) || held.collected(through) != Collected::Whole
             {
                 found += 1;
@@ -118,7 +189,7 @@ impl Shard {
                     self.access(cell_key, Then::Collect);
                 }
             } else if let Some(time) = held.collectable_at() {
-                self.store.trees.get_mut(place.partition, place.keyspace).expect(place.hash, time);
+                self.store.expect(&place, time, held.weight(place.keyspace, place.key).until_ms);
             }
         }
         self.collection.rest = page.next.map(|next| (next, range.to));
@@ -128,7 +199,7 @@ impl Shard {
     /// Removes what nothing needs of a cell; `held` is its present value.
     pub(super) fn collect(&mut self, cell_key: &Bytes, held: Stored) {
         let Some(place) = place_in(cell_key) else { return };
-        let through = self.free_through(place.partition);
+        let through = self.free_through_for(&place, &held);
         let written = match (held.collected(through), held) {
             (Collected::Whole, Stored::Cell(mut cell))
                 if self.config.sabotage.is(Bug::SeenForgottenEarly) =>
@@ -142,6 +213,8 @@ impl Shard {
                 self.store.put_cell(self.now, cell_key, Some(&Held::of(cell)), &Held::of(left)).map(|_| ())
             }
             (_, held) => {
+                let end_ms = held.weight(place.keyspace, place.key).until_ms;
+                self.collection.removed_end_ms = self.collection.removed_end_ms.max(end_ms);
                 let removed = self.store.remove(self.now, cell_key, &held);
                 removed.map(|_| self.count_expiry(place.partition, cell_key, held.into_cell()))
             }
@@ -172,7 +245,8 @@ impl Shard {
     /// Not before the next full second.
     fn collect_after(&mut self, cell_key: &Bytes, ms: u64) {
         if let Some(place) = place_in(cell_key) {
-            let later = Hlc::from_millis(self.wall_ms() + ms);
+            let now_ms = self.store.alone_through.map_or(self.wall_ms(), Hlc::millis);
+            let later = Hlc::from_millis(now_ms + ms);
             self.store.trees.get_mut(place.partition, place.keyspace).expect(place.hash, later);
         }
     }

@@ -346,8 +346,7 @@ impl Shard {
         if late > 0 {
             return refuse(self, ForwardAnswer::Expired(late));
         }
-        // Clocks are compared, not stamps: those of a node whose clock was ahead once stay ahead, which does no harm.
-        if let Some(ahead) = self.view.as_ref().and_then(|view| view.clock_ahead_of(from)) {
+        if let Some(ahead) = self.ahead_ms(from, put.stamp.hlc) {
             return refuse(self, ForwardAnswer::Ahead(ahead));
         }
         self.store.clock.observe(put.stamp.hlc);
@@ -441,6 +440,7 @@ mod tests {
         // A clock that was ahead once leaves stamps that are; one that is ahead now is refused.
         assert_eq!(answer_to(&late, 3, wall + 3_600_000), None, "it is at work");
         let ahead = View { clocks_ahead: alloc::vec![(MemberId(1), 10_700)], ..late };
-        assert_eq!(answer_to(&ahead, 4, wall), Some(ForwardAnswer::Ahead(10_700)));
+        assert_eq!(answer_to(&ahead, 5, wall), None, "it stamps by the others' clocks");
+        assert_eq!(answer_to(&ahead, 4, wall + 10_700), Some(ForwardAnswer::Ahead(10_700)));
     }
 }

@@ -146,6 +146,15 @@ pub enum ToControl {
     Report(Report),
     /// What control wanted kept is durable.
     Persisted(u64),
+    /// The shard has written data.
+    Written,
+    /// The members have compared a group of partitions, as the view asked.
+    Compared {
+        /// Of the request.
+        number: u64,
+        /// Which group.
+        group: u8,
+    },
     /// A message named a newer epoch.
     SawEpoch {
         /// Who sent it.
@@ -225,6 +234,8 @@ pub struct Counters {
     pub collected_cells: u64,
     /// Gauge: how long the dead has waited for its removal that has waited longest.
     pub uncollected_seconds: u64,
+    /// By how much the hybrid clock is ahead of the wall clock. Deleted keys stay for that long.
+    pub stamps_ahead_seconds: u64,
     /// Gauge: tombstones held.
     pub tombstones: u64,
     /// Gauge: about how many live keys.

@@ -29,6 +29,8 @@ pub(super) enum SystemKey {
     Ceiling,
     /// The epoch of which the store was last emptied.
     Emptied,
+    /// Up to when a node alone removes expired values.
+    TrustedTime,
     /// One of control's slots.
     Kept(u8),
     /// How far a group of partitions is repaired.
@@ -39,6 +41,7 @@ pub(super) fn system_key(what: SystemKey) -> [u8; 2] {
     match what {
         SystemKey::Ceiling => [SYSTEM, 0],
         SystemKey::Emptied => [SYSTEM, 1],
+        SystemKey::TrustedTime => [SYSTEM, 8],
         SystemKey::Kept(slot) => [SYSTEM, 16 + slot],
         SystemKey::Repaired(group) => [SYSTEM, 128 + group],
     }

@@ -4,6 +4,7 @@
 //! [`View`](crate::ring::View), and its disk through values that the driver performs. In reading order:
 //!
 //! - `client` and `io` are the values that go in and out, and `shard` is the centre that routes them;
+//! - `gate` keeps requests from data that cannot be trusted, and `wall_clock` from a clock that cannot;
 //! - `store` holds the engine, whose keys `key` lays out and whose values `stored` reads, and what is derived from its content: `trees` (each a `tree` with its `expiries`)
 //!   and the `ledger` of hints;
 //! - the coordinator of a request: `put`, `get`, `forward`, `direct`, `scan`, `expire`, `explain`, and `late` for
@@ -19,6 +20,9 @@
 mod client;
 mod io;
 mod shard;
+
+mod gate;
+mod wall_clock;
 
 mod expiries;
 mod key;

@@ -23,6 +23,7 @@ use super::client::Client;
 use super::collect::Collection;
 use super::compare::Compare;
 use super::forward::{ForwardOp, Taken};
+use super::gate::Gate;
 use super::get::GetOp;
 use super::handoff::{DeliveryOp, Handoff};
 use super::io::{Config, Counters, Input, Output, Snapshot, ToControl, Work, WorkDone};
@@ -33,22 +34,23 @@ use super::page::{PageRange, ScanFor};
 use super::peers::Peers;
 use super::put::PutOp;
 use super::returned::Returned;
-use super::rounds::Rounds;
+use super::rounds::{Purpose, Rounds};
 use super::scan::{CountOp, ScanOp};
 use super::store::Store;
 use super::strong::{AskOp, LookOp, Strong, StrongKey};
 use super::timers::{Timer, Timers};
 use super::transfer::{PullOp, Transfer};
 use super::waits::{Until, Waiter, Waits};
+use super::wall_clock::{WallClock, depends_on_time};
 use super::{Op, Refusal, Reply, Request, RequestId};
 use crate::base::BTreeMap;
 use crate::base::trace::Trace;
-use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, hash_key};
+use crate::base::{Bug, Epoch, Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, hash_key};
 use crate::lsm;
 use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX, RefusedWhy, WriteAnswer};
 use crate::ring::{ClusterView, Durability, Keyspace, Mode, PartitionState, partition_of_key};
 use crate::storage::Storage;
-use crate::version::Stamp;
+use crate::version::{Hlc, SKEW_MS_MAX, Stamp};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -88,7 +90,10 @@ pub(super) enum Running {
 #[derive(Debug, Clone)]
 pub struct Shard {
     pub(super) config: Config,
+    /// Its wall time is the majority's if the node's own clock is wrong.
     pub(super) now: Now,
+    pub(super) time: WallClock,
+    pub(super) gate: Gate,
     pub(super) view: Option<Arc<ClusterView>>,
     pub(super) store: Store,
     pub(super) actors: Option<Actors>,
@@ -153,6 +158,8 @@ impl Shard {
             accesses: Accesses::new(config.engine.hash_seed),
             config,
             now,
+            time: WallClock::new(now),
+            gate: Gate::default(),
             view: None,
             store,
             actors: None,
@@ -188,6 +195,7 @@ impl Shard {
     /// Ends it in order: see [`lsm::Db::close`]. Performs IO itself; nothing may be handed in or polled afterwards but the
     /// ends of work, after which it can be tried again where it said `false`.
     pub fn close(&mut self, storage: &mut dyn Storage, cache: &mut lsm::BlockCache) -> bool {
+        self.keep_trusted_time(Micros::from_secs(1));
         self.store.db_mut().close(storage, cache)
     }
     /// Takes what happened.
@@ -196,7 +204,7 @@ impl Shard {
         match input {
             Input::Request { id, request } => return self.request(now, id, request),
             Input::HungUp { first, last } => self.on_hung_up(first, last),
-            Input::Message { from, partition, message } => self.on_message(from, partition, message),
+            Input::Message { from, partition, message } => self.on_peer_message(from, partition, message),
             Input::View(view) => self.on_view(view),
             Input::Log(done) => {
                 self.store.db_mut().on_log(done);
@@ -226,7 +234,9 @@ impl Shard {
     #[inline]
     fn begin_input(&mut self, now: Now) {
         // The inputs of a turn share their time.
-        if now != self.now {
+        if now != self.time.own() {
+            let view = self.view.as_deref().filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock));
+            let now = self.time.advance(now, view);
             let last = core::mem::replace(&mut self.now, now);
             self.notice_standstill(last);
         }
@@ -327,6 +337,7 @@ impl Shard {
             }
         });
         counters.uncollected_seconds = counters.uncollected_seconds.max((now_ms / 1_000).saturating_sub(due));
+        counters.stamps_ahead_seconds = self.store.clock.last().millis().saturating_sub(now_ms) / 1_000;
         for (keyspace, live) in (0..=u8::MAX).zip(live) {
             if let Some(live) = live {
                 counters.keys += live;
@@ -351,6 +362,10 @@ impl Shard {
     /// Whether trees are still being made after a start: the counts of keys are too low so long.
     pub fn is_reading_cells(&self) -> bool {
         self.store.rebuild.is_under_way()
+    }
+    /// The newest stamp in the cells that were read since the start.
+    pub fn newest_stamp_read(&self) -> Hlc {
+        self.store.newest_read
     }
     /// Starts or stops recording events.
     pub fn set_trace(&mut self, on: bool) {
@@ -387,7 +402,20 @@ impl Shard {
 
     // --- routing ---
 
-    fn on_request(&mut self, id: RequestId, request: Request) {
+    pub(super) fn on_request(&mut self, id: RequestId, mut request: Request) {
+        if self.gate.filters_requests {
+            let Some(passed) = self.filter_request(id, request) else { return };
+            request = passed;
+        }
+        if let Some(ahead_ms) = self.time.error_ms() {
+            if depends_on_time(&request.op) {
+                return self.refuse(id, Refusal::WrongClock { ahead_ms });
+            }
+            // It was read off the own clock, before or after that was set.
+            let distance = |time: &Micros| time.0.abs_diff(self.now.wall.0);
+            request.since =
+                request.since.map(|since| core::cmp::min_by_key(since, self.time.corrected(since), distance));
+        }
         if let Err(refusal) = self.admit(&request) {
             self.refuse(id, refusal);
             return;
@@ -444,6 +472,14 @@ impl Shard {
         }
         Ok(())
     }
+    #[inline]
+    pub(super) fn on_peer_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
+        if !self.gate.filters_peers {
+            self.on_message(from, partition, message);
+        } else if let Some(message) = self.filter_message(from, partition, message) {
+            self.on_message(from, partition, message);
+        }
+    }
     fn on_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
         // Before the first view nothing is known, not even who this node is: peers ask again.
         if self.state_of(partition).is_none() {
@@ -472,7 +508,10 @@ impl Shard {
             DataMessage::HintsAsked { op } => self.on_hints_asked(from, partition, op),
             DataMessage::HintsKept { op, count } => self.on_hints_kept(from, partition, op, count),
             DataMessage::Round { op, epoch, step, through } => {
-                self.on_round(from, partition, (op, epoch, step, through));
+                self.on_round(from, partition, (op, epoch, step), Purpose::Collect { through });
+            }
+            DataMessage::RepairRound { op, epoch, step, without } => {
+                self.on_round(from, partition, (op, epoch, step), Purpose::Repair { without });
             }
             DataMessage::RoundDone { op, step, life } => self.on_round_done(from, partition, op, step, life),
             DataMessage::SumsAsked { op, epoch, of } => self.on_sums_asked(from, partition, op, epoch, of),
@@ -493,6 +532,11 @@ impl Shard {
         }
     }
     fn on_view(&mut self, view: Arc<ClusterView>) {
+        if !self.set_gate(&view) {
+            return;
+        }
+        self.now =
+            self.time.compare(Some(&*view).filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock)));
         if self.actors.is_none() {
             let config = &self.config;
             self.actors = Some(Actors::new(view.me, config.shard, config.entropy, config.sabotage));
@@ -500,6 +544,7 @@ impl Shard {
         }
         let old = self.view.replace(view.clone());
         if old.as_ref().is_none_or(|old| old.topology.epoch != view.topology.epoch) {
+            self.tend_trusted_time();
             self.empty_if_void(&view);
             self.on_ownership(old.as_deref(), &view);
             self.forget_promises();
@@ -528,6 +573,7 @@ impl Shard {
                 _ => {} // Those time out and are begun again.
             }
         }
+        self.open_gate();
     }
     fn on_work(&mut self, id: u64, done: WorkDone) {
         match done {
@@ -616,6 +662,11 @@ impl Shard {
                     self.timers.set(self.now.mono + COMPARE_EVERY + jitter, Timer::Compare);
                 }
                 Timer::Tend => {
+                    if self.store.take_written() {
+                        self.out.push_back(Output::Control(ToControl::Written));
+                    }
+                    self.tend_gate();
+                    self.tend_trusted_time();
                     self.tend_return();
                     self.tend_hints();
                     self.tend_transfers();
@@ -727,6 +778,11 @@ impl Shard {
     pub(super) fn wall_ms(&self) -> u64 {
         self.now.wall.as_millis()
     }
+    /// By how much the clock of a member is too far ahead, if its stamp is too. Either alone does no harm: stamps stay ahead
+    /// after a clock is corrected, and a member that knows its clock to be wrong stamps by the majority's.
+    pub(super) fn ahead_ms(&self, member: MemberId, stamp: Hlc) -> Option<u64> {
+        self.view.as_ref()?.clock_ahead_of(member).filter(|_| stamp.millis() > self.wall_ms() + SKEW_MS_MAX)
+    }
     /// A new stamp of this node, above all that this shard has seen.
     pub(super) fn stamp(&mut self) -> Stamp {
         let hlc = self.store.clock.next(self.now.wall);
@@ -761,7 +817,7 @@ impl Shard {
     pub(super) fn send(&mut self, to: MemberId, partition: PartitionId, message: DataMessage) {
         if to == self.me() {
             self.loopback.push_back((partition, message));
-        } else {
+        } else if !self.gate.filters_peers || self.talks_to(to) {
             self.out.push_back(Output::Send { to, partition, message });
         }
     }

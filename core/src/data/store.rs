@@ -3,7 +3,7 @@
 //! Whoever writes a cell also passes in the old one, so trees, key counts and the hint ledger are kept up to date
 //! without another read. `store` knows no peers and no requests.
 
-use super::key::{self, SystemKey, cell_of_hint, place_in, place_of, system_key};
+use super::key::{self, Place, SystemKey, cell_of_hint, place_in, place_of, system_key};
 use super::ledger::HintLedger;
 use super::rebuild::Rebuild;
 use super::repaired::Repaired;
@@ -57,8 +57,16 @@ pub(super) struct Store {
     pub repaired: Repaired,
     /// The epoch of which it was last emptied.
     pub emptied: Epoch,
+    /// The trusted time of a node alone, as it was last kept.
+    pub trusted_kept: Option<Micros>,
+    /// While the node is alone: up to when it removes expired values.
+    pub alone_through: Option<Hlc>,
+    /// The newest stamp in the cells that were there before this start.
+    pub newest_read: Hlc,
     /// The last ticket given.
     last: Ticket,
+    /// The last one that [`Store::take_written`] has reported, or that is of no data.
+    reported: Ticket,
     sabotage: Sabotage,
 }
 
@@ -85,6 +93,9 @@ impl Store {
         let ceiling = ceiling.and_then(|bytes| bytes.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)));
         let emptied = read(&system_key(SystemKey::Emptied))?;
         let emptied = emptied.and_then(|bytes| bytes.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)));
+        let trusted = read(&system_key(SystemKey::TrustedTime))?;
+        let trusted =
+            trusted.and_then(|bytes| bytes.first_chunk().map(|bytes| Micros(u64::from_le_bytes(*bytes))));
         let mut kept = Kept::default();
         for slot in 0..KEPT_SLOT_COUNT {
             // A copy, because a slice would keep a chunk of the memtable for ever.
@@ -102,7 +113,11 @@ impl Store {
             kept,
             repaired,
             emptied: Epoch(emptied.unwrap_or_default()),
+            trusted_kept: trusted,
+            alone_through: trusted.map(|trusted| Hlc::from_millis(trusted.as_millis())),
+            newest_read: Hlc(0),
             last: Ticket(0),
+            reported: Ticket(0),
             sabotage,
         };
         store.make_trees(storage, cache, cells_at_open)?;
@@ -185,12 +200,38 @@ impl Store {
         let weight = cell.weight(place.keyspace, place.key);
         let tree = self.trees.get_mut(place.partition, place.keyspace);
         tree.change(Default::default(), place.hash, None, Some(weight), Sabotage::NONE);
+        self.newest_read = self.newest_read.max(cell.stamp().hlc);
         if let Some(time) = cell.collectable_at() {
-            tree.expect(place.hash, time);
+            self.expect(&place, time, weight.until_ms);
         }
         Ok(())
     }
 
+    /// Notes that something of a cell can be collected at `time`. A node alone removes a deleted key at once, however far
+    /// its trusted time is behind. `until_ms`: when the last value in the cell ends.
+    pub fn expect(&mut self, place: &Place<&[u8]>, time: Hlc, until_ms: u64) {
+        let ends = self
+            .alone_through
+            .filter(|_| until_ms >> 48 == 0)
+            .map(|through| through.max(Hlc::from_millis(until_ms)));
+        self.trees
+            .get_mut(place.partition, place.keyspace)
+            .expect(place.hash, ends.map_or(time, |ends| ends.min(time)));
+    }
+    /// Whether data was written since the last call.
+    pub fn take_written(&mut self) -> bool {
+        core::mem::replace(&mut self.reported, self.last) != self.last
+    }
+    /// Keeps the trusted time, or removes it when the node is not alone any more.
+    pub fn keep_trusted(&mut self, trusted: Option<Micros>) -> Result<(), lsm::Error> {
+        match trusted {
+            Some(time) => self.batch.put(&system_key(SystemKey::TrustedTime), &time.0.to_le_bytes(), false),
+            None => self.batch.delete(&system_key(SystemKey::TrustedTime)),
+        }
+        self.write()?;
+        self.trusted_kept = trusted;
+        Ok(())
+    }
     pub fn get(&mut self, engine_key: &[u8]) -> Lookup {
         self.db.get(engine_key)
     }
@@ -239,7 +280,7 @@ impl Store {
         let ticket = self.write()?;
         self.count(now, cell_key, old, Some(weight), way_of(Some(&bytes)));
         if let Some(time) = new.collectable_at() {
-            self.trees.get_mut(place.partition, place.keyspace).expect(place.hash, time);
+            self.expect(&place, time, weight.until_ms);
         }
         Ok(ticket)
     }
@@ -260,8 +301,10 @@ impl Store {
         let seed = sum_seed(place.keyspace, place.key);
         let weigh = |held: &Held| weight(seed, &held.cell);
         self.count(now, cell_key, held.map(weigh), new.map(weigh), way_of(new.map(|new| &new.bytes)));
-        if let Some(time) = new.and_then(|new| new.cell.collectable_at()) {
-            self.trees.get_mut(place.partition, place.keyspace).expect(place.hash, time);
+        if let Some(Held { cell, .. }) = new
+            && let Some(time) = cell.collectable_at()
+        {
+            self.expect(&place, time, cell.lives_until_ms());
         }
     }
     /// A key changed in its tree. `way`: how long its value is on its way to the other owners; compared before that, it would be
@@ -298,7 +341,11 @@ impl Store {
     /// Keeps what control must not forget.
     pub fn keep(&mut self, slot: u8, bytes: &Bytes) -> Result<Ticket, lsm::Error> {
         self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
+        let is_reported = self.reported == self.last;
         let ticket = self.write()?;
+        if is_reported {
+            self.reported = ticket;
+        }
         self.kept[usize::from(slot)] = Some(bytes.clone());
         Ok(ticket)
     }
@@ -350,7 +397,7 @@ impl Store {
         self.batch.put(&system_key(SystemKey::Emptied), &epoch.0.to_le_bytes(), false);
         self.write()?;
         (self.trees, self.rebuild, self.hints) = Default::default();
-        (self.repaired, self.emptied) = (repaired, epoch);
+        (self.repaired, self.emptied, self.trusted_kept) = (repaired, epoch, None);
         Ok(())
     }
     fn write(&mut self) -> Result<Ticket, lsm::Error> {

@@ -5,6 +5,9 @@
 //! cells count. Further owners hold little that is new. So the new owner names the sums of its trees, and they send only the
 //! cells of branches whose sums differ.
 //!
+//! After `kvorum recover --keep`, or when old copies are accepted as they are, nobody knows who holds what. Each owner of such
+//! a *merging* partition merges it from all members.
+//!
 //! A former owner drops its data once the topology says that nobody can still ask for it. Before that it reports what it
 //! has handed over, and so does a member that leaves: it keeps no hint of the partition any more.
 
@@ -21,7 +24,7 @@ use crate::base::trace::Kind;
 use crate::base::{BTreeMap, BTreeSet};
 use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
 use crate::message::{DataMessage, OpId, PagedCell, Position, Pull, TreeSums};
-use crate::ring::{ClusterView, PartitionState, Report};
+use crate::ring::{ClusterView, Folder, Liveness, PartitionState, Report};
 use crate::version::Hlc;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -77,6 +80,11 @@ fn is_needed(view: &ClusterView, partition: PartitionId, owner: MemberId) -> boo
     gives_up && (view.is_usable(owner) || view.topology.member(owner).is_some_and(|member| member.leaving))
 }
 
+/// Whether a source answers. A source of a merging partition may be refilling itself.
+fn can_be_asked(view: &ClusterView, source: MemberId) -> bool {
+    view.liveness_of(source) != Liveness::Down && view.unreachable.binary_search(&source).is_err()
+}
+
 /// A page that is waited for.
 #[derive(Debug, Clone)]
 pub(super) struct PullOp {
@@ -100,12 +108,21 @@ impl Shard {
             if let Some(actors) = self.actors.as_mut().filter(|_| is_gained) {
                 actors.forget(partition);
             }
-            self.want(partition, state, me, is_refilling);
+            let merges = new.extension.is_merging(partition)
+                && state.owners.contains(&me)
+                && !new.topology.is_away(me);
+            self.want(partition, state, me, (is_refilling, merges));
             self.drop_if_released(partition, state, me);
         }
     }
-    fn want(&mut self, partition: PartitionId, state: &PartitionState, me: MemberId, is_refilling: bool) {
-        let gains = state.is_to_merge(me) && !state.ready.contains(&me);
+    fn want(
+        &mut self,
+        partition: PartitionId,
+        state: &PartitionState,
+        me: MemberId,
+        (is_refilling, merges): (bool, bool),
+    ) {
+        let gains = (state.is_to_merge(me) || merges) && !state.ready.contains(&me);
         let refills = is_refilling && (state.owners.contains(&me) || state.next.contains(&me));
         if !gains && !refills {
             self.transfer.wanted.remove(&partition);
@@ -144,6 +161,7 @@ impl Shard {
         let is_released = !owns && !state.releasing.contains(&me);
         if (is_released || is_early)
             && self.store.trees.holds(partition)
+            && !self.may_be_needed(partition)
             && self.store.drop_partition(partition).is_ok()
         {
             self.trace.emit(self.now.mono, Kind::PartitionDropped, &[u32::from(partition.0)]);
@@ -152,15 +170,42 @@ impl Shard {
             }
         }
     }
-    /// Deletes this store's data if the topology says that it is void: the node was away for too long, or its disk is damaged.
+    /// Whether what this node holds of a partition that it does not own may be all that is left of some writes.
+    fn may_be_needed(&self, partition: PartitionId) -> bool {
+        self.view.as_ref().is_none_or(|view| {
+            self.is_void
+                || view.folder != Folder::Current
+                || view.extension.is_merging(partition)
+                || view.extension.is_at_risk(partition)
+        })
+    }
+    /// Whether enough other owners of each of this shard's partitions are up, with whole data, to refill it.
+    fn can_be_refilled(&self, view: &ClusterView) -> bool {
+        let partitions = (0..view.topology.partition_count()).map(PartitionId);
+        partitions.filter(|partition| self.serves(*partition) && view.owns(*partition)).all(|partition| {
+            let others = view
+                .partition(partition)
+                .map_or(0, |state| state.owners.iter().filter(|owner| **owner != view.me).count());
+            let (sources, enough) = self.sources(view, partition);
+            // Only an extension says whether owners that are being refilled may have had writes of their own.
+            let needed = if view.extension.is_in_force() { enough.max(1) } else { enough.max(others) };
+            let up = sources.iter().filter(|source| view.is_surely_up(**source)).count();
+            up >= needed.min(others)
+                && !view.extension.is_at_risk(partition)
+                && !view.extension.is_merging(partition)
+        })
+    }
+    /// Deletes this store's data if the topology says that it is void, and the others can refill it. That is so for a node
+    /// that was away for too long, one whose folder was put back, and one whose disk is damaged.
     pub(super) fn empty_if_void(&mut self, view: &ClusterView) {
         let void = view.topology.member(view.me).map_or(Epoch(0), |member| member.void);
         self.is_void = void > self.store.emptied;
         if self.config.sabotage.is(Bug::VoidDataKept) {
             self.is_void = false;
         }
-        if !self.is_void || self.store.empty(void).is_err() {
-            return; // A disk that takes no writes is asked again.
+        let may_empty = || self.can_be_refilled(view) || self.config.sabotage.is(Bug::EmptiedWithoutSources);
+        if !self.is_void || !may_empty() || self.store.empty(void).is_err() {
+            return; // It is tried again in a moment.
         }
         self.is_void = false;
         self.transfer.heard = 0;
@@ -240,6 +285,13 @@ impl Shard {
     /// could be missed.
     fn sources(&self, view: &ClusterView, partition: PartitionId) -> (Members, usize) {
         let Some(state) = view.partition(partition) else { return (SmallVec::new(), 0) };
+        if view.extension.is_merging(partition) {
+            let members =
+                view.topology.members.iter().filter(|member| member.id != view.me && member.has_copy());
+            let all: Members = members.map(|member| member.id).collect();
+            let count = if self.config.sabotage.is(Bug::RecoverSkipsMerge) { 0 } else { all.len() };
+            return (all, count);
+        }
         let whole = |member: &&MemberId| {
             **member != view.me && view.topology.member(**member).is_some_and(|member| !member.refilling)
         };
@@ -262,7 +314,7 @@ impl Shard {
             return false;
         }
         sources.order_by_key(|source| !is_needed(view, partition, *source));
-        let candidates: Members = sources.into_iter().filter(|source| view.is_usable(*source)).collect();
+        let candidates: Members = sources.into_iter().filter(|source| can_be_asked(view, *source)).collect();
         let another = candidates.iter().copied().find(|source| Some(*source) != want.tried);
         let Some(source) = another.or(candidates.first().copied()) else { return false };
         self.pull(partition, source, Position::default());
@@ -374,7 +426,7 @@ impl Shard {
             self.transfer.wanted.keys().copied().filter(|partition| self.is_new_to(*partition)).collect();
         for partition in unheard {
             let (sources, _) = self.sources(view, partition);
-            let usable: Members = sources.into_iter().filter(|source| view.is_usable(*source)).collect();
+            let usable: Members = sources.into_iter().filter(|source| can_be_asked(view, *source)).collect();
             let source = self.random.pick(&usable).copied();
             let Some(source) = source.filter(|_| asked & 1 << group_of(partition) == 0) else { continue };
             asked |= 1 << group_of(partition);
@@ -422,7 +474,8 @@ impl Shard {
         let Some(view) = self.view.clone() else { return };
         let Some(state) = view.partition(partition) else { return };
         // Before this node has adopted the move it may still take writes that the new owner will not be sent.
-        let may_serve = state.since >= epoch && state.owners.contains(&view.me) && !self.is_refilling();
+        let is_whole = state.owners.contains(&view.me) && !self.is_refilling();
+        let may_serve = state.since >= epoch && (is_whole || view.extension.is_merging(partition));
         if !may_serve {
             return self.send(from, partition, DataMessage::PullPage { op, page: None, through: Hlc(0) });
         }

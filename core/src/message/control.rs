@@ -4,7 +4,7 @@
 //! others. Messages have no order and no certain answer: each may be lost, doubled or late.
 
 use super::Ballot;
-use crate::base::{DecodeError, Epoch, MemberId, PartitionId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, MemberId, Micros, PartitionId, Reader, Writer};
 use crate::ring::{Member, Report};
 use alloc::{string::String, vec::Vec};
 use bytes::Bytes;
@@ -36,6 +36,17 @@ pub struct Suspicion {
     pub reporter: MemberId,
     /// How long ago, in milliseconds: passing a report on does not make it younger.
     pub age_ms: u32,
+}
+
+/// A state that a data folder has durably reached: one of its starts, and how far it has counted in that start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StartMark {
+    /// Counts the starts of the folder.
+    pub number: u64,
+    /// The random number of that start.
+    pub id: u64,
+    /// Goes up while data is written.
+    pub counter: u64,
 }
 
 /// Who speaks, and what it knows.
@@ -157,6 +168,33 @@ pub enum Word {
     Reports(Vec<Report>),
     /// Somebody wants to join, and the speaker was asked.
     Joining(JoinRequest),
+    /// What is the newest state of my data folder that you know?
+    Start {
+        /// Comes back.
+        nonce: u64,
+        /// The asker's monotonic time; comes back.
+        sent: Micros,
+        /// Its newest state, once it has had an answer.
+        mark: Option<StartMark>,
+    },
+    /// This one.
+    StartKnown {
+        /// Of the question.
+        nonce: u64,
+        /// Of the question.
+        sent: Micros,
+        /// What the speaker's wall clock shows, in Unix milliseconds.
+        wall_ms: u64,
+        /// `None` if it was never told one.
+        mark: Option<StartMark>,
+    },
+    /// My data folder is an old copy. Repeated until the topology shows it.
+    PutBack {
+        /// The random number of the start in which the speaker found that out.
+        start: u64,
+    },
+    /// An operator accepts that acknowledged writes may be lost. Repeated until the topology shows it.
+    AcceptLoss,
 }
 
 /// Who wants to become a member, or to come back as one.
@@ -233,7 +271,14 @@ impl ControlMessage {
     }
     /// The least peer protocol that knows it.
     pub fn protocol(&self) -> u16 {
-        if matches!(self, ControlMessage::Said { word: Word::Clock { .. }, .. }) { 2 } else { 1 }
+        match self {
+            ControlMessage::Said { word: Word::Clock { .. }, .. } => 2,
+            ControlMessage::Said {
+                word: Word::Start { .. } | Word::StartKnown { .. } | Word::PutBack { .. } | Word::AcceptLoss,
+                ..
+            } => 4,
+            _ => 1,
+        }
     }
     /// Appends the message's bytes.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
@@ -340,11 +385,15 @@ impl Word {
             Word::Reports(_) => 22,
             Word::Joining(_) => 23,
             Word::Clock { .. } => 24,
+            Word::Start { .. } => 25,
+            Word::StartKnown { .. } => 26,
+            Word::PutBack { .. } => 27,
+            Word::AcceptLoss => 28,
         }
     }
     fn encode(&self, w: &mut Writer<'_>) {
         match self {
-            Word::Gossip => {}
+            Word::Gossip | Word::AcceptLoss => {}
             Word::Probe { nonce, incarnation, suspected } => {
                 w.u64(*nonce);
                 w.varint(*incarnation);
@@ -403,6 +452,18 @@ impl Word {
                 }
             }
             Word::Joining(request) => request.encode(w),
+            Word::Start { nonce, sent, mark } => {
+                w.u64(*nonce);
+                w.varint(sent.0);
+                write_mark(*mark, w);
+            }
+            Word::StartKnown { nonce, sent, wall_ms, mark } => {
+                w.u64(*nonce);
+                w.varint(sent.0);
+                w.u64(*wall_ms);
+                write_mark(*mark, w);
+            }
+            Word::PutBack { start } => w.u64(*start),
         }
     }
     fn decode(kind: u8, r: &mut Reader<'_>) -> Result<Word, DecodeError> {
@@ -447,9 +508,38 @@ impl Word {
             }
             23 => Word::Joining(JoinRequest::decode(r)?),
             24 => Word::Clock { nonce: r.u64()?, wall_ms: r.u64()? },
+            25 => Word::Start { nonce: r.u64()?, sent: Micros(r.varint()?), mark: read_mark(r)? },
+            26 => {
+                let (nonce, sent) = (r.u64()?, Micros(r.varint()?));
+                Word::StartKnown { nonce, sent, wall_ms: r.u64()?, mark: read_mark(r)? }
+            }
+            27 => Word::PutBack { start: r.u64()? },
+            28 => Word::AcceptLoss,
             _ => return Err(r.error("a known control message")),
         })
     }
+}
+
+impl StartMark {
+    /// Appends its bytes, on the wire and on disk: add, never change.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        w.varint(self.number);
+        w.u64(self.id);
+        w.varint(self.counter);
+    }
+    /// Reads what [`StartMark::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Result<StartMark, DecodeError> {
+        Ok(StartMark { number: r.varint()?, id: r.u64()?, counter: r.varint()? })
+    }
+}
+
+fn write_mark(mark: Option<StartMark>, w: &mut Writer<'_>) {
+    w.u8(u8::from(mark.is_some()));
+    mark.into_iter().for_each(|mark| mark.encode(w));
+}
+
+fn read_mark(r: &mut Reader<'_>) -> Result<Option<StartMark>, DecodeError> {
+    if r.u8()? == 0 { Ok(None) } else { StartMark::decode(r).map(Some) }
 }
 
 impl JoinRequest {
@@ -541,6 +631,15 @@ mod tests {
             Word::Reject { epoch, ballot, promised: ballot },
             Word::Reports(reports),
             Word::Joining(request.clone()),
+            Word::Start { nonce: 1, sent: Micros(2), mark: None },
+            Word::StartKnown {
+                nonce: 1,
+                sent: Micros(2),
+                wall_ms: 3,
+                mark: Some(StartMark { number: 4, id: 5, counter: 6 }),
+            },
+            Word::PutBack { start: 5 },
+            Word::AcceptLoss,
         ];
         let mut samples: Vec<ControlMessage> =
             words.into_iter().map(|word| ControlMessage::Said { header: header.clone(), word }).collect();

@@ -371,7 +371,10 @@ pub enum DataMessage {
     /// Do this step of a round of collection, for the partitions of this one's group: see `data/rounds.rs`. Asked again
     /// until [`DataMessage::RoundDone`] comes.
     Round { op: OpId, epoch: Epoch, step: RoundStep, through: Hlc },
-    /// To [`DataMessage::Round`]. `life` is another number after each start of the speaker.
+    /// The same for a round that collects nothing, and has the steps `Home` and `Agree` only. It leaves out a member that is
+    /// down and is to be marked away.
+    RepairRound { op: OpId, epoch: Epoch, step: RoundStep, without: MemberId },
+    /// To either. `life` is another number after each start of the speaker.
     RoundDone { op: OpId, step: RoundStep, life: u64 },
     /// What do your trees say? Answered by [`DataMessage::SumsTold`].
     SumsAsked { op: OpId, epoch: Epoch, of: SumsOf },
@@ -406,6 +409,7 @@ impl DataMessage {
             DataMessage::HintsAsked { .. } => 31,
             DataMessage::HintsKept { .. } => 32,
             DataMessage::Round { .. } => 33,
+            DataMessage::RepairRound { .. } => 47,
             DataMessage::RoundDone { .. } => 34,
             DataMessage::SumsAsked { .. } => 35,
             DataMessage::SumsTold { .. } => 36,
@@ -432,6 +436,7 @@ impl DataMessage {
             | DataMessage::HintsAsked { op }
             | DataMessage::HintsKept { op, .. }
             | DataMessage::Round { op, .. }
+            | DataMessage::RepairRound { op, .. }
             | DataMessage::RoundDone { op, .. }
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,

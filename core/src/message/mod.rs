@@ -10,7 +10,8 @@ mod strong;
 mod vote;
 
 pub use control::{
-    ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, News, SUSPICION_COUNT_MAX, Suspicion, Word,
+    ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, News, SUSPICION_COUNT_MAX, StartMark, Suspicion,
+    Word,
 };
 pub use data::{
     Before, DataMessage, Forward, ForwardAnswer, KeyDigest, Listing, OpId, PAGE_COUNT_MAX, PagedCell,

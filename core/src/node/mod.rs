@@ -60,6 +60,8 @@ pub enum Input {
     Depart(Departure),
     /// An operator wishes this of a member. To be repeated likewise.
     Assign(Assignment),
+    /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
+    AcceptLoss,
     /// A shard's log write ended.
     Log(ShardIndex, lsm::LogDone),
     /// A shard's log sync ended.
@@ -148,6 +150,7 @@ impl Node {
             Input::Link { member, up } => self.control.handle(now, control::Input::Link { member, up }),
             Input::Depart(departure) => self.control.handle(now, control::Input::Depart(departure)),
             Input::Assign(assignment) => self.control.handle(now, control::Input::Assign(assignment)),
+            Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::Log(shard, done) => self.shard(shard, data::Input::Log(done)),
             Input::LogSync(shard, done) => self.shard(shard, data::Input::LogSync(done)),
             Input::Work(shard, id, done) => self.shard(shard, data::Input::Work { id, done }),

@@ -4,6 +4,7 @@
 //! read this list. A problem goes away with its cause, so the list has no memory.
 
 use crate::base::{MemberId, Now, PartitionId};
+use crate::control::Loss;
 use crate::quorum::Electorate;
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, wall_offset_ms};
 use alloc::{format, string::String, vec::Vec};
@@ -268,7 +269,17 @@ impl List {
                 format!("{message}: no answer from {silent}"),
                 "start these nodes, or run `kvorum node remove NAME` for each that is gone for good",
             );
-        } else if unserved > 0 {
+        } else if !view.extension.merging.is_empty() {
+            let (count, all) = (view.extension.merging.len(), topology.partitions.len());
+            let step = format!(
+                "start {silent}, or run `kvorum node remove NAME --accept-loss` for each that is gone for good"
+            );
+            self.critical(
+                Code::NoQuorum,
+                format!("{count} of {all} partitions serve nothing until they are merged from all members"),
+                if silent.is_empty() { "wait: `kvorum status` shows the progress" } else { &step },
+            );
+        } else if unserved > 0 && view.extension.at_risk.is_empty() {
             let refilling = names(view, |member| member.refilling);
             self.critical(
                 Code::NoQuorum,
@@ -292,23 +303,19 @@ impl List {
                 "keep the other members running: they refill it",
             );
         }
-        let voters = topology.voters();
-        let trusted = voters.iter().filter(|voter| !is_unnoted(**voter)).count();
-        let accept = "run `kvorum node accept-loss`, which first says what is at stake";
-        if trusted < voters.len().div_ceil(2) || (trusted * 2 == voters.len() && trusted > 1) {
-            self.critical(
-                Code::LossNotAccepted,
-                format!("too few members are left to refill {put_back}, whose data folders are old copies"),
-                accept,
-            );
-        } else if !extension.at_risk.is_empty() {
-            let (count, all) = (extension.at_risk.len(), topology.partitions.len());
-            self.critical(
-                Code::LossNotAccepted,
-                format!("{count} of {all} partitions may have lost acknowledged writes: their strong keys are refused"),
-                accept,
-            );
-        }
+        let Loss { is_open: true, at_risk, partitions, old_copies, .. } = Loss::of(view) else { return };
+        let refused = if old_copies.is_empty() && put_back.is_empty() {
+            "their strong keys are"
+        } else {
+            "requests are"
+        };
+        self.critical(
+            Code::LossNotAccepted,
+            format!(
+                "{at_risk} of {partitions} partitions may have lost acknowledged writes: {refused} refused"
+            ),
+            "run `kvorum node accept-loss`, which first says what is at stake",
+        );
     }
     fn of_members(&mut self, view: &ClusterView) {
         let is_down =
@@ -393,8 +400,8 @@ fn differing_clocks(now: Now, view: &ClusterView) -> impl Iterator<Item = (&Memb
     let clocks = if view.own_clock_error_ms(now).is_none() { &view.clocks[..] } else { &[] };
     clocks.iter().filter_map(move |(member, offset_ms)| {
         let ahead_ms = offset_ms - wall_offset_ms(now);
-        Some((view.topology.member(*member)?, ahead_ms))
-            .filter(|_| ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS)
+        let member = view.topology.member(*member).filter(|_| view.liveness_of(*member) != Liveness::Down)?;
+        Some((member, ahead_ms)).filter(|_| ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS)
     })
 }
 

@@ -68,6 +68,8 @@ pub fn told(word: ToControl) -> control::Input {
     match word {
         ToControl::Report(report) => control::Input::Report(report),
         ToControl::Persisted(ticket) => control::Input::Persisted(ticket),
+        ToControl::Written => control::Input::Written,
+        ToControl::Compared { number, group } => control::Input::Compared { number, group },
         ToControl::SawEpoch { from, epoch } => control::Input::SawEpoch { from, epoch },
     }
 }

@@ -74,6 +74,10 @@ impl ClusterView {
             && self.liveness_of(id) == Liveness::Up
             && self.unchecked.binary_search(&id).is_err()
     }
+    /// The time in Unix milliseconds: by this node's clock, or by the majority's if that disagrees.
+    pub fn agreed_wall_ms(&self, now: Now) -> u64 {
+        now.wall.as_millis().saturating_add_signed(-self.own_clock_error_ms(now).unwrap_or(0))
+    }
     /// Milliseconds by which this node's wall clock is ahead of the median of the others, if it disagrees with a majority of
     /// all members. Negative if it is behind.
     pub fn own_clock_error_ms(&self, now: Now) -> Option<i64> {

@@ -137,6 +137,16 @@ impl Member {
         let (refilling, leaving, away, void) = (false, false, false, Epoch(0));
         Member { id, name, store, listen, admin, peer, refilling, leaving, zone, successor, away, void }
     }
+    /// Whether what it holds counts when a partition is merged from all of its copies.
+    #[doc(hidden)]
+    pub fn has_copy(&self) -> bool {
+        !self.is_given_up() && !self.away && self.void == Epoch(0)
+    }
+    /// Whether it has been told to delete its old data. It may not have done so yet.
+    #[doc(hidden)]
+    pub fn has_void_data(&self) -> bool {
+        self.void > Epoch(0) && !self.away
+    }
     /// Whether the others go on as if it were gone for good.
     pub fn is_given_up(&self) -> bool {
         self.leaving && self.refilling

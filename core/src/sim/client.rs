@@ -69,6 +69,11 @@ impl Habits {
     pub fn request_time(&self) -> Micros {
         if self.is_hasty { LONG_PATIENCE } else { PATIENCE }
     }
+    /// Clients whose values often expire.
+    pub fn expiring(mut self) -> Habits {
+        self.ttl_permille = 500;
+        self
+    }
     /// Clients that delete much.
     pub fn deleting(mut self) -> Habits {
         (self.read_permille, self.delete_permille, self.expire_permille, self.ttl_permille) =

@@ -53,6 +53,10 @@ pub(super) struct Host {
     pub disks: Vec<MemoryDisk>,
     /// After a bit of a log has changed: the disks as they were, and as they would be if that log ended before it.
     pub undamaged: Option<[Vec<MemoryDisk>; 2]>,
+    /// A copy of its data folder: the store's number and the disks.
+    pub snapshot: Option<(u64, Vec<MemoryDisk>)>,
+    /// `kvorum recover` runs before its next start, and keeps these members.
+    pub recovers: Option<Vec<String>>,
     pub caches: Vec<BlockCache>,
     /// The newest peer protocol that it speaks.
     pub protocol: u16,
@@ -89,6 +93,8 @@ impl Host {
             node: None,
             disks: (0..shards).map(|_| MemoryDisk::new()).collect(),
             undamaged: None,
+            snapshot: None,
+            recovers: None,
             caches: (0..shards).map(|_| BlockCache::new(CACHE_BYTES)).collect(),
             protocol: Protocols::ALL.newest,
             life: 0,
@@ -147,6 +153,13 @@ impl Host {
                 kept = restored;
             }
             shards.push(shard);
+        }
+        if let Some(keep) = self.recovers.take()
+            && let Ok(founding) = Control::founding(&kept, self.store, self.random.next_u64() | 1, &keep)
+        {
+            kept[usize::from(founding.slot)] = Some(founding.bytes.clone());
+            shards[0]
+                .handle(now, data::Input::Persist { ticket: 0, slot: founding.slot, bytes: founding.bytes });
         }
         let control = Control::new(now, config, kept);
         self.node = Some(Node::new(now, control, shards));

@@ -9,6 +9,7 @@ use super::verdict::{Checker, Verdict, Violation, ViolationPicture};
 use super::world::World;
 use crate::base::{Micros, PartitionId, Sabotage};
 use crate::data::{Audit, read_cell};
+use crate::node::{Code, Problem};
 use crate::ring::{ClusterView, Durability, Liveness, Mode, partition_of_key};
 use crate::storage::MemoryDisk;
 use crate::version::Cell;
@@ -115,6 +116,24 @@ impl World {
                 return Some(format!("partition {number} still moves: {state:?}"));
             }
         }
+        let problems: Vec<Problem> = views.iter().flat_map(|(index, _)| self.problems_of(*index)).collect();
+        // Stamps from a clock that was far ahead hold up garbage collection, and the list says so.
+        let is_held_up =
+            |problem: &Problem| problem.code == Code::RemovalHeldUp && problem.message.contains("stamped");
+        let is_lasting = |problem: &&Problem| {
+            is_held_up(problem) || self.hosts.iter().any(|host| host.offset_ms.abs() > 5_000)
+        };
+        // Without an operator nobody accepts a loss.
+        let needs_operator =
+            |problem: &&Problem| problem.code == Code::LossNotAccepted && self.options.clients == 0;
+        if let Some(problem) =
+            problems.iter().find(|problem| !is_lasting(problem) && !needs_operator(problem))
+        {
+            return Some(format!("there is still a problem: {}", problem.message));
+        }
+        if !first.extension.merging.is_empty() {
+            return Some(format!("{} partitions are still being merged", first.extension.merging.len()));
+        }
         for host in &self.hosts {
             for shard in host.node.iter().flat_map(|node| node.shards()) {
                 let pending = shard.gauged().hints_pending;
@@ -128,7 +147,7 @@ impl World {
                     return Some(format!("{} still writes its log", host.index));
                 }
                 let dead = shard.gauged().tombstones;
-                if dead > 0 && self.options.collect_after.is_some() {
+                if dead > 0 && self.options.collect_after.is_some() && !problems.iter().any(is_held_up) {
                     return Some(format!("{} still holds {dead} deleted keys", host.index));
                 }
                 if shard.is_reading_cells() {
@@ -249,6 +268,7 @@ impl World {
     /// Whether C2 and C7 are promised: under `always`, and for a last write that wins only where majorities meet.
     pub(super) fn promises_acks(&self) -> bool {
         self.options.durability == Durability::Always
+            && !self.is_beyond_quorums()
             && (2 * self.needed_least.1 > self.options.n
                 || self.options.resolve == crate::version::Resolve::Siblings)
     }
@@ -274,10 +294,11 @@ impl World {
         };
         self.options.durability == Durability::Always
             && r + w > self.options.n
+            && !self.is_beyond_quorums()
             && !done.iter().any(|line| is_lost(&line.action))
     }
     /// Whether the answers about each key of a strong keyspace fit an order of its operations.
-    fn judge_order(&mut self) {
+    pub(super) fn judge_order(&mut self) {
         for key in 0..self.history.key_count() {
             // An order knows no time: of what has ended by itself it can say nothing.
             if self.history.has_ends(key) {
@@ -299,8 +320,13 @@ impl World {
     }
     fn judge_history(&mut self, finals: &[FinalKey]) {
         if self.options.mode == Mode::Strong {
-            return self.judge_order();
+            // Else the order was judged up to that moment.
+            if !self.rescue.is_loss_accepted {
+                self.judge_order();
+            }
+            return;
         }
+        self.judge_salvage(finals);
         let (resolve, now, voters) = (self.options.resolve, self.now(), self.quorum_checker.voters());
         let mut found = inventions(&self.history, &self.reads);
         if self.promises_acks() {

@@ -5,8 +5,9 @@
 //! node only through its four verbs, its snapshot and its disk, and judges by what clients were told. In reading order:
 //!
 //! - `world` is the loop; `host` is a computer, `network` the links between them, `queue` the events to come, `lives` starts
-//!   and ends the hosts, and `operator` lets nodes leave and says where they stand;
-//! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`);
+//!   and ends the hosts, and `operator` lets nodes leave and says where they stand, and `rescue` follows the list of problems;
+//! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
+//!   adds the faults that destroy data, and `profile` names the kinds of runs;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
 //!   `rest` and `run` lead a world to its judgement;
@@ -17,9 +18,12 @@ mod lives;
 mod network;
 mod operator;
 mod queue;
+mod rescue;
 mod world;
 
+mod hazards;
 mod nemesis;
+mod profile;
 mod script;
 mod swarm;
 mod word;
@@ -46,8 +50,11 @@ pub use guest::{Guest, GuestAnswer, SubmitError};
 pub use history::{Asked, Ends, History, OpNumber, Outcome, Record, Seen, value_of, writer_of};
 pub use nemesis::{calm_script, default_script};
 pub use picture::Flight;
+pub use profile::Profile;
 pub use rest::Rest;
-pub use run::{LAST_ANSWERS, RunReport, run, run_options, run_twice, trace_of};
+pub use run::{
+    LAST_ANSWERS, RunReport, run, run_options, run_script_twice, run_twice, trace_of, trace_of_script,
+};
 pub use script::{
     Action, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex, SCRIPT_LINES_MAX,
     SLOW_MS_MAX, Script, ScriptError, ScriptProblem,

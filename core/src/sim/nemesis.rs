@@ -2,6 +2,7 @@
 //! everything heals.
 
 use super::checkers::bounds::HEALED_GRACE;
+use super::hazards::Hazard;
 use super::script::{Action, DiskMood, NetworkRates, NodeIndex, Script};
 use super::swarm::{Level, Options};
 use crate::base::{Bug, Micros, Random};
@@ -13,13 +14,19 @@ const START_EVERY: Micros = Micros::from_millis(50);
 /// When clients begin: while the cluster is still forming, on purpose.
 const LOAD_AT: Micros = Micros::from_millis(800);
 /// When faults begin.
-const FAULTS_AT: Micros = Micros::from_millis(2_500);
+pub(super) const FAULTS_AT: Micros = Micros::from_millis(2_500);
 /// How long clients go on after healing: these operations must succeed (C12).
 const HEALED_LOAD: Micros = Micros::from_millis(3_000);
 
 /// Turns options into the default script: a cluster forms, clients begin, faults come and go, everything heals, clients
 /// rest.
 pub fn default_script(options: &Options) -> Script {
+    let bug = Bug::ALL.iter().copied().find(|bug| options.sabotage.is(*bug));
+    bug.and_then(Hazard::of).map_or_else(|| usual_script(options), |(hazard, ..)| hazard.script(options))
+}
+
+/// The same without what a named bug needs.
+pub(super) fn usual_script(options: &Options) -> Script {
     let mut nemesis = Nemesis {
         random: Random::named(options.seed, "nemesis"),
         options,

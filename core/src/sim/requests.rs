@@ -183,7 +183,8 @@ impl World {
             self.absent_checker.on_ended(number, record, self.now);
             // Where owners answer late, and with `siblings`, a put may be told another stamp than the one it has.
             let faults = self.options.faults;
-            let is_prompt = faults == FaultLevels { kills: faults.kills, ..FaultLevels::NONE };
+            let is_prompt = faults == FaultLevels { kills: faults.kills, ..FaultLevels::NONE }
+                && !self.is_beyond_quorums();
             if self.options.resolve == Resolve::Lww && is_prompt {
                 self.stale_checker.on_ended(number, record, quorum, self.now);
                 // If an owner crashes or a partition begins to move in the midst of a delete, nobody may know any more.

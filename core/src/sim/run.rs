@@ -64,8 +64,13 @@ pub fn run_options(options: Options) -> RunReport {
 /// All events of options, run to the end of the script that their seed draws, and what clients asked and were told.
 /// Nothing is judged.
 pub fn trace_of(options: Options) -> (Vec<u32>, History) {
-    let options = Options { keep_trace: true, ..options };
     let script = default_script(&options);
+    trace_of_script(options, script)
+}
+
+/// The same with any script.
+pub fn trace_of_script(options: Options, script: Script) -> (Vec<u32>, History) {
+    let options = Options { keep_trace: true, ..options };
     let end = script.end();
     let mut world = World::new(options, script);
     world.run_until(end);
@@ -75,8 +80,14 @@ pub fn trace_of(options: Options) -> (Vec<u32>, History) {
 
 /// Runs the same options twice: C11.
 pub fn run_twice(options: Options) -> RunReport {
-    let mut report = run_options(options.clone());
-    let again = run_options(options);
+    let script = default_script(&options);
+    run_script_twice(options, script)
+}
+
+/// The same with any script.
+pub fn run_script_twice(options: Options, script: Script) -> RunReport {
+    let mut report = run(options.clone(), script.clone());
+    let again = run(options, script);
     if report.violations.is_empty() && again.trace_hash != report.trace_hash {
         let text =
             format!("the trace hash is {:032x}, and again {:032x}", report.trace_hash, again.trace_hash);

@@ -9,6 +9,8 @@
 //! at TIME stop NODE kill|power           it ends; `power` loses or tears what was not synced
 //! at TIME wipe NODE                      power loss, and its disk is gone
 //! at TIME rot NODE                       power loss, and one bit of its log has changed
+//! at TIME snapshot NODE                  its disk is copied
+//! at TIME restore NODE                   power loss, and its disk is put back from that copy
 //! at TIME pause NODE | resume NODE       as SIGSTOP and SIGCONT
 //! at TIME cut NODE NODE                  messages from the first to the second vanish
 //! at TIME join NODE NODE                 they arrive again
@@ -27,6 +29,8 @@
 //! at TIME get NODE KEY [r=N]                           from 0. Bytes that are no printable ASCII are %41
 //! at TIME power                          all nodes lose power at once
 //! at TIME heal                           every fault ends, every stopped node starts
+//! at TIME operator                       from now on an operator runs the commands that the lists of problems name. It says
+//!                                        that the run loses more than its quorums tolerate
 //! ```
 
 use super::word::{bytes_of, word_of};
@@ -163,6 +167,12 @@ pub enum Action {
     PowerAll,
     /// Every fault ends, every stopped node starts.
     Heal,
+    /// A node's disk is copied.
+    Snapshot(NodeIndex),
+    /// A node loses power, and its disk is put back from that copy.
+    Restore(NodeIndex),
+    /// From now on an operator accepts the loss of data, or recovers the cluster, if a list of problems says so.
+    Operator,
 }
 
 impl Action {
@@ -174,6 +184,7 @@ impl Action {
             | Action::Power(node)
             | Action::Wipe(node)
             | Action::Rot(node)
+            | Action::Restore(node)
             | Action::Pause(node)
             | Action::Resume(node)
             | Action::Remove(node) => [Some(*node), None],
@@ -298,6 +309,7 @@ impl Script {
             | Action::Power(_)
             | Action::Wipe(_)
             | Action::Rot(_)
+            | Action::Restore(_)
             | Action::Pause(_)
             | Action::Cut(..)
             | Action::PowerAll => true,
@@ -315,6 +327,8 @@ impl Script {
             | Action::Replace(..)
             | Action::Zone(..)
             | Action::Ask(..)
+            | Action::Snapshot(_)
+            | Action::Operator
             | Action::Heal => false,
         })
     }
@@ -401,6 +415,9 @@ fn parse_line(words: &[&str]) -> Result<Line, Wrong> {
         }
         ("power", []) => Action::PowerAll,
         ("heal", []) => Action::Heal,
+        ("snapshot", [node]) => Action::Snapshot(parse_node(node)?),
+        ("restore", [node]) => Action::Restore(parse_node(node)?),
+        ("operator", []) => Action::Operator,
         _ => return Err(Wrong(ScriptProblem::NoAction, words[2..].join(" "))),
     };
     Ok(Line { at, action })
@@ -504,6 +521,9 @@ impl fmt::Display for Line {
             Action::Power(node) => write!(f, "stop {node} power"),
             Action::Wipe(node) => write!(f, "wipe {node}"),
             Action::Rot(node) => write!(f, "rot {node}"),
+            Action::Snapshot(node) => write!(f, "snapshot {node}"),
+            Action::Restore(node) => write!(f, "restore {node}"),
+            Action::Operator => f.write_str("operator"),
             Action::Pause(node) => write!(f, "pause {node}"),
             Action::Resume(node) => write!(f, "resume {node}"),
             Action::Cut(from, to) => write!(f, "cut {from} {to}"),

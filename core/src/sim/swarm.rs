@@ -2,6 +2,7 @@
 //!
 //! For a named bug they are changed so that it can show.
 
+use super::hazards::Hazard;
 use super::script::NODE_COUNT_MAX;
 use super::verdict::{Checker, checker_of};
 use crate::base::{Bug, Micros, Random, Sabotage};
@@ -339,7 +340,10 @@ impl Options {
     /// The options of a seed with a bug built in, and the conditions under which it can show: a bug in the transfer of
     /// partitions needs joins. `None` in a build that cannot break.
     pub fn sabotaged(seed: u64, bug: Bug) -> Option<Options> {
-        let mut options = Options::drawn(seed);
+        let mut options = match Hazard::of(bug) {
+            Some((hazard, step, first)) => hazard.options(seed.wrapping_mul(step).wrapping_add(first)),
+            None => Options::drawn(seed),
+        };
         options.sabotage = Sabotage::with(bug)?;
         options.judged_by = Some(checker_of(bug));
         options.focus(bug);
@@ -510,7 +514,7 @@ impl Options {
                 self.decide();
                 self.collect_after = Some(Micros::from_millis(100));
             }
-            Bug::TreeKeepsOldHash | Bug::DeadlineNeverArmed | Bug::ProcessDependentOrder => {}
+            _ => {} // They show in any run, or in those of their hazard.
         }
     }
     /// Nodes there may ever be.

@@ -62,6 +62,10 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::HintsLeftBehind
         | Bug::HintsOverlooked
         | Bug::AbsentMemberSkipped
+        | Bug::RoundTrustsOneClock
+        | Bug::LoneNodeTrustsClock
+        | Bug::EmptiedWithoutSources
+        | Bug::RecoverSkipsMerge
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
         | Bug::CollectedWithoutProof
@@ -69,7 +73,10 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::VoidDataKept
         | Bug::PromiseForgotten
         | Bug::FenceSkipped => Checker::C3,
-        Bug::TreeKeepsOldHash | Bug::PullForgetsKeyspace | Bug::OnlyFirstKeyspaceCompared => Checker::C4,
+        Bug::TreeKeepsOldHash
+        | Bug::AwayLeavesTwoVoters
+        | Bug::PullForgetsKeyspace
+        | Bug::OnlyFirstKeyspaceCompared => Checker::C4,
         Bug::ReporterCountedTwice => Checker::C8,
         Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => Checker::C9,
         Bug::SiblingBoundIgnored | Bug::RepeatedPutAddsSibling => Checker::C10,
@@ -84,6 +91,9 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RegistersNotTransferred
         | Bug::ReadBelievesOneOwner
         | Bug::RemovedKeyTakesAnything
+        | Bug::AwayWithoutComparison
+        | Bug::OldFolderBelieved
+        | Bug::LossNotNoticed
         | Bug::RemovedRequestsForgotten => Checker::C1,
     }
 }

@@ -25,6 +25,7 @@ use super::network::{Fate, Network};
 use super::operator::{Leaving, Way};
 use super::queue::Queue;
 use super::requests::{OpenRequest, Requester};
+use super::rescue::Rescue;
 use super::script::{Action, DiskMood, Line, NodeIndex, Script};
 use super::swarm::Options;
 use super::verdict::{Checker, Violation};
@@ -57,6 +58,8 @@ pub(super) enum Event {
     StartsAgain(NodeIndex),
     /// An operator asks once more that a node leaves.
     OperatorAsks(NodeIndex),
+    /// An operator looks at the lists of problems.
+    OperatorLooks,
     /// Servers look who is down.
     Watch,
     /// A client begins its next operation.
@@ -122,6 +125,7 @@ pub struct World {
     /// When the judgement waits for the cluster to settle: until when.
     pub(super) settle_until: Option<Micros>,
     pub(super) is_judged: bool,
+    pub(super) rescue: Rescue,
     /// Hosts whose disk was damaged since their last start.
     pub(super) rotten: Vec<NodeIndex>,
     pub(super) words: Vec<u32>,
@@ -156,7 +160,11 @@ impl World {
             Bug::DeletionNotKept,
             Bug::RemovedKeyTakesAnything,
         ]);
+        let is_wild =
+            |line: &Line| matches!(line.action, Action::Clock(_, ms) if ms.unsigned_abs() >= 3_600_000);
+        let has_wild_clocks = script.lines.iter().any(is_wild);
         let mut world = World {
+            rescue: Rescue::new(&script),
             network: Network::new(options.seed),
             hosts: hosts.collect(),
             clients: clients.collect(),
@@ -164,6 +172,7 @@ impl World {
                 () if is_stubborn => habits.stubborn(),
                 () if is_hasty => habits.hasty(),
                 () if options.sabotage.is(Bug::RepeatedPutAddsSibling) => habits.repeating(),
+                () if has_wild_clocks => habits.expiring(),
                 () if is_deleting => habits.deleting(),
                 () => habits,
             },
@@ -302,7 +311,11 @@ impl World {
             Action::Wipe(node) => {
                 self.crash(node, true);
                 self.wipe(node);
+                self.note_salvage();
             }
+            Action::Snapshot(node) => self.snapshot(node),
+            Action::Restore(node) => self.restore(node),
+            Action::Operator => self.follow_problems(),
             Action::Rot(node) => {
                 self.crash(node, true);
                 if self.host(node).is_some_and(Host::rot) {
@@ -437,6 +450,7 @@ impl World {
             }
             Event::StartsAgain(node) => self.start(node),
             Event::OperatorAsks(node) => self.ask_for(node),
+            Event::OperatorLooks => self.follow_problems(),
             Event::Watch => self.watch(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
@@ -530,6 +544,7 @@ impl World {
             self.end_of_membership(at);
         }
         self.check_node(at);
+        self.judge_removals(at);
         self.schedule(at);
     }
     fn call(&mut self, at: NodeIndex, call: DiskCall) {

@@ -9,7 +9,7 @@ use axum::extract::{Query, State};
 use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
 use kvorum_core::data::{BackupKey, BackupRange, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError};
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::{ClusterView, Folder};
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,7 +78,15 @@ async fn at_shard<T: Send + 'static>(
         let _ = sender.send(shard.backup_view().map(|view| (view, look(shard, disk))));
     };
     admin.shared.tell_shard(index, ShardMail::Look(Box::new(look)));
-    receiver.await.map_err(|_| STOPPING)?.ok_or_else(|| "the node has not joined its cluster yet".into())
+    let (view, found) =
+        receiver.await.map_err(|_| STOPPING)?.ok_or("the node has not joined its cluster yet")?;
+    match view.folder {
+        Folder::Unchecked | Folder::PutBack => Err("its data folder is an old copy".into()),
+        Folder::Current if !view.extension.merging.is_empty() => {
+            Err("partitions are being merged from all members".into())
+        }
+        Folder::Current => Ok((view, found)),
+    }
 }
 
 async fn own_survey(admin: &Admin) -> Result<Survey, String> {

@@ -152,8 +152,9 @@ impl Admin {
         let body = bytes.windows(4).position(|end| end == b"\r\n\r\n")?;
         Some(bytes.split_off(body + 4))
     }
-    /// The wall clock in milliseconds.
+    /// The wall clock in milliseconds, or the majority's if this node's is wrong.
     pub fn now_ms(&self) -> u64 {
-        self.shared.clock.now().wall.as_millis()
+        let now = self.shared.clock.now();
+        self.shared.view().map_or(now.wall.as_millis(), |view| view.agreed_wall_ms(now))
     }
 }

@@ -30,6 +30,7 @@ mod early;
 mod errands;
 mod guard;
 mod login;
+mod loss;
 
 pub use early::answer_early;
 pub use events::Hub;
@@ -44,6 +45,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use departure::{DepartureQuery, ZoneQuery};
+use kvorum_core::ring::Folder;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -143,6 +145,7 @@ fn router(admin: Admin) -> Router {
         .route("/copies/", get(copies::copies))
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
         .route("/zone", get(departure::plan::<ZoneQuery>).post(departure::begin::<ZoneQuery>))
+        .route("/loss", get(loss::plan).post(loss::accept))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))
         .route("/members/{name}/picture", get(relay::picture))
         .route("/members/{name}/events", get(relay::events))
@@ -186,6 +189,15 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         );
     }
     let Some(view) = shared.view() else { return Some("no member of a cluster yet") };
+    match view.folder {
+        Folder::Unchecked => return Some("starting: the other members check its data folder"),
+        Folder::PutBack => return Some("its data folder is an old copy: see `kvorum status`"),
+        // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
+        Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
+            return Some("merging the partitions from all members");
+        }
+        Folder::Current => {}
+    }
     match view.topology.member(view.me) {
         Some(member) if member.refilling => Some(
             "refilling: its data was lost and comes back from the other members; until it is whole its word counts in no quorum",

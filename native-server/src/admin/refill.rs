@@ -4,7 +4,7 @@
 //!   not matter which of them runs. A restart begins to count anew;
 //! - the others refill this node if its disk returned damaged data and no other's did, once in the life of a process.
 //!
-//! Builds of before could not read the topology that follows, so all other members have to say first that they can.
+//! The control plane decides whether a member can be marked away without risk (`control/away.rs` in the core).
 
 use super::Admin;
 use super::departure::others;
@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// Between two looks, unless `--away-max` is short.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// Between two looks, unless `--away-max` is short. A request that is not repeated within 3 s is dropped.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Where this node's own refilling stands. There is one in the life of a process.
 #[derive(Clone, Copy)]
@@ -39,8 +39,8 @@ pub async fn watch(admin: Admin) {
         down_since.retain(|id, _| view.topology.member(*id).is_some() && is_down(id));
         for member in view.topology.members.iter().filter(|member| is_down(&member.id)) {
             let since = *down_since.entry(member.id).or_insert_with(Instant::now);
-            if away_max.is_some_and(|away_max| since.elapsed() >= away_max) {
-                wish(&admin, &view, Departure { member: member.id, how: Leave::Away }).await;
+            if !member.refilling && away_max.is_some_and(|away_max| since.elapsed() >= away_max) {
+                admin.shared.tell_control(Input::Depart(Departure { member: member.id, how: Leave::Away }));
             }
         }
         let is_damaged = &admin.shared.is_damaged;
@@ -54,7 +54,7 @@ pub async fn watch(admin: Admin) {
             (Refilling::NotYet, false) if admin.shared.has_discarded.load(Ordering::Relaxed) => {
                 own = Refilling::UnderWay
             }
-            (Refilling::NotYet, false) => wish(&admin, &view, departure).await,
+            (Refilling::NotYet, false) => ask_for_refill(&admin, &view, departure).await,
             (Refilling::UnderWay, false) => {
                 own = Refilling::Done;
                 is_damaged.store(false, Ordering::Relaxed);
@@ -65,15 +65,14 @@ pub async fn watch(admin: Admin) {
 }
 
 /// Asks for it, if it can be now and if all members that are up can read the topology that follows.
-async fn wish(admin: &Admin, view: &View, departure: Departure) {
+async fn ask_for_refill(admin: &Admin, view: &View, departure: Departure) {
     let is_down = |id| view.liveness_of(id) == Liveness::Down;
     if departure.is_under_way(&view.topology) || departure.obstacle(&view.topology, is_down).is_some() {
         return;
     }
     let is_up = |name: &str| view.topology.member_named(name).is_some_and(|member| !is_down(member.id));
     // What is thrown away here must be whole elsewhere.
-    let can_follow =
-        |local: &Local| local.topology_format >= 2 && !(departure.how == Leave::Refill && local.damaged);
+    let can_follow = |local: &Local| local.topology_format >= 2 && !local.damaged;
     let others = others(admin, view, Some(departure.member)).await;
     if others.iter().all(|(name, local)| local.as_ref().is_some_and(can_follow) || !is_up(name)) {
         admin.shared.tell_control(Input::Depart(departure));

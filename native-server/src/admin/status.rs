@@ -4,7 +4,7 @@
 use super::Admin;
 use axum::Json;
 use axum::extract::{Query, State};
-use kvorum_core::ring::{Liveness, Topology, View};
+use kvorum_core::ring::{ClusterView, Liveness, Topology};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -163,7 +163,7 @@ pub async fn local(admin: &Admin) -> Local {
     local
 }
 
-async fn cluster(admin: &Admin, view: &View, own: Local) -> Cluster {
+async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
     let topology = &view.topology;
     let mut answers: BTreeMap<String, Local> = BTreeMap::from([(own.name.clone(), own)]);
     for (_, body) in admin.ask_members(view, "/status?local=1").await {
@@ -215,7 +215,12 @@ async fn cluster(admin: &Admin, view: &View, own: Local) -> Cluster {
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),
         nodes: topology.members.iter().map(node).collect(),
-        moving: topology.partitions.iter().filter(|state| !state.next.is_empty()).count(),
+        moving: topology
+            .partitions
+            .iter()
+            .filter(|state| !state.next.is_empty())
+            .count()
+            .max(view.extension.merging.len()),
         partitions: topology.partitions.iter().enumerate().map(partition).collect(),
         hints: answers.values().map(|local| local.hints).sum(),
         keys: answers.values().map(|local| local.keys).sum(),

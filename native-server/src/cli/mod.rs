@@ -11,6 +11,7 @@ mod follow;
 mod health;
 mod keys;
 mod keyspace;
+mod loss;
 mod node;
 mod settings;
 mod status;

@@ -28,6 +28,8 @@ pub enum NodeCommand {
         #[arg(long)]
         accept_loss: bool,
     },
+    /// Serve partitions again that may have lost acknowledged writes; says first what is at stake
+    AcceptLoss(AskOptions),
     /// Let a new node take the place of another one
     Replace {
         /// The node that leaves
@@ -62,12 +64,12 @@ pub struct LeaveOptions {
 pub struct AskOptions {
     /// Only say what would follow
     #[arg(long, conflicts_with = "yes")]
-    plan: bool,
+    pub(super) plan: bool,
     /// Do not ask
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    admin: AdminOptions,
+    pub(super) admin: AdminOptions,
 }
 
 #[derive(Debug, Deserialize)]
@@ -96,6 +98,7 @@ pub fn run(command: &NodeCommand) -> u8 {
             let how = if *accept_loss { "remove&accept_loss=true" } else { "remove" };
             (leave(name, how, ask), !ask.plan)
         }
+        NodeCommand::AcceptLoss(ask) => (super::loss::accept(ask), !ask.plan),
         NodeCommand::Replace { old, new, ask } => (replace(old, new, ask), !ask.plan),
         NodeCommand::Zone { name, zone, ask } => (set_zone(name, zone, ask), !ask.plan),
     };
@@ -253,9 +256,11 @@ fn describe(name: &str, plan: &Plan) -> String {
 
 /// Says what follows, and asks the operator whether to go on, unless it is decided already.
 fn confirm(ask: &AskOptions, plan: &Plan, what: &str) -> Result<(), String> {
-    if plan.is_under_way {
-        return Ok(());
-    }
+    if plan.is_under_way { Ok(()) } else { ask_operator(ask, what) }
+}
+
+/// Says what follows, and asks the operator whether to go on.
+pub(super) fn ask_operator(ask: &AskOptions, what: &str) -> Result<(), String> {
     complain(what);
     if ask.yes {
         return Ok(());

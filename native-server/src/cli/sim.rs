@@ -2,8 +2,9 @@
 
 use super::{DONE, NOT_DONE, complain};
 use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser};
 use kvorum_core::base::checksum_seeded;
-use kvorum_core::sim::{Options, RunReport, Script, default_script, run};
+use kvorum_core::sim::{Profile, RunReport, Script, run};
 use serde_json::json;
 use std::io::Write;
 use std::path::PathBuf;
@@ -18,6 +19,7 @@ A seed determines a whole run: the number of nodes, the faults, and what clients
 byte for byte, and the same trace hash:
   kvorum sim --seed 7
   kvorum sim --seeds 0..100 --json
+  kvorum sim --seeds 0..100 --profile all
   kvorum sim --seed 7 --print-script > seven.script   (then edit it, and)
   kvorum sim --seed 7 --script seven.script
 
@@ -30,6 +32,9 @@ pub struct SimOptions {
     /// Run the seeds from A to B, without B
     #[arg(long, value_name = "A..B", value_parser = parse_range)]
     seeds: Option<Range>,
+    /// The kind of run
+    #[arg(long, value_name = "NAME", default_value = Profile::ALL[0].name, value_parser = profile_names())]
+    profile: String,
     /// Take the faults from this file instead of from the seed
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     script: Option<PathBuf>,
@@ -39,6 +44,11 @@ pub struct SimOptions {
     /// Print only the JSON object
     #[arg(long)]
     json: bool,
+}
+
+fn profile_names() -> PossibleValuesParser {
+    let named = Profile::ALL.iter().map(|profile| PossibleValue::new(profile.name).help(profile.summary));
+    PossibleValuesParser::new(named.chain([PossibleValue::new("all").help("each seed in every profile")]))
 }
 
 /// Seeds, the last one excluded.
@@ -54,10 +64,17 @@ fn parse_range(text: &str) -> Result<Range, String> {
 
 /// Runs the simulator and says what it found.
 pub fn run_sim(options: &SimOptions) -> u8 {
-    match (options.seed, &options.seeds) {
-        (Some(seed), _) => one(options, seed),
-        (None, Some(range)) => many(options, range.0.clone()),
-        (None, None) => USAGE, // The parser lets nobody come here.
+    let profile = Profile::named(&options.profile);
+    let profiles = profile.map_or(Profile::ALL.to_vec(), |profile| vec![profile]);
+    match (options.seed, &options.seeds, profile) {
+        (Some(seed), _, Some(profile)) => one(options, profile, seed),
+        (Some(_), _, None) if options.script.is_some() || options.print_script => {
+            complain("a script belongs to one profile: name it with --profile");
+            USAGE
+        }
+        (Some(seed), _, None) => many(options, &profiles, seed..seed.saturating_add(1)),
+        (None, Some(range), _) => many(options, &profiles, range.0.clone()),
+        (None, None, _) => USAGE, // The parser lets nobody come here.
     }
 }
 
@@ -66,16 +83,16 @@ fn say(line: impl std::fmt::Display) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-fn script_of(options: &SimOptions, drawn: &Options) -> Result<Script, String> {
-    let Some(file) = &options.script else { return Ok(default_script(drawn)) };
+fn script_of(options: &SimOptions, drawn: Script) -> Result<Script, String> {
+    let Some(file) = &options.script else { return Ok(drawn) };
     let name = file.display();
     let text = std::fs::read_to_string(file).map_err(|error| format!("cannot read {name}: {error}"))?;
     Script::parse(&text).map_err(|error| format!("{name}: {error}"))
 }
 
-fn one(options: &SimOptions, seed: u64) -> u8 {
-    let drawn = Options::drawn(seed);
-    let script = match script_of(options, &drawn) {
+fn one(options: &SimOptions, profile: Profile, seed: u64) -> u8 {
+    let (drawn, script) = profile.draw(seed);
+    let script = match script_of(options, script) {
         Ok(script) => script,
         Err(problem) => {
             complain(problem);
@@ -88,10 +105,11 @@ fn one(options: &SimOptions, seed: u64) -> u8 {
     }
     let report = run(drawn, script);
     if !options.json {
-        describe(&report);
+        describe(&report, profile, seed);
     }
     say(json!({
         "seed": seed,
+        "profile": profile.name,
         "trace_hash": format!("{:032x}", report.trace_hash),
         "violations": report.violations,
         "operations": report.operations,
@@ -101,40 +119,46 @@ fn one(options: &SimOptions, seed: u64) -> u8 {
     if report.violations.is_empty() { DONE } else { NOT_DONE }
 }
 
-fn describe(report: &RunReport) {
+fn describe(report: &RunReport, profile: Profile, seed: u64) {
     let (operations, events, millis) = (report.operations, report.events, report.virtual_time.as_millis());
     say(format_args!("{operations} operations and {events} events in {millis} virtual ms"));
     for violation in &report.violations {
         say(format_args!("broken: {violation}"));
     }
     if !report.violations.is_empty() {
+        let flag = if profile.name == Profile::ALL[0].name {
+            String::new()
+        } else {
+            format!(" --profile {}", profile.name)
+        };
         let version = env!("CARGO_PKG_VERSION");
-        say(format_args!("repeat with: kvorum sim --seed {} (kvorum {version})", report.seed));
+        say(format_args!("repeat with: kvorum sim --seed {seed}{flag} (kvorum {version})"));
     }
 }
 
-fn many(options: &SimOptions, range: std::ops::Range<u64>) -> u8 {
+fn many(options: &SimOptions, profiles: &[Profile], range: std::ops::Range<u64>) -> u8 {
     let mut hashes = Vec::new();
     let mut first_failing = None;
-    for seed in range.clone() {
-        let drawn = Options::drawn(seed);
-        let script = default_script(&drawn);
+    for (seed, profile) in range.clone().flat_map(|seed| profiles.iter().map(move |profile| (seed, *profile)))
+    {
+        let (drawn, script) = profile.draw(seed);
         let report = run(drawn, script);
         hashes.extend_from_slice(&report.trace_hash.to_le_bytes());
         if !report.violations.is_empty() {
             if !options.json {
-                describe(&report);
+                describe(&report, profile, seed);
             }
-            first_failing.get_or_insert(report);
+            first_failing.get_or_insert((report, profile));
         }
     }
     let low = checksum_seeded(&hashes, 0);
     let high = checksum_seeded(&hashes, 1);
     say(json!({
         "seeds": format!("{}..{}", range.start, range.end),
-        "seed": first_failing.as_ref().map(|report| report.seed),
+        "seed": first_failing.as_ref().map(|(report, _)| report.seed),
+        "profile": first_failing.as_ref().map_or(options.profile.as_str(), |(_, profile)| profile.name),
         "trace_hash": format!("{high:016x}{low:016x}"),
-        "violations": first_failing.as_ref().map(|report| report.violations.clone()).unwrap_or_default(),
+        "violations": first_failing.as_ref().map(|(report, _)| report.violations.clone()).unwrap_or_default(),
     }));
     if first_failing.is_none() { DONE } else { NOT_DONE }
 }

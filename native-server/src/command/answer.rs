@@ -79,7 +79,7 @@ pub struct SiblingsOf {
 /// What answers need to know beside the reply.
 #[derive(Debug, Clone, Copy)]
 pub struct Moment {
-    /// Unix milliseconds by this node's clock: a value that ended before is not there.
+    /// Unix milliseconds by this node's clock, or by the majority's if that is wrong: a value that ended before is not there.
     pub now_ms: u64,
     /// The cluster's lineage. Contexts are bound to it, so that one of another cluster is refused.
     pub lineage: u64,

@@ -201,7 +201,7 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
         Notice::CameUp(id) => tracing::info!("member {} answers again", name(*id)),
         Notice::Adopted(epoch) => tracing::info!("topology {epoch} is in force"),
         Notice::ClocksApart { member, ahead_ms } => tracing::warn!(
-            "the clock of member {} is {:.1} s {} this node's: check both; values with an end go too early or too late where it is wrong",
+            "the clock of member {} is {:.1} s {} this node's: check both; expired values are removed only when all clocks agree",
             name(*member),
             ahead_ms.unsigned_abs() as f64 / 1_000.0,
             if *ahead_ms > 0 { "ahead of" } else { "behind" }
@@ -215,11 +215,26 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
         ),
         Notice::WasAway => tracing::warn!(
             "this node was away for longer than --away-max, and the others have gone on without it: what it holds is thrown \
-             away, and it is refilled from them before its word counts"
+             away once the other owners are up, and it is refilled from them before its word counts"
         ),
         Notice::DataDamaged => tracing::warn!(
             "the data of this node is damaged: it is thrown away, and the other members refill it; if that happens again, replace \
              the disk"
+        ),
+        Notice::FolderPutBack(member) => tracing::warn!(
+            "the data folder of {} is an old copy, such as a restored snapshot: it does not vote, and keeps its data until \
+             enough other members are up to refill it",
+            name(*member)
+        ),
+        Notice::AtRisk(count) => tracing::error!(
+            "acknowledged writes may be lost in {count} partitions, for most of their owners have lost data: their strong \
+             keys are refused until `kvorum node accept-loss`"
+        ),
+        Notice::LossAccepted => {
+            tracing::warn!("an operator has accepted the loss of data: the partitions serve what is left")
+        }
+        Notice::Recovered => tracing::info!(
+            "this node, {me}, was kept by `kvorum recover`: it changes over to the new cluster with its data"
         ),
         notice => tracing::info!("{notice:?}"),
     }

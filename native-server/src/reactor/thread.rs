@@ -122,6 +122,8 @@ pub struct DataThread {
     /// In a box, for it is taken out in every turn.
     control: Option<Box<ControlDriver>>,
     view: Option<Arc<ClusterView>>,
+    /// The own wall clock when it was last compared with the members', and the Unix millisecond that they agreed on.
+    agreed_time: std::cell::Cell<(Micros, u64)>,
     view_version: u64,
     tasks: Vec<TaskSlot>,
     free_tasks: Vec<u32>,
@@ -220,6 +222,7 @@ impl DataThread {
             links: Links::new(me, link_token),
             control: control.map(Box::new),
             view: None,
+            agreed_time: Default::default(),
             view_version: 0,
             tasks: Vec::new(),
             free_tasks: Vec::new(),

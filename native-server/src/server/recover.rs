@@ -1,4 +1,4 @@
-//! `kvorum recover`: begins a cluster anew from the data of one stopped node. It is for a cluster that has lost so many
+//! `kvorum recover`: begins a cluster anew from the data of stopped nodes. It is for a cluster that has lost so many
 //! voters that it can no longer take any node in.
 
 use super::data_dir::{DataDir, cannot_open};
@@ -12,6 +12,7 @@ use kvorum_core::control::{Control, Founding};
 use kvorum_core::data::{Config, Input, Output, Shard, ToControl, Work, WorkDone};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::storage::{Shadow, Storage};
+use kvorum_core::version::Hlc;
 use std::path::PathBuf;
 
 /// The ticket under which the new topology is kept.
@@ -22,24 +23,30 @@ const TICKET: u64 = 1;
 #[command(after_long_help = "\
 When the members that decide about the cluster have lost their data, the rest cannot take anybody in any more. Then:
   1. Stop all nodes.
-  2. On the one that holds the most: kvorum recover --data DIR --yes
-  3. Start that one by the same line as ever.
-  4. Start the others with empty data folders, --join and its peer address: it refills them.
+  2. On one survivor: kvorum recover --data DIR --keep NAME... --yes
+     Name all other nodes that still have their data folders.
+  3. Start it and the kept nodes by the same lines as ever. Their data is merged.
+  4. Start the others with empty data folders, --join and a survivor's peer address: they are refilled.
+
+Without --keep, the new cluster has the data of this one folder only.
 
 Exit status: 0 done, 1 not done, 2 a mistake on the command line.")]
 pub struct RecoverOptions {
     /// Data folder of the stopped node
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
+    /// Other members that stay, with their data folders
+    #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    pub keep: Vec<String>,
     /// Do it; without this it is only said what would happen
     #[arg(long)]
     pub yes: bool,
-    /// Also if the node does not hold all keys: the rest is not in the new cluster
+    /// Also if these nodes do not hold all keys: the rest is not in the new cluster
     #[arg(long)]
     pub accept_loss: bool,
 }
 
-/// Makes the node the only member of the next lineage of its cluster, or says what that would mean. The text is for people.
+/// Makes the node and the kept ones the members of the next lineage of their cluster, or says what that would mean. The text is for people.
 pub fn recover(options: &RecoverOptions) -> Result<String, Failure> {
     let folder = options.data.display();
     if !options.data.join("node").is_file() {
@@ -49,20 +56,18 @@ pub fn recover(options: &RecoverOptions) -> Result<String, Failure> {
     if data.engine_count()? < data.shard_count {
         return Err(format!("{folder} is not whole: a shard is missing, and its keys with it").into());
     }
-    let kept = look(&data)?;
-    let founding = Control::founding(&kept, data.store, new_lineage(random()?)).map_err(|error| {
-        format!("the node in {folder} cannot begin a cluster: {error}; nothing was changed")
-    })?;
-    let Founding { name, peer, others, held, partitions, .. } = &founding;
-    let what = format!(
-        "{name} holds {held} of {partitions} partitions. It becomes the only member of a new lineage of its cluster; members no more: {}",
-        if others.is_empty() { "nobody".into() } else { others.join(", ") }
-    );
-    if held < partitions && !options.accept_loss {
+    let (kept, newest) = look(&data)?;
+    let founding =
+        Control::founding(&kept, data.store, new_lineage(random()?), &options.keep).map_err(|error| {
+            format!("the node in {folder} cannot begin a cluster: {error}; nothing was changed")
+        })?;
+    let Founding { name, peer, owners_left, .. } = &founding;
+    let kept: Vec<&str> = options.keep.iter().map(String::as_str).filter(|kept| kept != name).collect();
+    let what = describe(&founding, &kept, newest);
+    if let Some(ownerless @ 1..) = owners_left.first().filter(|_| !options.accept_loss) {
         return Err(format!(
-            "{what}. The keys of the other {} partitions would be lost: look for a node that holds more, or say --accept-loss; \
-             nothing was changed",
-            partitions - held
+            "{what}. The keys of the other {ownerless} partitions would be lost: name more survivors with --keep, or say \
+             --accept-loss; nothing was changed"
         )
         .into());
     }
@@ -73,27 +78,74 @@ pub fn recover(options: &RecoverOptions) -> Result<String, Failure> {
     }
     data.upgrade()?;
     Keeper::open(&data)?.keep(founding.clone())?;
+    let (survivors, rest) = match kept[..] {
+        [] => (format!("{name} by the same line"), "it refills them"),
+        _ => (format!("{name}, {} by the same lines", kept.join(", ")), "they are refilled"),
+    };
     Ok(format!(
-        "{what}.\nDone. Start {name} by the same line as ever, and the others with empty data folders and --join {peer}: it refills them."
+        "{what}.\nDone. Start {survivors} as ever, and the others with empty data folders and --join {peer}: {rest}."
     ))
 }
 
-/// What the control plane of a stopped node has kept. Opening an engine may write: that is thrown away here.
-fn look(data: &DataDir) -> Result<Kept, String> {
-    let folder = data.shard(0);
-    let disk = Disk::open(&folder).map_err(|error| cannot_open(&folder, &EngineError::Io(error)))?;
-    let (_, kept) = open_shard(data, &mut Shadow::of(disk), &mut BlockCache::new(0), Clock::start())?;
-    Ok(kept)
+/// What the new cluster would have, and what it may lack.
+fn describe(founding: &Founding, kept: &[&str], newest: Hlc) -> String {
+    let Founding { name, others, held, owners_left, at_risk, partitions, .. } = founding;
+    let members = match kept {
+        [] => "It becomes the only member".to_owned(),
+        _ => format!("It and {} become the members", kept.join(", ")),
+    };
+    let others = if others.is_empty() { "nobody".into() } else { others.join(", ") };
+    let newest = match time::OffsetDateTime::from_unix_timestamp((newest.millis() / 1_000) as i64) {
+        Ok(time) if newest > Hlc(0) => {
+            let (date, (hour, minute, second)) = (time.date(), time.to_hms());
+            format!(
+                "The newest write in this folder is of {date} {hour:02}:{minute:02}:{second:02}.{:03} UTC",
+                newest.millis() % 1_000
+            )
+        }
+        _ => "This folder has no write".to_owned(),
+    };
+    let counts = owners_left.iter().enumerate().filter(|(_, count)| **count > 0);
+    let counts: Vec<String> =
+        counts.map(|(owners, count)| format!("{owners} in {count} partitions")).collect();
+    let mut text = format!(
+        "{name} holds {held} of {partitions} partitions. {members} of a new lineage of its cluster; members no more: \
+         {others}.\n{newest}.\nOwners left: {}",
+        counts.join(", ")
+    );
+    if *at_risk > 0 {
+        text +=
+            &format!(". {at_risk} partitions may lack acknowledged writes that only the other members had");
+    }
+    text
+}
+
+/// What the control plane of a stopped node has kept, and the stamp of its newest write. Opening an engine may write: that is
+/// thrown away here.
+fn look(data: &DataDir) -> Result<(Kept, Hlc), String> {
+    let (mut kept, mut newest) = (Kept::default(), Hlc(0));
+    for index in 0..data.shard_count {
+        let folder = data.shard(index);
+        let disk = Disk::open(&folder).map_err(|error| cannot_open(&folder, &EngineError::Io(error)))?;
+        let (shard, found) =
+            open_shard(data, index, &mut Shadow::of(disk), &mut BlockCache::new(0), Clock::start())?;
+        newest = newest.max(shard.newest_stamp_read());
+        if index == 0 {
+            kept = found;
+        }
+    }
+    Ok((kept, newest))
 }
 
 fn open_shard<S: Storage>(
     data: &DataDir,
+    index: u8,
     storage: &mut S,
     cache: &mut BlockCache,
     clock: Clock,
 ) -> Result<(Shard, Kept), String> {
     let config = Config {
-        shard: ShardIndex(0),
+        shard: ShardIndex(index),
         shard_count: data.shard_count,
         entropy: random()?,
         key_bytes_max: KEY_BYTES_MAX,
@@ -107,7 +159,7 @@ fn open_shard<S: Storage>(
         trace: false,
     };
     let opened = Shard::open(clock.now(), config, storage, cache);
-    let (shard, kept, _) = opened.map_err(|error| cannot_open(&data.shard(0), &error))?;
+    let (shard, kept, _) = opened.map_err(|error| cannot_open(&data.shard(index), &error))?;
     Ok((shard, kept))
 }
 
@@ -124,7 +176,7 @@ impl Keeper {
         let folder = data.shard(0);
         let mut disk = Disk::open(&folder).map_err(|error| cannot_open(&folder, &EngineError::Io(error)))?;
         let (mut cache, clock) = (BlockCache::new(0), Clock::start());
-        let (shard, _) = open_shard(data, &mut disk, &mut cache, clock)?;
+        let (shard, _) = open_shard(data, 0, &mut disk, &mut cache, clock)?;
         Ok(Keeper { shard, disk, cache, clock })
     }
     /// Makes the new topology durable.

@@ -23,6 +23,10 @@ export const MESSAGE_KINDS = Object.freeze({
   22: "Reports",
   23: "Joining",
   24: "Clock",
+  25: "Start",
+  26: "StartKnown",
+  27: "PutBack",
+  28: "AcceptLoss",
   257: "Write",
   258: "WriteAnswer",
   259: "Read",
@@ -53,4 +57,5 @@ export const MESSAGE_KINDS = Object.freeze({
   300: "Seen",
   301: "Change",
   302: "Changed",
+  303: "RepairRound",
 });

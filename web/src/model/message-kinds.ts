@@ -57,7 +57,7 @@ const PROBE = look("probe", "flight.probe");
 const REPAIR = look("probe", "flight.repair");
 
 const LOOKS: ReadonlyMap<string, Look> = new Map([
-  ...["Join", "Welcome", "Refused", "Who", "Here", "Gossip"].map((name) => [name, GOSSIP] as const),
+  ...["Join", "Welcome", "Refused", "Who", "Here", "Gossip", "Start", "StartKnown", "PutBack", "AcceptLoss"].map((name) => [name, GOSSIP] as const),
   ...["Probe", "Ack", "Clock", "ProbeFor", "ProbedFor"].map((name) => [name, PROBE] as const),
   ...["Fetch", "Topology", "Prepare", "Promise", "Accept", "Accepted", "Reject", "Reports", "Joining"].map((name) => [name, GOSSIP] as const),
   ["Write", look("request", "flight.write")],
@@ -79,7 +79,7 @@ const LOOKS: ReadonlyMap<string, Look> = new Map([
   ["ScanPage", look("answer", "flight.answer")],
   ["Count", look("request", "flight.request")],
   ["CountAnswer", look("answer", "flight.answer")],
-  ...["HintsAsked", "HintsKept", "Round", "RoundDone", "SumsAsked", "SumsTold"].map((name) => [name, REPAIR] as const),
+  ...["HintsAsked", "HintsKept", "Round", "RepairRound", "RoundDone", "SumsAsked", "SumsTold"].map((name) => [name, REPAIR] as const),
 ]);
 
 /** How a message of that kind is drawn; one that this page does not know yet is a small ring. */

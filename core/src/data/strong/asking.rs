@@ -137,6 +137,9 @@ impl Shard {
     /// Whether a majority of a partition's owners can be reached.
     pub(super) fn is_within_reach(&self, partition: PartitionId) -> Result<Electorate, Refusal> {
         let view = self.view.as_ref().ok_or(Refusal::TryAgain("the node is starting"))?;
+        if let Some(refusal) = self.restriction(partition, true) {
+            return Err(refusal);
+        }
         let electorate = Electorate::of_partition(view, partition);
         let electorate = electorate.ok_or(Refusal::Invalid("there is no such partition"))?;
         let (reachable, needed) = electorate.within_reach(|member| view.is_usable(member));

@@ -107,9 +107,13 @@ impl Shard {
         if !is_owner || key.partition != partition || !self.is_strong(keyspace) || self.is_refilling() {
             return refuse(self, RefusedWhy::NotOwner);
         }
+        // A wrong clock would end values at the wrong time. Votes that only repair a key (no operation) change nothing.
+        if self.time.error_ms().is_some() || (op != 0 && self.restriction(partition, true).is_some()) {
+            return refuse(self, RefusedWhy::NotOwner);
+        }
         // A copy that sat in a paused process's socket must not come back as news.
         let over_ms = self.wall_ms().saturating_sub(stamp.millis());
-        let is_ahead = self.view.as_ref().is_some_and(|view| view.clock_ahead_of(from).is_some());
+        let is_ahead = self.ahead_ms(from, stamp).is_some();
         if over_ms > u64::from(lifetime_ms) + LATE_MS_MAX || is_ahead {
             return refuse(self, RefusedWhy::Past);
         }

@@ -62,6 +62,7 @@ impl DataMessage {
     /// The least peer protocol that knows it: it is not sent to a peer that speaks an older one.
     pub fn protocol(&self) -> u16 {
         match self {
+            DataMessage::RepairRound { .. } => 4,
             DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
             DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => 3,
             _ if self.tag() < TAG_OF_PROTOCOL_2 => 1,
@@ -267,6 +268,11 @@ impl DataMessage {
                 w.u8(*step as u8);
                 w.u64(through.0);
             }
+            DataMessage::RepairRound { op, epoch, step, without } => {
+                head(&mut w, *op, *epoch);
+                w.u8(*step as u8);
+                w.u16(without.0);
+            }
             DataMessage::RoundDone { op, step, life } => {
                 w.u64(*op);
                 w.u8(*step as u8);
@@ -467,6 +473,10 @@ impl DataMessage {
             33 => {
                 let (op, epoch) = read_head(r)?;
                 DataMessage::Round { op, epoch, step: read_step(r)?, through: Hlc(r.u64()?) }
+            }
+            47 => {
+                let (op, epoch) = read_head(r)?;
+                DataMessage::RepairRound { op, epoch, step: read_step(r)?, without: MemberId(r.u16()?) }
             }
             34 => DataMessage::RoundDone { op: r.u64()?, step: read_step(r)?, life: r.u64()? },
             35 => {

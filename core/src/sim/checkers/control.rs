@@ -101,6 +101,11 @@ impl ControlChecker {
         }
         self.promised.retain(|(promiser, _), _| *promiser != node);
     }
+    /// Votes and topologies so far say nothing about those to come.
+    pub fn forget_votes(&mut self) {
+        self.promised.clear();
+        self.topologies.clear();
+    }
     /// A message leaves: whoever has promised a ballot promises and accepts no smaller one, whatever it has been through.
     pub fn on_sent(&mut self, from: NodeIndex, message: &PeerMessage, at: Micros) -> Option<Violation> {
         let PeerMessage::Control(ControlMessage::Said { word, .. }) = message else { return None };

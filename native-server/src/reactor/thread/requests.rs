@@ -203,7 +203,12 @@ impl DataThread {
 
     pub(super) fn moment(&self, now: Now) -> Moment {
         let lineage = self.view.as_ref().map_or(0, |view| view.topology.lineage);
-        Moment { now_ms: now.wall.as_millis(), lineage }
+        // The replies of a turn share their time, and comparing clocks takes a step for each member.
+        if self.agreed_time.get().0 != now.wall {
+            let now_ms = self.view.as_ref().map_or(now.wall.as_millis(), |view| view.agreed_wall_ms(now));
+            self.agreed_time.set((now.wall, now_ms));
+        }
+        Moment { now_ms: self.agreed_time.get().1, lineage }
     }
 
     /// Hands a reply to its client or task. It is borrowed to save a copy, and the caller must not use it afterwards.

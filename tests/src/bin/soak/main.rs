@@ -11,9 +11,8 @@
 //! soak away [DAYS] [--running N]        one node of five is down for so many days, 2 if not said; the others run for N of them
 //! ```
 //!
-//! KIND: `--many-pages` for two keyspaces with many pages of keys in each; `--late-trees` for the same with nodes that make
-//! their trees behind running traffic; `--collecting` for members that collect what is dead; `--leaving` for nodes that leave;
-//! `--strong` for a strong keyspace.
+//! KIND is a profile behind two dashes, such as `--strong`; `kvorum sim --help` lists them. With `--all` they take
+//! turns: 0..1000 is the first seeds of each, 1000 in all.
 //!
 //! Exit code 0 only if every promise was kept and every bug caught by the checker named for it.
 #![allow(clippy::print_stdout)] // Its output is its purpose.
@@ -22,7 +21,9 @@ mod away;
 mod sabotage;
 
 use kvorum_core::base::Bug;
-use kvorum_core::sim::{OpNumber, Options, RunReport, run_options, run_twice, trace_of};
+use kvorum_core::sim::{
+    OpNumber, Options, Profile, RunReport, default_script, run, run_script_twice, trace_of_script,
+};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -34,12 +35,11 @@ fn main() -> ExitCode {
     let outcome =
         match words.as_slice() {
             ["seeds", range, rest @ ..] => {
-                let kind = rest.iter().find_map(|word| kind(word).map(|make| (*word, make)));
-                parse_range(range).map(|range| soak(range, kind, option(rest, "--twice", 50)))
+                parse_range(range).map(|range| soak(range, profiles(rest), option(rest, "--twice", 50)))
             }
             ["seed", seed, rest @ ..] => one(seed, rest.first().copied()),
             ["story", seed, key, rest @ ..] => {
-                story(seed, key, rest.iter().find_map(|word| kind(word)).unwrap_or(Options::drawn))
+                story(seed, key, profiles(rest)[0])
             }
             ["sabotage", rest @ ..] => sabotage::search(rest),
             ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
@@ -62,31 +62,26 @@ fn main() -> ExitCode {
     }
 }
 
-/// Draws the options of a seed.
-type Make = fn(u64) -> Options;
-
-/// The options of seeds of that kind.
-fn kind(word: &str) -> Option<Make> {
-    match word {
-        "--many-pages" => Some(Options::many_pages),
-        "--late-trees" => Some(Options::late_trees),
-        "--collecting" => Some(Options::collecting),
-        "--leaving" => Some(Options::leaving),
-        "--strong" => Some(Options::strong),
-        _ => None,
-    }
+/// The profiles that the words name, or the default one.
+fn profiles(words: &[&str]) -> &'static [Profile] {
+    let is_named = |profile: &Profile| words.iter().any(|word| word.strip_prefix("--") == Some(profile.name));
+    let index = Profile::ALL.iter().position(is_named).unwrap_or(0);
+    if words.contains(&"--all") { Profile::ALL } else { &Profile::ALL[index..=index] }
 }
 
-fn one(seed: &str, bug: Option<&str>) -> Result<bool, String> {
+fn one(seed: &str, word: Option<&str>) -> Result<bool, String> {
     let seed = seed.parse().map_err(|_| format!("`{seed}` is no seed"))?;
-    let options = match bug.map(|name| Bug::named(name).ok_or_else(|| format!("there is no bug `{name}`"))) {
-        None => Options::drawn(seed),
-        Some(Err(_)) if let Some(make) = bug.and_then(kind) => make(seed),
-        Some(bug) => Options::sabotaged(seed, bug?).ok_or("this build cannot break")?,
+    let (options, script) = match word.filter(|word| !word.starts_with("--")) {
+        None => profiles(word.as_slice())[0].draw(seed),
+        Some(name) => {
+            let bug = Bug::named(name).ok_or_else(|| format!("there is no bug `{name}`"))?;
+            let options = Options::sabotaged(seed, bug).ok_or("this build cannot break")?;
+            (options.clone(), default_script(&options))
+        }
     };
-    println!("{options:?}\n{}", kvorum_core::sim::default_script(&options));
+    println!("{options:?}\n{script}");
     let begun = Instant::now();
-    let report = run_options(options);
+    let report = run(options, script);
     println!(
         "{:032x}: {} operations, {} events, {} virtual ms in {:.3} s",
         report.trace_hash,
@@ -100,10 +95,11 @@ fn one(seed: &str, bug: Option<&str>) -> Result<bool, String> {
 }
 
 /// Prints what befell one key, by all members, in the order of the world's time.
-fn story(seed: &str, key: &str, make: Make) -> Result<bool, String> {
+fn story(seed: &str, key: &str, profile: Profile) -> Result<bool, String> {
     use kvorum_core::base::trace::{Kind, records};
     let seed = seed.parse().map_err(|_| format!("`{seed}` is no seed"))?;
-    let (trace, history) = trace_of(make(seed));
+    let (options, script) = profile.draw(seed);
+    let (trace, history) = trace_of_script(options, script);
     let index: Option<u32> = key.strip_prefix('k').and_then(|digits| digits.parse().ok());
     let is_name = |payload: &[u32]| {
         let bytes: Vec<u8> = payload[2..].iter().flat_map(|word| word.to_le_bytes()).collect();
@@ -198,21 +194,25 @@ fn on_all_cores(range: std::ops::Range<u64>, each: impl Fn(u64) -> bool + Sync) 
     });
 }
 
-fn soak(range: std::ops::Range<u64>, kind: Option<(&str, Make)>, twice_every: u64) -> bool {
-    let (again, word) = kind.map_or(("kvorum sim --seed", ""), |(word, _)| ("soak seed", word));
-    let make = kind.map_or(Options::drawn as Make, |(_, make)| make);
+fn soak(range: std::ops::Range<u64>, profiles: &[Profile], twice_every: u64) -> bool {
     let begun = Instant::now();
     let failed: Mutex<Vec<RunReport>> = Mutex::new(Vec::new());
     let (events, operations, micros) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
     let count = range.end.saturating_sub(range.start);
     on_all_cores(range, |seed| {
-        let options = make(seed);
-        let report = if seed % twice_every == 0 { run_twice(options) } else { run_options(options) };
+        let count = profiles.len() as u64;
+        let (profile, seed) = (profiles[(seed % count) as usize], seed / count);
+        let (options, script) = profile.draw(seed);
+        let report =
+            if seed % twice_every == 0 { run_script_twice(options, script) } else { run(options, script) };
         events.fetch_add(report.events, Ordering::Relaxed);
         operations.fetch_add(u64::from(report.operations), Ordering::Relaxed);
         micros.fetch_add(report.virtual_time.0, Ordering::Relaxed);
         if let Some(violation) = report.violations.first() {
-            println!("seed {seed}: {violation}\n  repeat with: {again} {seed} {word}");
+            println!(
+                "seed {seed}: {violation}\n  repeat with: kvorum sim --seed {seed} --profile {}",
+                profile.name
+            );
             if let Ok(mut failed) = failed.lock() {
                 failed.push(report);
             }

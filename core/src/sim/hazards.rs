@@ -1,0 +1,214 @@
+//! Draws runs with the faults that destroy data if one node's word is trusted: clocks that jump by hours, members that are
+//! away while others fail, folders that are put back, and more lost disks than the quorums tolerate.
+//!
+//! Each script is the seed's usual one, with such faults added.
+
+use super::checkers::bounds::HEALED_GRACE;
+use super::nemesis::{FAULTS_AT, usual_script};
+use super::script::{Action, NodeIndex, Script};
+use super::swarm::{FaultLevels, Level, Options};
+use crate::base::{Bug, Micros, Random};
+use crate::ring::Mode;
+use crate::version::Resolve;
+use alloc::vec::Vec;
+
+/// The usual faults begin so much later where folders are put back: by then every member knows a newer state of each.
+const SNAPSHOTS_TAKE: Micros = Micros::from_millis(4_000);
+/// From healing until the operator looks at the list of problems.
+const OPERATOR_AFTER: Micros = Micros::from_millis(3_000);
+
+/// A class of such faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Hazard {
+    Clocks,
+    Away,
+    OldFolders,
+    LostDisks,
+}
+
+impl Hazard {
+    /// The hazard that a named bug needs, and the seeds of it in which the bug can show: `seed * step + first`.
+    pub fn of(bug: Bug) -> Option<(Hazard, u64, u64)> {
+        Some(match bug {
+            Bug::RoundTrustsOneClock => (Hazard::Clocks, 4, 2),
+            Bug::LoneNodeTrustsClock => (Hazard::Clocks, 4, 0),
+            Bug::AwayWithoutComparison => (Hazard::Away, 2, 1),
+            Bug::AwayLeavesTwoVoters => (Hazard::Away, 8, 0),
+            Bug::OldFolderBelieved => (Hazard::OldFolders, 8, 1),
+            Bug::EmptiedWithoutSources => (Hazard::OldFolders, 8, 4),
+            Bug::LossNotNoticed => (Hazard::LostDisks, 4, 1),
+            Bug::RecoverSkipsMerge => (Hazard::LostDisks, 4, 2),
+            _ => return None,
+        })
+    }
+    /// The options of a seed. Odd seeds have a strong keyspace.
+    pub fn options(self, seed: u64) -> Options {
+        let mut options = Options { n: 3, r: 2, w: 2, ..Options::drawn(seed) };
+        options.faults.wipes = Level::Off;
+        if seed % 2 == 1 {
+            options.mode = Mode::Strong;
+        }
+        let collect_after = Some(Micros::from_millis([100, 400, 1_500][(seed % 3) as usize]));
+        match self {
+            Hazard::Clocks if seed.is_multiple_of(4) => {
+                let faults = FaultLevels { kills: options.faults.kills, ..FaultLevels::NONE };
+                Options { nodes: 1, joiners: 0, n: 1, r: 1, w: 1, faults, collect_after, ..options }
+            }
+            Hazard::Clocks => {
+                options.faults.jumps = Level::Off;
+                Options { collect_after, ..options }
+            }
+            Hazard::Away => {
+                let nodes = if seed.is_multiple_of(8) { 3 } else { 4 + (seed % 3) as u8 };
+                let away_max = Some(Micros::from_millis(200 + seed % 5 * 200));
+                Options { nodes, away_max, collect_after, keys: 120, ..options.calmer() }
+            }
+            Hazard::OldFolders => match seed % 8 {
+                // One folder, which the quorums tolerate.
+                0..4 => Options { collect_after, joiners: 0, ..options },
+                // The only copy.
+                4 => Options { n: 1, r: 1, w: 1, ..options.for_salvage() },
+                _ => options.for_salvage(),
+            },
+            // A majority of the voters is left in half of the seeds.
+            Hazard::LostDisks => {
+                let nodes =
+                    if seed % 4 < 2 { 5 + (seed / 4 % 2) as u8 } else { 3 + (seed / 4 % 3).min(1) as u8 };
+                Options { nodes, ..options.for_salvage() }
+            }
+        }
+    }
+    /// The script for those options.
+    pub fn script(self, options: &Options) -> Script {
+        let mut random = Random::named(options.seed, "hazards");
+        let mut nodes: Vec<NodeIndex> = (0..options.nodes).map(NodeIndex).collect();
+        random.shuffle(&mut nodes);
+        let mut draft = Draft { random, nodes, script: usual_script(options), options };
+        match self {
+            Hazard::Clocks => draft.clocks(),
+            Hazard::Away => draft.away(),
+            Hazard::OldFolders => draft.old_folders(),
+            Hazard::LostDisks => draft.lost_disks(),
+        }
+        draft.script.sort();
+        draft.script
+    }
+}
+
+impl Options {
+    /// Faults of the network stay; nodes stop only where the hazard says so.
+    fn calmer(self) -> Options {
+        let FaultLevels { delay, loss, duplication, reordering, slow_disks, skew, .. } = self.faults;
+        let faults =
+            FaultLevels { delay, loss, duplication, reordering, slow_disks, skew, ..FaultLevels::NONE };
+        Options { faults, joiners: 0, power_cut: false, ..self }
+    }
+    /// Many keys that are seldom written again, and stamps that tell whether a write is still there.
+    fn for_salvage(self) -> Options {
+        Options { resolve: Resolve::Lww, keys: 120, ..self.calmer() }
+    }
+}
+
+struct Draft<'a> {
+    random: Random,
+    /// In random order.
+    nodes: Vec<NodeIndex>,
+    script: Script,
+    options: &'a Options,
+}
+
+impl Draft<'_> {
+    /// One node's clock at a time, or two of five and more.
+    fn clocks(&mut self) {
+        let is_alone = self.nodes.len() == 1;
+        for first in 0..self.nodes.len().div_ceil(4) {
+            let own: Vec<NodeIndex> = self.nodes.iter().copied().skip(first).step_by(2).collect();
+            let mut at = FAULTS_AT + self.span(0, 2_000);
+            while at < self.healed_at() {
+                let node = self.random.pick(&own).copied().unwrap_or(NodeIndex(0));
+                let hours = [-5, -1, 2, 2, 24][self.random.below(5) as usize];
+                let end = (at + self.span(300, if is_alone { 1_000 } else { 4_000 })).min(self.healed_at());
+                self.script.push(at, Action::Clock(node, hours * 3_600_000));
+                self.script.push(end, Action::Clock(node, 0));
+                at = end + self.span(1_500, 3_000);
+            }
+        }
+    }
+    /// One owner misses writes, a second one is down for long, and a third one fails meanwhile.
+    fn away(&mut self) {
+        let [stale, away, lost, ..] = self.nodes[..] else { return };
+        let begins = FAULTS_AT + self.span(0, 500);
+        if self.nodes.len() == 3 {
+            let fails = begins + self.span(3_000, 5_000);
+            self.script.push(begins, Action::Kill(away));
+            self.script.push(fails, Action::Remove(lost));
+            return self.script.push(fails + Micros::from_millis(300), Action::Start(away));
+        }
+        let leaves = begins + self.span(500, 1_500);
+        let fails = leaves + self.span(800, 4_000);
+        let starts = [(stale, leaves), (lost, fails), (away, fails)]
+            .map(|(node, at)| (node, at + self.span(1, 2_000)));
+        self.script.push(begins, Action::Kill(stale));
+        self.script.push(leaves, Action::Kill(away));
+        self.script.push(fails, Action::Wipe(lost));
+        starts.into_iter().for_each(|(node, at)| self.script.push(at, Action::Start(node)));
+    }
+    /// One folder is put back, or two, or all from different moments.
+    fn old_folders(&mut self) {
+        let is_late = |action: &Action, at: Micros| at >= FAULTS_AT && !matches!(action, Action::Clock(..));
+        for line in self.script.lines.iter_mut().filter(|line| is_late(&line.action, line.at)) {
+            line.at = line.at + SNAPSHOTS_TAKE;
+        }
+        let count = match self.options.seed % 8 {
+            0..5 => 1,
+            5 | 6 => 2,
+            _ => self.nodes.len(),
+        };
+        let fails = FAULTS_AT + SNAPSHOTS_TAKE + self.span(1_500, 4_000);
+        for (index, node) in self.nodes.clone().into_iter().take(count).enumerate() {
+            // Where all are put back, one of them has to be the newest.
+            let is_newest = index > 0 && index + 1 == self.nodes.len();
+            let taken = FAULTS_AT + if is_newest { self.span(3_000, 3_500) } else { self.span(0, 1_200) };
+            self.script.push(taken, Action::Snapshot(node));
+            self.script.push(fails, Action::Restore(node));
+            if count == 1 {
+                let back = fails + self.span(10, 1_500);
+                self.script.push(back, Action::Start(node));
+            }
+        }
+        if count == 1 && self.options.n > 1 {
+            // Another owner has missed the last writes, and only the two are up for a while.
+            let (stale, whole, back) = (self.nodes[1], self.nodes[2], fails + self.span(1_000, 2_500));
+            self.script.push(fails - Micros::from_millis(1_200), Action::Kill(stale));
+            self.script.push(fails, Action::Kill(whole));
+            self.script.push(fails, Action::Start(stale));
+            return self.script.push(back, Action::Start(whole));
+        }
+        self.call_operator();
+    }
+    /// One owner misses writes, and two others lose their disks.
+    fn lost_disks(&mut self) {
+        let fails = FAULTS_AT + self.span(2_000, 5_000);
+        self.script.push(fails - Micros::from_millis(1_500), Action::Kill(self.nodes[0]));
+        self.script.push(fails, Action::Start(self.nodes[0]));
+        for node in [self.nodes[1], self.nodes[2]] {
+            let back = fails + self.span(10, 1_500);
+            self.script.push(fails, Action::Wipe(node));
+            self.script.push(back, Action::Start(node));
+        }
+        self.call_operator();
+    }
+    /// Clients go on until the operator's commands have had time to help.
+    fn call_operator(&mut self) {
+        let at = self.healed_at() + OPERATOR_AFTER;
+        self.script.lines.retain(|line| line.action != Action::Load(0));
+        self.script.push(at, Action::Operator);
+        self.script.push(at + HEALED_GRACE + Micros::from_millis(2_500), Action::Load(0));
+    }
+    fn healed_at(&self) -> Micros {
+        self.script.lines.iter().find(|line| line.action == Action::Heal).map_or(FAULTS_AT, |line| line.at)
+    }
+    fn span(&mut self, low_ms: u64, high_ms: u64) -> Micros {
+        Micros(self.random.between(low_ms * 1_000, high_ms * 1_000))
+    }
+}

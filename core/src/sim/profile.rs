@@ -1,0 +1,84 @@
+//! Profiles: the kinds of runs. Each turns a seed into options and a script that stress one part of the store.
+
+use super::hazards::Hazard;
+use super::nemesis::default_script;
+use super::script::Script;
+use super::swarm::Options;
+
+/// A kind of run.
+#[derive(Debug, Clone, Copy)]
+pub struct Profile {
+    /// What command lines call it.
+    pub name: &'static str,
+    /// What its runs have, for help texts.
+    pub summary: &'static str,
+    source: Source,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Source {
+    /// The options say it all.
+    Options(fn(u64) -> Options),
+    /// The script has faults that options cannot name.
+    Hazard(Hazard),
+}
+
+impl Profile {
+    /// All profiles, the default one first.
+    pub const ALL: &[Profile] = &[
+        Profile::of("default", "an available keyspace under crashes, cuts and lost messages", Options::drawn),
+        Profile::of(
+            "many-pages",
+            "two keyspaces with many pages of keys, and rolling upgrades",
+            Options::many_pages,
+        ),
+        Profile::of("late-trees", "nodes that build their trees while they serve", Options::late_trees),
+        Profile::of("collecting", "garbage collection, far sooner than on a server", Options::collecting),
+        Profile::of("leaving", "nodes that leave, are replaced, or get zones", Options::leaving),
+        Profile::of("strong", "a strong keyspace", Options::strong),
+        Profile::with("clocks", "clocks that jump by hours, either way", Hazard::Clocks),
+        Profile::with("away", "members that are away while others fail", Hazard::Away),
+        Profile::with("old-folders", "data folders that are put back from snapshots", Hazard::OldFolders),
+        Profile::with(
+            "lost-disks",
+            "two lost disks, and an operator who follows the list of problems",
+            Hazard::LostDisks,
+        ),
+    ];
+
+    const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {
+        Profile { name, summary, source: Source::Options(options) }
+    }
+    const fn with(name: &'static str, summary: &'static str, hazard: Hazard) -> Profile {
+        Profile { name, summary, source: Source::Hazard(hazard) }
+    }
+    /// The profile of that name.
+    pub fn named(name: &str) -> Option<Profile> {
+        Profile::ALL.iter().copied().find(|profile| profile.name == name)
+    }
+    /// The options and the script of a seed.
+    pub fn draw(&self, seed: u64) -> (Options, Script) {
+        let (options, hazard) = match self.source {
+            Source::Options(options) => (options(seed), None),
+            Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
+        };
+        let script = hazard.map_or_else(|| default_script(&options), |hazard| hazard.script(&options));
+        (options, script)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::string::ToString;
+
+    #[test]
+    fn the_script_of_every_profile_reads_back() {
+        for (profile, seed) in
+            Profile::ALL.iter().flat_map(|profile| (0..12).map(move |seed| (profile, seed)))
+        {
+            let (_, script) = profile.draw(seed);
+            assert_eq!(Script::parse(&script.to_string()), Ok(script), "{} {seed}", profile.name);
+        }
+    }
+}

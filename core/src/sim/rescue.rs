@@ -1,0 +1,173 @@
+//! Runs that lose more than the quorums tolerate, and the operator who rescues them.
+//!
+//! The operator knows only what the nodes' lists of problems say, and runs the command that they name. Acknowledged writes
+//! may be gone in such a run, so two weaker promises are checked:
+//!
+//! - Strong keys stay linearizable until the operator accepts the loss (C1).
+//! - No acknowledged write is lost that a disk still had after the last one failed (C2).
+
+use super::checkers::{CLOCK_SLACK_MS, FinalKey};
+use super::history::{Asked, Outcome};
+use super::script::{Action, Line, NodeIndex, Script};
+use super::verdict::{Checker, Violation};
+use super::world::{Event, World};
+use crate::base::{BTreeMap, Micros};
+use crate::data::read_cell;
+use crate::node::{Code, Facts, Input, Problem, problems};
+use crate::ring::Mode;
+use crate::version::Stamp;
+use alloc::{format, string::String, vec::Vec};
+
+/// Between two looks of the operator.
+const LOOK_EVERY: Micros = Micros::from_millis(500);
+
+/// What the operator has done, and what is left to save.
+#[derive(Debug, Clone)]
+pub(super) struct Rescue {
+    has_operator: bool,
+    /// An operator has accepted the loss of data.
+    pub is_loss_accepted: bool,
+    /// By key: the newest acknowledged write that was on any disk when the last one had failed.
+    salvage: BTreeMap<u16, Stamp>,
+}
+
+impl Rescue {
+    pub fn new(script: &Script) -> Rescue {
+        let has_operator = script.lines.iter().any(|line| line.action == Action::Operator);
+        Rescue { has_operator, is_loss_accepted: false, salvage: BTreeMap::new() }
+    }
+}
+
+impl World {
+    /// Whether the script loses more than the quorums tolerate, and says so by calling the operator.
+    pub(super) fn is_beyond_quorums(&self) -> bool {
+        self.rescue.has_operator
+    }
+    /// The list of problems of a node that runs.
+    pub(super) fn problems_of(&self, index: NodeIndex) -> Vec<Problem> {
+        let host = &self.hosts[usize::from(index.0)];
+        let Some(node) = &host.node else { return Vec::new() };
+        let stamps_ahead_seconds =
+            node.shards().iter().map(|shard| shard.gauged().stamps_ahead_seconds).max().unwrap_or(0);
+        let facts = Facts { name: host.name.clone(), stamps_ahead_seconds, ..Facts::default() };
+        problems(host.now(self.now), node.view().map(|view| &**view), &facts)
+    }
+    /// The operator looks at each node's list, and runs the first command that can help.
+    pub(super) fn follow_problems(&mut self) {
+        self.queue.add(self.now + LOOK_EVERY, Event::OperatorLooks);
+        for node in (0..self.hosts.len() as u8).map(NodeIndex) {
+            for Problem { code, next_step, .. } in self.problems_of(node) {
+                match code {
+                    Code::LossNotAccepted if next_step.contains("`kvorum node accept-loss`") => {
+                        self.accept_loss();
+                        self.handle(node, Input::AcceptLoss);
+                        return self.drive(node);
+                    }
+                    Code::MajorityLost if next_step.contains("`kvorum recover") => {
+                        self.accept_loss();
+                        return self.recover(node);
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+    fn accept_loss(&mut self) {
+        if !core::mem::replace(&mut self.rescue.is_loss_accepted, true) && self.options.mode == Mode::Strong {
+            self.judge_order();
+        }
+        self.healed_at = Some(self.now);
+        // Old copies vote again, and have forgotten what they promised.
+        self.control_checker.forget_votes();
+    }
+    /// Stops all nodes, runs `recover` on one with all other survivors kept, and starts them again.
+    fn recover(&mut self, founder: NodeIndex) {
+        let survivors =
+            self.hosts.iter().filter(|host| host.node.as_ref().is_some_and(|node| node.view().is_some()));
+        let keep: Vec<String> = survivors.map(|host| host.name.clone()).collect();
+        let nodes = || (0..self.options.node_count()).map(NodeIndex);
+        let (members, others): (Vec<NodeIndex>, Vec<NodeIndex>) =
+            nodes().partition(|node| keep.contains(&self.hosts[usize::from(node.0)].name));
+        members.iter().chain(&others).for_each(|node| self.crash(*node, false));
+        self.hosts[usize::from(founder.0)].recovers = Some(keep);
+        members.iter().chain(&others).for_each(|node| self.start(*node));
+    }
+    /// Copies a node's disks as they are now.
+    pub(super) fn snapshot(&mut self, node: NodeIndex) {
+        if let Some(host) = self.host(node) {
+            host.snapshot = Some((host.store, host.disks.clone()));
+        }
+    }
+    /// A node loses power, and its disks are put back from the snapshot.
+    pub(super) fn restore(&mut self, node: NodeIndex) {
+        if self.host(node).is_none_or(|host| host.snapshot.is_none()) {
+            return;
+        }
+        self.crash(node, true);
+        self.forget_epochs(node);
+        self.held_checker.on_wiped(node);
+        if let Some(host) = self.host(node) {
+            (host.store, host.disks) = host.snapshot.clone().unwrap_or_default();
+            host.set_mood(host.mood);
+        }
+        self.note_salvage();
+    }
+    /// A disk has failed: notes which acknowledged writes are still on any.
+    pub(super) fn note_salvage(&mut self) {
+        if !self.is_beyond_quorums() || self.options.mode == Mode::Strong {
+            return;
+        }
+        let audits: Vec<_> =
+            (0..self.hosts.len() as u8).filter_map(|node| self.audit(NodeIndex(node)).ok()).collect();
+        let mut salvage = BTreeMap::new();
+        for (_, record) in self.history.iter().filter(|(_, record)| matches!(record.asked, Asked::Put { .. }))
+        {
+            let Outcome::Done { stamp: Some(stamp), .. } = record.outcome else { continue };
+            let name = self.history.key_name(record.key);
+            let partition = crate::ring::partition_of_key(&name, self.options.partitions);
+            let place = (partition, self.history.keyspace_of(record.key), name);
+            let mut cells = audits.iter().filter_map(|audit| read_cell(audit.cells.get(&place)?).ok()?);
+            if cells.any(|cell| cell.stamp_max() == stamp)
+                && salvage.get(&record.key).is_none_or(|known| *known < stamp)
+            {
+                salvage.insert(record.key, stamp);
+            }
+        }
+        self.rescue.salvage = salvage;
+    }
+    /// Each of those writes is there at the end, or a newer one.
+    pub(super) fn judge_salvage(&mut self, finals: &[FinalKey]) {
+        for FinalKey { key, cell, .. } in finals {
+            let Some(stamp) = self.rescue.salvage.get(key) else { continue };
+            if cell.as_ref().is_none_or(|cell| cell.stamp_max() < *stamp) {
+                let text = format!(
+                    "an acknowledged write of k{key} is lost, although a disk still had it: {stamp:?}"
+                );
+                self.violations.push(Violation { checker: Checker::C2, at: self.now, text });
+            }
+        }
+    }
+    /// No node has removed a value before its end by the true time, as long as any member's clock is right.
+    pub(super) fn judge_removals(&mut self, at: NodeIndex) {
+        let Some(node) = self.node(at) else { return };
+        let end_ms = node.shards().iter().map(|shard| shard.removed_end_ms()).max().unwrap_or(0);
+        let Some(early_ms) = end_ms.checked_sub(self.true_ms() + CLOCK_SLACK_MS) else { return };
+        let is_ahead = |line: &&Line| matches!(line.action, Action::Clock(node, ms) if node == at && ms > 0);
+        let is_excused = match node.view().map_or(0, |view| view.topology.members.len()) {
+            // Its trusted time runs ahead for as long as its clock does.
+            1 => self.script.lines[..self.next_line].iter().rfind(is_ahead).is_some_and(|jump| {
+                early_ms < self.now.since(jump.at).as_millis().saturating_sub(CLOCK_SLACK_MS)
+            }),
+            _ => self
+                .hosts
+                .iter()
+                .filter(|host| host.life > 0)
+                .all(|host| i64::from(host.offset_ms) > early_ms as i64),
+        };
+        // Guests set clocks as they like.
+        if !is_excused && self.options.clients > 0 {
+            let text = format!("{at} has removed a value {} ms before its end", early_ms + CLOCK_SLACK_MS);
+            self.violations.push(Violation { checker: Checker::C2, at: self.now, text });
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! `kvorum node accept-loss`: says which data may be lost, and lets the cluster serve it again as it is.
+
+use super::client::Client;
+use super::complain;
+use super::follow::LOOK_EVERY;
+use super::node::{AskOptions, ask_operator};
+use kvorum_core::control::Loss;
+use std::time::{Duration, Instant};
+
+/// The command says what it waits for after this time.
+const SAY_WAITING_AFTER: Duration = Duration::from_secs(5);
+
+/// Accepts the loss, and waits until all partitions serve again.
+pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
+    let client = Client::new(&ask.admin);
+    let answer = client.get("/loss")?;
+    if answer.status == 404 {
+        return Err("the node that was asked runs an older kvorum, which does not know this".into());
+    }
+    let mut loss: Loss = answer.read()?;
+    if !loss.is_open && loss.merging == 0 {
+        return Ok("no loss waits to be accepted".into());
+    }
+    if ask.plan {
+        return Ok(describe(&loss));
+    }
+    if loss.is_open {
+        ask_operator(ask, &describe(&loss))?;
+    }
+    let (began, mut told) = (Instant::now(), String::new());
+    // A loss that comes later is not what the operator has seen.
+    let mut is_decided = !loss.is_open;
+    while !is_decided || loss.merging > 0 {
+        loss = if is_decided { client.get("/loss") } else { client.post("/loss", b"") }?.read()?;
+        is_decided |= !loss.is_open;
+        let waiting = waiting(&loss, is_decided);
+        if began.elapsed() > SAY_WAITING_AFTER && !loss.down.is_empty() && waiting != told {
+            complain(&waiting);
+            told = waiting;
+        }
+        std::thread::sleep(LOOK_EVERY);
+    }
+    Ok("the loss is accepted: the partitions serve what is left".into())
+}
+
+fn describe(loss: &Loss) -> String {
+    let Loss { at_risk, partitions, merging, .. } = loss;
+    if !loss.is_open {
+        return format!(
+            "the loss is accepted already, and {merging} of {partitions} partitions are being merged"
+        );
+    }
+    let mut text = format!(
+        "{at_risk} of {partitions} partitions may lack acknowledged writes, for most of their owners have lost data. Their \
+         keys may be missing or have older values: a counter may give a number twice, and a lock may be taken twice"
+    );
+    if !loss.old_copies.is_empty() {
+        let names = loss.old_copies.join(", ");
+        text += &format!(
+            ". The old data of {names} is merged as it is, so keys that were deleted since may return"
+        );
+    }
+    if !loss.down.is_empty() {
+        text += &format!(". {} may have more: start what can be started first", loss.down.join(", "));
+    }
+    text
+}
+
+fn waiting(loss: &Loss, is_decided: bool) -> String {
+    let what = if is_decided {
+        "the merge needs all members"
+    } else {
+        "the decision needs a majority of the voters"
+    };
+    format!("waiting: {what}, and there is no answer from {}", loss.down.join(", "))
+}
