@@ -177,7 +177,7 @@ miri: wasm-target ## The core's small tests under Miri, if there is a nightly to
 
 SEEDS ?= 0..10000
 WITHIN ?= 500
-KINDS := --many-pages --late-trees --collecting --leaving --strong
+KINDS := --many-pages --late-trees --collecting --leaving --strong --clocks --away --old-folders --lost-disks
 # The server is not among the packages: it refuses to build with named bugs.
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
@@ -187,7 +187,7 @@ soak-short: ## 50 seeds of the simulator, and 10 of each other kind
 soak-long: optimized-library ## The next seeds, optimized: up to 300, and up to 100 of each other kind
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,50..300,10..100)'
 seeds = $(1) seeds $(2) --twice 20 && for kind in $(KINDS); do $(1) seeds $(3) $$kind || exit 1; done
-soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong or another kind
+soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
 
 sabotage: ## Every named bug is caught by its checker within WITHIN seeds

@@ -10,6 +10,7 @@ mod ports;
 pub mod http;
 pub mod resp;
 
+pub mod keys;
 pub mod load;
 pub mod wait;
 

@@ -39,8 +39,10 @@ mod joining;
 mod leaving;
 mod upgrade;
 
+mod clocks;
 mod failures;
 mod full_disk;
+mod last_copies;
 mod lost_disks;
 mod network;
 mod shortages;

@@ -1,0 +1,98 @@
+//! A wall clock that is wrong for a while erases nothing. `libfaketime` shifts the clock of one process.
+
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::keys::{for_keys, until_all};
+use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::resp::Reply;
+use kvorum_tests::wait::until_true;
+use std::process::Command;
+use std::time::SystemTime;
+
+const KEYS: usize = 200;
+
+/// From its next start on, the wall clock of the node can be shifted.
+fn make_shiftable(node: &mut Node) {
+    let printed = Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
+    let library = String::from_utf8(printed.expect("faketime is installed").stdout).unwrap();
+    let file = node.data.with_extension("clock");
+    std::fs::write(&file, "+0\n").unwrap();
+    node.variables.extend([
+        ("LD_PRELOAD", library.trim().to_owned()),
+        ("FAKETIME_TIMESTAMP_FILE", file.display().to_string()),
+        ("FAKETIME_NO_CACHE", "1".into()),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
+    ]);
+}
+
+/// Sets the node's clock so many hours ahead of the true time.
+fn shift(node: &Node, hours: i64) {
+    let (next, file) = (node.data.with_extension("next"), node.data.with_extension("clock"));
+    std::fs::write(&next, format!("{hours:+}h\n")).unwrap();
+    std::fs::rename(next, file).unwrap();
+    let time = node.client().ask(&["TIME"]).unwrap().items()[0].text().unwrap();
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs() as i64;
+    assert!((time.parse::<i64>().unwrap() - now - hours * 3_600).abs() < 600, "the clock was not shifted");
+}
+
+/// Deletes a key and waits until garbage collection has removed it: so it has had its chance with all other keys too.
+fn wait_for_collection(node: &Node) {
+    let before = node.metric("kvorum_collected_cells_total");
+    assert_eq!(node.client().ask(&["SET", "short", "lived"]).unwrap(), Reply::ok());
+    assert_eq!(node.client().ask(&["DEL", "short"]).unwrap(), Reply::Integer(1));
+    until_true(PATIENCE, "a deleted key is removed", || node.metric("kvorum_collected_cells_total") > before);
+}
+
+#[test]
+fn a_clock_that_is_hours_ahead_erases_nothing_and_takes_no_writes_with_an_expiry() {
+    let mut cluster = Cluster::start(2, &["--partitions", "64"]);
+    make_shiftable(cluster.add(&[]));
+    cluster.spawn(2);
+    cluster.wait_whole();
+    for database in 0..2 {
+        until_all(&cluster[0], database, KEYS, &["SET", "v", "EX", "3600"], &Reply::ok());
+    }
+    shift(&cluster[2], 2);
+    for (database, command) in
+        [(0, &["SET", "w", "EX", "60"][..]), (0, &["EXPIRE", "60"]), (1, &["SETNX", "w"])]
+    {
+        let reply = &for_keys(&cluster[2], database, 1, command)[0];
+        assert!(reply.error().contains("not done: it depends on the time"), "{command:?}: {reply:?}");
+    }
+    // Its stamps follow the others' clocks, so what it deletes is collected.
+    until_true(PATIENCE, "it takes plain writes", || {
+        cluster[2].client().ask(&["SET", "plain", "v"]).unwrap() == Reply::ok()
+    });
+    wait_for_collection(&cluster[2]);
+    for database in 0..2 {
+        until_all(&cluster[2], database, KEYS, &["GET"], &Reply::bulk("v"));
+    }
+    shift(&cluster[2], 0);
+    until_all(&cluster[2], 1, KEYS, &["EXPIRE", "60"], &Reply::Integer(1));
+}
+
+#[test]
+fn a_node_alone_removes_nothing_by_a_clock_that_jumps_not_even_over_a_restart() {
+    let mut cluster = Cluster::empty();
+    make_shiftable(cluster.add(&["--partitions", "64"]));
+    let node = &mut cluster[0];
+    node.spawn(&["--bootstrap"]);
+    node.wait_ready();
+    for database in 0..2 {
+        until_all(node, database, KEYS, &["SET", "v", "EX", "3600"], &Reply::ok());
+    }
+    shift(node, 2);
+    until_true(PATIENCE, "it takes writes", || {
+        node.client().ask(&["SET", "plain", "v"]).unwrap() == Reply::ok()
+    });
+    wait_for_collection(node);
+    node.kill();
+    node.spawn(&["--bootstrap"]);
+    node.wait_ready();
+    wait_for_collection(node);
+    shift(node, 0);
+    for database in 0..2 {
+        until_all(node, database, KEYS, &["GET"], &Reply::bulk("v"));
+    }
+    // The stamps of that time are still ahead, and do not hold up removal.
+    wait_for_collection(node);
+}
