@@ -351,7 +351,9 @@ impl Control {
             Input::Link { member, up } => self.on_link(now, member, up),
             Input::SawEpoch { from, epoch } => self.fetcher.want(epoch, from),
             Input::Depart(departure) => {
-                self.departures.note(now, departure, |known, new| known.member == new.member);
+                // The node itself keeps asking that a member is marked away. That must not replace an operator's request.
+                let kind = |departure: &Departure| (departure.member, departure.how == Leave::Away);
+                self.departures.note(now, departure, |known, new| kind(known) == kind(new));
                 self.schedule.look_again(now);
             }
             Input::Assign(assignment) => {

@@ -199,6 +199,7 @@ fn recover_keeps_the_data_of_all_survivors() {
     cluster[0].wait_ready();
     assert!(for_keys(&cluster[0], 0, 1, &["GET"])[0].error().contains("being merged"));
     cluster.spawn(1);
+    cluster[1].wait_ready();
     expect(&cluster[1], &Reply::bulk("v"));
     (2..4).for_each(|index| cluster.spawn(index));
     cluster.wait_whole();
