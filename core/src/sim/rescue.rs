@@ -7,7 +7,7 @@
 //! - No acknowledged write is lost that a disk still had after the last one failed (C2).
 
 use super::checkers::{CLOCK_SLACK_MS, FinalKey};
-use super::history::{Asked, Outcome};
+use super::history::{Asked, Ends, Outcome, Record};
 use super::script::{Action, Line, NodeIndex, Script};
 use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
@@ -27,6 +27,8 @@ pub(super) struct Rescue {
     has_operator: bool,
     /// An operator has accepted the loss of data.
     pub is_loss_accepted: bool,
+    /// The cluster was recovered from one node.
+    was_alone: bool,
     /// By key: the newest acknowledged write that was on any disk when the last one had failed.
     salvage: BTreeMap<u16, Stamp>,
 }
@@ -34,7 +36,7 @@ pub(super) struct Rescue {
 impl Rescue {
     pub fn new(script: &Script) -> Rescue {
         let has_operator = script.lines.iter().any(|line| line.action == Action::Operator);
-        Rescue { has_operator, is_loss_accepted: false, salvage: BTreeMap::new() }
+        Rescue { has_operator, is_loss_accepted: false, was_alone: false, salvage: BTreeMap::new() }
     }
 }
 
@@ -89,6 +91,7 @@ impl World {
         let (members, others): (Vec<NodeIndex>, Vec<NodeIndex>) =
             nodes().partition(|node| keep.contains(&self.hosts[usize::from(node.0)].name));
         members.iter().chain(&others).for_each(|node| self.crash(*node, false));
+        self.rescue.was_alone = keep.len() == 1;
         self.hosts[usize::from(founder.0)].recovers = Some(keep);
         members.iter().chain(&others).for_each(|node| self.start(*node));
     }
@@ -139,7 +142,13 @@ impl World {
     pub(super) fn judge_salvage(&mut self, finals: &[FinalKey]) {
         for FinalKey { key, cell, .. } in finals {
             let Some(stamp) = self.rescue.salvage.get(key) else { continue };
-            if cell.as_ref().is_none_or(|cell| cell.stamp_max() < *stamp) {
+            // A founder that is alone removes at once what was deleted or has expired.
+            let may_end = |(_, record): (_, &Record)| {
+                record.key == *key
+                    && !matches!(record.asked, Asked::Read | Asked::Put { ends: Ends::Never, .. })
+            };
+            let is_collected = self.rescue.was_alone && self.history.iter().any(may_end);
+            if cell.as_ref().map_or(!is_collected, |cell| cell.stamp_max() < *stamp) {
                 let text = format!(
                     "an acknowledged write of k{key} is lost, although a disk still had it: {stamp:?}"
                 );

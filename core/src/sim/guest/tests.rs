@@ -285,29 +285,30 @@ fn a_guest_may_be_content_with_less_and_nobody_calls_it_broken() {
 }
 
 #[test]
-fn a_node_whose_clock_was_ahead_writes_again_as_soon_as_it_is_right() {
+fn a_node_whose_clock_is_ahead_takes_no_writes_with_an_expiry_until_it_is_right() {
     let mut world = calm(3, 5);
     let node = NodeIndex(1);
-    let not_done = |world: &mut World| {
+    let not_done = |world: &mut World, ttl_ms| {
         let put = |key: u8| GuestAsk::Put {
             key: Bytes::from(alloc::vec![b'a' + key]),
             value: Bytes::from_static(b"v"),
             seen: None,
             w: None,
-            ttl_ms: None,
+            ttl_ms,
         };
         let asked: Vec<GuestNumber> = (0..12).map(|key| ask(world, node, put(key))).collect();
         asked.iter().filter(|number| world.guest(**number).unwrap().refusal().is_some()).count()
     };
     world.submit(Action::Clock(node, 3_600_000)).unwrap();
     wait(&mut world, 4_000);
-    assert!(not_done(&mut world) > 0, "owners with other clocks refuse what it stamps");
+    assert_eq!(not_done(&mut world, Some(60_000)), 12);
+    assert_eq!(not_done(&mut world, None), 0, "it stamps by the others' clocks");
     world.submit(Action::Clock(node, 0)).unwrap();
     world.submit(Action::Kill(node)).unwrap();
     wait(&mut world, 100);
     world.submit(Action::Start(node)).unwrap();
     wait(&mut world, 4_000);
-    assert_eq!(not_done(&mut world), 0, "the clock that it has kept is still ahead, and nobody minds");
+    assert_eq!(not_done(&mut world, Some(60_000)), 0);
 }
 
 #[test]
