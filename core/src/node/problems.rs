@@ -378,6 +378,15 @@ impl List {
                 format!("{stays} until {missing} is back or removed"),
                 "start it, or run `kvorum node remove NAME` if it is gone for good",
             );
+        } else if view.topology.members.len() == 1 && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
+            self.warning(
+                Code::RemovalHeldUp,
+                format!(
+                    "expired data stays on the disk: the clock of {} has jumped ahead, or the node was off",
+                    facts.name
+                ),
+                "check that clock; if it is right, wait: removal catches up at twice the speed of time",
+            );
         } else if behind.is_none() && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
                 Code::RemovalHeldUp,

@@ -89,6 +89,7 @@ fn samples() -> Vec<DataMessage> {
         }),
         DataMessage::WriteAnswer { op, answer: WriteAnswer::Refused(RefusedWhy::Past) },
         DataMessage::Round { op, epoch, step: RoundStep::Know, through: Hlc(5) },
+        DataMessage::RepairRound { op, epoch, step: RoundStep::Agree, without: MemberId(3) },
         DataMessage::RoundDone { op, step: RoundStep::Free, life: 8 },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Roots },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Cells(KeyspaceId(1), 2, 31) },
