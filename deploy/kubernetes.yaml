@@ -18,7 +18,7 @@ metadata:
   name: kvorum-nodes
 spec:
   clusterIP: None
-  # A node that joins or is refilled becomes ready only after the others have reached it.
+  # A node becomes ready only after the others have reached it.
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: kvorum }
   ports:
@@ -54,8 +54,6 @@ spec:
   replicas: 3
   # The first pod may need the others to become ready. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  # A new pod has a new address, and the cluster's DNS may give out the old one for 30 seconds.
-  minReadySeconds: 45
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }
   template:

@@ -114,7 +114,7 @@ impl Admin {
         let asked: Vec<_> = others
             .map(|member| {
                 let (admin, id, path) = (self.clone(), member.id, path.to_owned());
-                let address = member.admin.clone();
+                let address = self.shared.addresses.admin_address(member);
                 tokio::spawn(async move {
                     let answer = tokio::time::timeout(MEMBER_ANSWER_MAX, admin.ask_member(&address, &path));
                     Some((id, answer.await.ok()??))
@@ -130,7 +130,7 @@ impl Admin {
     /// Where the admin port of a member is.
     pub fn address_of(&self, name: &str) -> Option<String> {
         let view = self.shared.view()?;
-        view.topology.members.iter().find(|member| member.name == name).map(|member| member.admin.clone())
+        view.topology.member_named(name).map(|member| self.shared.addresses.admin_address(member))
     }
     /// Asks the member of that name.
     pub async fn ask_named(&self, name: &str, path: &str) -> Option<Vec<u8>> {

@@ -198,6 +198,7 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         }
         Folder::Current => {}
     }
+    let answers = shared.reach.answers(&view, Instant::now());
     match view.topology.member(view.me) {
         Some(member) if member.refilling => Some(
             "refilling: its data was lost and comes back from the other members; until it is whole its word counts in no quorum",
@@ -205,6 +206,11 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         Some(member) if member.leaving => {
             Some("leaving the cluster: it hands over what it holds, and ends when that is done")
         }
+        _ if answers.is_starting => Some("starting: it connects to the other members"),
+        _ if answers.is_unreachable() => Some(
+            "unreachable: other members hear this node but cannot connect to its peer port, so it gets no answers; check \
+             --advertise, --peer and the firewall",
+        ),
         _ => None,
     }
 }

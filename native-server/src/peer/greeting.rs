@@ -1,12 +1,16 @@
 //! The hello at the beginning of a connection between nodes: what this node says of itself, and how it judges what the
 //! other one says. Nodes without a common protocol version and nodes of different clusters get no connection.
 
+use super::note::{self, Location, Note};
+use super::{AddressBook, Reach};
 use crate::certificates::Certificates;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Hello, Protocols};
 use kvorum_core::ring::{ClusterView, Member};
+use std::net::SocketAddr;
+use std::sync::Arc;
 
-/// Who this node says it is.
+/// Who this node says it is, and what the connections of all its threads share.
 #[derive(Debug, Clone)]
 pub struct Greeting {
     /// Its name.
@@ -17,6 +21,16 @@ pub struct Greeting {
     pub protocols: Protocols,
     /// By which it shows that it is a node.
     pub certificates: Certificates,
+    /// A random number of this process.
+    pub process: u64,
+    /// The peer address that it announces.
+    pub advertised: String,
+    /// What its peer port is bound to.
+    pub listening: SocketAddr,
+    /// Where the other members were last heard from.
+    pub addresses: Arc<AddressBook>,
+    /// Which of them hear this node, and which answer.
+    pub reach: Reach,
 }
 
 /// Who is at the other end of a connection.
@@ -38,6 +52,19 @@ impl Greeting {
             name: self.name.clone(),
             store: self.store,
         }
+    }
+    /// Whether notes can be exchanged with the node that has said this hello.
+    pub fn has_notes(&self, hello: &Hello) -> bool {
+        self.protocols.common(hello.protocols) >= Some(note::PROTOCOL)
+    }
+    /// The note that follows the hello. Only members learn where the others are.
+    pub fn location(&self, to: Sender) -> Note {
+        Note::Location(Location {
+            process: self.process,
+            advertised: self.advertised.clone(),
+            listening: self.listening,
+            others: if to == Sender::Stranger { Vec::new() } else { self.addresses.report() },
+        })
     }
     /// Judges a hello; `Err` says why the connection cannot be.
     pub fn judge(&self, hello: &Hello, view: Option<&ClusterView>) -> Result<Sender, String> {
@@ -79,15 +106,31 @@ pub fn sender(hello: &Hello, view: &ClusterView) -> Sender {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use kvorum_core::base::{Epoch, KeyspaceId};
     use kvorum_core::ring::{Durability, Keyspace, Mode, PartitionState, Topology, View};
     use kvorum_core::version::Resolve;
-    use std::sync::Arc;
 
-    fn view() -> View {
-        let member = |id: u16, name: &str| Member::new(MemberId(id), name.into(), u64::from(id) + 100);
+    /// The first member of [`view`].
+    pub fn greeting() -> Greeting {
+        Greeting {
+            name: "a".into(),
+            store: 100,
+            protocols: Protocols::ALL,
+            certificates: Certificates::default(),
+            process: 1,
+            advertised: "a:7381".into(),
+            listening: SocketAddr::from(([127, 0, 0, 1], 7381)),
+            addresses: Arc::default(),
+            reach: Reach::default(),
+        }
+    }
+
+    /// The view of the first of these members. Their stores count from 100.
+    pub fn view(names: &[&str]) -> ClusterView {
+        let member =
+            |(id, name): (u16, &&str)| Member::new(MemberId(id), (*name).into(), u64::from(id) + 100);
         let keyspace = Keyspace {
             id: KeyspaceId(0),
             n: 3,
@@ -101,27 +144,25 @@ mod tests {
             users: Vec::new(),
             lineage: 7,
             epoch: Epoch(1),
-            next_member: 2,
-            members: vec![member(0, "a"), member(1, "b")],
+            next_member: names.len() as u16,
+            members: (0..).zip(names).map(member).collect(),
             former: Vec::new(),
             partitions: vec![PartitionState::default(); 64],
             keyspaces: Keyspace::with_strong(vec![keyspace]),
         };
-        View {
+        ClusterView::plain(View {
             topology: Arc::new(topology),
             me: MemberId(0),
             liveness: Vec::new(),
             unreachable: Vec::new(),
             clocks_ahead: Vec::new(),
             returns: 0,
-        }
+        })
     }
 
     #[test]
     fn members_are_known_strangers_may_ask_and_foreigners_are_refused() {
-        let certificates = Certificates::default();
-        let me = Greeting { name: "a".into(), store: 100, protocols: Protocols::ALL, certificates };
-        let view = ClusterView::plain(view());
+        let (me, view) = (greeting(), view(&["a", "b"]));
         let hello = |lineage, member: Option<u16>, name: &str, store| Hello {
             protocols: Protocols::ALL,
             lineage,

@@ -1,8 +1,10 @@
 //! Connections that other nodes make to this one. They carry messages in one direction only: this node answers the
-//! hello and then reads.
+//! hello and then reads. Only notes travel back.
 
 use super::Sender;
 use super::greeting::{Greeting, sender};
+use super::note::Note;
+use super::reach::{Counted, Direction};
 use crate::stream::{ReadOutcome, Stream};
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
@@ -13,6 +15,8 @@ use std::time::{Duration, Instant};
 
 /// Bytes read from one peer in one turn; the rest waits for the next.
 const TURN_BYTES: usize = 1 << 20;
+/// How often a member is told that it cannot be answered.
+const COMPLAIN_EVERY: Duration = Duration::from_secs(1);
 
 /// A peer that connected to this node: it speaks, this node only answers its hello.
 pub struct Inbound {
@@ -25,6 +29,9 @@ pub struct Inbound {
     sender: Sender,
     judged_at: u64,
     since: Instant,
+    /// Set by the first message of a member: until then it may have meant to reach somebody else.
+    counted: Option<Counted>,
+    complained_at: Option<Instant>,
 }
 
 /// One message of a peer.
@@ -43,7 +50,17 @@ impl Inbound {
     /// A peer that has just connected.
     pub fn new(stream: Stream, address: SocketAddr) -> Inbound {
         let (input, since) = (Vec::new(), Instant::now());
-        Inbound { stream, address, input, hello: None, sender: Sender::Stranger, judged_at: 0, since }
+        Inbound {
+            stream,
+            address,
+            input,
+            hello: None,
+            sender: Sender::Stranger,
+            judged_at: 0,
+            since,
+            counted: None,
+            complained_at: None,
+        }
     }
     /// Whether it has not said hello for so long. A node does so at once.
     pub fn is_silent_for(&self, time: Duration) -> bool {
@@ -52,6 +69,33 @@ impl Inbound {
     /// Its name, once it has said it.
     pub fn name(&self) -> &str {
         self.hello.as_ref().map_or("?", |hello| &hello.name)
+    }
+    /// The member that speaks here, if it is one.
+    pub fn member(&self) -> Option<MemberId> {
+        match self.sender {
+            Sender::Member(member) => Some(member),
+            Sender::Stranger => None,
+        }
+    }
+    /// Tells the member that this node's own connection to it fails.
+    #[cold]
+    pub fn complain(&mut self, me: &Greeting, why: &str) -> Result<(), String> {
+        let is_due = self.complained_at.is_none_or(|at| at.elapsed() >= COMPLAIN_EVERY);
+        if !is_due || !self.hello.as_ref().is_some_and(|hello| me.has_notes(hello)) {
+            return Ok(());
+        }
+        self.complained_at = Some(Instant::now());
+        self.send(&Note::CannotAnswer(why.into()))
+    }
+    /// Notes are small and rare, so the socket's buffer is full only if the peer does not read them.
+    fn send(&mut self, note: &Note) -> Result<(), String> {
+        let mut bytes = Vec::new();
+        note.encode(&mut bytes);
+        if self.stream.write(&bytes).is_ok_and(|count| count == bytes.len()) {
+            Ok(())
+        } else {
+            Err(String::new())
+        }
     }
     /// Reads what is there and hands on whole messages. `Err` says why the connection is to be closed; an empty reason
     /// is a peer that went.
@@ -102,8 +146,9 @@ impl Inbound {
             let Some(hello) = &self.hello else {
                 let hello =
                     Hello::decode(frame.payload).map_err(|_| "it does not speak Kvorum".to_owned())?;
-                self.greet(me, view);
-                self.sender = me.judge(&hello, view)?;
+                let judged = me.judge(&hello, view);
+                self.greet(me, view, judged.as_ref().ok().copied().filter(|_| me.has_notes(&hello)));
+                self.sender = judged?;
                 self.judged_at = view_version;
                 self.hello = Some(hello);
                 continue;
@@ -112,20 +157,35 @@ impl Inbound {
                 self.judged_at = view_version;
                 self.sender = view.map_or(Sender::Stranger, |view| sender(hello, view));
             }
+            if Note::is_in(frame.payload) {
+                self.on_note(Note::decode(frame.payload).map_err(|error| error.to_string())?, me, view);
+                continue;
+            }
+            let from = self.member();
+            if from.is_some() && self.counted.is_none() {
+                self.counted = Some(me.reach.count(hello.store, Direction::Incoming));
+            }
             let message =
                 PeerMessage::decode_within(Some(bytes), frame.payload).map_err(|error| error.to_string())?;
-            let from = match self.sender {
-                Sender::Member(member) => Some(member),
-                Sender::Stranger => None,
-            };
             take(Received { from, id: frame.message_id, bytes: used, message });
         }
         Ok(at)
     }
+    #[cold]
+    fn on_note(&mut self, note: Note, me: &Greeting, view: Option<&ClusterView>) {
+        let member = view.and_then(|view| Some((view.topology.member(self.member()?)?, &view.topology)));
+        if let (Note::Location(location), Some((member, topology))) = (note, member) {
+            me.addresses.on_connected(member, &location, self.address.ip());
+            me.addresses.on_reported(&location.others, topology);
+        }
+    }
     /// The answer fits any socket buffer, so one write does; a peer that is gone will not miss it.
-    fn greet(&mut self, me: &Greeting, view: Option<&ClusterView>) {
+    fn greet(&mut self, me: &Greeting, view: Option<&ClusterView>, location_for: Option<Sender>) {
         let mut bytes = Vec::new();
         Frame::encode(&mut bytes, 0, |bytes| me.hello(view).encode(bytes));
+        if let Some(to) = location_for {
+            me.location(to).encode(&mut bytes);
+        }
         let _ = self.stream.write(&bytes);
     }
 }

@@ -2,8 +2,10 @@
 //! when the connection breaks. Its queue is bounded. Messages beyond the bound, and those that are queued when a
 //! connection breaks, are dropped, as if the network had lost them.
 
-use super::greeting::Greeting;
-use crate::certificates::Certificates;
+use super::greeting::{Greeting, Sender};
+use super::note::{Location, Note};
+use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
+use super::route::Route;
 use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Stream};
 use kvorum_core::base::{MemberId, Micros};
@@ -11,6 +13,7 @@ use kvorum_core::message::{Frame, Hello, PeerMessage, Protocols, split_frame};
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// Bytes of messages that wait for a peer; more are dropped, as if the network had lost them.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
@@ -25,11 +28,19 @@ const RETRY_MAX: Micros = Micros::from_millis(500);
 const STUCK_MAX: Micros = Micros::from_secs(5);
 /// A connection that is not made in this time is given up.
 const CONNECT_MAX: Micros = Micros::from_secs(1);
+/// The same for an attempt by name, look-up included, when the member has just been heard from some address.
+const CONNECT_MAX_HURRIED: Micros = Micros::from_millis(250);
+/// A name that leads to another node than the expected member is looked up again after so long.
+const OTHER_NODE_MAX: Micros = Micros::from_secs(2);
+/// Longest hello or note.
+const INPUT_BYTES_MAX: usize = 64 << 10;
 /// An output buffer above this is given back once it is empty.
 const KEPT_BYTES: usize = 256 << 10;
 
 /// Of another server, or of another port of a node.
 const NO_HELLO: &str = "what answers there does not speak Kvorum";
+/// Of a node at the address of another member.
+const OTHER_NODE: &str = "another node answers there";
 
 /// A system's error without its number.
 fn plain(error: &std::io::Error) -> String {
@@ -43,11 +54,11 @@ enum State {
     /// Not connected; to be tried again then.
     Idle { retry_at: Micros },
     /// Its host name is being looked up.
-    Resolving,
+    Resolving { since: Micros },
     /// Connecting, or connected and waiting for its hello.
     Greeting { stream: Stream, since: Micros, is_connected: bool },
     /// Working.
-    Up { stream: Stream },
+    Up { stream: Stream, since: Micros },
 }
 
 /// An outgoing connection to one peer address.
@@ -61,8 +72,18 @@ pub struct Link {
     /// Listed for writing at the end of the turn.
     pub is_dirty: bool,
     state: State,
-    /// Attempts that failed since a connection worked: the addresses of a name take turns by it.
-    failure_count: usize,
+    me: Arc<Greeting>,
+    /// The store of the expected member.
+    store: Option<u64>,
+    route: Route,
+    /// The version of the address book that `route` follows.
+    book_version: u64,
+    /// The process that answered, if it has said so.
+    process: Option<u64>,
+    /// Set while the expected member answers.
+    counted: Option<Counted>,
+    /// Since when the expected member, which was last heard of before, has not been reached.
+    failing_since: Option<Micros>,
     pause: Micros,
     out: Vec<u8>,
     out_at: usize,
@@ -93,14 +114,20 @@ pub enum Change {
 
 impl Link {
     /// A link to be connected at once.
-    pub fn new(address: String, now: Micros) -> Link {
+    pub fn new(address: String, now: Micros, me: Arc<Greeting>) -> Link {
         Link {
             address,
             expected: None,
             used_at: now,
             is_dirty: false,
             state: State::Idle { retry_at: now },
-            failure_count: 0,
+            me,
+            store: None,
+            route: Route::default(),
+            book_version: 0,
+            process: None,
+            counted: None,
+            failing_since: None,
             pause: RETRY_MIN,
             out: Vec::new(),
             out_at: 0,
@@ -125,20 +152,65 @@ impl Link {
     pub fn is_to_member(&self) -> bool {
         self.is_expected && self.is_up()
     }
+    /// Why the expected member is not reached, once it has had time to connect.
+    #[inline]
+    pub fn lasting_problem(&self, now: Micros) -> Option<&str> {
+        let is_lasting = u128::from(now.since(self.failing_since?).0) >= CONNECT_BACK_MAX.as_micros();
+        is_lasting.then(|| self.problem().unwrap_or(OTHER_NODE))
+    }
     /// The expected member is this one now, as the topology names it: judges again who answers there. A node that does
     /// not know yet that it is a member is one all the same; one that lost its store is not.
     pub fn expect(&mut self, member: Option<&Member>) -> Change {
         let was = self.is_to_member();
         self.expected = member.map(|member| member.id);
+        let store = member.map(|member| member.store);
+        if self.store != store {
+            (self.store, self.book_version, self.failing_since) = (store, 0, None);
+            self.route.set_detours(Vec::new());
+        }
         self.is_expected = match (&self.hello, member) {
             (Some(hello), Some(member)) => hello.store == member.store && hello.name == member.name,
             _ => false,
         };
-        match (was, self.is_to_member()) {
-            (false, true) => Change::Up,
-            (true, false) => Change::Down,
+        match (was, store.filter(|_| self.is_to_member())) {
+            (false, Some(store)) => {
+                self.counted = Some(self.me.reach.count(store, Direction::Outgoing));
+                self.failing_since = None;
+                self.route.on_reached();
+                self.me.addresses.on_reached(store, self.route.detour());
+                Change::Up
+            }
+            (true, None) => {
+                self.counted = None;
+                Change::Down
+            }
             _ => Change::None,
         }
+    }
+    /// Acts on what the address book has learned of the expected member since the last call.
+    pub fn follow_addresses(&mut self, now: Micros) -> Change {
+        let known = self.store.map(|store| self.me.addresses.of(store));
+        let Some(known) = known.filter(|known| known.version > self.book_version) else {
+            return Change::None;
+        };
+        self.book_version = known.version;
+        self.route.set_detours(known.detours());
+        self.failing_since = None;
+        let is_other_process = self.process.zip(known.process).is_some_and(|(linked, heard)| linked != heard);
+        let is_outdated = self.route.detour().is_some_and(|detour| !known.detours().contains(&detour));
+        let change = match self.state {
+            // A machine that vanished has closed nothing, so its connection still looks open.
+            State::Up { .. } if is_other_process => self.fail(now, "it was started again"),
+            State::Up { .. } if self.is_expected => {
+                self.route.on_reached();
+                return Change::None;
+            }
+            State::Greeting { .. } if is_outdated => return self.fail(now, "it has another address now"),
+            State::Idle { .. } => Change::None,
+            _ => return Change::None,
+        };
+        (self.state, self.pause) = (State::Idle { retry_at: now }, RETRY_MIN);
+        change
     }
     /// Queues a message; false when there is no room, or who answers there would not understand it.
     pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage) -> bool {
@@ -163,8 +235,14 @@ impl Link {
     pub fn wake_at(&self) -> Option<Micros> {
         match &self.state {
             State::Idle { retry_at } => Some(*retry_at),
-            State::Resolving => None,
+            State::Resolving { since } | State::Greeting { since, .. } if self.route.is_hurried() => {
+                Some(*since + CONNECT_MAX_HURRIED)
+            }
+            State::Resolving { .. } => None,
             State::Greeting { since, .. } => Some(*since + CONNECT_MAX),
+            State::Up { since, .. } if self.may_find_member_elsewhere() => {
+                Some(if self.route.is_hurried() { *since } else { *since + OTHER_NODE_MAX })
+            }
             State::Up { .. } if self.out_at < self.out.len() => Some(self.progress_at + STUCK_MAX),
             State::Up { .. } => None,
         }
@@ -173,27 +251,35 @@ impl Link {
     pub fn is_due(&self, now: Micros) -> bool {
         matches!(&self.state, State::Idle { retry_at } if *retry_at <= now)
     }
-    /// Its host name is being looked up elsewhere.
-    pub fn set_resolving(&mut self) {
-        self.state = State::Resolving;
+    /// Whether another node answers here, and a new attempt may lead somewhere else.
+    fn may_find_member_elsewhere(&self) -> bool {
+        let is_other = self.expected.is_some() && !self.is_expected;
+        is_other
+            && (self.route.has_detours()
+                || self.route.detour().is_some()
+                || self.address.parse::<SocketAddr>().is_err())
     }
-    /// Begins to connect to one of the addresses that its name has. The others have their turn if nobody answers there.
-    pub fn connect(
-        &mut self,
-        now: Micros,
-        mut addresses: Vec<SocketAddr>,
-        certificates: &Certificates,
-    ) -> Option<&mut Stream> {
-        // Name servers change the order, so that it says nothing about whose turn it is.
-        addresses.sort();
-        let turn = self.failure_count % addresses.len().max(1);
-        let Some(address) = addresses.get(turn).copied() else {
+    /// Where the next attempt goes; `None` if the name has to be looked up for that.
+    pub fn target(&self) -> Option<SocketAddr> {
+        self.route.detour().or_else(|| self.address.parse().ok())
+    }
+    /// Its host name is being looked up elsewhere.
+    pub fn set_resolving(&mut self, now: Micros) {
+        self.state = State::Resolving { since: now };
+    }
+    /// Whether it still waits for that.
+    pub fn is_resolving(&self) -> bool {
+        matches!(self.state, State::Resolving { .. })
+    }
+    /// Begins to connect to one of these addresses. The others have their turn if nobody answers there.
+    pub fn connect(&mut self, now: Micros, addresses: Vec<SocketAddr>) -> Option<&mut Stream> {
+        let Some(address) = self.route.pick(addresses) else {
             // Looked up again and again, so it is named once.
             self.complain("its name cannot be looked up");
             self.fail(now, "its name cannot be looked up");
             return None;
         };
-        let stream = match certificates.to_node().and_then(|tls| Stream::connect(address, tls)) {
+        let stream = match self.me.certificates.to_node().and_then(|tls| Stream::connect(address, tls)) {
             Ok(stream) => stream,
             Err(error) => {
                 self.fail(now, &plain(&error));
@@ -211,15 +297,16 @@ impl Link {
     }
     /// Time passed: gives up what takes too long.
     pub fn wake(&mut self, now: Micros) -> Change {
+        if self.wake_at().is_none_or(|at| now < at) {
+            return Change::None;
+        }
         match &self.state {
-            State::Greeting { since, is_connected: false, .. } if *since + CONNECT_MAX <= now => {
-                self.fail(now, "no connection within a second")
-            }
-            State::Greeting { since, .. } if *since + CONNECT_MAX <= now => self.fail(now, NO_HELLO),
-            State::Up { .. } if self.out_at < self.out.len() && self.progress_at + STUCK_MAX <= now => {
-                self.fail(now, "it takes no bytes")
-            }
-            _ => Change::None,
+            State::Idle { .. } => Change::None,
+            State::Resolving { .. } => self.fail(now, "its name was not looked up in time"),
+            State::Greeting { is_connected: false, .. } => self.fail(now, "no connection within a second"),
+            State::Greeting { .. } => self.fail(now, NO_HELLO),
+            State::Up { .. } if self.may_find_member_elsewhere() => self.fail(now, OTHER_NODE),
+            State::Up { .. } => self.fail(now, "it takes no bytes"),
         }
     }
     fn complain(&mut self, why: &str) {
@@ -229,11 +316,23 @@ impl Link {
         }
     }
     fn fail(&mut self, now: Micros, why: &str) -> Change {
-        self.failure_count = self.failure_count.wrapping_add(1);
-        self.problem.clear();
-        self.problem.push_str(why);
-        self.state = State::Idle { retry_at: now + self.pause };
-        self.pause = Micros((self.pause.0 * 2).min(RETRY_MAX.0));
+        // What went wrong on a detour is no news about the address that the operator knows.
+        if self.route.detour().is_none() || self.is_to_member() {
+            self.problem.clear();
+            self.problem.push_str(why);
+        }
+        let mut retry_at = now + self.pause;
+        if self.is_to_member() {
+            self.route.restart();
+        } else if self.route.on_failed() {
+            self.pause = Micros((self.pause.0 * 2).min(RETRY_MAX.0));
+            self.store.inspect(|store| self.me.reach.on_failed(*store));
+        } else {
+            retry_at = now;
+        }
+        self.state = State::Idle { retry_at };
+        self.failing_since.get_or_insert(now);
+        (self.counted, self.process) = (None, None);
         self.input.clear();
         self.hello = None;
         self.protocol = Protocols::ALL.oldest;
@@ -244,13 +343,7 @@ impl Link {
         Change::Down
     }
     /// The socket said something.
-    pub fn ready(
-        &mut self,
-        now: Micros,
-        me: &Greeting,
-        view: Option<&ClusterView>,
-        scratch: &mut [u8],
-    ) -> Change {
+    pub fn ready(&mut self, now: Micros, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
         if let State::Greeting { stream, is_connected: is_connected @ false, .. } = &mut self.state {
             match stream.is_connected() {
                 Ok(true) => {}
@@ -266,79 +359,120 @@ impl Link {
             }
             *is_connected = true;
             let mut bytes = Vec::new();
-            Frame::encode(&mut bytes, 0, |bytes| me.hello(view).encode(bytes));
+            Frame::encode(&mut bytes, 0, |bytes| self.me.hello(view).encode(bytes));
             // A new socket takes this much at once.
             if !stream.write(&bytes).is_ok_and(|count| count == bytes.len()) {
                 return self.fail(now, "it takes no bytes");
             }
         }
-        let change = self.read(now, me, view, scratch);
+        let change = self.read(now, view, scratch);
         if change == Change::Down { change } else { self.flush(now).max_with(change) }
     }
-    /// After its hello a peer has nothing to say here but that it goes.
-    fn read(&mut self, now: Micros, me: &Greeting, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
-        loop {
-            let stream = match &mut self.state {
-                State::Greeting { stream, .. } | State::Up { stream } => stream,
-                _ => return Change::None,
-            };
-            match stream.read(scratch) {
-                Ok(ReadOutcome::Nothing) => return Change::None,
-                Ok(ReadOutcome::End) if self.is_up() => return self.fail(now, "it closed the connection"),
-                Ok(ReadOutcome::End) => return self.fail(now, NO_HELLO),
-                Ok(ReadOutcome::Bytes(count)) if !self.is_up() => {
+    /// After its hello a peer sends only notes here.
+    fn read(&mut self, now: Micros, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
+        let mut change = Change::None;
+        while let Some(stream) = self.stream() {
+            let taken = match stream.read(scratch) {
+                Ok(ReadOutcome::Nothing) => break,
+                Ok(ReadOutcome::End) if self.is_up() => Err("it closed the connection".into()),
+                Ok(ReadOutcome::End) => Err(NO_HELLO.into()),
+                Ok(ReadOutcome::Bytes(count)) => {
                     self.input.extend_from_slice(&scratch[..count]);
-                    let hello = match split_frame(&self.input) {
-                        Ok(None) if self.input.len() < 64 << 10 => continue,
-                        Ok(Some((frame, _))) => Hello::decode(frame.payload).ok(),
-                        _ => None,
-                    };
-                    return self.greeted(now, hello, me, view);
+                    self.frames(now, view).inspect_err(|why| {
+                        self.pause = RETRY_MAX;
+                        if self.route.detour().is_none() {
+                            self.complain(why);
+                        }
+                    })
                 }
-                Ok(ReadOutcome::Bytes(_)) => {}
-                Err(error) => return self.fail(now, &plain(&error)),
+                Err(error) => Err(plain(&error)),
+            };
+            match taken {
+                Ok(taken) => change = taken.max_with(change),
+                Err(why) => return self.fail(now, &why),
             }
         }
+        change
     }
-    fn greeted(
+    /// Takes the whole frames in `input`. `Err` says why the connection cannot go on.
+    fn frames(&mut self, now: Micros, view: Option<&ClusterView>) -> Result<Change, String> {
+        let (input, mut at, mut change) = (std::mem::take(&mut self.input), 0, Change::None);
+        while let Some((frame, used)) = split_frame(&input[at..]).map_err(|_| NO_HELLO)? {
+            at += used;
+            if self.hello.is_none() {
+                let hello = Hello::decode(frame.payload).map_err(|_| NO_HELLO)?;
+                self.me.judge(&hello, view)?;
+                self.hello = Some(hello);
+                // On a detour the location has to show first that this is no copy of the member.
+                if self.route.detour().is_none() {
+                    change = self.greeted(now, view);
+                }
+                continue;
+            }
+            match Note::decode(frame.payload).map_err(|_| NO_HELLO)? {
+                Note::Location(location) => change = self.on_location(now, &location, view)?.max_with(change),
+                Note::CannotAnswer(why) => {
+                    if let Some(store) = self.store.filter(|_| self.is_to_member()) {
+                        self.me.reach.on_complaint(store, why);
+                    }
+                }
+            }
+        }
+        self.input = input[at..].to_vec();
+        if self.input.len() < INPUT_BYTES_MAX { Ok(change) } else { Err(NO_HELLO.into()) }
+    }
+    fn on_location(
         &mut self,
         now: Micros,
-        hello: Option<Hello>,
-        me: &Greeting,
+        location: &Location,
         view: Option<&ClusterView>,
-    ) -> Change {
-        let judged = match &hello {
-            None => Err(NO_HELLO.to_owned()),
-            Some(hello) => me.judge(hello, view),
-        };
-        self.input = Vec::new();
-        if let Err(why) = judged {
-            self.complain(&why);
-            self.pause = RETRY_MAX;
-            return self.fail(now, &why);
+    ) -> Result<Change, String> {
+        let mut change = Change::None;
+        if let Some(detour) = self.route.detour().filter(|_| !self.is_up()) {
+            let store = self.hello.as_ref().map(|hello| hello.store);
+            if store != self.store || location.advertised != self.address {
+                return Err(OTHER_NODE.into());
+            }
+            tracing::info!("peer {} is not reached by that name, but at {detour}", self.address);
+            change = self.greeted(now, view);
         }
+        self.process = Some(location.process);
+        if let Some(view) = view.filter(|_| self.is_to_member()) {
+            self.me.addresses.on_reported(&location.others, &view.topology);
+        }
+        Ok(change)
+    }
+    /// The hello is accepted: messages flow from now on.
+    fn greeted(&mut self, now: Micros, view: Option<&ClusterView>) -> Change {
         self.complaint.clear();
         self.problem.clear();
-        let state = std::mem::replace(&mut self.state, State::Resolving);
+        let state = std::mem::replace(&mut self.state, State::Idle { retry_at: now });
         if let State::Greeting { stream, .. } = state {
-            self.state = State::Up { stream };
+            self.state = State::Up { stream, since: now };
         }
         self.pause = RETRY_MIN;
         self.progress_at = now;
-        let spoken = hello.as_ref().and_then(|hello| me.protocols.common(hello.protocols));
+        let spoken = self.hello.as_ref().and_then(|hello| self.me.protocols.common(hello.protocols));
         self.protocol = spoken.unwrap_or(Protocols::ALL.oldest);
-        self.hello = hello;
         let member = self.expected.and_then(|expected| view?.topology.member(expected));
         self.is_expected = false;
-        match self.expect(member) {
-            Change::Up => Change::Up,
-            // Whoever answers may be written to by address.
-            _ => Change::None,
+        // Whoever answers may be written to by address, also if it is not the member.
+        let change = self.expect(member);
+        if let Some(store) = self.store.filter(|_| !self.is_expected) {
+            self.failing_since.get_or_insert(now);
+            if !self.route.is_hurried() {
+                self.me.reach.on_failed(store);
+            }
         }
+        if self.hello.as_ref().is_some_and(|hello| self.me.has_notes(hello)) {
+            let to = self.expected.filter(|_| self.is_expected).map_or(Sender::Stranger, Sender::Member);
+            self.me.location(to).encode(&mut self.out);
+        }
+        change
     }
     /// Writes what the socket takes.
     pub fn flush(&mut self, now: Micros) -> Change {
-        let State::Up { stream } = &mut self.state else { return Change::None };
+        let State::Up { stream, .. } = &mut self.state else { return Change::None };
         if self.out_at < self.out.len() {
             match stream.write(&self.out[self.out_at..]) {
                 Ok(0) => {}
@@ -366,14 +500,15 @@ impl Link {
     /// The connection, to be deregistered.
     pub fn stream(&mut self) -> Option<&mut Stream> {
         match &mut self.state {
-            State::Greeting { stream, .. } | State::Up { stream } => Some(stream),
+            State::Greeting { stream, .. } | State::Up { stream, .. } => Some(stream),
             _ => None,
         }
     }
 }
 
 impl Change {
-    fn max_with(self, earlier: Change) -> Change {
+    /// This change, or the earlier one if this is none.
+    pub fn max_with(self, earlier: Change) -> Change {
         if self == Change::None { earlier } else { self }
     }
 }

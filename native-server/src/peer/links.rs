@@ -9,6 +9,7 @@ use kvorum_core::ring::ClusterView;
 use mio::{Interest, Registry, Token};
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// A link to an address that no member has ends after so long without use.
 const IDLE_MAX: Micros = Micros::from_secs(30);
@@ -24,7 +25,9 @@ pub struct LinkEvent {
 
 /// The outgoing connections of one data thread.
 pub struct Links {
-    me: Greeting,
+    me: Arc<Greeting>,
+    /// The version of the address book that the links follow.
+    book_version: u64,
     links: Vec<Option<Link>>,
     by_address: HashMap<String, usize>,
     /// By member number.
@@ -39,7 +42,8 @@ impl Links {
     /// No links yet.
     pub fn new(me: Greeting, token: fn(usize) -> Token) -> Links {
         Links {
-            me,
+            me: Arc::new(me),
+            book_version: 0,
             links: Vec::new(),
             by_address: HashMap::new(),
             members: Vec::new(),
@@ -57,7 +61,7 @@ impl Links {
             return *place;
         }
         let place = self.links.iter().position(Option::is_none).unwrap_or(self.links.len());
-        let link = Some(Link::new(address.to_owned(), now));
+        let link = Some(Link::new(address.to_owned(), now, self.me.clone()));
         match self.links.get_mut(place) {
             Some(free) => *free = link,
             None => self.links.push(link),
@@ -67,6 +71,9 @@ impl Links {
     }
     /// The cluster looks like this now: a link for each other member, none for those that went.
     pub fn set_view(&mut self, now: Micros, view: &ClusterView) {
+        self.me.addresses.follow(&view.topology);
+        self.me.reach.follow(&view.topology);
+        self.book_version = 0;
         self.members.clear();
         let is_member = |link: &Link| {
             let others = view.topology.members.iter().filter(|member| member.id != view.me);
@@ -135,17 +142,24 @@ impl Links {
     /// The socket of a link said something.
     pub fn ready(&mut self, now: Micros, place: usize, view: Option<&ClusterView>, scratch: &mut [u8]) {
         let Some(link) = self.links.get_mut(place).and_then(Option::as_mut) else { return };
-        let change = link.ready(now, &self.me, view, scratch);
+        let change = link.ready(now, view, scratch);
         if link.is_up() && !link.is_dirty {
             link.is_dirty = true;
             self.dirty.push(place);
         }
         self.note(place, change);
     }
+    /// Whether the address book has changed since the last [`Links::wake`].
+    #[inline]
+    pub fn has_new_addresses(&self) -> bool {
+        self.me.addresses.version() != self.book_version
+    }
     /// Connects what is due, gives up what takes too long, forgets what is idle. Returns addresses to be looked up
     /// elsewhere, because a look-up blocks.
     pub fn wake(&mut self, now: Micros, registry: &Registry) -> Vec<String> {
         let mut unresolved = Vec::new();
+        let book_version = self.me.addresses.version();
+        let has_new_addresses = std::mem::replace(&mut self.book_version, book_version) != book_version;
         for place in 0..self.links.len() {
             let Some(link) = &mut self.links[place] else { continue };
             if link.expected.is_none() && link.used_at + IDLE_MAX <= now {
@@ -156,12 +170,13 @@ impl Links {
                 self.links[place] = None;
                 continue;
             }
-            let change = link.wake(now);
+            let followed = if has_new_addresses { link.follow_addresses(now) } else { Change::None };
+            let change = link.wake(now).max_with(followed);
             if link.is_due(now) {
-                match link.address.parse() {
-                    Ok(address) => self.connect(now, place, vec![address], registry),
-                    Err(_) => {
-                        link.set_resolving();
+                match link.target() {
+                    Some(address) => self.connect(now, place, vec![address], registry),
+                    None => {
+                        link.set_resolving(now);
                         unresolved.push(link.address.clone());
                     }
                 }
@@ -172,14 +187,15 @@ impl Links {
     }
     /// A look-up ended.
     pub fn resolved(&mut self, now: Micros, address: &str, found: Vec<SocketAddr>, registry: &Registry) {
-        if let Some(place) = self.by_address.get(address).copied() {
+        let is_waiting = |place: &usize| self.links[*place].as_ref().is_some_and(Link::is_resolving);
+        if let Some(place) = self.by_address.get(address).copied().filter(is_waiting) {
             self.connect(now, place, found, registry);
         }
     }
     fn connect(&mut self, now: Micros, place: usize, addresses: Vec<SocketAddr>, registry: &Registry) {
         let token = (self.token)(place);
         let Some(link) = &mut self.links[place] else { return };
-        let is_begun = link.connect(now, addresses, &self.me.certificates).is_some_and(|stream| {
+        let is_begun = link.connect(now, addresses).is_some_and(|stream| {
             stream.register(registry, token, Interest::READABLE | Interest::WRITABLE).is_ok()
         });
         if !is_begun {
@@ -189,6 +205,11 @@ impl Links {
     /// Why there is no connection to an address; `None` if there is one, or none was tried yet.
     pub fn problem_of(&self, address: &str) -> Option<&str> {
         self.links.get(*self.by_address.get(address)?)?.as_ref()?.problem()
+    }
+    /// Why a member is not reached, if that has lasted for a while.
+    #[inline]
+    pub fn lasting_problem(&self, now: Micros, member: MemberId) -> Option<&str> {
+        self.links[(*self.members.get(usize::from(member.0))?)?].as_ref()?.lasting_problem(now)
     }
     /// Whether messages flow to an address.
     pub fn is_up(&self, address: &str) -> bool {

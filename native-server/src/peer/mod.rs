@@ -6,12 +6,19 @@
 //! refused. `peer` knows no keys and decides nothing about members.
 
 mod greeting;
+mod note;
 
 mod link;
 mod links;
+mod route;
 
 mod inbound;
 
+mod addresses;
+mod reach;
+
+pub use addresses::AddressBook;
 pub use greeting::{Greeting, Sender};
 pub use inbound::{Inbound, Received};
 pub use links::{LinkEvent, Links};
+pub use reach::{Answers, Reach};

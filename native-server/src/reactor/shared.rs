@@ -4,6 +4,7 @@
 use super::{Errands, Family, Histogram, Mail, Mailbox, ShardCell, ShardMail, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
+use crate::peer::{AddressBook, Reach};
 use kvorum_core::data::{Counters, Refusal};
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
@@ -97,6 +98,10 @@ pub struct Shared {
     pub mailboxes: Vec<Mailbox>,
     /// One for each data thread, by its number.
     pub counters: Vec<ThreadCounters>,
+    /// Where the other members were last heard from.
+    pub addresses: Arc<AddressBook>,
+    /// Which of them hear this node, and which answer.
+    pub reach: Reach,
     /// Set when the admin thread starts.
     pub errands: OnceLock<Errands>,
     /// Errors by code, and the rate of commands.
@@ -137,6 +142,8 @@ impl Shared {
         let counters = mailboxes.iter().map(|_| ThreadCounters::default()).collect();
         Shared {
             clock,
+            addresses: Arc::new(AddressBook::open(settings.data_dir.as_ref())),
+            reach: Reach::default(),
             settings,
             shards,
             mailboxes,

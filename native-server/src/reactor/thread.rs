@@ -321,7 +321,7 @@ impl DataThread {
         if self.strangers_due <= now.mono {
             self.close_strangers(shared, now);
         }
-        if self.links_due <= now.mono {
+        if self.links_due <= now.mono || self.links.has_new_addresses() {
             self.wake_links(shared, now);
         }
         self.find_standstill_within(shared);

@@ -485,15 +485,21 @@ fn run_threads(
         settings.admin,
         settings.peer
     );
+    let me = Greeting {
+        name: settings.name.clone(),
+        store: settings.store,
+        protocols: settings.protocols,
+        certificates: settings.certificates.clone(),
+        process: random()?,
+        advertised: settings.peer.clone(),
+        listening: listeners.peers.local_addr().map_err(failed)?,
+        addresses: shared.addresses.clone(),
+        reach: shared.reach.clone(),
+    };
     let (mut listeners, mut control) = (Some(listeners), Some(control));
     let mut threads = Vec::new();
     for (index, poll) in polls.into_iter().enumerate() {
-        let me = Greeting {
-            name: settings.name.clone(),
-            store: settings.store,
-            protocols: settings.protocols,
-            certificates: settings.certificates.clone(),
-        };
+        let me = me.clone();
         let thread =
             DataThread::new(index, poll, listeners.take(), control.take(), me, shard_count, thread_count);
         let (thread, shared) = (thread.map_err(failed)?, shared.clone());

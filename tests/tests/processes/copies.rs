@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// A node on other ports with a copy of the folder of `original`, which may be running.
-fn copy(root: &Path, original: &Node) -> Node {
+pub fn copy(root: &Path, original: &Node) -> Node {
     let mut copy = Node::new(root, &original.name, &[]);
     copy.data = root.join("copy");
     let copied = Command::new("cp").arg("-r").args([&original.data, &copy.data]).status().unwrap();

@@ -37,6 +37,7 @@ mod settings;
 mod copies;
 mod joining;
 mod leaving;
+mod new_addresses;
 mod upgrade;
 
 mod clocks;

@@ -1,7 +1,7 @@
 //! Messages between nodes, on a data thread: sends them over links, and passes received ones to control or to a shard.
 
 use super::super::cell::ShardMail;
-use super::super::mailbox::Mail;
+use super::super::mailbox::{Mail, Mailbox};
 use super::super::shared::{Shared, bump};
 use super::{DataThread, KIND_INBOUND};
 use crate::keepalive::keep_alive;
@@ -94,6 +94,10 @@ impl DataThread {
             });
         bump(&self.counters(shared).peer_received, count);
         self.scratch = scratch;
+        let result = match inbound.member().and_then(|member| self.links.lasting_problem(now.mono, member)) {
+            Some(why) if result.is_ok() => inbound.complain(self.links.me(), why),
+            _ => result,
+        };
         match result {
             Ok(()) => {
                 if inbound.stream.is_readable() {
@@ -125,6 +129,10 @@ impl DataThread {
     }
 
     pub(super) fn wake_links(&mut self, shared: &Arc<Shared>, now: Now) {
+        if self.links.has_new_addresses() {
+            // The links of the other threads are waiting for the same news.
+            shared.mailboxes.iter().for_each(Mailbox::notify);
+        }
         for address in self.links.wake(now.mono, self.poll.registry()) {
             resolve(shared, self.index, address);
         }

@@ -1,0 +1,122 @@
+//! Notes: what the two ends of a connection tell each other about the connection itself. They never reach the core.
+//!
+//! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions,
+//! and only between nodes that both speak [`PROTOCOL`].
+
+use kvorum_core::base::{DecodeError, Reader, Writer};
+use kvorum_core::message::Frame;
+use std::net::SocketAddr;
+use std::ops::RangeInclusive;
+
+/// The peer protocol that introduced notes.
+pub const PROTOCOL: u16 = 4;
+/// First bytes that are reserved for notes. On the wire: add, never change.
+const TAGS: RangeInclusive<u8> = 40..=59;
+
+/// One note.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Note {
+    /// Follows the hello, in both directions.
+    Location(Location),
+    /// The sender receives this connection's messages, but its own connection back fails for this reason.
+    CannotAnswer(String),
+}
+
+/// Where the sender runs now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Location {
+    /// A random number that the process drew at its start.
+    pub process: u64,
+    /// The peer address that it announces, which may be a name.
+    pub advertised: String,
+    /// What its peer port is bound to, which may be 0.0.0.0.
+    pub listening: SocketAddr,
+    /// Where it last heard other members from, by their stores.
+    pub others: Vec<(u64, SocketAddr)>,
+}
+
+impl Note {
+    /// Whether the payload of a frame is a note.
+    #[inline]
+    pub fn is_in(payload: &[u8]) -> bool {
+        payload.first().is_some_and(|tag| TAGS.contains(tag))
+    }
+    /// Appends it as a frame.
+    pub fn encode(&self, bytes: &mut Vec<u8>) {
+        Frame::encode(bytes, 0, |bytes| {
+            let mut w = Writer(bytes);
+            match self {
+                Note::Location(Location { process, advertised, listening, others }) => {
+                    w.u8(40);
+                    w.u64(*process);
+                    w.bytes(advertised.as_bytes());
+                    w.bytes(listening.to_string().as_bytes());
+                    w.varint(others.len() as u64);
+                    for (store, address) in others {
+                        w.u64(*store);
+                        w.bytes(address.to_string().as_bytes());
+                    }
+                }
+                Note::CannotAnswer(why) => {
+                    w.u8(41);
+                    w.bytes(why.as_bytes());
+                }
+            }
+        });
+    }
+    /// Reads the payload of a frame, which may be anything.
+    pub fn decode(payload: &[u8]) -> Result<Note, DecodeError> {
+        let r = &mut Reader::new(payload);
+        Ok(match r.u8()? {
+            40 => Note::Location(Location {
+                process: r.u64()?,
+                advertised: text(r)?,
+                listening: text(r)?,
+                others: list(r, |r| Ok((r.u64()?, text(r)?)))?,
+            }),
+            41 => Note::CannotAnswer(text(r)?),
+            _ => return Err(r.error("a known note")),
+        })
+    }
+}
+
+fn text<T: std::str::FromStr>(r: &mut Reader<'_>) -> Result<T, DecodeError> {
+    let parsed = std::str::from_utf8(r.bytes()?).ok().and_then(|text| text.parse().ok());
+    parsed.ok_or_else(|| r.error("a text or an address"))
+}
+
+fn list<T>(
+    r: &mut Reader<'_>,
+    item: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
+) -> Result<Vec<T>, DecodeError> {
+    (0..r.count(8)?).map(|_| item(r)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kvorum_core::message::split_frame;
+
+    #[test]
+    fn notes_read_back_and_damaged_ones_cause_no_panic() {
+        let location = Location {
+            process: 7,
+            advertised: "kv1.example:7381".into(),
+            listening: "0.0.0.0:7381".parse().unwrap(),
+            others: vec![(9, "[fd00::5]:7381".parse().unwrap())],
+        };
+        for note in [Note::Location(location), Note::CannotAnswer("connection refused".into())] {
+            let mut bytes = Vec::new();
+            note.encode(&mut bytes);
+            let payload = split_frame(&bytes).unwrap().unwrap().0.payload;
+            assert!(Note::is_in(payload));
+            assert_eq!(Note::decode(payload), Ok(note));
+            for at in 0..payload.len() {
+                assert!(Note::decode(&payload[..at]).is_err());
+                let mut damaged = payload.to_vec();
+                damaged[at] = 0xff;
+                let _ = Note::decode(&damaged);
+            }
+        }
+    }
+}
