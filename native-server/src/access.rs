@@ -7,12 +7,14 @@ mod user;
 mod users;
 
 mod password;
+mod proof;
 mod rule;
 
 #[cfg(test)]
 mod tests;
 
 pub use password::{Digest, random, read_password};
+pub use proof::{Challenge, Proof, Verdict};
 pub use rule::{KeyUse, Rule, Secret, as_word};
 pub use user::User;
 pub use users::{Change, Users};
@@ -23,6 +25,7 @@ use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 
@@ -49,7 +52,27 @@ struct Parts {
     /// `--unlock-default-user`.
     is_unlocked: bool,
     state: RwLock<State>,
+    keys: Mutex<proof::Keys>,
     logged: Mutex<BTreeMap<String, Instant>>,
+    /// By [`Port`].
+    refused_logins: [AtomicU64; Port::ALL.len()],
+}
+
+/// Where somebody logs in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Port {
+    /// A Redis client.
+    Client,
+    /// An HTTP request.
+    Admin,
+    /// A node that wants to join.
+    Peer,
+}
+
+impl Port {
+    /// Each with its name in metrics.
+    pub const ALL: [(Port, &str); 3] =
+        [(Port::Client, "client"), (Port::Admin, "admin"), (Port::Peer, "peer")];
 }
 
 #[derive(Default)]
@@ -258,6 +281,15 @@ impl Access {
     /// The `Authorization` header with which this node asks other members.
     pub fn header(&self) -> Option<String> {
         self.member_header().or_else(|| Some(basic_header(DEFAULT, self.state().password.as_deref()?)))
+    }
+    /// Counts a login with a wrong user or password, and logs it like any refusal.
+    pub fn refuse_login(&self, port: Port, line: String) {
+        self.0.refused_logins[port as usize].fetch_add(1, Ordering::Relaxed);
+        self.log_refusal(line);
+    }
+    /// How many there were since the start.
+    pub fn refused_logins(&self, port: Port) -> u64 {
+        self.0.refused_logins[port as usize].load(Ordering::Relaxed)
     }
     /// Logs a refusal, unless the same line was logged lately.
     pub fn log_refusal(&self, line: String) {

@@ -21,6 +21,7 @@ pub mod engine;
 
 pub mod access;
 pub mod certificates;
+mod reloads;
 pub mod tuning;
 pub mod unusable;
 

@@ -7,7 +7,7 @@
 use crate::hex::{from_hex, to_hex};
 use crate::unusable::Unusable;
 use encoding_rs::{Encoding, UTF_8};
-use ring::{digest, pbkdf2};
+use ring::{digest, hmac, pbkdf2};
 use std::collections::HashSet;
 use std::fmt;
 use std::num::NonZeroU32;
@@ -25,7 +25,10 @@ const ROUNDS: NonZeroU32 = NonZeroU32::new(200_000).expect("it is not 0");
 /// Most wrong passwords that one hash remembers. A fleet has only a few old ones.
 const WRONG_COUNT_MAX: usize = 256;
 
-/// The SHA-256 of a password.
+/// Makes the slow hashes of one password differ.
+pub type Salt = [u8; 16];
+
+/// The SHA-256 of a password, or its slow hash.
 #[derive(Clone, Copy)]
 pub struct Digest([u8; 32]);
 
@@ -38,6 +41,10 @@ impl Digest {
     /// Reads 64 hexadecimal digits.
     pub fn parse(text: &str) -> Option<Digest> {
         array(text).map(Digest)
+    }
+    /// As the key of a proof.
+    pub(super) fn as_hmac_key(&self) -> hmac::Key {
+        hmac::Key::new(hmac::HMAC_SHA256, &self.0)
     }
 }
 
@@ -55,7 +62,7 @@ impl fmt::Debug for Digest {
 
 /// A password as the cluster keeps it. Its text is `SCHEME:salt:hash`.
 pub struct Hash {
-    salt: [u8; 16],
+    salt: Salt,
     hash: Digest,
     /// The digest that matched, once one has.
     known: OnceLock<Digest>,
@@ -87,6 +94,10 @@ impl Hash {
             wrong: Default::default(),
             turn: Mutex::default(),
         })
+    }
+    /// Its salt, and the slow hash under that salt.
+    pub(super) fn salted(&self) -> (Salt, Digest) {
+        (self.salt, self.hash)
     }
     /// Whether it is the hash of this digest, if that is known without the slow function.
     pub fn recall(&self, digest: Digest) -> Option<bool> {
@@ -145,7 +156,8 @@ impl fmt::Display for Hash {
     }
 }
 
-fn derive(salt: [u8; 16], digest: Digest) -> Digest {
+/// The slow hash.
+pub(super) fn derive(salt: Salt, digest: Digest) -> Digest {
     let mut hash = [0; 32];
     pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ROUNDS, &salt, &digest.0, &mut hash);
     Digest(hash)

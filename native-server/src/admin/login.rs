@@ -3,7 +3,7 @@
 
 use super::early::Queue;
 use super::{Admin, percent, problem};
-use crate::access::{KeyUse, Login, LoginError, User};
+use crate::access::{KeyUse, Login, LoginError, Port, User};
 use crate::command::Wrong;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
 use axum::Extension;
@@ -96,8 +96,10 @@ pub async fn identify(
         Err(LoginError::Wrong) => {
             // Without a header a browser only asks whether it needs one.
             if given.is_some() {
-                access
-                    .log_refusal(format!("client {address} gave a wrong user or password at the admin port"));
+                access.refuse_login(
+                    Port::Admin,
+                    format!("client {address} gave a wrong user or password at the admin port"),
+                );
             }
             let head = [(header::WWW_AUTHENTICATE, "Basic realm=\"Kvorum\", charset=\"UTF-8\"")];
             let why = "log in with Basic authorization, or with `Bearer USER:PASSWORD`\n";

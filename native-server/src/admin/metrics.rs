@@ -2,6 +2,7 @@
 //! that can fall has to be listed in `GAUGES`.
 
 use super::Admin;
+use crate::access::Port;
 use crate::command::{process, specs};
 use crate::reactor::{BOUNDS_US, Family, Histogram, ThreadCounters};
 use axum::extract::State;
@@ -78,6 +79,12 @@ fn process_lines(admin: &Admin, text: &mut Text) {
     text.one("kvorum_log_lines_lost_total", "counter", "Lines of the log that nobody took.", &lost);
     let left = settings.certificates.seconds_left().map_or("+Inf".into(), |seconds| seconds.to_string());
     text.one("kvorum_certificate_left_seconds", "gauge", "Until the node's certificate expires.", &left);
+    let failed = crate::reloads::so_far().failed_count;
+    text.one("kvorum_reloads_failed_total", "counter", "Reloads by SIGHUP that left out a file.", &failed);
+    text.head("kvorum_logins_refused_total", "counter", "Logins with a wrong user or password, by port.");
+    for (port, name) in Port::ALL {
+        text.line("kvorum_logins_refused_total", &[("port", &name)], &settings.access.refused_logins(port));
+    }
     text.one("kvorum_uptime_seconds", "gauge", "Since the start.", &settings.since.elapsed().as_secs());
 }
 

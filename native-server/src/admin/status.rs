@@ -48,6 +48,8 @@ struct Cluster {
     lineage: String,
     node: String,
     partition_count: u16,
+    /// The peer protocol that all members are known to speak; `None` while some may run an older version.
+    protocol: Option<u16>,
     /// Those that somebody has made or changed, and 0.
     keyspaces: Vec<kvorum_core::ring::Keyspace>,
     /// All of them.
@@ -212,6 +214,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
         lineage: format!("{:016x}", topology.lineage),
         node: name(view.me),
         partition_count: topology.partition_count(),
+        protocol: view.extension.is_in_force().then_some(view.extension.protocol),
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),
         nodes: topology.members.iter().map(node).collect(),

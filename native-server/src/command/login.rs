@@ -3,7 +3,7 @@
 use super::arguments::{Wrong, integer, is, syntax, wrong};
 use super::local::{REDIS_VERSION, client_name};
 use super::{Errand, NodeFacts, Plan, Session};
-use crate::access::{Credentials, DEFAULT, Login, LoginError};
+use crate::access::{Credentials, DEFAULT, Login, LoginError, Port};
 use crate::resp::{Args, Protocol, Replies};
 
 /// What a `HELLO` changes once the client is logged in.
@@ -112,10 +112,10 @@ pub fn finish(
             }
         }
         Err(LoginError::Wrong) => {
-            access.log_refusal(format!(
-                "client {} gave a wrong user or password and was refused",
-                session.info.addr.ip()
-            ));
+            access.refuse_login(
+                Port::Client,
+                format!("client {} gave a wrong user or password and was refused", session.info.addr.ip()),
+            );
             out.error("WRONGPASS", "invalid username-password pair or user is disabled.");
         }
         Err(LoginError::Undecided) => out.error("TRYAGAIN", LoginError::UNDECIDED),

@@ -3,6 +3,7 @@
 
 use super::note::{self, Location, Note};
 use super::{AddressBook, Reach};
+use crate::access::Access;
 use crate::certificates::Certificates;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Hello, Protocols};
@@ -21,6 +22,8 @@ pub struct Greeting {
     pub protocols: Protocols,
     /// By which it shows that it is a node.
     pub certificates: Certificates,
+    /// The passwords that it can prove, and those that it accepts.
+    pub access: Access,
     /// A random number of this process.
     pub process: u64,
     /// The peer address that it announces.
@@ -119,6 +122,7 @@ pub(super) mod tests {
             store: 100,
             protocols: Protocols::ALL,
             certificates: Certificates::default(),
+            access: Access::default(),
             process: 1,
             advertised: "a:7381".into(),
             listening: SocketAddr::from(([127, 0, 0, 1], 7381)),

@@ -2,6 +2,7 @@
 //! hello and then reads. Only notes travel back.
 
 use super::Sender;
+use super::admission::{Gate, Refusal, Step};
 use super::greeting::{Greeting, sender};
 use super::note::Note;
 use super::reach::{Counted, Direction};
@@ -32,6 +33,8 @@ pub struct Inbound {
     /// Set by the first message of a member: until then it may have meant to reach somebody else.
     counted: Option<Counted>,
     complained_at: Option<Instant>,
+    gate: Gate,
+    refusal: Option<Refusal>,
 }
 
 /// One message of a peer.
@@ -60,6 +63,8 @@ impl Inbound {
             since,
             counted: None,
             complained_at: None,
+            gate: Gate::default(),
+            refusal: None,
         }
     }
     /// Whether it has not said hello for so long. A node does so at once.
@@ -76,6 +81,11 @@ impl Inbound {
             Sender::Member(member) => Some(member),
             Sender::Stranger => None,
         }
+    }
+    /// Takes the refusal, if the peer has failed to prove a password since the last call.
+    #[inline]
+    pub fn take_refusal(&mut self) -> Option<Refusal> {
+        self.refusal.take()
     }
     /// Tells the member that this node's own connection to it fails.
     #[cold]
@@ -158,7 +168,7 @@ impl Inbound {
                 self.sender = view.map_or(Sender::Stranger, |view| sender(hello, view));
             }
             if Note::is_in(frame.payload) {
-                self.on_note(Note::decode(frame.payload).map_err(|error| error.to_string())?, me, view);
+                self.on_note(Note::decode(frame.payload).map_err(|error| error.to_string())?, me, view)?;
                 continue;
             }
             let from = self.member();
@@ -167,17 +177,41 @@ impl Inbound {
             }
             let message =
                 PeerMessage::decode_within(Some(bytes), frame.payload).map_err(|error| error.to_string())?;
+            if let (PeerMessage::Control(message), Some(view)) = (&message, view) {
+                let step = self.gate.on_message(message, hello, me, view);
+                if step != Step::Pass {
+                    self.hold_back(step)?;
+                    continue;
+                }
+            }
             take(Received { from, id: frame.message_id, bytes: used, message });
         }
         Ok(at)
     }
     #[cold]
-    fn on_note(&mut self, note: Note, me: &Greeting, view: Option<&ClusterView>) {
-        let member = view.and_then(|view| Some((view.topology.member(self.member()?)?, &view.topology)));
-        if let (Note::Location(location), Some((member, topology))) = (note, member) {
-            me.addresses.on_connected(member, &location, self.address.ip());
-            me.addresses.on_reported(&location.others, topology);
+    fn hold_back(&mut self, step: Step) -> Result<(), String> {
+        match step {
+            Step::Ask(note) => return self.send(&note),
+            Step::Refuse(refusal) => self.refusal = Some(refusal),
+            Step::Pass | Step::Drop => {}
         }
+        Ok(())
+    }
+    #[cold]
+    fn on_note(&mut self, note: Note, me: &Greeting, view: Option<&ClusterView>) -> Result<(), String> {
+        let member = view.and_then(|view| Some((view.topology.member(self.member()?)?, &view.topology)));
+        match (note, member, &self.hello) {
+            (Note::Location(location), Some((member, topology)), _) => {
+                me.addresses.on_connected(member, &location, self.address.ip());
+                me.addresses.on_reported(&location.others, topology);
+            }
+            (Note::Proof(proof), _, Some(hello)) => {
+                let step = self.gate.on_proof(proof.as_ref(), hello, me);
+                self.hold_back(step)?;
+            }
+            _ => {}
+        }
+        Ok(())
     }
     /// The answer fits any socket buffer, so one write does; a peer that is gone will not miss it.
     fn greet(&mut self, me: &Greeting, view: Option<&ClusterView>, location_for: Option<Sender>) {

@@ -2,14 +2,16 @@
 //! when the connection breaks. Its queue is bounded. Messages beyond the bound, and those that are queued when a
 //! connection breaks, are dropped, as if the network had lost them.
 
+use super::admission::{censor, parties};
 use super::greeting::{Greeting, Sender};
 use super::note::{Location, Note};
 use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
 use super::route::Route;
+use crate::access::Challenge;
 use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Stream};
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::message::{Frame, Hello, PeerMessage, Protocols, split_frame};
+use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, Protocols, split_frame};
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -19,6 +21,8 @@ use std::sync::Arc;
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// While there is no connection less is kept: most of it is stale when there is one.
 const QUEUE_BYTES_UNCONNECTED: usize = 256 << 10;
+/// Most messages for an address that wait until it is known who answers there.
+const ADDRESSED_COUNT_MAX: usize = 1_024;
 /// First pause before connecting again.
 const RETRY_MIN: Micros = Micros::from_millis(20);
 /// Longest pause before connecting again.
@@ -87,6 +91,8 @@ pub struct Link {
     pause: Micros,
     out: Vec<u8>,
     out_at: usize,
+    /// Messages for whoever answers here, with their ids. Who that is decides what of them is sent.
+    addressed: Vec<(u64, ControlMessage)>,
     input: Vec<u8>,
     progress_at: Micros,
     /// Said last, so that a refusal is logged once.
@@ -131,6 +137,7 @@ impl Link {
             pause: RETRY_MIN,
             out: Vec::new(),
             out_at: 0,
+            addressed: Vec::new(),
             input: Vec::new(),
             progress_at: now,
             complaint: String::new(),
@@ -230,6 +237,30 @@ impl Link {
         }
         Frame::encode(&mut self.out, id, |bytes| message.encode(bytes));
         true
+    }
+    /// Queues a message for whoever answers at this address; false when there is no room.
+    pub fn push_addressed(&mut self, id: u64, message: &ControlMessage) -> bool {
+        let has_room = self.addressed.len() < ADDRESSED_COUNT_MAX;
+        if has_room {
+            self.addressed.push((id, message.clone()));
+        }
+        has_room
+    }
+    /// Moves those messages to the queue, once it is known who answers.
+    #[inline]
+    pub fn release_addressed(&mut self, now: Micros, view: Option<&ClusterView>) {
+        if self.addressed.is_empty() || !self.is_up() {
+            return;
+        }
+        for (id, message) in std::mem::take(&mut self.addressed) {
+            let permitted = match (&self.hello, view) {
+                (Some(hello), Some(view)) => censor(message, hello, &self.me, view),
+                _ => Some(message),
+            };
+            if let Some(message) = permitted {
+                self.push(now, id, &PeerMessage::Control(message));
+            }
+        }
     }
     /// When to call [`Link::wake`].
     pub fn wake_at(&self) -> Option<Micros> {
@@ -340,6 +371,7 @@ impl Link {
         // Half a frame may have gone out: what is queued starts again at nothing.
         self.out.clear();
         self.out_at = 0;
+        self.addressed.clear();
         Change::Down
     }
     /// The socket said something.
@@ -411,6 +443,8 @@ impl Link {
             }
             match Note::decode(frame.payload).map_err(|_| NO_HELLO)? {
                 Note::Location(location) => change = self.on_location(now, &location, view)?.max_with(change),
+                Note::Challenge(challenge) => self.on_challenge(now, &challenge),
+                Note::Proof(_) => {}
                 Note::CannotAnswer(why) => {
                     if let Some(store) = self.store.filter(|_| self.is_to_member()) {
                         self.me.reach.on_complaint(store, why);
@@ -442,6 +476,15 @@ impl Link {
         }
         Ok(change)
     }
+    fn on_challenge(&mut self, now: Micros, challenge: &Challenge) {
+        // A proof from this node to itself would be good at its own port.
+        let Some(asker) = self.hello.as_ref().filter(|hello| hello.store != self.me.store) else { return };
+        if self.out.len() <= QUEUE_BYTES_UNCONNECTED {
+            let parties = parties((&self.me.name, self.me.store), asker.store);
+            Note::Proof(self.me.access.prove(challenge, &parties)).encode(&mut self.out);
+            self.progress_at = now;
+        }
+    }
     /// The hello is accepted: messages flow from now on.
     fn greeted(&mut self, now: Micros, view: Option<&ClusterView>) -> Change {
         self.complaint.clear();
@@ -458,6 +501,10 @@ impl Link {
         self.is_expected = false;
         // Whoever answers may be written to by address, also if it is not the member.
         let change = self.expect(member);
+        if !self.is_expected {
+            // What was queued meanwhile is for the member alone.
+            self.out.clear();
+        }
         if let Some(store) = self.store.filter(|_| !self.is_expected) {
             self.failing_since.get_or_insert(now);
             if !self.route.is_hurried() {

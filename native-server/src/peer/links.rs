@@ -4,7 +4,7 @@
 use super::Greeting;
 use super::link::{Change, Link};
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::message::PeerMessage;
+use kvorum_core::message::{ControlMessage, PeerMessage};
 use kvorum_core::ring::ClusterView;
 use mio::{Interest, Registry, Token};
 use std::collections::HashMap;
@@ -106,18 +106,18 @@ impl Links {
         if self.links[place].as_ref().is_none_or(is_other) {
             return false;
         }
-        self.push(now, place, id, message)
+        self.push(now, place, |link| link.push(now, id, message))
     }
     /// Queues a message for whoever answers at an address.
-    pub fn send_to_address(&mut self, now: Micros, address: &str, id: u64, message: &PeerMessage) -> bool {
+    pub fn send_to_address(&mut self, now: Micros, address: &str, id: u64, message: &ControlMessage) -> bool {
         let place = self.at_address(now, address);
-        self.push(now, place, id, message)
+        self.push(now, place, |link| link.push_addressed(id, message))
     }
     #[inline]
-    fn push(&mut self, now: Micros, place: usize, id: u64, message: &PeerMessage) -> bool {
+    fn push(&mut self, now: Micros, place: usize, queue: impl FnOnce(&mut Link) -> bool) -> bool {
         let Some(link) = self.links.get_mut(place).and_then(Option::as_mut) else { return false };
         link.used_at = now;
-        let is_queued = link.push(now, id, message);
+        let is_queued = queue(link);
         if is_queued && !link.is_dirty {
             link.is_dirty = true;
             self.dirty.push(place);
@@ -125,10 +125,11 @@ impl Links {
         is_queued
     }
     /// Writes all that was queued in this turn.
-    pub fn flush(&mut self, now: Micros) {
+    pub fn flush(&mut self, now: Micros, view: Option<&ClusterView>) {
         while let Some(place) = self.dirty.pop() {
             let Some(link) = self.links.get_mut(place).and_then(Option::as_mut) else { continue };
             link.is_dirty = false;
+            link.release_addressed(now, view);
             let change = link.flush(now);
             self.note(place, change);
         }

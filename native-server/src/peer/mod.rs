@@ -15,9 +15,11 @@ mod route;
 mod inbound;
 
 mod addresses;
+mod admission;
 mod reach;
 
 pub use addresses::AddressBook;
+pub use admission::Refusal;
 pub use greeting::{Greeting, Sender};
 pub use inbound::{Inbound, Received};
 pub use links::{LinkEvent, Links};

@@ -3,6 +3,7 @@
 //! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions,
 //! and only between nodes that both speak [`PROTOCOL`].
 
+use crate::access::{Challenge, Proof};
 use kvorum_core::base::{DecodeError, Reader, Writer};
 use kvorum_core::message::Frame;
 use std::net::SocketAddr;
@@ -20,6 +21,10 @@ pub enum Note {
     Location(Location),
     /// The sender receives this connection's messages, but its own connection back fails for this reason.
     CannotAnswer(String),
+    /// The sender drops this connection's messages until it gets a proof.
+    Challenge(Challenge),
+    /// The answer to that; `None` from a node that has no password.
+    Proof(Option<Proof>),
 }
 
 /// Where the sender runs now.
@@ -61,6 +66,18 @@ impl Note {
                     w.u8(41);
                     w.bytes(why.as_bytes());
                 }
+                Note::Challenge(Challenge { nonce, salts }) => {
+                    w.u8(42);
+                    w.raw(nonce);
+                    w.varint(salts.len() as u64);
+                    w.raw(salts.as_flattened());
+                }
+                Note::Proof(Some(proof)) => {
+                    w.u8(43);
+                    w.varint(proof.len() as u64);
+                    w.raw(proof.as_flattened());
+                }
+                Note::Proof(None) => w.u8(44),
             }
         });
     }
@@ -75,6 +92,9 @@ impl Note {
                 others: list(r, |r| Ok((r.u64()?, text(r)?)))?,
             }),
             41 => Note::CannotAnswer(text(r)?),
+            42 => Note::Challenge(Challenge { nonce: array(r)?, salts: list(r, array)? }),
+            43 => Note::Proof(Some(list(r, array)?)),
+            44 => Note::Proof(None),
             _ => return Err(r.error("a known note")),
         })
     }
@@ -83,6 +103,10 @@ impl Note {
 fn text<T: std::str::FromStr>(r: &mut Reader<'_>) -> Result<T, DecodeError> {
     let parsed = std::str::from_utf8(r.bytes()?).ok().and_then(|text| text.parse().ok());
     parsed.ok_or_else(|| r.error("a text or an address"))
+}
+
+fn array<const BYTES: usize>(r: &mut Reader<'_>) -> Result<[u8; BYTES], DecodeError> {
+    r.raw(BYTES)?.try_into().map_err(|_| r.error("more bytes"))
 }
 
 fn list<T>(
@@ -105,7 +129,13 @@ mod tests {
             listening: "0.0.0.0:7381".parse().unwrap(),
             others: vec![(9, "[fd00::5]:7381".parse().unwrap())],
         };
-        for note in [Note::Location(location), Note::CannotAnswer("connection refused".into())] {
+        for note in [
+            Note::Location(location),
+            Note::CannotAnswer("connection refused".into()),
+            Note::Challenge(Challenge { nonce: [1; 32], salts: vec![[2; 16], [3; 16]] }),
+            Note::Proof(Some(vec![[4; 32]])),
+            Note::Proof(None),
+        ] {
             let mut bytes = Vec::new();
             note.encode(&mut bytes);
             let payload = split_frame(&bytes).unwrap().unwrap().0.payload;

@@ -32,6 +32,7 @@ mod shared;
 mod standstill;
 
 mod histogram;
+mod members;
 mod notices;
 mod stats;
 

@@ -181,7 +181,10 @@ impl Shared {
         if let Err(why) = self.settings.access.adopt(&view.topology.users) {
             return self.fail(why);
         }
-        *self.view.write().unwrap_or_else(PoisonError::into_inner) = Some(view);
+        let before = self.view.write().unwrap_or_else(PoisonError::into_inner).replace(view.clone());
+        if let Some(before) = before {
+            super::members::log_changes(&before.topology, &view.topology);
+        }
         self.view_version.fetch_add(1, Ordering::Release);
         self.mailboxes.iter().for_each(Mailbox::notify);
     }

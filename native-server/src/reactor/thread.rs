@@ -524,7 +524,7 @@ impl DataThread {
 
     fn flush(&mut self, shared: &Arc<Shared>, now: Now) {
         self.count_times(shared);
-        self.links.flush(now.mono);
+        self.links.flush(now.mono, self.view.as_deref());
         let mut dirty = std::mem::take(&mut self.dirty);
         for place in dirty.drain(..) {
             let place = place as usize;

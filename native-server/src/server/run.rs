@@ -490,6 +490,7 @@ fn run_threads(
         store: settings.store,
         protocols: settings.protocols,
         certificates: settings.certificates.clone(),
+        access: settings.access.clone(),
         process: random()?,
         advertised: settings.peer.clone(),
         listening: listeners.peers.local_addr().map_err(failed)?,
@@ -572,6 +573,7 @@ fn watch_signals(
                         .into_iter()
                         .filter_map(Result::err)
                         .collect();
+                crate::reloads::note(&failures);
                 failures.iter().for_each(|why| {
                     tracing::error!("{why}; for this part what was read before stays in force, and the others were read again")
                 });

@@ -27,6 +27,7 @@ mod stock_clients;
 
 mod access;
 mod admin_port;
+mod admission;
 mod page;
 
 mod backup;

@@ -4,8 +4,9 @@ use super::super::cell::ShardMail;
 use super::super::mailbox::{Mail, Mailbox};
 use super::super::shared::{Shared, bump};
 use super::{DataThread, KIND_INBOUND};
+use crate::access::Port;
 use crate::keepalive::keep_alive;
-use crate::peer::Inbound;
+use crate::peer::{Inbound, Refusal};
 use crate::stream::Stream;
 use kvorum_core::base::trace::{Kind, split};
 use kvorum_core::base::{Micros, Now};
@@ -94,6 +95,14 @@ impl DataThread {
             });
         bump(&self.counters(shared).peer_received, count);
         self.scratch = scratch;
+        if let Some(Refusal { reason, request }) = inbound.take_refusal() {
+            let line = format!("peer {} was not admitted: {reason}", inbound.address.ip());
+            shared.settings.access.refuse_login(Port::Peer, line);
+            if let Some(request) = request {
+                let refused = ControlMessage::Refused { store: request.store, reason };
+                self.send_control(shared, now, &Destination::Address(request.peer), refused);
+            }
+        }
         let result = match inbound.member().and_then(|member| self.links.lasting_problem(now.mono, member)) {
             Some(why) if result.is_ok() => inbound.complain(self.links.me(), why),
             _ => result,
@@ -148,11 +157,14 @@ impl DataThread {
     ) {
         let message = PeerMessage::Control(message);
         let id = self.next_message_id();
-        let is_queued = match to {
-            Destination::Member(member) => self.links.send(now.mono, *member, id, &message),
-            Destination::Address(address) => {
+        let is_queued = match (to, &message) {
+            (Destination::Member(member), _) => self.links.send(now.mono, *member, id, &message),
+            (Destination::Address(address), PeerMessage::Control(message)) => {
                 self.links_due = Micros(0);
-                self.links.send_to_address(now.mono, address, id, &message)
+                self.links.send_to_address(now.mono, address, id, message)
+            }
+            (Destination::Address(_), PeerMessage::Data { .. }) => {
+                unreachable!("it was made of a control message")
             }
         };
         let member = match to {
