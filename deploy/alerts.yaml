@@ -10,8 +10,35 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           description: Check that the node runs, that its certificate is valid, and the scraper's password.
 
+      # The rules on kvorum_problems follow the list that `kvorum status` prints: see docs/operations.md#problems.
+      - alert: KvorumNoQuorum
+        expr: kvorum_problems{code=~"no-quorum|majority-lost"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reaches too few members to serve all keys"
+          description: Run kvorum status there. It names the missing members and the command that helps.
+
+      - alert: KvorumCriticalProblem
+        expr: kvorum_problems{severity="critical", code!~"no-quorum|majority-lost|no-member|disk-full|disk-failed"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.code }}"
+          description: Requests fail. Run kvorum status there for the cause and the next step.
+
+      - alert: KvorumProblem
+        expr: >
+          kvorum_problems{severity="warning", code!~"member-down|clock|certificate|removal-held-up"} > 0
+          or kvorum_problems{code="no-member"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.code }}"
+          description: Run kvorum status there for the cause and the next step.
+
       - alert: KvorumMemberDown
-        expr: kvorum_gossip_members{state="down"} > 0
+        expr: kvorum_problems{code="member-down"} > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -27,12 +54,12 @@ groups:
           description: Run kvorum health for the reason. Stop no other node meanwhile.
 
       - alert: KvorumDiskRefusesWrites
-        expr: kvorum_lsm_refusing > 0
+        expr: kvorum_problems{code=~"disk-full|disk-failed"} > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} refuses writes"
-          description: The log says why. Free some space, or check the disk and restart the node.
+          summary: "{{ $labels.instance }} has the problem {{ $labels.code }}"
+          description: Run kvorum status for the reason. Free some space, or check the disk and restart the node.
 
       - alert: KvorumRequestsFail
         expr: sum without (code) (rate(kvorum_replies_refused_total{code=~"CLUSTERDOWN|NOQUORUM|INDOUBT|TRYAGAIN"}[2m])) > 0.1
@@ -50,18 +77,18 @@ groups:
           description: A data folder was restored from an old copy, runs twice or is damaged. The alert lasts until this node restarts.
 
       - alert: KvorumClocksDiffer
-        expr: abs(kvorum_clock_ahead_seconds) > 1
+        expr: kvorum_problems{code="clock", severity="warning"} > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The clocks of {{ $labels.instance }} and {{ $labels.member }} differ by {{ $value }} s"
-          description: Keys expire too early or too late. Synchronize the clocks; no restart is needed.
+          summary: "The clocks of {{ $value }} members differ from that of {{ $labels.instance }}"
+          description: Run kvorum status to see which. Synchronize the clocks; no restart is needed.
 
       - alert: KvorumCertificateExpires
-        expr: kvorum_certificate_left_seconds < 14 * 86400
+        expr: kvorum_problems{code="certificate", severity="warning"} > 0
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: "The certificate of {{ $labels.instance }} expires within two weeks"
           description: Make a new one with kvorum cert node, and send the node SIGHUP.
 
       - alert: KvorumSlowDisk
@@ -89,12 +116,12 @@ groups:
           description: A move needs its owners and a majority of the voters. Run kvorum status.
 
       - alert: KvorumDeadDataStays
-        expr: kvorum_uncollected_seconds > 2 * 86400
+        expr: kvorum_problems{code="removal-held-up"} > 0
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "Deleted and expired data stays on the disk of {{ $labels.instance }}"
-          description: Its removal needs all members. Start the member that is down, or remove it.
+          description: Its removal needs all members and their clocks. Run kvorum status to see what holds it up.
 
       - alert: KvorumFewFileDescriptors
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) kvorum_build_info
@@ -103,6 +130,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
           description: Raise LimitNOFILE, or find the client that leaks connections.
+
+      - alert: KvorumLoginsRefused
+        expr: rate(kvorum_logins_refused_total[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing logins at its {{ $labels.port }} port"
+          description: The log names the addresses. A client has an old password, or somebody guesses.
 
       - alert: KvorumLogLinesLost
         expr: increase(kvorum_log_lines_lost_total[15m]) > 0

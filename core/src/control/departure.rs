@@ -113,7 +113,9 @@ impl Departure {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         let is_under_way = self.is_under_way(topology);
         if !is_under_way && let Some(obstacle) = self.obstacle(topology, is_down) {
-            return Err(obstacle);
+            // The last voter that answers finds no second reporter, so the others are never Down.
+            let is_silent = |id| view.liveness_of(id) != Liveness::Up;
+            return Err(voters_obstacle(topology, is_silent).unwrap_or(obstacle));
         }
         let mut next = topology.clone();
         if let Some(member) = next.members.iter_mut().find(|member| member.id == self.member) {

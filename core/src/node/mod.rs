@@ -13,7 +13,7 @@ pub use picture::{
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
     actors, dot_text, key_picture, node_picture, suspicions,
 };
-pub use problems::{Code, Disk, Facts, Problem, Severity, problems};
+pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
 pub use route::{Addressee, Wanted, addressee, partition_of, shard_of, told, wanted};
 
 use crate::base::{MemberId, Micros, Now, ShardIndex};

@@ -14,6 +14,8 @@ use serde::Serialize;
 const UNCOLLECTED_SECONDS_MAX: u64 = 600;
 /// A certificate is a problem once it ends within this time.
 const CERTIFICATE_SECONDS_MIN: i64 = 14 * 86_400;
+/// A clock that differs by more than this is named, long before it stops agreeing.
+const CLOCK_WARNING_MS: u64 = 1_000;
 /// Most members that a sentence names.
 const NAME_COUNT_MAX: usize = 8;
 
@@ -47,11 +49,15 @@ pub enum Code {
     Certificate,
     /// Deleted and expired data stays on the disks.
     RemovalHeldUp,
+    /// Members hear the node, but cannot connect to it to answer.
+    Unreachable,
+    /// A file could not be read again on SIGHUP.
+    ReloadFailed,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 13] = {
+    pub const ALL: [Code; 15] = {
         use Code::*;
         [
             NoMember,
@@ -67,6 +73,8 @@ impl Code {
             Clock,
             Certificate,
             RemovalHeldUp,
+            Unreachable,
+            ReloadFailed,
         ]
     };
 
@@ -86,6 +94,8 @@ impl Code {
             Code::Clock => "clock",
             Code::Certificate => "certificate",
             Code::RemovalHeldUp => "removal-held-up",
+            Code::Unreachable => "unreachable",
+            Code::ReloadFailed => "reload-failed",
         }
     }
 }
@@ -98,6 +108,16 @@ pub enum Severity {
     Critical,
     /// Requests succeed, but somebody should look.
     Warning,
+}
+
+impl Severity {
+    /// The stable name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Critical => "critical",
+            Severity::Warning => "warning",
+        }
+    }
 }
 
 /// One entry of the list.
@@ -135,6 +155,15 @@ pub enum Disk {
     Damaged,
 }
 
+/// A member that hears this node but cannot connect to it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unanswering {
+    /// Which.
+    pub member: MemberId,
+    /// What goes wrong, if it has said so.
+    pub why: Option<String>,
+}
+
 /// What the shards and the driver of a node know, beside the view.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Facts {
@@ -150,6 +179,12 @@ pub struct Facts {
     pub uncollected_seconds: u64,
     /// The most by which the hybrid clock of a shard is ahead of the wall clock.
     pub stamps_ahead_seconds: u64,
+    /// The members that hear it but cannot answer.
+    pub unanswering: Vec<Unanswering>,
+    /// They are so many that it is not ready.
+    pub is_unreachable: bool,
+    /// What was wrong with each file that its last reload left out.
+    pub reload_failures: Vec<String>,
 }
 
 /// The problems of a node, the critical ones first. `view` is `None` until the node is a member.
@@ -158,6 +193,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
     list.of_node(facts);
     match view {
         Some(view) => {
+            list.of_links(view, facts);
             list.of_quorum(view);
             list.of_folders(view);
             list.of_members(view);
@@ -220,6 +256,13 @@ impl List {
                 &format!("free some space on its disk, or stop it and run `kvorum node remove {name}`"),
             );
         }
+        for why in &facts.reload_failures {
+            self.warning(
+                Code::ReloadFailed,
+                format!("{name} could not reload a file, and goes on with what it read before: {why}"),
+                "correct the file and send SIGHUP again; a restart would fail",
+            );
+        }
         let renew = "replace it, for example with `kvorum cert node`, and send SIGHUP";
         match facts.certificate_left_seconds {
             Some(..=0) => {
@@ -232,6 +275,20 @@ impl List {
             ),
             _ => {}
         }
+    }
+    fn of_links(&mut self, view: &ClusterView, facts: &Facts) {
+        let members = names(view, |member| facts.unanswering.iter().any(|known| known.member == member.id));
+        let Some(own) = view.topology.member(view.me).filter(|_| !members.is_empty()) else { return };
+        let Member { name, peer, .. } = own;
+        let why = facts.unanswering.iter().find_map(|known| known.why.as_ref());
+        let why = why.map_or_else(String::new, |why| format!(": {why}"));
+        let add = if facts.is_unreachable { List::critical } else { List::warning };
+        add(
+            self,
+            Code::Unreachable,
+            format!("{name} is heard by {members}, but gets no answers at {peer}{why}"),
+            &format!("check --advertise and --peer of {name}, DNS, and the firewalls in between"),
+        );
     }
     fn of_quorum(&mut self, view: &ClusterView) {
         let topology = &*view.topology;
@@ -340,7 +397,7 @@ impl List {
                 "correct that clock, for example with NTP",
             );
         }
-        for (member, ahead_ms) in differing_clocks(now, view) {
+        for (member, ahead_ms) in differing_clocks(now, view, CLOCK_WARNING_MS) {
             let name = &member.name;
             self.warning(
                 Code::Clock,
@@ -359,8 +416,9 @@ impl List {
                 "check the clocks; to end it sooner, run `kvorum export` and import the keys into a new cluster",
             );
         }
-        let behind =
-            differing_clocks(now, view).find(|(_, ahead_ms)| *ahead_ms < 0).map(|(member, _)| &member.name);
+        let behind = differing_clocks(now, view, CLOCK_TOLERANCE_MS)
+            .find(|(_, ahead_ms)| *ahead_ms < 0)
+            .map(|(member, _)| &member.name);
         let behind =
             behind.or(view.own_clock_error_ms(now).filter(|error_ms| *error_ms < 0).map(|_| &facts.name));
         if let Some(name) = behind {
@@ -404,13 +462,13 @@ fn is_silent(view: &ClusterView, member: MemberId) -> bool {
     member != view.me && (view.liveness_of(member) != Liveness::Up || is_unreachable)
 }
 
-/// Members whose clocks disagree with this node's, and by how much they are ahead. None if this node's own clock is wrong.
-fn differing_clocks(now: Now, view: &ClusterView) -> impl Iterator<Item = (&Member, i64)> {
+/// Members whose clocks differ from this node's by more than `by_ms`, and by how much they are ahead. None if this node's own clock is wrong.
+fn differing_clocks(now: Now, view: &ClusterView, by_ms: u64) -> impl Iterator<Item = (&Member, i64)> {
     let clocks = if view.own_clock_error_ms(now).is_none() { &view.clocks[..] } else { &[] };
     clocks.iter().filter_map(move |(member, offset_ms)| {
         let ahead_ms = offset_ms - wall_offset_ms(now);
         let member = view.topology.member(*member).filter(|_| view.liveness_of(*member) != Liveness::Down)?;
-        Some((member, ahead_ms)).filter(|_| ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS)
+        Some((member, ahead_ms)).filter(|_| ahead_ms.unsigned_abs() > by_ms)
     })
 }
 

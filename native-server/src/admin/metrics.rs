@@ -9,6 +9,7 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use kvorum_core::data::{Refusal, Snapshot};
+use kvorum_core::node::{Code, Severity};
 use kvorum_core::ring::Liveness;
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -57,6 +58,7 @@ pub async fn metrics(State(admin): State<Admin>) -> impl IntoResponse {
     process_lines(&admin, &mut text);
     request_lines(&admin, &mut text);
     cluster_lines(&admin, &mut text);
+    problem_lines(&admin, &snapshots, &mut text);
     clock_lines(&admin, &mut text).await;
     time_lines(&admin, &mut text);
     shard_lines(&snapshots, &mut text);
@@ -148,6 +150,25 @@ fn cluster_lines(admin: &Admin, text: &mut Text) {
     let ratio = owned as f64 / topology.partitions.len().max(1) as f64;
     text.one("kvorum_ring_owned_ratio", "gauge", "Share of the partitions that this node holds.", &ratio);
     text.one("kvorum_ring_moving_partitions", "gauge", "Partitions on their way to other owners.", &moving);
+}
+
+/// Every series is always there, so that an alert ends with its problem.
+fn problem_lines(admin: &Admin, snapshots: &[Snapshot], text: &mut Text) {
+    let problems = super::problems::own(&admin.shared, snapshots);
+    text.head(
+        "kvorum_problems",
+        "gauge",
+        "Entries on this node's list of problems; kvorum status shows them.",
+    );
+    for code in Code::ALL {
+        for severity in [Severity::Critical, Severity::Warning] {
+            let count = problems
+                .iter()
+                .filter(|problem| (problem.code, problem.severity) == (code, severity))
+                .count();
+            text.line("kvorum_problems", &[("code", &code.name()), ("severity", &severity.name())], &count);
+        }
+    }
 }
 
 async fn clock_lines(admin: &Admin, text: &mut Text) {

@@ -9,6 +9,7 @@ mod calls;
 mod departure;
 mod keyspaces;
 mod metrics;
+mod problems;
 mod refill;
 mod status;
 
@@ -36,6 +37,7 @@ pub use early::answer_early;
 pub use events::Hub;
 pub use kv::{BulkReply, Entry, read_entries, write_entry};
 pub use page::{PageFiles, set_page};
+pub use problems::Reported;
 
 use crate::reactor::{ShardCell, Shared};
 use crate::stream::Stream;

@@ -2,6 +2,7 @@
 //! `kvorum status` prints it.
 
 use super::Admin;
+use super::problems::{self, Reported};
 use axum::Json;
 use axum::extract::{Query, State};
 use kvorum_core::ring::{ClusterView, Liveness, Topology};
@@ -38,6 +39,9 @@ pub struct Local {
     /// Why it takes no writes, if it takes none.
     #[serde(default)]
     refusing: Option<String>,
+    /// Its list of problems; older builds have none.
+    #[serde(default)]
+    problems: Vec<Reported>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -55,6 +59,8 @@ struct Cluster {
     /// All of them.
     databases: Vec<kvorum_core::ring::Keyspace>,
     nodes: Vec<Node>,
+    /// Those of all members that answer.
+    problems: Vec<Reported>,
     moving: usize,
     partitions: Vec<Partition>,
     hints: u64,
@@ -114,6 +120,7 @@ pub async fn status(State(admin): State<Admin>, Query(query): Query<StatusQuery>
         Some(view) => json(&cluster(&admin, &view, own).await),
         None => json(&serde_json::json!({
             "epoch": 0, "node": own.name, "nodes": [], "partitions": [], "hints": own.hints,
+            "problems": own.problems,
         })),
     }
 }
@@ -137,8 +144,10 @@ fn json(value: &impl Serialize) -> Json<serde_json::Value> {
 
 /// What this node holds.
 pub async fn local(admin: &Admin) -> Local {
+    let (snapshots, name) = (admin.snapshots().await, &admin.shared.settings.name);
+    let own = problems::own(&admin.shared, &snapshots);
     let mut local = Local {
-        name: admin.shared.settings.name.clone(),
+        name: name.clone(),
         epoch: admin.shared.view().map_or(0, |view| view.topology.epoch.0),
         hints: 0,
         keys: 0,
@@ -148,9 +157,10 @@ pub async fn local(admin: &Admin) -> Local {
         topology_format: Topology::FORMAT_LATEST.0,
         damaged: admin.shared.is_damaged.load(Ordering::Relaxed),
         refusing: None,
+        problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
         roots: BTreeMap::new(),
     };
-    for snapshot in admin.snapshots().await {
+    for snapshot in snapshots {
         local.hints += snapshot.counters.hints_pending;
         local.keys += snapshot.counters.keys;
         local.tombstones += snapshot.counters.tombstones;
@@ -218,6 +228,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),
         nodes: topology.members.iter().map(node).collect(),
+        problems: problems::merge(answers.values().flat_map(|local| &local.problems)),
         moving: topology
             .partitions
             .iter()

@@ -2,12 +2,11 @@
 
 use super::client::{Answer, Client};
 use super::{AdminOptions, DONE, NOT_DONE, complain};
+use crate::admin::Reported;
 use clap::Args;
-use indicatif::HumanDuration;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::time::Duration;
 
 /// Flags of `kvorum status`.
 #[derive(Debug, Args)]
@@ -18,11 +17,6 @@ pub struct StatusOptions {
     #[command(flatten)]
     admin: AdminOptions,
 }
-
-/// Seconds for which dead data stays even if everybody is there.
-const COLLECTED_WITHIN: u64 = 60;
-/// From here on a clock is worth a line.
-const CLOCKS_APART_MS: u64 = 1_000;
 
 /// What `GET /status` returns.
 #[derive(Debug, Deserialize)]
@@ -45,9 +39,7 @@ pub struct Status {
     #[serde(default)]
     pub databases: Vec<Keyspace>,
     #[serde(default)]
-    collection_waits_for: Vec<String>,
-    #[serde(default)]
-    uncollected_seconds: u64,
+    problems: Vec<Reported>,
 }
 
 /// The settings of a keyspace.
@@ -116,12 +108,8 @@ pub struct Node {
     #[serde(default)]
     pub bytes: Option<u64>,
     answers: bool,
-    #[serde(default)]
-    refusing: Option<String>,
     hints: Option<u64>,
     keys: Option<u64>,
-    #[serde(default)]
-    clock_ahead_ms: Option<i64>,
     primaries: usize,
     /// Partitions of which it is an owner.
     pub replicas: u64,
@@ -194,7 +182,7 @@ fn table(status: &Status) -> String {
     use std::fmt::Write;
     let mut text = String::new();
     if status.nodes.is_empty() {
-        return "this node is no member of a cluster yet\n".into();
+        return format!("this node is no member of a cluster yet\n{}", problem_lines(status));
     }
     let rows = status.nodes.iter().map(|node| {
         let number = |value: Option<u64>| value.map_or_else(|| "?".into(), |value| value.to_string());
@@ -232,31 +220,20 @@ fn table(status: &Status) -> String {
         status.moving
     );
     let _ = writeln!(text, "hints waiting for their owners: {}", status.hints);
-    if !status.collection_waits_for.is_empty() {
-        let away = status.collection_waits_for.join(", ");
-        let _ = write!(text, "deleted and expired data stays on the disks until {away} is back or removed");
-        let _ = match status.uncollected_seconds {
-            0..COLLECTED_WITHIN => writeln!(text),
-            seconds => writeln!(text, "; the oldest for {}", HumanDuration(Duration::from_secs(seconds))),
+    text + &problem_lines(status)
+}
+
+/// The list of problems, after an empty line; nothing if it is empty.
+fn problem_lines(status: &Status) -> String {
+    let lines = |problem: &Reported| {
+        let Reported { code, severity, message, next_step, nodes } = problem;
+        // A member that is cut off has problems that the asked one does not see.
+        let seen = if nodes.contains(&status.node) {
+            String::new()
+        } else {
+            format!(" (seen by {})", nodes.join(", "))
         };
-    }
-    for node in &status.nodes {
-        if let Some(why) = &node.refusing {
-            let _ = writeln!(
-                text,
-                "{} takes no writes, which holds up moves and the removal of dead data: {why}",
-                node.name
-            );
-        }
-        if let Some(ahead) = node.clock_ahead_ms.filter(|ahead| ahead.unsigned_abs() >= CLOCKS_APART_MS) {
-            let way = if ahead > 0 { "ahead of" } else { "behind" };
-            let seconds = ahead.unsigned_abs() as f64 / 1_000.0;
-            let _ = writeln!(
-                text,
-                "the clock of {} is {seconds:.1} s {way} that of the node that was asked",
-                node.name
-            );
-        }
-    }
-    text
+        format!("\n{severity} {code}: {message}{seen}\n  next step: {next_step}\n")
+    };
+    status.problems.iter().map(lines).collect()
 }

@@ -1,7 +1,8 @@
 //! Whether the other members can answer this node. Answers come over their connections, not over this node's own. So a member
 //! can hear a node that it cannot reach, and every request of that node then fails although nobody is down.
 
-use kvorum_core::ring::{ClusterView, Member, Topology};
+use kvorum_core::base::MemberId;
+use kvorum_core::ring::{ClusterView, Topology};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -60,7 +61,7 @@ pub struct Answers {
     /// Members that hear it and answer.
     pub answering_count: usize,
     /// Members that hear it and cannot answer, each with the reason if it has given one.
-    pub unanswering: Vec<(Member, Option<String>)>,
+    pub unanswering: Vec<(MemberId, Option<String>)>,
 }
 
 impl Answers {
@@ -114,7 +115,7 @@ impl Reach {
             let complaint = contact.complaint.as_ref().filter(|(at, _)| now < *at + COMPLAINT_TIME);
             let is_overdue = |since: Instant| since < start_end || since + CONNECT_BACK_MAX <= now;
             if complaint.is_some() || contact.one_way_since.is_some_and(is_overdue) {
-                answers.unanswering.push((member.clone(), complaint.map(|(_, why)| why.clone())));
+                answers.unanswering.push((member.id, complaint.map(|(_, why)| why.clone())));
             } else if contact.one_way_since.is_none() {
                 answers.answering_count += 1;
             }

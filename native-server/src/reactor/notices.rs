@@ -163,7 +163,8 @@ impl JoinNotices {
         self.told_at = Some(now);
         if is_connected {
             tracing::info!(
-                "waiting to be taken in by {seed}: it answers, and takes nodes in once it is a member itself and no partitions move"
+                "waiting to be taken in by {seed}: it answers, and takes nodes in once it is a member itself, a majority of the voters is up and no partitions move; \
+                 `kvorum status` there says what is missing"
             );
         } else {
             tracing::warn!(

@@ -18,21 +18,40 @@ const MINUTES: u32 = 70;
 const FAILURES: &[(&str, &str, &str)] = &[
     ("KvorumScrapeFails", "up", "0+0"),
     ("KvorumNotReady", "kvorum_ready", "0+0"),
-    ("KvorumDiskRefusesWrites", "kvorum_lsm_refusing", "1+0"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"CLUSTERDOWN\"", "0+60"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"NOQUORUM\"", "0+60"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"INDOUBT\"", "0+60"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"TRYAGAIN\"", "0+60"),
     ("KvorumHistoryConflict", "kvorum_dot_collisions_total", "1+0"),
     ("KvorumHistoryConflict", "kvorum_amnesia_total", "1+0"),
-    ("KvorumClocksDiffer", "kvorum_clock_ahead_seconds", "-2+0"),
-    ("KvorumCertificateExpires", "kvorum_certificate_left_seconds", "86400-60"),
     ("KvorumSlowDisk", "kvorum_wal_fsync_duration_seconds_bucket{le=\"+Inf\"", "0+60"),
     ("KvorumHintsPileUp", "kvorum_hint_bytes", "3000000000+0"),
     ("KvorumMoveStalled", "kvorum_ring_moving_partitions", "5+0"),
-    ("KvorumDeadDataStays", "kvorum_uncollected_seconds", "200000+60"),
     ("KvorumFewFileDescriptors", "process_max_fds", "10+0"),
     ("KvorumLogLinesLost", "kvorum_log_lines_lost_total", "0+1"),
+    ("KvorumLoginsRefused", "kvorum_logins_refused_total{port=\"client\"", "0+60"),
+];
+
+/// The alert for each code and severity that the list of problems can have.
+const PROBLEMS: &[(&str, &str, &str)] = &[
+    ("no-member", "critical", "KvorumProblem"),
+    ("no-quorum", "critical", "KvorumNoQuorum"),
+    ("majority-lost", "critical", "KvorumNoQuorum"),
+    ("loss-not-accepted", "critical", "KvorumCriticalProblem"),
+    ("folder-put-back", "warning", "KvorumProblem"),
+    ("member-down", "warning", "KvorumMemberDown"),
+    ("disk-low", "warning", "KvorumProblem"),
+    ("disk-full", "critical", "KvorumDiskRefusesWrites"),
+    ("disk-failed", "critical", "KvorumDiskRefusesWrites"),
+    ("behind-topology", "critical", "KvorumCriticalProblem"),
+    ("clock", "critical", "KvorumCriticalProblem"),
+    ("clock", "warning", "KvorumClocksDiffer"),
+    ("certificate", "critical", "KvorumCriticalProblem"),
+    ("certificate", "warning", "KvorumCertificateExpires"),
+    ("removal-held-up", "warning", "KvorumDeadDataStays"),
+    ("unreachable", "critical", "KvorumCriticalProblem"),
+    ("unreachable", "warning", "KvorumProblem"),
+    ("reload-failed", "warning", "KvorumProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.
@@ -73,10 +92,29 @@ fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
     let mut cluster = Cluster::start(3, &["--partitions", "64"]);
     let healthy = scrape(&cluster[0], &["kvorum_clock_ahead_seconds{", "{state=\"up\"} 3"]);
     cluster[2].kill();
-    let one_down = scrape(&cluster[0], &["{state=\"down\"} 1"]);
+    let one_down =
+        scrape(&cluster[0], &["{state=\"down\"} 1", "{code=\"member-down\",severity=\"warning\"} 1"]);
+    cluster[1].kill();
+    let two_down =
+        scrape(&cluster[0], &["{code=\"no-quorum\",severity=\"critical\"} 1", "{state=\"down\"} 1"]);
 
-    let mut cases = vec![case(&healthy, None, &[]), case(&one_down, None, &["KvorumMemberDown"])];
-    let mut tested = BTreeSet::from(["KvorumMemberDown"]);
+    let mut cases = vec![
+        case(&healthy, None, &[]),
+        case(&one_down, None, &["KvorumMemberDown", "KvorumDeadDataStays"]),
+        case(&two_down, None, &["KvorumNoQuorum", "KvorumMemberDown", "KvorumDeadDataStays"]),
+    ];
+    let mut tested = BTreeSet::new();
+    for (code, severity, alert) in PROBLEMS {
+        let series = format!("kvorum_problems{{code=\"{code}\",severity=\"{severity}\"");
+        cases.push(case(&healthy, Some((&series, "1+0")), &[alert]));
+        tested.insert(*alert);
+    }
+    let manual = std::fs::read_to_string(root().join("docs/operations.md")).unwrap();
+    for line in healthy.lines().filter_map(|line| line.strip_prefix("kvorum_problems{code=\"")) {
+        let code = line.split('"').next().unwrap();
+        assert!(PROBLEMS.iter().any(|known| known.0 == code), "{code} has no alert");
+        assert!(manual.contains(&format!("| `{code}` |")), "{code} is not in the table of problems");
+    }
     for (alert, series, values) in FAILURES {
         cases.push(case(&healthy, Some((series, values)), &[alert]));
         tested.insert(alert);

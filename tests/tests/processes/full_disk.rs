@@ -62,7 +62,7 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
     };
     let is_named = || {
         let said = kvorum(&["status", "--admin", &node.admin.to_string()]).stdout;
-        String::from_utf8_lossy(&said).contains("n1 takes no writes")
+        String::from_utf8_lossy(&said).contains("the disk of n1 is full")
     };
     let began = std::time::Instant::now();
     let refusal = loop {

@@ -50,5 +50,6 @@ mod network;
 mod shortages;
 
 mod alerts;
+mod problems;
 mod supervision;
 mod three_hosts;

@@ -2,6 +2,7 @@
 //! follows.
 
 use super::copies::copy;
+use super::problems::wait_problem;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
@@ -87,6 +88,7 @@ fn a_node_that_is_heard_but_not_answered_is_not_ready_until_its_peers_are_down()
     restart_at(&mut cluster[2], 2);
     wait_unreachable(&cluster[2]);
     assert_eq!(cluster[2].metric("kvorum_ready"), 0.0);
+    wait_problem(&cluster[2], "unreachable", "--advertise");
     cluster[0].kill();
     cluster[1].kill();
     cluster[2].wait_ready();

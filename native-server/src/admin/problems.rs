@@ -1,0 +1,81 @@
+//! The node's list of problems. The core decides what is one (`kvorum_core::node::problems`); this file gathers the facts for it,
+//! and merges the lists of several members.
+
+use crate::reactor::Shared;
+use kvorum_core::data::Snapshot;
+use kvorum_core::lsm::Error as EngineError;
+use kvorum_core::node::{Disk, Facts, Problem, Unanswering, problems};
+use serde::{Deserialize, Serialize};
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+/// A problem as `/status` shows it. Its code is text, because a newer member may know more codes.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Reported {
+    /// Its kind.
+    pub code: String,
+    /// `critical` or `warning`.
+    pub severity: String,
+    /// What is wrong.
+    pub message: String,
+    /// What to do.
+    pub next_step: String,
+    /// The members that have it on their lists.
+    pub nodes: Vec<String>,
+}
+
+impl Reported {
+    /// A problem on the list of the node `name`.
+    pub fn by(name: &str, problem: Problem) -> Reported {
+        let Problem { code, severity, message, next_step } = problem;
+        let (code, severity) = (code.name().into(), severity.name().into());
+        Reported { code, severity, message, next_step, nodes: vec![name.into()] }
+    }
+}
+
+/// The problems of this node, whose shards look like this.
+pub fn own(shared: &Shared, snapshots: &[Snapshot]) -> Vec<Problem> {
+    let view = shared.view();
+    let answers = view.as_ref().map(|view| shared.reach.answers(view, Instant::now())).unwrap_or_default();
+    let uncollected = snapshots.iter().map(|snapshot| snapshot.counters.uncollected_seconds);
+    let facts = Facts {
+        name: shared.settings.name.clone(),
+        disk: disk(shared, snapshots),
+        certificate_left_seconds: shared.settings.certificates.seconds_left(),
+        uncollected_seconds: uncollected.max().unwrap_or(0),
+        is_unreachable: answers.is_unreachable(),
+        unanswering: answers
+            .unanswering
+            .into_iter()
+            .map(|(member, why)| Unanswering { member, why })
+            .collect(),
+        reload_failures: crate::reloads::so_far().failures,
+        ..Facts::default()
+    };
+    problems(shared.clock.now(), view.as_deref(), &facts)
+}
+
+fn disk(shared: &Shared, snapshots: &[Snapshot]) -> Disk {
+    match snapshots.iter().find_map(|snapshot| snapshot.engine.refusing.clone()) {
+        Some(why) if why == EngineError::NoSpace.to_string() => Disk::Full { free_bytes: 0 },
+        Some(why) => Disk::Failed(why),
+        None if shared.is_damaged.load(Ordering::Relaxed) => Disk::Damaged,
+        None => Disk::Fine,
+    }
+}
+
+/// The lists of several members as one, the critical problems first. What several of them say appears once.
+pub fn merge<'a>(lists: impl Iterator<Item = &'a Reported>) -> Vec<Reported> {
+    let mut merged: Vec<Reported> = Vec::new();
+    for problem in lists {
+        match merged
+            .iter_mut()
+            .find(|known| (&known.code, &known.message) == (&problem.code, &problem.message))
+        {
+            Some(known) => known.nodes.extend_from_slice(&problem.nodes),
+            None => merged.push(problem.clone()),
+        }
+    }
+    merged.sort_by_key(|problem| problem.severity != "critical");
+    merged
+}
