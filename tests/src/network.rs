@@ -62,6 +62,19 @@ impl Network {
     pub fn mend(&self) {
         run("tc", &loss("del", "lo"));
     }
+    /// Loses what is sent to a port from now on, as a firewall does. False if the system cannot do that.
+    pub fn block(&self, port: u16) -> bool {
+        // The rule for local addresses comes first unless it is moved.
+        let rule = format!("add pref 1 ipproto tcp dport {port} blackhole");
+        ["add pref 2 lookup local", "del pref 0", &rule].iter().all(|change| {
+            let output = Command::new("ip").arg("rule").args(change.split(' ')).output();
+            output.is_ok_and(|output| output.status.success())
+        })
+    }
+    /// Packets arrive there again.
+    pub fn unblock(&self) {
+        run("ip", &["rule", "del", "pref", "1"]);
+    }
     /// The only names that there are, as lines of a hosts file.
     pub fn name_hosts(&self, folder: &Path, lines: &str) {
         let hosts = folder.join("hosts");

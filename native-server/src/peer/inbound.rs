@@ -1,16 +1,16 @@
 //! Connections that other nodes make to this one. They carry messages in one direction only: this node answers the
 //! hello and then reads. Only notes travel back.
 
-use super::Sender;
 use super::admission::{Gate, Refusal, Step};
 use super::greeting::{Greeting, sender};
 use super::note::Note;
-use super::reach::{Counted, Direction};
+use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
+use super::{Links, Sender};
 use crate::stream::{ReadOutcome, Stream};
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Frame, Hello, PeerMessage, frame_bytes, split_frame};
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::{ClusterView, Liveness};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -32,7 +32,8 @@ pub struct Inbound {
     since: Instant,
     /// Set by the first message of a member: until then it may have meant to reach somebody else.
     counted: Option<Counted>,
-    complained_at: Option<Instant>,
+    /// Set while this node does not reach the member.
+    complain_at: Option<Instant>,
     gate: Gate,
     refusal: Option<Refusal>,
 }
@@ -62,7 +63,7 @@ impl Inbound {
             judged_at: 0,
             since,
             counted: None,
-            complained_at: None,
+            complain_at: None,
             gate: Gate::default(),
             refusal: None,
         }
@@ -76,7 +77,7 @@ impl Inbound {
         self.hello.as_ref().map_or("?", |hello| &hello.name)
     }
     /// The member that speaks here, if it is one.
-    pub fn member(&self) -> Option<MemberId> {
+    fn member(&self) -> Option<MemberId> {
         match self.sender {
             Sender::Member(member) => Some(member),
             Sender::Stranger => None,
@@ -87,15 +88,27 @@ impl Inbound {
     pub fn take_refusal(&mut self) -> Option<Refusal> {
         self.refusal.take()
     }
-    /// Tells the member that this node's own connection to it fails.
-    #[cold]
-    pub fn complain(&mut self, me: &Greeting, why: &str) -> Result<(), String> {
-        let is_due = self.complained_at.is_none_or(|at| at.elapsed() >= COMPLAIN_EVERY);
-        if !is_due || !self.hello.as_ref().is_some_and(|hello| me.has_notes(hello)) {
+    /// Called after a read. A member that keeps speaking while this node cannot reach it, or while it does not refute a
+    /// suspicion, does not get this node's messages: it is told so, with the problem of the link to it.
+    #[inline]
+    pub fn complain_if_unreached(&mut self, links: &Links, view: &ClusterView) -> Result<(), String> {
+        let is_unreached = |id: &MemberId| {
+            let is_cut = view.unreachable.contains(id) && !view.put_back.contains(id);
+            is_cut || view.liveness_of(*id) != Liveness::Up
+        };
+        let Some(member) = self.member().filter(is_unreached).and_then(|id| view.topology.member(id)) else {
+            self.complain_at = None;
+            return Ok(());
+        };
+        let now = Instant::now();
+        let is_due = *self.complain_at.get_or_insert(now + CONNECT_BACK_MAX) <= now;
+        if !is_due || !self.hello.as_ref().is_some_and(|hello| links.me().has_notes(hello)) {
             return Ok(());
         }
-        self.complained_at = Some(Instant::now());
-        self.send(&Note::CannotAnswer(why.into()))
+        self.complain_at = Some(now + COMPLAIN_EVERY);
+        self.send(&Note::CannotAnswer(
+            links.problem_of(&member.peer).unwrap_or("messages do not arrive").into(),
+        ))
     }
     /// Notes are small and rare, so the socket's buffer is full only if the peer does not read them.
     fn send(&mut self, note: &Note) -> Result<(), String> {

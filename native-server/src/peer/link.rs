@@ -5,7 +5,7 @@
 use super::admission::{censor, parties};
 use super::greeting::{Greeting, Sender};
 use super::note::{Location, Note};
-use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
+use super::reach::{Counted, Direction};
 use super::route::Route;
 use crate::access::Challenge;
 use crate::keepalive::{give_up_soon, keep_alive};
@@ -86,8 +86,6 @@ pub struct Link {
     process: Option<u64>,
     /// Set while the expected member answers.
     counted: Option<Counted>,
-    /// Since when the expected member, which was last heard of before, has not been reached.
-    failing_since: Option<Micros>,
     pause: Micros,
     out: Vec<u8>,
     out_at: usize,
@@ -133,7 +131,6 @@ impl Link {
             book_version: 0,
             process: None,
             counted: None,
-            failing_since: None,
             pause: RETRY_MIN,
             out: Vec::new(),
             out_at: 0,
@@ -159,12 +156,6 @@ impl Link {
     pub fn is_to_member(&self) -> bool {
         self.is_expected && self.is_up()
     }
-    /// Why the expected member is not reached, once it has had time to connect.
-    #[inline]
-    pub fn lasting_problem(&self, now: Micros) -> Option<&str> {
-        let is_lasting = u128::from(now.since(self.failing_since?).0) >= CONNECT_BACK_MAX.as_micros();
-        is_lasting.then(|| self.problem().unwrap_or(OTHER_NODE))
-    }
     /// The expected member is this one now, as the topology names it: judges again who answers there. A node that does
     /// not know yet that it is a member is one all the same; one that lost its store is not.
     pub fn expect(&mut self, member: Option<&Member>) -> Change {
@@ -172,7 +163,7 @@ impl Link {
         self.expected = member.map(|member| member.id);
         let store = member.map(|member| member.store);
         if self.store != store {
-            (self.store, self.book_version, self.failing_since) = (store, 0, None);
+            (self.store, self.book_version) = (store, 0);
             self.route.set_detours(Vec::new());
         }
         self.is_expected = match (&self.hello, member) {
@@ -182,7 +173,6 @@ impl Link {
         match (was, store.filter(|_| self.is_to_member())) {
             (false, Some(store)) => {
                 self.counted = Some(self.me.reach.count(store, Direction::Outgoing));
-                self.failing_since = None;
                 self.route.on_reached();
                 self.me.addresses.on_reached(store, self.route.detour());
                 Change::Up
@@ -202,7 +192,6 @@ impl Link {
         };
         self.book_version = known.version;
         self.route.set_detours(known.detours());
-        self.failing_since = None;
         let is_other_process = self.process.zip(known.process).is_some_and(|(linked, heard)| linked != heard);
         let is_outdated = self.route.detour().is_some_and(|detour| !known.detours().contains(&detour));
         let change = match self.state {
@@ -362,7 +351,6 @@ impl Link {
             retry_at = now;
         }
         self.state = State::Idle { retry_at };
-        self.failing_since.get_or_insert(now);
         (self.counted, self.process) = (None, None);
         self.input.clear();
         self.hello = None;
@@ -505,11 +493,8 @@ impl Link {
             // What was queued meanwhile is for the member alone.
             self.out.clear();
         }
-        if let Some(store) = self.store.filter(|_| !self.is_expected) {
-            self.failing_since.get_or_insert(now);
-            if !self.route.is_hurried() {
-                self.me.reach.on_failed(store);
-            }
+        if let Some(store) = self.store.filter(|_| !self.is_expected && !self.route.is_hurried()) {
+            self.me.reach.on_failed(store);
         }
         if self.hello.as_ref().is_some_and(|hello| self.me.has_notes(hello)) {
             let to = self.expected.filter(|_| self.is_expected).map_or(Sender::Stranger, Sender::Member);

@@ -207,11 +207,6 @@ impl Links {
     pub fn problem_of(&self, address: &str) -> Option<&str> {
         self.links.get(*self.by_address.get(address)?)?.as_ref()?.problem()
     }
-    /// Why a member is not reached, if that has lasted for a while.
-    #[inline]
-    pub fn lasting_problem(&self, now: Micros, member: MemberId) -> Option<&str> {
-        self.links[(*self.members.get(usize::from(member.0))?)?].as_ref()?.lasting_problem(now)
-    }
     /// Whether messages flow to an address.
     pub fn is_up(&self, address: &str) -> bool {
         let link = self.by_address.get(address).and_then(|place| self.links.get(*place)?.as_ref());

@@ -19,7 +19,7 @@ const TAGS: RangeInclusive<u8> = 40..=59;
 pub enum Note {
     /// Follows the hello, in both directions.
     Location(Location),
-    /// The sender receives this connection's messages, but its own connection back fails for this reason.
+    /// The sender receives this connection's messages, but its own do not arrive, for this reason.
     CannotAnswer(String),
     /// The sender drops this connection's messages until it gets a proof.
     Challenge(Challenge),

@@ -5,8 +5,10 @@ use super::copies::copy;
 use super::problems::wait_problem;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
+use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::resp::Reply;
+use kvorum_tests::say;
 use kvorum_tests::wait::until;
 use std::net::{IpAddr, Ipv4Addr, TcpListener};
 
@@ -94,6 +96,27 @@ fn a_node_that_is_heard_but_not_answered_is_not_ready_until_its_peers_are_down()
     cluster[2].wait_ready();
     restart_at(&mut cluster[2], 1);
     cluster[2].wait_ready();
+}
+
+#[test]
+fn a_node_whose_peer_port_gets_blocked_is_told_so_by_the_others() {
+    in_own_network(
+        "new_addresses::a_node_whose_peer_port_gets_blocked_is_told_so_by_the_others",
+        |network| {
+            let mut cluster = Cluster::start(3, FLAGS);
+            if !network.block(cluster[2].peer.port()) {
+                return say("SKIPPED: a port cannot be blocked here");
+            }
+            // The connections that the others had made still look open to it.
+            until(PATIENCE, "it is not ready", || {
+                let text = http::get(cluster[2].admin, "/readyz").unwrap().text();
+                if text.starts_with("unreachable") { Ok(()) } else { Err(text) }
+            });
+            cluster[0].wait_ready();
+            network.unblock();
+            cluster.wait_whole();
+        },
+    );
 }
 
 #[test]

@@ -103,8 +103,8 @@ impl DataThread {
                 self.send_control(shared, now, &Destination::Address(request.peer), refused);
             }
         }
-        let result = match inbound.member().and_then(|member| self.links.lasting_problem(now.mono, member)) {
-            Some(why) if result.is_ok() => inbound.complain(self.links.me(), why),
+        let result = match &view {
+            Some(view) if result.is_ok() => inbound.complain_if_unreached(&self.links, view),
             _ => result,
         };
         match result {
