@@ -22,6 +22,7 @@ const GAUGES: &[&str] = &[
     "hint_bytes",
     "tombstones",
     "uncollected_seconds",
+    "stamps_ahead_seconds",
     "keys",
     "expired_keys",
     "expiring_keys",

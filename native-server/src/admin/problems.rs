@@ -2,7 +2,7 @@
 //! and merges the lists of several members.
 
 use crate::reactor::Shared;
-use kvorum_core::data::Snapshot;
+use kvorum_core::data::{Counters, Snapshot};
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::node::{Disk, Facts, Problem, Unanswering, problems};
 use serde::{Deserialize, Serialize};
@@ -37,12 +37,14 @@ impl Reported {
 pub fn own(shared: &Shared, snapshots: &[Snapshot]) -> Vec<Problem> {
     let view = shared.view();
     let answers = view.as_ref().map(|view| shared.reach.answers(view, Instant::now())).unwrap_or_default();
-    let uncollected = snapshots.iter().map(|snapshot| snapshot.counters.uncollected_seconds);
+    let most =
+        |of: fn(&Counters) -> u64| snapshots.iter().map(|snapshot| of(&snapshot.counters)).max().unwrap_or(0);
     let facts = Facts {
         name: shared.settings.name.clone(),
         disk: disk(shared, snapshots),
         certificate_left_seconds: shared.settings.certificates.seconds_left(),
-        uncollected_seconds: uncollected.max().unwrap_or(0),
+        uncollected_seconds: most(|counters| counters.uncollected_seconds),
+        stamps_ahead_seconds: most(|counters| counters.stamps_ahead_seconds),
         is_unreachable: answers.is_unreachable(),
         unanswering: answers
             .unanswering

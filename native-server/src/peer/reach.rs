@@ -111,7 +111,8 @@ impl Reach {
                 is_all_known &= contact.has_failed;
                 continue;
             }
-            is_all_known &= contact.one_way_since.is_none();
+            // Shards use a member a round trip later, when it has checked this node's folder.
+            is_all_known &= contact.one_way_since.is_none() && !view.unreachable.contains(&member.id);
             let complaint = contact.complaint.as_ref().filter(|(at, _)| now < *at + COMPLAINT_TIME);
             let is_overdue = |since: Instant| since < start_end || since + CONNECT_BACK_MAX <= now;
             if complaint.is_some() || contact.one_way_since.is_some_and(is_overdue) {

@@ -15,17 +15,15 @@ fn status(node: &Node) -> Value {
     serde_json::from_slice(&http::get(node.admin, "/status").unwrap().body).unwrap()
 }
 
-/// Waits until all three places show a problem whose code is one of `codes` and whose next step contains `way_out`.
-pub fn wait_problem(node: &Node, codes: &str, way_out: &str) {
-    until(PATIENCE, &format!("{} lists {codes} with `{way_out}`", node.name), || {
+/// Waits until all three places show a problem of that code whose next step contains `way_out`.
+pub fn wait_problem(node: &Node, code: &str, way_out: &str) {
+    until(PATIENCE, &format!("{} lists {code} with `{way_out}`", node.name), || {
         let problems = &status(node)["problems"];
         let text = |problem: &Value, field: &str| problem[field].as_str().unwrap().to_owned();
-        let is_it = |problem: &&Value| {
-            codes.split('|').any(|code| problem["code"] == code)
-                && text(problem, "next_step").contains(way_out)
-        };
+        let is_it =
+            |problem: &&Value| problem["code"] == code && text(problem, "next_step").contains(way_out);
         let problem = problems.as_array().unwrap().iter().find(is_it).ok_or_else(|| problems.to_string())?;
-        let (code, severity) = (text(problem, "code"), text(problem, "severity"));
+        let severity = text(problem, "severity");
         let printed = String::from_utf8(kvorum(&["status", "--admin", &node.url()]).stdout).unwrap();
         let count = node.metric(&format!("kvorum_problems{{code=\"{code}\",severity=\"{severity}\"}}"));
         let is_printed = printed.contains(&format!("{severity} {code}: ")) && printed.contains(way_out);
@@ -51,7 +49,7 @@ fn two_lost_disks_of_three_name_recover() {
         fs::remove_dir_all(&cluster[index].data).unwrap();
         cluster.spawn(index);
     }
-    wait_problem(&cluster[0], "majority-lost|no-quorum", "kvorum recover");
+    wait_problem(&cluster[0], "majority-lost", "kvorum recover");
     until_true(PATIENCE, "n2 waits", || cluster[1].log().contains("waiting to be taken in"));
     wait_problem(&cluster[1], "no-member", "kvorum status");
     until(PATIENCE, "`remove` names the way out too", || {
