@@ -51,7 +51,7 @@ pub enum Step {
     Refuse(Refusal),
 }
 
-/// A node that has not proved a password.
+/// A node that has not proved a password, or is too old to.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// Why, and what its operator has to do.
@@ -69,7 +69,10 @@ impl Gate {
         me: &Greeting,
         view: &ClusterView,
     ) -> Step {
-        if !is_in_force(me, view) || !needs_proof(message, hello, view) {
+        // With or without a password: it could not read the topology that admits it.
+        let is_too_old =
+            hello.protocols.newest < view.extension.protocol && matches!(message, ControlMessage::Join(_));
+        if !(is_too_old || is_in_force(me, view)) || !needs_proof(message, hello, view) {
             return Step::Pass;
         }
         if let ControlMessage::Join(request) = message {
@@ -83,10 +86,10 @@ impl Gate {
             return Step::Pass;
         }
         if !me.has_notes(hello) {
+            let password = if me.access.has_file() { ", and start it with --password-file" } else { "" };
             return self.refuse(format!(
-                "{} asks new nodes for a password, and the kvorum of {} is too old to prove one: upgrade it, and start it with \
-                 --password-file",
-                me.name, hello.name
+                "the kvorum of {} is too old to join, for all members speak peer protocol {}: upgrade it{password}",
+                hello.name, view.extension.protocol
             ));
         }
         if self.challenge.is_none() {

@@ -169,6 +169,14 @@ fn a_drained_node_ends_and_cannot_come_back_with_its_certificate_alone() {
 }
 
 #[test]
+fn an_older_version_cannot_join_an_upgraded_cluster_without_a_password_either() {
+    let mut cluster = Cluster::start(1, &["--partitions", "64"]);
+    let seed = cluster[0].peer.to_string();
+    let said = complaint(&cluster.add(&["--peer-protocol", "3"]).refused(&["--join", &seed]));
+    assert!(said.contains("too old to join") && !said.contains("--password-file"), "{said}");
+}
+
+#[test]
 fn the_rule_begins_when_all_members_are_upgraded() {
     let mut cluster = Cluster::empty();
     add(&mut cluster, "right");
