@@ -151,7 +151,14 @@ pub(super) mod tests {
             next_member: names.len() as u16,
             members: (0..).zip(names).map(member).collect(),
             former: Vec::new(),
-            partitions: vec![PartitionState::default(); 64],
+            partitions: vec![
+                PartitionState {
+                    owners: vec![MemberId(0)],
+                    since: Epoch(1),
+                    ..Default::default()
+                };
+                64
+            ],
             keyspaces: Keyspace::with_strong(vec![keyspace]),
         };
         ClusterView::plain(View {

@@ -167,7 +167,11 @@ mod tests {
         let with_c = (reach.count(102, Outgoing), reach.count(102, Incoming));
         assert!(!is_unreachable(), "c answers, so the fault is b's");
         drop((to_b, with_c));
-        assert_eq!(reach.answers(&view, Instant::now()), Answers::default(), "all others are down");
+        assert_eq!(
+            reach.answers(&view, Instant::now() + START_MAX),
+            Answers::default(),
+            "all others are down"
+        );
 
         let _with_b = (reach.count(101, Outgoing), reach.count(101, Incoming));
         let before = Instant::now();
