@@ -4,7 +4,7 @@
 use super::checkers::bounds;
 use super::checkers::{FinalKey, Order, inventions, lost_acks, order_of, zombies};
 use super::operator::Leaving;
-use super::script::{Action, NodeIndex};
+use super::script::{Action, Line, NodeIndex};
 use super::verdict::{Checker, Verdict, Violation, ViolationPicture};
 use super::world::World;
 use crate::base::{Micros, PartitionId, Sabotage};
@@ -121,11 +121,22 @@ impl World {
         let is_held_up =
             |problem: &Problem| problem.code == Code::RemovalHeldUp && problem.message.contains("stamped");
         let is_lasting = |problem: &&Problem| {
-            is_held_up(problem) || self.hosts.iter().any(|host| host.offset_ms.abs() > 5_000)
+            is_held_up(problem)
+                || self.hosts.iter().any(|host| {
+                    host.offset_ms != 0
+                        && problem.code != Code::LossNotAccepted
+                        && problem.message.contains("clock")
+                })
         };
-        // Without an operator nobody accepts a loss.
-        let needs_operator =
-            |problem: &&Problem| problem.code == Code::LossNotAccepted && self.options.clients == 0;
+        // A script may lose most copies of a partition and call no operator to accept that.
+        let is_loss = |line: &&Line| {
+            matches!(line.action, Action::Wipe(_) | Action::Rot(_) | Action::Restore(_) | Action::Remove(_))
+        };
+        let loses_most = self.script.lines.iter().filter(is_loss).count()
+            > usize::from(self.options.n.min(self.options.nodes) / 2);
+        let needs_operator = |problem: &&Problem| {
+            problem.code == Code::LossNotAccepted && loses_most && !self.is_beyond_quorums()
+        };
         if let Some(problem) =
             problems.iter().find(|problem| !is_lasting(problem) && !needs_operator(problem))
         {
