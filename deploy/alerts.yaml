@@ -53,13 +53,23 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           description: Run kvorum health for the reason. Stop no other node meanwhile.
 
+      - alert: KvorumDiskFillsUp
+        expr: >-
+          kvorum_disk_free_bytes - kvorum_disk_reserve_bytes < kvorum_disk_total_bytes / 10
+          or predict_linear(kvorum_disk_free_bytes[1h], 4 * 3600) < kvorum_disk_reserve_bytes
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will soon refuse writes"
+          description: Less than a tenth is left above the reserve, or less than four hours. Delete keys, enlarge the disk, raise --disk-max, or add a node.
+
       - alert: KvorumDiskRefusesWrites
         expr: kvorum_problems{code=~"disk-full|disk-failed"} > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.code }}"
-          description: Run kvorum status for the reason. Free some space, or check the disk and restart the node.
+          description: Run kvorum status for the reason. Delete keys or free some space, or check the disk and restart the node.
 
       - alert: KvorumRequestsFail
         expr: sum without (code) (rate(kvorum_replies_refused_total{code=~"CLUSTERDOWN|NOQUORUM|INDOUBT|TRYAGAIN"}[2m])) > 0.1

@@ -52,7 +52,8 @@ fn failure(guest: &Guest) -> Fault {
         _ => None,
     };
     let code = match (refusal, &guest.answer) {
-        (Some(Refusal::InDoubt { .. }), _) | (_, Some(GuestAnswer::Silence)) => "IN_DOUBT",
+        (Some(Refusal::InDoubt { .. } | Refusal::PartlyStored { .. }), _)
+        | (_, Some(GuestAnswer::Silence)) => "IN_DOUBT",
         (Some(Refusal::BadContext | Refusal::TooLarge { .. } | Refusal::Invalid(_)), _) => "INVALID_ARGUMENT",
         _ => "NOT_DONE",
     };

@@ -92,6 +92,10 @@ bugs! {
     DeletionNotKept = "deletion-not-kept",
     /// A member leaves although it keeps writes for others.
     HintsLeftBehind = "hints-left-behind",
+    /// A disk that is down to its reserve refuses deletions like any other write.
+    LowDiskRefusesAll = "low-disk-refuses-all",
+    /// A write that one owner has stored and the others have no space for is called not done.
+    PartlyStoredCalledNotDone = "partly-stored-called-not-done",
     /// A request for a strong key is stamped again when it is handed to another proposer.
     RequestStampedAgain = "request-stamped-again",
     /// A proposer does not remember which requests were carried out.

@@ -136,6 +136,7 @@ impl Control {
     }
     /// Looks at what there is to do, and proposes it when its time has come.
     pub(super) fn consider(&mut self, now: Micros) {
+        self.watch_adoption();
         if self.schedule.take_look(now) {
             self.look(now);
         }
@@ -402,6 +403,7 @@ impl Control {
         let version = self.keeper.keep(SLOT_TOPOLOGY, bytes.clone());
         let (topology, extension) = (Arc::new(topology), Arc::new(extension));
         self.learned = Some(Learned { topology, extension, bytes, me, version });
+        self.arrivals.learned_at.get_or_insert(self.now);
     }
     /// This node is a member no more. One that has handed over all that it held keeps that in mind, so that its next start
     /// says so at once. The data of any other may be all that is left one day.
@@ -426,6 +428,7 @@ impl Control {
     /// A topology is durable: it is in force here from now on.
     pub(super) fn adopt(&mut self, now: Micros, learned: Learned) {
         let Learned { topology, extension, bytes, me, .. } = learned;
+        self.arrivals.learned_at = None;
         let before = self.current.take();
         let is_refilling = |topology: &Topology| topology.member(me).is_some_and(|member| member.refilling);
         let (is_away, is_void) =

@@ -285,13 +285,13 @@ impl Control {
             }
         }
     }
-    /// The epoch that each member is known to have adopted; `None` for those that are Down.
+    /// The epoch that each member is known to have adopted; `None` for those that are Down or behind.
     pub(super) fn adopted(&self) -> Vec<(MemberId, Option<Epoch>)> {
         let Some(current) = &self.current else { return Vec::new() };
         let epoch = |id: MemberId| {
             if id == current.me {
                 Some(current.topology.epoch)
-            } else if self.ledger.is_down(id) {
+            } else if self.ledger.is_down(id) || self.is_member_behind(id) {
                 None
             } else {
                 Some(self.ledger.epoch_of(id))

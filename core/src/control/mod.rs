@@ -25,8 +25,8 @@
 //!   `repeated` (wishes of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
-//! - `keeper` waits for the disk, `fetcher` gets a topology that this node missed, `outbox` collects outputs, and
-//!   `founding` starts a new cluster from surviving members.
+//! - `keeper` waits for the disk, `behind` notices that it waits too long, `fetcher` gets a topology that this node missed,
+//!   `outbox` collects outputs, and `founding` starts a new cluster from surviving members.
 
 mod config;
 mod io;
@@ -54,6 +54,7 @@ mod schedule;
 mod users;
 mod voter;
 
+mod behind;
 mod fetcher;
 mod founding;
 mod keeper;
@@ -120,6 +121,7 @@ pub struct Control {
     current: Option<Current>,
     /// A newer one on its way to the disk: in force when that is done.
     learned: Option<Learned>,
+    arrivals: behind::Arrivals,
     ledger: Ledger,
     prober: Prober,
     /// Members whose link is broken, and since when.
@@ -201,6 +203,7 @@ impl Control {
             gone_at: 0,
             current: None,
             learned: None,
+            arrivals: Default::default(),
             ledger: Ledger::new(config.sabotage),
             prober,
             broken: BTreeMap::new(),
@@ -644,6 +647,7 @@ impl Control {
             unchecked,
             put_back,
             emptied: self.admission.emptied(now, &current.topology),
+            behind: self.ledger.members().filter(|id| self.is_member_behind(*id)).collect(),
             comparison: self.away.comparison(),
         };
         let now = Now { mono: now, wall: self.wall };

@@ -35,7 +35,14 @@ pub(super) enum Then {
     /// Send a put that this node had decided alone to those who decide it now.
     SpreadAfterAll(Decided),
     /// Vote on the register of a key, if its owners are still those since that epoch.
-    Vote { to: MemberId, partition: PartitionId, op: OpId, since: Epoch, question: Question<Bytes> },
+    Vote {
+        to: MemberId,
+        partition: PartitionId,
+        op: OpId,
+        since: Epoch,
+        question: Question<Bytes>,
+        adds: Option<u32>,
+    },
     /// Propose what waits for a key, under the promises that its register shows this node to have.
     Propose,
     /// Tell a reader what is held of a register.
@@ -49,8 +56,9 @@ pub(super) enum Then {
 /// Who is told that a cell is held.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Ack {
-    /// A peer that wrote under this epoch (`None` for repair, which is welcome under any).
-    Peer { to: MemberId, op: OpId, epoch: Option<Epoch> },
+    /// A peer that wrote under this epoch (`None` for repair, which is welcome under any). No client waits for a write that
+    /// `is_repair`.
+    Peer { to: MemberId, op: OpId, epoch: Option<Epoch>, is_repair: bool },
     /// An operation of this shard.
     Own { op: OpId },
     /// The transfer of the cell's partition, which must not miss any.

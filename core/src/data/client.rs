@@ -241,6 +241,15 @@ pub enum Refusal {
         /// Acknowledgements needed.
         needed: u8,
     },
+    /// Outcome unknown: some replica may have stored it, and too many have no space for it.
+    PartlyStored {
+        /// Acknowledgements needed.
+        needed: u8,
+        /// The names of the members whose disks are full.
+        full: String,
+    },
+    /// Not done: the disks of the members of these names are full.
+    DiskFull(String),
     /// Not done: the key holds as many siblings as it may; read, then put with the context.
     TooManySiblings(u8),
     /// Not done: the context is damaged, or of another key or cluster.
@@ -277,7 +286,7 @@ pub enum Refusal {
     },
     /// Not done: no such keyspace.
     NoKeyspace(KeyspaceId),
-    /// Not done: an owner's disk is full or failed.
+    /// Not done: an owner's disk has failed.
     Storage(String),
     /// Not done: the request itself is wrong.
     Invalid(&'static str),
@@ -292,9 +301,13 @@ impl Refusal {
             Refusal::TryAgain(_) | Refusal::CameLate { .. } => "TRYAGAIN",
             Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
-            Refusal::InDoubt { .. } => "INDOUBT",
+            _ if self.is_in_doubt() => "INDOUBT",
             _ => "ERR",
         }
+    }
+    /// Whether the outcome is unknown. Every other refusal says that the request was not done.
+    pub fn is_in_doubt(&self) -> bool {
+        matches!(self, Refusal::InDoubt { .. } | Refusal::PartlyStored { .. })
     }
 }
 
@@ -342,6 +355,15 @@ impl Refusal {
             }
             Refusal::InDoubt { acks, needed } => {
                 write!(f, "outcome unknown: {acks} of {needed} needed replicas answered in time")
+            }
+            Refusal::PartlyStored { needed, full } => {
+                write!(
+                    f,
+                    "outcome unknown: fewer than {needed} needed replicas stored it: no space left on the disk of {full}"
+                )
+            }
+            Refusal::DiskFull(full) => {
+                write!(f, "not done: no space left on the disk of {full}; delete keys or make room there")
             }
             Refusal::TooManySiblings(count) => {
                 write!(f, "not done: the key holds {count} siblings; read it and put with its context")

@@ -9,9 +9,10 @@ use super::put::{Asker, Dotted, PutSpec};
 use super::shard::Shard;
 use super::store::Held;
 use super::waits::{Decided, Waiter};
-use super::{Expiry, ReadReply, Refusal, Reply, RequestId, WriteReply};
+use super::{Expiry, ReadReply, Reply, RequestId, WriteReply};
 use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, Micros, PartitionId};
+use crate::lsm::DiskState;
 use crate::message::{Before, OpId};
 use crate::quorum::Purpose;
 use crate::version::Cell;
@@ -56,7 +57,11 @@ impl Shard {
             Dotted::Twin => true,
             Dotted::Written { existed, .. } => existed,
             // Nothing was changed: an operation waits, or tells the client.
-            Dotted::Overloaded | Dotted::Behind(_) | Dotted::TooManySiblings(_) | Dotted::Refused(_) => {
+            Dotted::Overloaded
+            | Dotted::NoSpace
+            | Dotted::Behind(_)
+            | Dotted::TooManySiblings(_)
+            | Dotted::Refused(_) => {
                 self.trace_ended(id, Ended::NotDone, 0, 0);
                 return false;
             }
@@ -117,7 +122,8 @@ impl Shard {
     /// The disk failed, or did not answer in time.
     pub(super) fn leave_in_doubt(&mut self, request: RequestId, id: OpId) {
         self.trace_ended(id, Ended::Unknown, 0, 0);
-        self.refuse(request, Refusal::InDoubt { acks: 0, needed: 1 });
+        let full = (self.disk().state == DiskState::Full).then(|| self.me());
+        self.refuse(request, self.in_doubt(0, 1, full.as_slice()));
     }
     /// A read at a node whose word is enough. `false` if it has to go the long way.
     pub(super) fn get_directly(

@@ -77,8 +77,8 @@ impl Shard {
             Then::Merge { cell, ack, .. } if cell.first() == Some(&RECORD_MARK) => {
                 self.merge_record(engine_key, value, &cell, ack);
             }
-            Then::Vote { to, partition, op, since, question } => {
-                self.vote(engine_key, value, (to, partition, op, since), question);
+            Then::Vote { to, partition, op, since, question, adds } => {
+                self.vote(engine_key, value, (to, partition, op, since), (question, adds));
             }
             Then::Propose => self.resume_proposing(engine_key, value),
             Then::Look { to, partition, op, is_whole } => {

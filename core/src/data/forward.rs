@@ -27,7 +27,7 @@ const NEXT_AFTER: Micros = Micros::from_millis(60);
 /// How much later than its time is over a put is still taken: by the owner's clock, which may differ from that of the stamp.
 const LATE_MS_MAX: u64 = 4_000;
 
-/// Hand-overs that were taken lately.
+/// Hand-overs that were taken lately, and changes of strong keys that were refused for good.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Taken {
     order: VecDeque<(MemberId, OpId, Stamp)>,
@@ -38,10 +38,10 @@ pub(super) struct Taken {
 const TAKEN_MAX: usize = 4_096;
 
 impl Taken {
-    fn contains(&self, from: MemberId, op: OpId, stamp: Stamp) -> bool {
+    pub fn contains(&self, from: MemberId, op: OpId, stamp: Stamp) -> bool {
         self.known.contains(&(from, op, stamp))
     }
-    fn add(&mut self, from: MemberId, op: OpId, stamp: Stamp) {
+    pub fn add(&mut self, from: MemberId, op: OpId, stamp: Stamp) {
         if self.order.len() >= TAKEN_MAX
             && let Some(oldest) = self.order.pop_front()
         {
@@ -61,11 +61,13 @@ pub(super) struct ForwardOp {
     asked: SmallVec<[(MemberId, Micros, bool); 3]>,
     /// When the next one is asked; an earlier timer means nothing.
     next_at: Micros,
+    /// Those who did nothing for lack of space. They are not asked again.
+    full: Vec<MemberId>,
 }
 
 impl Shard {
     pub(super) fn forward_put(&mut self, request: RequestId, spec: PutSpec) {
-        self.forward_from(request, spec, false);
+        self.forward_from(request, spec, None);
     }
     /// Whether the put has to read its key first, to learn what it replaces.
     pub(super) fn needs_context(&self, spec: &PutSpec) -> bool {
@@ -84,8 +86,8 @@ impl Shard {
     pub(super) fn has_other_giver(&self, partition: PartitionId) -> bool {
         self.dot_givers(partition).iter().any(|giver| *giver != self.me())
     }
-    /// Hands a put over; `own_refused` says that this node, which could give the dot, cannot write.
-    pub(super) fn forward_from(&mut self, request: RequestId, spec: PutSpec, own_refused: bool) {
+    /// Hands a put over; `own` is why this node, which could give the dot, cannot write.
+    pub(super) fn forward_from(&mut self, request: RequestId, spec: PutSpec, own: Option<&Refusal>) {
         let id = self.op_id();
         let partition = spec.partition;
         self.trace_started(id, Asker::Client(request), Verb::Forward, partition, [spec.w, 0], &spec.key);
@@ -96,10 +98,11 @@ impl Shard {
         }
         self.arm_deadline(id, spec.deadline);
         let mut asked = SmallVec::new();
-        if own_refused {
+        if own.is_some() {
             asked.push((self.me(), self.now.mono, true));
         }
-        let op = ForwardOp { request, partition, spec, asked, next_at: Micros(0) };
+        let full = matches!(own, Some(Refusal::DiskFull(_))).then(|| self.me()).into_iter().collect();
+        let op = ForwardOp { request, partition, spec, asked, next_at: Micros(0), full };
         self.ops.insert(id, Running::Forward(op));
         self.hedge_forward(id);
     }
@@ -142,7 +145,9 @@ impl Shard {
         let fresh = givers.iter().copied().find(|giver| op.asked.iter().all(|(asked, ..)| asked != giver));
         // All were asked: whoever was asked longest ago, for the message or its answer may be lost.
         let oldest = || {
-            let asked = op.asked.iter().filter(|(member, ..)| givers.contains(member) && *member != me);
+            let may_ask =
+                |member: &MemberId| givers.contains(member) && *member != me && !op.full.contains(member);
+            let asked = op.asked.iter().filter(|(member, ..)| may_ask(member));
             asked.min_by_key(|(_, at, _)| *at).map(|(member, ..)| *member)
         };
         if let Some(to) = fresh.or_else(oldest) {
@@ -216,7 +221,7 @@ impl Shard {
             ForwardAnswer::Done { .. } => Answered::Ack,
             ForwardAnswer::Behind(_) => Answered::Behind,
             ForwardAnswer::Outrun(_) => Answered::Outrun,
-            ForwardAnswer::InDoubt { .. } => Answered::InDoubt,
+            ForwardAnswer::InDoubt { .. } | ForwardAnswer::PartlyStored { .. } => Answered::InDoubt,
             _ => Answered::Refused,
         };
         self.trace_answered(id, from, told);
@@ -231,6 +236,8 @@ impl Shard {
             ForwardAnswer::InDoubt { acks, needed } => {
                 self.end_forward(id, Refusal::InDoubt { acks, needed })
             }
+            ForwardAnswer::PartlyStored { full } => self.end_forward(id, self.in_doubt(0, needed, &full)),
+            ForwardAnswer::Refused(RefusedWhy::DiskFull) => self.on_giver_full(id, from),
             ForwardAnswer::TooManySiblings(count) => {
                 self.refuse_forward(id, from, Refusal::TooManySiblings(count));
             }
@@ -253,6 +260,18 @@ impl Shard {
                     self.try_fresh(id);
                 }
             }
+        }
+    }
+    /// An owner has no space for the put. Once that is so with all of them, the client need not wait any longer.
+    fn on_giver_full(&mut self, id: OpId, from: MemberId) {
+        self.mark_refused(id, from);
+        let Some(op) = self.forward_op(id) else { return };
+        op.full.push(from);
+        let (partition, full) = (op.partition, op.full.clone());
+        if self.dot_givers(partition).iter().all(|giver| full.contains(giver)) {
+            self.expire_forward(id);
+        } else {
+            self.try_fresh(id);
         }
     }
     fn mark_refused(&mut self, id: OpId, from: MemberId) {
@@ -303,7 +322,7 @@ impl Shard {
     }
     fn end_forward(&mut self, id: OpId, refusal: Refusal) {
         let Some(Running::Forward(op)) = self.ops.remove(&id) else { return };
-        let is_unknown = matches!(refusal, Refusal::InDoubt { .. });
+        let is_unknown = refusal.is_in_doubt();
         self.trace_ended(id, if is_unknown { Ended::Unknown } else { Ended::NotDone }, 0, 0);
         self.refuse(op.request, refusal);
     }
@@ -311,10 +330,11 @@ impl Shard {
         let Some(op) = self.forward_op(id) else { return };
         let needed = op.spec.w;
         let surely_not = !op.spec.may_be_done && op.asked.iter().all(|(_, _, is_refused)| *is_refused);
-        let refusal = if surely_not {
-            Refusal::TryAgain("no owner took it in time")
-        } else {
-            Refusal::InDoubt { acks: 0, needed }
+        let full = core::mem::take(&mut op.full);
+        let refusal = match surely_not {
+            true if full.is_empty() => Refusal::TryAgain("no owner took it in time"),
+            true => self.disk_full(&full),
+            false => self.in_doubt(0, needed, &full),
         };
         self.end_forward(id, refusal);
     }

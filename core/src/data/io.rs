@@ -1,12 +1,12 @@
 //! Inputs and outputs of a shard: what its driver hands in, and what the driver has to perform. Also its configuration
 //! and its counters.
 
-use super::{Reply, Request, RequestId};
+use super::{DiskReport, KeptDone, KeptWrite, Reply, Request, RequestId};
 use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex};
 use crate::lsm;
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, Report};
-use crate::storage::Storage;
+use crate::storage::{Space, Storage};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -173,6 +173,10 @@ pub enum Work {
     Scan(lsm::Scan),
     /// A flush or compaction: long, in steps.
     Job(lsm::Job),
+    /// A write of what control must not forget: it waits for a sync.
+    Keep(KeptWrite),
+    /// A look at the free space: short.
+    Measure,
 }
 
 /// How work ended.
@@ -184,6 +188,10 @@ pub enum WorkDone {
     Scan(Result<lsm::ScanPage, lsm::Error>),
     /// Of [`Work::Job`].
     Job(lsm::JobDone),
+    /// Of [`Work::Keep`].
+    Kept(KeptDone),
+    /// Of [`Work::Measure`].
+    Measured(Option<Space>),
 }
 
 impl Work {
@@ -193,6 +201,8 @@ impl Work {
             Work::Read(read) => WorkDone::Read(read.run(storage, cache)),
             Work::Scan(scan) => WorkDone::Scan(scan.run(storage, cache)),
             Work::Job(job) => WorkDone::Job(job.run(storage, cache)),
+            Work::Keep(write) => WorkDone::Kept(write.run(storage)),
+            Work::Measure => WorkDone::Measured(storage.space()),
         }
     }
 }
@@ -266,6 +276,8 @@ pub struct Snapshot {
     pub counters: Counters,
     /// Sizes and counts of its engine.
     pub engine: lsm::Stats,
+    /// Its disk.
+    pub disk: DiskReport,
     /// The root of each partition's tree that this node holds.
     pub roots: Vec<(PartitionId, u128)>,
 }

@@ -31,7 +31,9 @@ pub(super) enum SystemKey {
     Emptied,
     /// Up to when a node alone removes expired values.
     TrustedTime,
-    /// One of control's slots.
+    /// How many of control's slots have files of their own (`kept.rs`).
+    KeptInFiles,
+    /// One of control's slots, before it has.
     Kept(u8),
     /// How far a group of partitions is repaired.
     Repaired(u8),
@@ -42,6 +44,7 @@ pub(super) fn system_key(what: SystemKey) -> [u8; 2] {
         SystemKey::Ceiling => [SYSTEM, 0],
         SystemKey::Emptied => [SYSTEM, 1],
         SystemKey::TrustedTime => [SYSTEM, 8],
+        SystemKey::KeptInFiles => [SYSTEM, 2],
         SystemKey::Kept(slot) => [SYSTEM, 16 + slot],
         SystemKey::Repaired(group) => [SYSTEM, 128 + group],
     }

@@ -6,7 +6,7 @@
 //! - `client` and `io` are the values that go in and out, and `shard` is the centre that routes them;
 //! - `gate` keeps requests from data that cannot be trusted, and `wall_clock` from a clock that cannot;
 //! - `store` holds the engine, whose keys `key` lays out and whose values `stored` reads, and what is derived from its content: `trees` (each a `tree` with its `expiries`)
-//!   and the `ledger` of hints;
+//!   and the `ledger` of hints; `kept` has the files of the control plane, and `space` looks after a disk that fills up;
 //! - the coordinator of a request: `put`, `get`, `forward`, `direct`, `scan`, `expire`, `explain`, and `late` for
 //!   clients that have gone;
 //! - `strong` does the same for keyspaces whose keys are decided by vote;
@@ -25,9 +25,11 @@ mod gate;
 mod wall_clock;
 
 mod expiries;
+mod kept;
 mod key;
 mod key_map;
 mod ledger;
+mod space;
 mod store;
 mod stored;
 mod tree;
@@ -86,12 +88,14 @@ pub use backup::{BackupCopies, BackupKey, BackupRange};
 pub use client::{Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, WriteReply};
 pub use inspect::Inspected;
 pub use io::{Config, Counters, Input, KeyCount, Output, Snapshot, ToControl, Work, WorkDone};
+pub use kept::{KeptDone, KeptWrite};
 #[cfg(feature = "std")]
 pub use loader::Loader;
 pub use picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
 pub use shard::Shard;
+pub use space::DiskReport;
 pub use stored::{read_cell, version_of};
 pub use strong::{Draft, Found};
 

@@ -26,6 +26,7 @@ use crate::version::{
     SIBLING_COUNT_WARN, Sibling, Stamp, VersionVector, decode_context,
 };
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// How long holders that have not answered are waited for before they are sent the cell again.
@@ -90,6 +91,8 @@ pub(super) enum Dotted {
     Written { cell: Bytes, existed: bool },
     /// The engine has to catch up first.
     Overloaded,
+    /// The disk has no room for it.
+    NoSpace,
     /// The key has so many siblings already.
     TooManySiblings(u8),
     /// This node cannot keep it, and why.
@@ -112,6 +115,8 @@ pub(super) struct PutOp {
     outrun: Option<Stamp>,
     /// When holders that are silent are sent the cell again; an earlier timer means nothing.
     resend_at: Micros,
+    /// Holders that have refused it for lack of space.
+    full: Vec<MemberId>,
 }
 
 impl Shard {
@@ -228,6 +233,7 @@ impl Shard {
             is_deleted_again: false,
             outrun: None,
             resend_at: Micros(0),
+            full: Vec::new(),
         };
         self.ops.insert(id, Running::Put(op));
         self.access(engine_key, Then::GiveDot { op: id });
@@ -287,6 +293,7 @@ impl Shard {
             }
             Dotted::Overloaded => self.try_dot_later(id),
             Dotted::TooManySiblings(count) => self.refuse_put(id, Refusal::TooManySiblings(count)),
+            Dotted::NoSpace => self.pass_on(id, held.as_ref(), self.disk_full(&[self.me()])),
             Dotted::Refused(why) => self.pass_on(id, held.as_ref(), Refusal::Storage(why)),
         }
     }
@@ -405,6 +412,7 @@ impl Shard {
         match written {
             Ok(_) => {}
             Err(lsm::Error::Overloaded) => return Dotted::Overloaded,
+            Err(lsm::Error::NoSpace) => return Dotted::NoSpace,
             Err(error) => return Dotted::Refused(error.to_string()),
         }
         self.trace_merged(&spec.key, spec.partition, &new, true);
@@ -419,7 +427,7 @@ impl Shard {
             let mut spec = op.spec.clone();
             self.ops.remove(&id);
             self.give_context(&mut spec, held.map(|held| &held.cell));
-            return self.forward_from(request, spec, true);
+            return self.forward_from(request, spec, Some(&refusal));
         }
         self.refuse_put(id, refusal);
     }
@@ -530,7 +538,12 @@ impl Shard {
             }
             // Too old an epoch is mended by the next view, a short overload by sending again.
             WriteAnswer::Refused(RefusedWhy::StaleEpoch(_) | RefusedWhy::Overloaded) => {}
-            WriteAnswer::Refused(_) => self.replace_holder(id, from),
+            WriteAnswer::Refused(why) => {
+                if why == RefusedWhy::DiskFull && !op.full.contains(&from) {
+                    op.full.push(from);
+                }
+                self.replace_holder(id, from);
+            }
         }
         self.settle_put(id);
     }
@@ -542,7 +555,8 @@ impl Shard {
         let open = op.plan.tally.refuse(holder);
         let mut is_changed = false;
         for owner in open {
-            if let Some(next) = op.plan.another(&view, partition) {
+            let is_free = |member: &MemberId| !op.plan.tally.is_holder(*member) && !op.full.contains(member);
+            if let Some(next) = Plan::fallbacks(&view, partition).into_iter().find(is_free) {
                 op.plan.tally.stand_in(owner, next);
                 is_changed = true;
             } else if owner == holder && !op.plan.vacant.contains(&owner) {
@@ -558,8 +572,11 @@ impl Shard {
     fn settle_put(&mut self, id: OpId) {
         let sabotage = self.config.sabotage;
         let Some(op) = self.put_op(id) else { return };
-        if op.cell.is_none() || op.plan.tally.verdict() != Verdict::Met {
-            return;
+        match op.cell.as_ref().map(|_| op.plan.tally.verdict()) {
+            Some(Verdict::Met) => {}
+            // A full disk does not pass within a client's time.
+            Some(Verdict::Lost) if !op.full.is_empty() => return self.expire_put(id),
+            _ => return,
         }
         let lost = op.outrun.filter(|above| *above > op.spec.stamp && !op.spec.is_final);
         if let Some(above) = lost
@@ -623,6 +640,7 @@ impl Shard {
                     Refusal::ClusterDown { reachable, needed } => ForwardAnswer::TooFew { reachable, needed },
                     Refusal::TooManySiblings(count) => ForwardAnswer::TooManySiblings(count),
                     Refusal::InDoubt { acks, needed } => ForwardAnswer::InDoubt { acks, needed },
+                    Refusal::DiskFull(_) => ForwardAnswer::Refused(RefusedWhy::DiskFull),
                     _ => ForwardAnswer::Refused(RefusedWhy::Storage),
                 };
                 self.send(to, partition, DataMessage::ForwardAnswer { op, answer });
@@ -642,20 +660,26 @@ impl Shard {
                     Ok(WriteReply { existed, acks, hinted, .. }) => {
                         ForwardAnswer::Done { existed, acks, hinted }
                     }
-                    Err(_) => ForwardAnswer::InDoubt { acks: 0, needed: op.spec.w },
+                    Err(_) if op.full.is_empty() => ForwardAnswer::InDoubt { acks: 0, needed: op.spec.w },
+                    Err(_) => ForwardAnswer::PartlyStored { full: op.full.clone() },
                 };
                 self.send(to, op.partition, DataMessage::ForwardAnswer { op: asker, answer });
             }
         }
     }
-    /// The client's time is over.
+    /// The client's time is over, or its quorum cannot be had.
     pub(super) fn expire_put(&mut self, id: OpId) {
         let Some(op) = self.put_op(id) else { return };
         let (acks, needed) = (op.plan.tally.voters().len() as u8, op.plan.tally.needed());
         if op.cell.is_none() && !op.spec.may_be_done {
             return self.refuse_put(id, Refusal::TryAgain("the disk did not answer in time"));
         }
-        self.finish_put(id, Err(Refusal::InDoubt { acks, needed }));
+        let full = op.full.clone();
+        let refusal = match self.config.sabotage.is(Bug::PartlyStoredCalledNotDone) && !full.is_empty() {
+            true => self.disk_full(&full),
+            false => self.in_doubt(acks, needed, &full),
+        };
+        self.finish_put(id, Err(refusal));
     }
     /// Some holders have not answered for a while: they are sent the cell again.
     pub(super) fn hedge_put(&mut self, id: OpId) {
@@ -696,7 +720,7 @@ impl Shard {
         if is_moved {
             return self.plan_again(id, &view);
         }
-        let gone: alloc::vec::Vec<MemberId> = op
+        let gone: Vec<MemberId> = op
             .plan
             .holders()
             .iter()
@@ -763,6 +787,7 @@ impl Shard {
             is_deleted_again: false,
             outrun: None,
             resend_at: Micros(0),
+            full: Vec::new(),
         };
         self.ops.insert(id, Running::Put(op));
         self.send_to_holders(id);

@@ -56,6 +56,10 @@ impl Repaired {
     pub fn free(&self, partition: PartitionId) -> Hlc {
         self.of(partition).free
     }
+    /// Whether a round has begun and has not reached its fence.
+    pub fn is_open(&self, partition: PartitionId) -> bool {
+        self.promised(partition) > self.through(partition)
+    }
     pub fn promise(&mut self, group: u8, time: Hlc) {
         let promised = &mut self.group(group).promised;
         *promised = time.max(*promised);

@@ -12,7 +12,7 @@ use super::store::Held;
 use super::waits::Waiter;
 use crate::base::trace::Kind;
 use crate::base::{Bug, Epoch, MemberId, Members, PartitionId};
-use crate::lsm::{self, Lookup};
+use crate::lsm::{self, Lookup, Purpose};
 use crate::message::{Before, DataMessage, OpId, Read, ReadAnswer, Reason, RefusedWhy, Write, WriteAnswer};
 use crate::version::{Cell, Collected, Hlc, Resolve, Stamp};
 use bytes::Bytes;
@@ -73,7 +73,8 @@ impl Shard {
             Reason::Repair | Reason::Owner { .. } => None,
             Reason::Client | Reason::Hint { .. } | Reason::Handoff => Some(epoch),
         };
-        let ack = Ack::Peer { to: from, op, epoch: under };
+        let is_repair = !matches!(reason, Reason::Client | Reason::Hint { .. });
+        let ack = Ack::Peer { to: from, op, epoch: under, is_repair };
         if self.is_new_to(partition) || self.is_void {
             // Sent again soon.
             return self.acknowledge_now(partition, ack, WriteAnswer::Refused(RefusedWhy::Overloaded));
@@ -159,7 +160,9 @@ impl Shard {
             }
         };
         let is_new = held.as_ref().is_none_or(|held| held.bytes != new.bytes);
-        if is_new && let Err(error) = self.store.put_cell(self.now, cell_key, held.as_ref(), &new) {
+        let least = if is_new { self.purpose_of(partition, ack) } else { Purpose::Adding };
+        if is_new && let Err(error) = self.store.put_cell_for(least, self.now, cell_key, held.as_ref(), &new)
+        {
             return self.acknowledge_now(partition, ack, refused(&error));
         }
         self.trace_merged(&place.key, partition, &new, is_new);
@@ -167,6 +170,17 @@ impl Shard {
         let answer =
             if resolve == Resolve::Lww && winner > stamp { WriteAnswer::Outrun(winner) } else { taken };
         self.acknowledge(&place, ack, answer, false);
+    }
+    /// What a write is for, as far as its sender tells.
+    #[inline]
+    pub(super) fn purpose_of(&mut self, partition: PartitionId, ack: Ack) -> Purpose {
+        let is_repair = match ack {
+            Ack::Peer { is_repair: true, .. } => self.may_repair(partition),
+            // An owner that takes in what a leaving member knows alone.
+            Ack::Transfer => !self.is_filling(partition),
+            _ => false,
+        };
+        if is_repair { Purpose::Repair } else { Purpose::Adding }
     }
     /// What is said of a cell that is taken in beside `held`: whoever waits for the answer may have to tell what was there
     /// before.
@@ -297,6 +311,7 @@ fn refused(error: &lsm::Error) -> WriteAnswer {
 pub(super) fn refusal_of(error: &lsm::Error) -> RefusedWhy {
     match error {
         lsm::Error::Overloaded => RefusedWhy::Overloaded,
+        lsm::Error::NoSpace => RefusedWhy::DiskFull,
         _ => RefusedWhy::Storage,
     }
 }

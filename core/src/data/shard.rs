@@ -27,6 +27,7 @@ use super::gate::Gate;
 use super::get::GetOp;
 use super::handoff::{DeliveryOp, Handoff};
 use super::io::{Config, Counters, Input, Output, Snapshot, ToControl, Work, WorkDone};
+use super::kept::{KeptDone, KeptWrite};
 use super::key;
 use super::late::HangUps;
 use super::ops::Ops;
@@ -36,6 +37,7 @@ use super::put::PutOp;
 use super::returned::Returned;
 use super::rounds::{Purpose, Rounds};
 use super::scan::{CountOp, ScanOp};
+use super::space::Disks;
 use super::store::Store;
 use super::strong::{AskOp, LookOp, Strong, StrongKey};
 use super::timers::{Timer, Timers};
@@ -45,7 +47,9 @@ use super::wall_clock::{WallClock, depends_on_time};
 use super::{Op, Refusal, Reply, Request, RequestId};
 use crate::base::BTreeMap;
 use crate::base::trace::Trace;
-use crate::base::{Bug, Epoch, Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, hash_key};
+use crate::base::{
+    Bug, Epoch, Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, ShardIndex, hash_key,
+};
 use crate::lsm;
 use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX, RefusedWhy, WriteAnswer};
 use crate::ring::{ClusterView, Durability, Keyspace, Mode, PartitionState, partition_of_key};
@@ -96,6 +100,7 @@ pub struct Shard {
     pub(super) gate: Gate,
     pub(super) view: Option<Arc<ClusterView>>,
     pub(super) store: Store,
+    pub(super) disks: Disks,
     pub(super) actors: Option<Actors>,
     pub(super) peers: Peers,
     pub(super) waits: Waits,
@@ -142,8 +147,16 @@ impl Shard {
         storage: &mut dyn Storage,
         cache: &mut lsm::BlockCache,
     ) -> Result<(Shard, Kept, lsm::Recovery), lsm::Error> {
-        let (store, recovery) = Store::open(storage, cache, config.engine.clone(), config.cells_at_open)?;
-        let kept = store.kept().clone();
+        let engine = config.engine.clone();
+        let engine = match storage.space() {
+            Some(space) => engine.fitted(space, config.shard_count),
+            None => engine,
+        };
+        let (mut store, recovery) = Store::open(storage, cache, engine, config.cells_at_open)?;
+        if config.shard == ShardIndex(0) {
+            store.kept.settle(storage)?;
+        }
+        let kept = store.kept.content().clone();
         let mut random = Random::named(config.entropy, "shard");
         let mut timers = Timers::default();
         timers.set(now.mono + SYNC_EVERY, Timer::SyncLog);
@@ -162,6 +175,7 @@ impl Shard {
             gate: Gate::default(),
             view: None,
             store,
+            disks: Disks::new(now.mono),
             actors: None,
             peers: Peers::default(),
             waits: Waits::default(),
@@ -190,6 +204,7 @@ impl Shard {
         };
         shard.store.db_mut().set_listened(shard.trace.on());
         shard.plan_trees();
+        shard.on_measured(storage.space());
         Ok((shard, kept, recovery))
     }
     /// Ends it in order: see [`lsm::Db::close`]. Performs IO itself; nothing may be handed in or polled afterwards but the
@@ -216,10 +231,8 @@ impl Shard {
             }
             Input::Work { id, done } => self.on_work(id, done),
             Input::Persist { ticket, slot, bytes } => {
-                // If it cannot be kept, control asks again or stands still: nothing was promised.
-                if self.store.keep(slot, &bytes).is_ok() {
-                    self.wait(Until::Synced, Waiter::Kept(ticket));
-                }
+                let write = self.store.kept.keep(ticket, slot, bytes);
+                self.write_kept(write);
             }
             Input::Wake => {}
         }
@@ -279,6 +292,11 @@ impl Shard {
             self.sync_due = false;
             return Some(Output::LogSync(sync));
         }
+        if self.store.db().wants_space()
+            && let Some(output) = self.measure()
+        {
+            return Some(output);
+        }
         let job = self.store.db_mut().job()?;
         let events = self.store.db_mut().take_events();
         self.trace_engine(events);
@@ -301,7 +319,13 @@ impl Shard {
                 }
             }
         }
-        Snapshot { shard: self.config.shard, counters: self.gauged(), engine: self.store.db().stats(), roots }
+        Snapshot {
+            shard: self.config.shard,
+            counters: self.gauged(),
+            engine: self.engine(),
+            disk: self.disk(),
+            roots,
+        }
     }
     /// Sizes and counts of its engine.
     pub fn engine(&self) -> lsm::Stats {
@@ -578,6 +602,8 @@ impl Shard {
     fn on_work(&mut self, id: u64, done: WorkDone) {
         match done {
             WorkDone::Job(done) => self.store.db_mut().on_job(done),
+            WorkDone::Kept(done) => self.on_kept(done),
+            WorkDone::Measured(space) => self.on_measured(space),
             WorkDone::Read(mut done) => {
                 self.trace_engine(core::mem::take(&mut done.events));
                 if let Some(engine_key) = self.accesses.end_read(id) {
@@ -588,6 +614,26 @@ impl Shard {
                 if let Some((range, what)) = self.scans.remove(&id) {
                     self.on_page(range, what, result);
                 }
+            }
+        }
+    }
+    fn write_kept(&mut self, write: Option<KeptWrite>) {
+        if let Some(write) = write {
+            let id = self.work_id();
+            self.push(Output::Work { id, work: Work::Keep(write) });
+        }
+    }
+    /// If it could not be kept, control asks again or stands still: nothing was promised.
+    fn on_kept(&mut self, done: KeptDone) {
+        match self.store.kept.on_done(done) {
+            Ok((ticket, next)) => {
+                self.out.extend(ticket.map(|ticket| Output::Control(ToControl::Persisted(ticket))));
+                self.write_kept(next);
+                self.store.note_kept_in_files();
+            }
+            Err(error) => {
+                self.store.db_mut().poison(error);
+                self.on_durable();
             }
         }
     }
@@ -612,7 +658,6 @@ impl Shard {
             }
             Waiter::Done(decided) => self.end_directly(decided),
             Waiter::Vote { op, answer } => self.on_put_answer(self.me(), op, answer),
-            Waiter::Kept(ticket) => self.out.push_back(Output::Control(ToControl::Persisted(ticket))),
             Waiter::Merged { partition, since } => self.on_merged(partition, since),
             Waiter::Round { to, partition, op, step } => self.say_done(to, partition, op, step),
             Waiter::Strong { to, partition, message } => {
@@ -629,7 +674,7 @@ impl Shard {
             Waiter::Done(decided) => self.leave_in_doubt(decided.request, decided.op),
             Waiter::Vote { op, .. } => self.on_put_answer(self.me(), op, answer),
             Waiter::Strong { to, partition, message } => self.unsay(to, partition, &message),
-            Waiter::Kept(_) | Waiter::Merged { .. } | Waiter::Round { .. } => {} // The write failed: there is nothing to report.
+            Waiter::Merged { .. } | Waiter::Round { .. } => {} // The write failed: there is nothing to report.
         }
     }
     #[inline]
@@ -674,6 +719,7 @@ impl Shard {
                     self.tend_strong();
                     self.begin_collecting();
                     self.flush_removed();
+                    self.tend_space();
                     self.timers.set(self.now.mono + TEND_EVERY, Timer::Tend);
                 }
                 Timer::Trees => self.tend_trees(),
@@ -726,7 +772,7 @@ impl Shard {
     }
     /// Whether `partition` is this shard's among the node's.
     pub(super) fn serves(&self, partition: PartitionId) -> bool {
-        crate::base::ShardIndex::of(partition, self.config.shard_count) == self.config.shard
+        ShardIndex::of(partition, self.config.shard_count) == self.config.shard
     }
     /// Whether there is one copy of each key: this node is the only member, and keeps nothing for others that have left.
     pub(super) fn is_only_member(&self) -> bool {
@@ -829,9 +875,9 @@ impl Shard {
         self.out.push_back(Output::Reply { id, reply });
     }
     pub(super) fn refuse(&mut self, id: RequestId, refusal: Refusal) {
-        match refusal {
-            Refusal::InDoubt { .. } => self.counters.in_doubt += 1,
-            _ => self.counters.refused += 1,
+        match refusal.is_in_doubt() {
+            true => self.counters.in_doubt += 1,
+            false => self.counters.refused += 1,
         }
         self.reply(id, Reply::Refused(refusal));
     }

@@ -3,19 +3,21 @@
 //! Whoever writes a cell also passes in the old one, so trees, key counts and the hint ledger are kept up to date
 //! without another read. `store` knows no peers and no requests.
 
+use super::kept::KeptFiles;
 use super::key::{self, Place, SystemKey, cell_of_hint, place_in, place_of, system_key};
 use super::ledger::HintLedger;
 use super::rebuild::Rebuild;
 use super::repaired::Repaired;
+use super::space::{purpose_of_cell, purpose_of_record};
 use super::stored::Stored;
 use super::strong::Record;
 use super::timers::way_of;
 use super::tree::{Weight, sum_seed};
 use super::trees::Trees;
 use crate::base::{
-    DecodeError, Epoch, KEPT_SLOT_COUNT, Kept, Micros, Now, PartitionId, Reader, Sabotage, ShardIndex,
+    Bug, DecodeError, Epoch, KEPT_SLOT_COUNT, Kept, Micros, Now, PartitionId, Reader, Sabotage, ShardIndex,
 };
-use crate::lsm::{self, BlockCache, Db, Lookup, ScanRange, Ticket};
+use crate::lsm::{self, BlockCache, Db, Lookup, Purpose, ScanRange, Ticket};
 use crate::storage::Storage;
 use crate::version::{Cell, Clock, Hlc};
 use bytes::Bytes;
@@ -52,7 +54,13 @@ pub(super) struct Store {
     pub hints: HintLedger,
     pub clock: Clock,
     /// What control must not forget.
-    kept: Kept,
+    pub kept: KeptFiles,
+    /// The engine says that the files of `kept` were made.
+    is_kept_in_files: bool,
+    /// About how many bytes of the engine were deleted or replaced by less since it last compacted all levels.
+    hidden_bytes: u64,
+    /// What the engine held at the start, less the cells that were found since. `None` once all are.
+    unexplained_bytes: Option<u64>,
     /// What was kept of rounds of collection.
     pub repaired: Repaired,
     /// The epoch of which it was last emptied.
@@ -65,10 +73,13 @@ pub(super) struct Store {
     pub newest_read: Hlc,
     /// The last ticket given.
     last: Ticket,
-    /// The last one that [`Store::take_written`] has reported, or that is of no data.
+    /// The last one that [`Store::take_written`] has reported.
     reported: Ticket,
     sabotage: Sabotage,
 }
+
+/// What a record takes in a table beside its key and value, at most.
+const RECORD_OVERHEAD_BYTES: u64 = 32;
 
 /// Records that one step of opening reads at once.
 const OPEN_PAGE: u32 = 1024;
@@ -99,11 +110,18 @@ impl Store {
         let mut kept = Kept::default();
         for slot in 0..KEPT_SLOT_COUNT {
             // A copy, because a slice would keep a chunk of the memtable for ever.
-            kept[usize::from(slot)] =
-                read(&system_key(SystemKey::Kept(slot)))?.as_deref().map(Bytes::copy_from_slice);
+            kept[usize::from(slot)] = read(&system_key(SystemKey::Kept(slot)))?
+                .as_deref()
+                .filter(|bytes| !bytes.is_empty())
+                .map(Bytes::copy_from_slice);
         }
+        let in_files = read(&system_key(SystemKey::KeptInFiles))?.and_then(|bytes| bytes.first().copied());
         let repaired = Repaired::read(&mut read)?;
+        let kept = KeptFiles::read(storage, kept, in_files.unwrap_or(0))?;
         let mut store = Store {
+            is_kept_in_files: in_files == Some(KEPT_SLOT_COUNT),
+            hidden_bytes: 0,
+            unexplained_bytes: Some(db.stored_bytes()),
             db,
             batch: lsm::Batch::new(),
             trees: Trees::default(),
@@ -123,10 +141,6 @@ impl Store {
         store.make_trees(storage, cache, cells_at_open)?;
         store.count_hints(storage, cache)?;
         Ok((store, recovery))
-    }
-    /// What control must not forget, as it was last kept.
-    pub fn kept(&self) -> &Kept {
-        &self.kept
     }
     /// Puts the first cells into their trees; the rest comes behind running traffic. What cannot be read is refused by name.
     fn make_trees(
@@ -197,6 +211,8 @@ impl Store {
         let unreadable = |why| unreadable(place.key, why);
         let cell = Stored::decode(value).map_err(unreadable)?;
         cell.observe(&mut self.clock);
+        let bytes = (cell_key.len() + value.len()) as u64 + RECORD_OVERHEAD_BYTES;
+        self.unexplained_bytes = self.unexplained_bytes.map(|rest| rest.saturating_sub(bytes));
         let weight = cell.weight(place.keyspace, place.key);
         let tree = self.trees.get_mut(place.partition, place.keyspace);
         tree.change(Default::default(), place.hash, None, Some(weight), Sabotage::NONE);
@@ -228,7 +244,7 @@ impl Store {
             Some(time) => self.batch.put(&system_key(SystemKey::TrustedTime), &time.0.to_le_bytes(), false),
             None => self.batch.delete(&system_key(SystemKey::TrustedTime)),
         }
-        self.write()?;
+        self.write(|| Purpose::Essential)?;
         self.trusted_kept = trusted;
         Ok(())
     }
@@ -257,27 +273,44 @@ impl Store {
         held: Option<&Held>,
         new: &Held,
     ) -> Result<Ticket, lsm::Error> {
+        self.put_cell_for(Purpose::Adding, now, cell_key, held, new)
+    }
+    /// The same for a cell that may use the reserve as far as `least` does, also if it adds data.
+    #[inline]
+    pub fn put_cell_for(
+        &mut self,
+        least: Purpose,
+        now: Now,
+        cell_key: &Bytes,
+        held: Option<&Held>,
+        new: &Held,
+    ) -> Result<Ticket, lsm::Error> {
         self.batch.put(cell_key, &new.bytes, new.cell.is_dead());
-        let ticket = self.write()?;
+        let ticket = self.write(|| purpose_of_cell(held.map(|held| &held.cell), &new.cell).max(least))?;
+        self.hidden_bytes += held.map_or(0, |held| held.bytes.len().saturating_sub(new.bytes.len())) as u64;
         self.count_cell(now, cell_key, held, Some(new));
         Ok(ticket)
     }
     /// The same with what this node holds of a key of a strong keyspace.
     pub fn put_record(
         &mut self,
+        least: Purpose,
         now: Now,
         cell_key: &Bytes,
         held: Option<&Record>,
         new: &Record,
     ) -> Result<Ticket, lsm::Error> {
         let bytes = new.to_bytes();
+        let purpose = move || purpose_of_record(held, new).max(least);
+        let hidden = held.map_or(0, Record::content_bytes).saturating_sub(new.content_bytes());
         let new = Stored::Record(new.clone());
         let held = held.cloned().map(Stored::Record);
         let Some(place) = place_in(cell_key) else { return Ok(self.last) };
         let weigh = |stored: &Stored| stored.weight(place.keyspace, place.key);
         let (old, weight) = (held.as_ref().map(weigh), weigh(&new));
         self.batch.put(cell_key, &bytes, weight.is_dead());
-        let ticket = self.write()?;
+        let ticket = self.write(purpose)?;
+        self.hidden_bytes += hidden as u64;
         self.count(now, cell_key, old, Some(weight), way_of(Some(&bytes)));
         if let Some(time) = new.collectable_at() {
             self.expect(&place, time, weight.until_ms);
@@ -287,7 +320,8 @@ impl Store {
     /// Removes what nothing needs any more.
     pub fn remove(&mut self, now: Now, cell_key: &Bytes, held: &Stored) -> Result<Ticket, lsm::Error> {
         self.batch.delete(cell_key);
-        let ticket = self.write()?;
+        let ticket = self.write(|| Purpose::Removal)?;
+        self.hidden_bytes += held.value_bytes() as u64;
         if let Some(place) = place_in(cell_key) {
             let weight = held.weight(place.keyspace, place.key);
             self.count(now, cell_key, Some(weight), None, Micros(0));
@@ -329,7 +363,12 @@ impl Store {
             Some(bytes) => self.batch.put(hint_key, bytes, false),
             None => self.batch.delete(hint_key),
         }
-        let ticket = self.write()?;
+        let ticket = self.write(|| match new.map(Cell::decode) {
+            None => Purpose::Removal,
+            Some(Ok(cell)) => purpose_of_cell(None, &cell),
+            Some(Err(_)) => Purpose::Adding, // A note: anti-entropy finds what it would have told.
+        })?;
+        self.hidden_bytes += held.filter(|_| new.is_none()).map_or(0, Bytes::len) as u64;
         if let Some((target, cell_key)) = cell_of_hint(hint_key)
             && let Some(place) = place_of(&cell_key)
         {
@@ -338,16 +377,28 @@ impl Store {
         }
         Ok(ticket)
     }
-    /// Keeps what control must not forget.
-    pub fn keep(&mut self, slot: u8, bytes: &Bytes) -> Result<Ticket, lsm::Error> {
-        self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
-        let is_reported = self.reported == self.last;
-        let ticket = self.write()?;
-        if is_reported {
-            self.reported = ticket;
+    /// Notes once that control's slots have their files, so that a start misses them if they are gone.
+    pub fn note_kept_in_files(&mut self) {
+        if !self.is_kept_in_files && self.kept.is_complete() {
+            // The engine's copies would only grow stale. Emptied, not deleted: deletions would start a compaction.
+            for slot in 0..KEPT_SLOT_COUNT {
+                self.batch.put(&system_key(SystemKey::Kept(slot)), &[], false);
+            }
+            self.batch.put(&system_key(SystemKey::KeptInFiles), &[KEPT_SLOT_COUNT], false);
+            self.is_kept_in_files = self.write(|| Purpose::Essential).is_ok();
         }
-        self.kept[usize::from(slot)] = Some(bytes.clone());
-        Ok(ticket)
+    }
+    /// About how many bytes a compaction of all levels would free.
+    pub fn hidden_bytes(&mut self) -> u64 {
+        if let Some(bytes) = self.unexplained_bytes.take_if(|_| !self.rebuild.is_under_way()) {
+            self.hidden_bytes += bytes.saturating_sub(self.hints.bytes());
+        }
+        self.hidden_bytes
+    }
+    /// Has all levels compacted.
+    pub fn compact(&mut self) {
+        self.hidden_bytes = 0;
+        self.db.compact();
     }
     /// Changes how far a group is repaired, if it can be kept.
     pub fn change_repaired(
@@ -359,20 +410,20 @@ impl Store {
         change(&mut repaired);
         if repaired != self.repaired {
             self.batch.put(&system_key(SystemKey::Repaired(group)), &repaired.to_bytes(group), false);
-            self.write()?;
+            self.write(|| Purpose::Essential)?;
             self.repaired = repaired;
         }
         Ok(())
     }
     /// Puts the clock's ceiling into the log if it was reached and no other write has carried it.
     pub fn keep_ceiling(&mut self) -> Result<(), lsm::Error> {
-        if self.push_ceiling() { self.write_batch().map(|_| ()) } else { Ok(()) }
+        if self.push_ceiling() { self.write_batch(|| Purpose::Essential).map(|_| ()) } else { Ok(()) }
     }
     /// Drops all cells of a partition.
     pub fn drop_partition(&mut self, partition: PartitionId) -> Result<(), lsm::Error> {
         let (from, to) = key::partition_range(partition);
         self.batch.delete_range(&from, &to);
-        self.write()?;
+        self.write(|| Purpose::Removal)?;
         self.trees.drop_partition(partition);
         self.rebuild.on_removed(partition);
         Ok(())
@@ -382,7 +433,10 @@ impl Store {
     pub fn empty(&mut self, epoch: Epoch) -> Result<(), lsm::Error> {
         let (from, to) = key::whole_range();
         self.batch.delete_range(&from, &to);
-        for (slot, bytes) in (0..).zip(&self.kept) {
+        if self.is_kept_in_files {
+            self.batch.put(&system_key(SystemKey::KeptInFiles), &[KEPT_SLOT_COUNT], false);
+        }
+        for (slot, bytes) in (0..).zip(self.kept.content()).filter(|_| !self.kept.is_complete()) {
             if let Some(bytes) = bytes {
                 self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
             }
@@ -395,20 +449,43 @@ impl Store {
             self.batch.put(&system_key(SystemKey::Repaired(group)), &repaired.to_bytes(group), false);
         }
         self.batch.put(&system_key(SystemKey::Emptied), &epoch.0.to_le_bytes(), false);
-        self.write()?;
+        self.write(|| Purpose::Removal)?;
         (self.trees, self.rebuild, self.hints) = Default::default();
         (self.repaired, self.emptied, self.trusted_kept) = (repaired, epoch, None);
         Ok(())
     }
-    fn write(&mut self) -> Result<Ticket, lsm::Error> {
-        self.push_ceiling();
-        self.write_batch()
+    /// `purpose` is asked only if the engine does not take the batch as new data.
+    #[inline]
+    fn write(&mut self, purpose: impl FnOnce() -> Purpose) -> Result<Ticket, lsm::Error> {
+        let has_ceiling = self.push_ceiling();
+        let written = self.write_batch(purpose);
+        if has_ceiling && written.is_err() {
+            self.keep_refused_ceiling();
+        }
+        written
     }
-    fn write_batch(&mut self) -> Result<Ticket, lsm::Error> {
-        let written = self.db.write(&self.batch);
+    #[inline]
+    fn write_batch(&mut self, purpose: impl FnOnce() -> Purpose) -> Result<Ticket, lsm::Error> {
+        let written = match self.db.write(&self.batch) {
+            Err(error) => self.write_in_reserve(purpose(), error),
+            written => written,
+        };
         self.batch.clear();
         self.last = written?;
         Ok(self.last)
+    }
+    #[cold]
+    fn write_in_reserve(&mut self, purpose: Purpose, refusal: lsm::Error) -> Result<Ticket, lsm::Error> {
+        if purpose == Purpose::Adding || self.sabotage.is(Bug::LowDiskRefusesAll) {
+            return Err(refusal);
+        }
+        self.db.write_for(purpose, &self.batch)
+    }
+    /// The clock has raised its ceiling, and the write that was to carry it was refused.
+    #[cold]
+    fn keep_refused_ceiling(&mut self) {
+        self.batch.put(&system_key(SystemKey::Ceiling), &self.clock.ceiling().0.to_le_bytes(), false);
+        let _ = self.write_batch(|| Purpose::Essential);
     }
     fn push_ceiling(&mut self) -> bool {
         let ceiling = self.clock.raise_ceiling();

@@ -37,6 +37,13 @@ impl Stored {
             }
         }
     }
+    /// The bytes of its values.
+    pub fn value_bytes(&self) -> usize {
+        match self {
+            Stored::Cell(cell) => cell.siblings().iter().filter_map(Sibling::value).map(Bytes::len).sum(),
+            Stored::Record(record) => record.content_bytes(),
+        }
+    }
     /// The time that its key has to be repaired through for something of it to go; `None` while all of it is needed.
     pub fn collectable_at(&self) -> Option<Hlc> {
         match self {

@@ -77,7 +77,8 @@ fn is_needed(view: &ClusterView, partition: PartitionId, owner: MemberId) -> boo
     let gives_up = view.partition(partition).is_some_and(|state| {
         !state.next.is_empty() && state.owners.contains(&owner) && !state.next.contains(&owner)
     });
-    gives_up && (view.is_usable(owner) || view.topology.member(owner).is_some_and(|member| member.leaving))
+    let can_serve = view.is_usable(owner) && !view.behind.contains(&owner);
+    gives_up && (can_serve || view.topology.member(owner).is_some_and(|member| member.leaving))
 }
 
 /// Whether a source answers. A source of a merging partition may be refilling itself.

@@ -31,8 +31,6 @@ pub(super) enum Waiter {
     Vote { op: OpId, answer: WriteAnswer },
     /// The same with what an owner says about a key of a strong keyspace.
     Strong { to: MemberId, partition: PartitionId, message: Box<StrongMessage> },
-    /// Control is told that what it wanted kept is.
-    Kept(u64),
     /// The leader of a round of collection is told that a step is done.
     Round { to: MemberId, partition: PartitionId, op: OpId, step: RoundStep },
     /// A partition is merged from enough owners.

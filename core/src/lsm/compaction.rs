@@ -47,6 +47,28 @@ pub(super) enum Plan {
     Merge(MergePlan),
 }
 
+impl Plan {
+    /// The highest level that it takes tables from.
+    pub(super) fn level_from(&self) -> u8 {
+        let (Plan::Move { inputs, .. } | Plan::Merge(MergePlan { inputs, .. })) = self;
+        inputs.first().map_or(0, |input| input.level)
+    }
+    /// Whether it adds to the last level.
+    pub(super) fn is_last(&self) -> bool {
+        let (Plan::Move { level, .. } | Plan::Merge(MergePlan { level, .. })) = self;
+        *level == LEVEL_LAST
+    }
+}
+
+/// Where a merge stopped that had written as much as it may.
+#[derive(Debug, Clone)]
+pub(super) struct Cut {
+    /// The first key that it has not merged.
+    pub(super) to: Bytes,
+    /// The upper levels hold nothing from there up to this key, so the next step can skip the tables in between.
+    pub(super) upper_from: Bytes,
+}
+
 #[derive(Debug, Clone)]
 pub(super) struct MergePlan {
     /// Everything that is replaced.
@@ -57,6 +79,10 @@ pub(super) struct MergePlan {
     /// Exclusive; `None`: to the end.
     pub(super) to: Option<Bytes>,
     pub(super) level: u8,
+    /// It may stop once it has written so much.
+    pub(super) bytes_max: u64,
+    /// Its only input is the last of `runs`, and stays in its run. The others only say which of its records are hidden.
+    pub(super) is_purge: bool,
 }
 
 impl MergePlan {
@@ -66,6 +92,10 @@ impl MergePlan {
     }
     pub(super) fn bytes(&self) -> u64 {
         self.inputs.iter().map(|input| input.table.file_bytes).sum()
+    }
+    /// The inputs above the last level.
+    pub(super) fn upper(&self) -> impl Iterator<Item = &Input> {
+        self.inputs.iter().filter(|input| input.level != LEVEL_LAST)
     }
     /// The ranges that the outcome has to remove from older runs.
     pub(super) fn ranges(&self) -> Ranges {
@@ -78,11 +108,19 @@ impl MergePlan {
         ranges
     }
     /// The edit that puts `outputs` in the place of the inputs.
-    pub(super) fn edit(&self, outputs: Vec<Table>, run: u64) -> Edit {
+    pub(super) fn edit(&self, outputs: Vec<Table>, run: u64, cut: Option<&Cut>) -> Edit {
         let mut edit = Edit::default();
         for input in &self.inputs {
+            let to = match cut {
+                Some(cut) if input.level == LEVEL_LAST => Some(&cut.to),
+                Some(cut) => Some(&cut.upper_from),
+                None => self.to.as_ref(),
+            };
+            if to.is_some_and(|to| *to <= input.table.from) {
+                continue;
+            }
             edit.removed.push(Removed { level: input.level, run: input.run, table: input.table.number });
-            if let Some(to) = self.to.as_ref().filter(|to| **to < input.table.to) {
+            if let Some(to) = to.filter(|to| **to < input.table.to) {
                 let table = Arc::new(input.table.trimmed(to));
                 edit.added.push(Added { level: input.level, run: input.run, table });
             }
@@ -140,7 +178,30 @@ pub(super) fn pick(version: &Version, options: &Options) -> Option<Plan> {
     // Deletions are in the newest runs. Without them a merge would copy what is deleted, and a full disk has no room for that.
     let count = if version.is_wasteful { runs.len() } else { runs.len().min(INPUT_RUN_COUNT_MAX) };
     let oldest = &runs[runs.len() - count..];
-    if level + 1 < depth { Some(merge_down(level, oldest)) } else { sweep(version, level, oldest, options) }
+    if level + 1 < depth {
+        return Some(merge_down(level, oldest));
+    }
+    let oldest: Vec<_> = oldest.iter().map(|run| (level, run.clone())).collect();
+    sweep(version, &oldest, options, u64::MAX)
+}
+
+/// Rewrites the table of this number without what newer runs hide; `None` if it is gone.
+pub(super) fn purge(version: &Version, number: u64) -> Option<MergePlan> {
+    let mut runs = Vec::new();
+    for (level, run) in
+        (0..).zip(version.levels()).flat_map(|(level, runs)| runs.iter().map(move |run| (level, run)))
+    {
+        let Some(table) = run.tables.iter().find(|table| table.number == number) else {
+            runs.push(run.clone());
+            continue;
+        };
+        runs.retain(|newer| newer.overlaps(&table.from, &table.to));
+        runs.push(Arc::new(Run { id: run.id, tables: alloc::vec![table.clone()], has_ranges: false }));
+        let inputs = alloc::vec![Input { level, run: run.id, table: table.clone() }];
+        let (from, to) = (table.from.clone(), Some(table.to.clone()));
+        return Some(MergePlan { inputs, runs, from, to, level, bytes_max: u64::MAX, is_purge: true });
+    }
+    None
 }
 
 fn inputs_of(level: u8, runs: &[Arc<Run>]) -> Vec<Input> {
@@ -158,16 +219,25 @@ fn merge_down(level: u8, runs: &[Arc<Run>]) -> Plan {
     if sorted.iter().zip(sorted.iter().skip(1)).all(|(one, two)| one.to <= two.from) {
         return Plan::Move { inputs, level: level + 1 };
     }
-    Plan::Merge(MergePlan { inputs, runs: runs.to_vec(), from: Bytes::new(), to: None, level: level + 1 })
+    let (runs, from, level) = (runs.to_vec(), Bytes::new(), level + 1);
+    Plan::Merge(MergePlan { inputs, runs, from, to: None, level, bytes_max: u64::MAX, is_purge: false })
 }
 
-fn sweep(version: &Version, level: u8, runs: &[Arc<Run>], options: &Options) -> Option<Plan> {
+/// The next piece of a sweep of `runs` into the last level. They come with their levels, newest first, and no other upper run is
+/// older than any of them.
+pub(super) fn sweep(
+    version: &Version,
+    runs: &[(u8, Arc<Run>)],
+    options: &Options,
+    bytes_max: u64,
+) -> Option<Plan> {
     let last = version.level(LEVEL_LAST).first();
-    let moved = movable(level, runs, last, options);
+    let moved = movable(runs, last, options);
     if !moved.is_empty() {
         return Some(Plan::Move { inputs: moved, level: LEVEL_LAST });
     }
-    let upper = inputs_of(level, runs);
+    let upper: Vec<Input> =
+        runs.iter().flat_map(|(level, run)| inputs_of(*level, core::slice::from_ref(run))).collect();
     let lower = last.map_or_else(Vec::new, |run| inputs_of(LEVEL_LAST, core::slice::from_ref(run)));
     let first = upper.iter().map(|input| &input.table.from).min()?.clone();
     // A table below that reaches over the start is taken from its own start on.
@@ -205,20 +275,28 @@ fn sweep(version: &Version, level: u8, runs: &[Arc<Run>], options: &Options) -> 
     }
     let read = read.into_iter().map(|(_, run)| Arc::new(run)).collect();
     let inputs = upper.into_iter().chain(lower).collect();
-    Some(Plan::Merge(MergePlan { inputs, runs: read, from, to, level: LEVEL_LAST }))
+    Some(Plan::Merge(MergePlan {
+        inputs,
+        runs: read,
+        from,
+        to,
+        level: LEVEL_LAST,
+        bytes_max,
+        is_purge: false,
+    }))
 }
 
-/// Tables that overlap neither older runs of their level nor the last level, and hold nothing that ends there.
-fn movable(level: u8, runs: &[Arc<Run>], last: Option<&Arc<Run>>, options: &Options) -> Vec<Input> {
+/// Tables that overlap neither older runs nor the last level, and hold nothing that ends there.
+fn movable(runs: &[(u8, Arc<Run>)], last: Option<&Arc<Run>>, options: &Options) -> Vec<Input> {
     let mut movable = Vec::new();
-    for (at, run) in runs.iter().enumerate() {
-        let older = || runs[at + 1..].iter().chain(last);
+    for (at, (level, run)) in runs.iter().enumerate() {
+        let older = || runs[at + 1..].iter().map(|(_, run)| run).chain(last);
         for table in &run.tables {
             let is_plain = table.deletes == 0
                 && table.ranges.is_empty()
                 && !(table.dead > 0 && options.sabotage.is(Bug::TombstoneDroppedEarly));
             if is_plain && !older().any(|run| run.overlaps(&table.from, &table.to)) {
-                movable.push(Input { level, run: run.id, table: table.clone() });
+                movable.push(Input { level: *level, run: run.id, table: table.clone() });
                 if movable.len() == MOVE_COUNT_MAX {
                     return movable;
                 }

@@ -12,7 +12,8 @@
 //! - a read: `rows.rs`, `read.rs`, `table.rs`, and `scan.rs` for ranges;
 //! - in the background: `upkeep.rs` says what is due, `compaction.rs` chooses what to merge, `job.rs` does the work, and
 //!   `manifest.rs` makes the result count;
-//! - a start: `recover.rs`.
+//! - a start: `recover.rs`;
+//! - a disk that fills up: `reserve.rs` says which writes are taken, `reclaim.rs` gets space back.
 
 use super::{
     Batch, Error, Event, Job, JobDone, LogDone, LogPicture, LogSync, LogSyncDone, LogWrite, Lookup, Options,
@@ -21,17 +22,18 @@ use super::{
     entry::{Kind, LARGE_BYTES},
     event::Events,
     fetched::Fetched,
-    log::Log,
+    log::{self, Log},
     memtable::{Frozen, Memtable},
     read::look_up_together,
     recover::{self, Recovered},
+    reserve::{DiskState, Purpose, Reserve},
     rows::Rows,
     table::Loader,
     upkeep::{Counts, Upkeep},
     version::{LEVEL_LAST, Version},
 };
 use crate::base::Format;
-use crate::storage::{Storage, StorageError};
+use crate::storage::{Space, Storage, StorageError, StorageErrorKind};
 use alloc::{
     collections::VecDeque,
     string::{String, ToString},
@@ -95,6 +97,9 @@ pub struct Stats {
 /// second, while [`Db::refusing`] says so) and by some of the refused writes; so space that is freed heals the engine
 /// without a restart, and a full disk makes no hot loop.
 ///
+/// **The reserve.** A driver that measures its disk ([`Db::set_space`]) keeps it from running full. Below the reserve
+/// [`Db::write`] answers [`Error::NoSpace`], while [`Db::write_for`] still takes deletions and [`Db::compact`] frees their space.
+///
 /// **Poisoned.** A failed sync, or any failed write of the log but for lack of space, is final: all tickets not yet
 /// done have failed ([`Db::failed`]), writes are refused, reads go on.
 #[derive(Debug, Clone)]
@@ -114,6 +119,11 @@ pub struct Db {
     /// Bytes that rows have given up for the block cache.
     given_to_cache: u64,
     upkeep: Upkeep,
+    reserve: Reserve,
+    /// Bytes of removals that were taken within the reserve since the last compaction of all levels was asked for.
+    removal_bytes: u64,
+    /// The same of those that this compaction covers.
+    reclaiming_bytes: u64,
     refused_count: u64,
     poison: Option<StorageError>,
     events: Events,
@@ -151,6 +161,9 @@ impl Db {
             given_to_cache: 0,
             upkeep: Upkeep::new(options.clone(), state, place, ready, trash_logs),
             options,
+            reserve: Reserve::NONE,
+            removal_bytes: 0,
+            reclaiming_bytes: 0,
             refused_count: 0,
             poison: None,
             events: Events::default(),
@@ -163,12 +176,25 @@ impl Db {
     /// error has changed nothing.
     pub fn write(&mut self, batch: &Batch) -> Result<Ticket, Error> {
         batch.validate()?;
-        if let Some(error) = self.refusing() {
-            self.on_refused();
-            return Err(error);
+        if !(self.takes_writes() && self.reserve.has_credit(batch.as_bytes().len())) {
+            self.admit(batch, Purpose::Adding)?;
         }
         self.refused_count = 0;
+        Ok(self.apply(batch))
+    }
+    /// [`Db::write`] for a batch that may use the reserve. [`Error::Overloaded`] says that compaction has to catch up first.
+    pub fn write_for(&mut self, purpose: Purpose, batch: &Batch) -> Result<Ticket, Error> {
+        batch.validate()?;
+        self.admit(batch, purpose)?;
+        if purpose == Purpose::Removal {
+            self.removal_bytes += log::need_of(batch.as_bytes());
+        }
+        Ok(self.apply(batch))
+    }
+    #[inline(always)] // Of its two callers one does it for every write.
+    fn apply(&mut self, batch: &Batch) -> Ticket {
         let (bytes, new_number) = (batch.as_bytes(), || self.upkeep.next_number());
+        self.reserve.spend(bytes.len());
         let (ticket, applied) = if bytes.len() < LARGE_BYTES {
             (self.log.append(bytes, new_number), self.active.apply(bytes))
         } else {
@@ -183,8 +209,133 @@ impl Db {
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
             self.freeze();
         }
-        Ok(Ticket(ticket))
+        Ticket(ticket)
     }
+    #[cold]
+    fn admit(&mut self, batch: &Batch, purpose: Purpose) -> Result<(), Error> {
+        let bytes = log::need_of(batch.as_bytes());
+        if purpose == Purpose::Adding && !self.takes_writes() {
+            self.on_refused();
+            return Err(self.reason_to_refuse_data());
+        }
+        if purpose != Purpose::Adding {
+            self.admit_in_reserve(purpose, bytes)?;
+        }
+        let admitted = self.has_space_for(purpose, bytes);
+        if admitted == Err(Error::NoSpace) && purpose != Purpose::Adding && self.reclaims_removed() {
+            return Err(Error::Overloaded);
+        }
+        admitted
+    }
+    /// Whether space is about to come back, because data was removed. Begins that compaction if it has not begun.
+    fn reclaims_removed(&mut self) -> bool {
+        if self.removal_bytes > 0 && !self.is_compacting() {
+            self.compact();
+        }
+        self.is_compacting() && self.removal_bytes + self.reclaiming_bytes > 0
+    }
+    /// What a write needs that may use the reserve. A flush or compaction that found no space does not hold it up.
+    fn admit_in_reserve(&mut self, purpose: Purpose, bytes: u64) -> Result<(), Error> {
+        let is_stuck = self.poison.is_some() || self.log.shortage().is_some() || self.upkeep.is_unsettled();
+        let is_behind = self.frozen.len() >= FROZEN_COUNT_MAX
+            || self.log.queued_bytes() > self.queued_bytes_max()
+            || (self.version.level(0).len() >= RUN_COUNT_REFUSED && !self.reserve.is_low());
+        if is_stuck || is_behind {
+            return Err(self.reason_to_refuse());
+        }
+        let room = self.reserve.room();
+        if self.disk_state() == DiskState::Full || room.bytes < bytes {
+            // A write that met the full disk would be left in doubt.
+            return if bytes <= self.log.allocated_bytes() { Ok(()) } else { Err(Error::NoSpace) };
+        }
+        let is_tight = room.bytes.saturating_sub(self.unflushed_bytes()) < self.reserve.share_bytes() / 2;
+        let waiting = self.removal_bytes + if self.is_compacting() { self.reclaiming_bytes } else { 0 };
+        if purpose == Purpose::Removal && is_tight && waiting > room.bytes / 4 {
+            if !self.is_compacting() {
+                self.compact();
+            }
+            return Err(Error::Overloaded);
+        }
+        Ok(())
+    }
+    /// Whether the free space allows a write of about so many bytes now.
+    pub fn has_space_for(&mut self, purpose: Purpose, bytes: u64) -> Result<(), Error> {
+        if purpose == Purpose::Adding && self.disk_state() == DiskState::Full {
+            return Err(Error::NoSpace);
+        }
+        let was_low = self.reserve.is_low();
+        let admitted = self.reserve.admit(purpose, bytes, self.unflushed_bytes());
+        if admitted == Err(Error::Overloaded) && self.frozen.is_empty() && !self.reserve.wants_measurement() {
+            self.freeze(); // What it holds is counted against the free space until it is flushed.
+        }
+        self.compact_if_newly_low(was_low);
+        admitted
+    }
+    fn unflushed_bytes(&self) -> u64 {
+        self.memtables().map(Memtable::bytes).sum()
+    }
+
+    // --- free space ---
+
+    /// Takes a measurement of the disk, which `engine_count` engines share. Call it several times a second, and whenever
+    /// [`Db::wants_space`] says so. The engine should have been opened with [`Options::fitted`].
+    pub fn set_space(&mut self, space: Space, engine_count: u8) {
+        let was_low = self.reserve.is_low();
+        self.reserve.on_measured(space, engine_count, self.unflushed_bytes());
+        self.compact_if_newly_low(was_low);
+    }
+    pub(super) fn set_low(&mut self, free_bytes: Option<u64>) {
+        self.reserve.set_low(free_bytes);
+    }
+    /// Values that were overwritten or deleted may hold enough space to go on.
+    fn compact_if_newly_low(&mut self, was_low: bool) {
+        if self.reserve.is_low() && !was_low {
+            self.compact();
+        }
+    }
+    /// Whether the disk should be measured now, because writes or a compaction wait for that.
+    #[inline]
+    pub fn wants_space(&self) -> bool {
+        self.reserve.wants_measurement()
+    }
+    /// How much room the disk has.
+    pub fn disk_state(&self) -> DiskState {
+        let shortage = self.log.shortage().or(self.upkeep.shortage());
+        if self.reserve.is_exhausted()
+            || shortage.is_some_and(|error| error.kind == StorageErrorKind::NoSpace)
+        {
+            DiskState::Full
+        } else if self.reserve.is_low() {
+            DiskState::Low
+        } else {
+            DiskState::Room
+        }
+    }
+    /// Frees the space of everything that was deleted or overwritten so far: flushes, and merges all levels in small steps.
+    /// [`Db::job`] hands out the work, and [`Db::is_compacting`] says whether some is left.
+    pub fn compact(&mut self) {
+        self.reclaiming_bytes = core::mem::take(&mut self.removal_bytes);
+        // Without room for the flush, the rest of the log's segment is worth more.
+        if self.disk_state() != DiskState::Full {
+            self.freeze();
+        }
+        self.upkeep.want_reclaim(self.frozen.back().map_or(0, |frozen| frozen.last));
+    }
+    /// Whether the work of [`Db::compact`] is unfinished.
+    pub fn is_compacting(&self) -> bool {
+        self.upkeep.is_reclaiming()
+    }
+    /// Bytes of removals that were taken within the reserve since the last [`Db::compact`].
+    pub fn uncompacted_bytes(&self) -> u64 {
+        self.removal_bytes
+    }
+    /// Bytes in tables and memtables.
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        self.version.tables().map(|table| table.file_bytes).sum::<u64>() + self.unflushed_bytes()
+    }
+
+    // --- memory, refusals and tickets ---
+
     /// Moves up to a third of the rows' memory to `cache` if the tables' filters and indexes need it, and back. A filter in memory
     /// saves far more reads than a row does. Call it now and then, with a cache that serves this engine alone.
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
@@ -213,14 +364,26 @@ impl Db {
     /// Why writes are refused, if they are.
     #[inline]
     pub fn refusing(&self) -> Option<Error> {
-        let queued_bytes_max = u64::from(self.options.memtable_bytes).max(QUEUED_BYTES_MIN);
-        let takes_writes = self.poison.is_none()
+        if self.takes_writes() && !self.reserve.is_low() { None } else { Some(self.reason_to_refuse_data()) }
+    }
+    fn reason_to_refuse_data(&self) -> Error {
+        match self.reason_to_refuse() {
+            Error::Overloaded if self.reserve.is_low() => Error::NoSpace,
+            reason => reason,
+        }
+    }
+    fn queued_bytes_max(&self) -> u64 {
+        u64::from(self.options.memtable_bytes).max(QUEUED_BYTES_MIN)
+    }
+    /// Whether nothing has failed, and the log, flushes and compactions keep up.
+    #[inline]
+    fn takes_writes(&self) -> bool {
+        self.poison.is_none()
             && self.log.shortage().is_none()
             && self.upkeep.shortage().is_none()
             && self.frozen.len() < FROZEN_COUNT_MAX
-            && self.log.queued_bytes() <= queued_bytes_max
-            && self.version.level(0).len() < RUN_COUNT_REFUSED;
-        if takes_writes { None } else { Some(self.reason_to_refuse()) }
+            && self.log.queued_bytes() <= self.queued_bytes_max()
+            && self.version.level(0).len() < RUN_COUNT_REFUSED
     }
     fn reason_to_refuse(&self) -> Error {
         if self.poison.is_some() {
@@ -422,10 +585,11 @@ impl Db {
         }
         // What the log does not hold yet is not flushed: segments would be superfluous before they are written.
         let oldest = self.frozen.front().filter(|frozen| frozen.last <= self.log.written());
-        self.upkeep.job(&self.log, oldest, &mut self.events)
+        self.upkeep.job(&self.log, oldest, self.reserve.room(), &mut self.events)
     }
     /// Takes a finished job.
     pub fn on_job(&mut self, done: JobDone) {
+        self.reserve.on_files_changed();
         match self.upkeep.on_job(done, &mut self.log, &mut self.events) {
             Ok(None) => {}
             Ok(Some(installed)) => {
@@ -436,7 +600,8 @@ impl Db {
             Err(error) => self.poison(error),
         }
     }
-    fn poison(&mut self, error: StorageError) {
+    /// A sync has failed: nothing is written any more.
+    pub(crate) fn poison(&mut self, error: StorageError) {
         self.poison.get_or_insert(error);
     }
     /// Why the last job that failed did, until one of its kind succeeds. [`Error::Corruption`] names the table that
@@ -458,6 +623,9 @@ impl Db {
     /// tells any damage to it from a torn tail. Performs IO itself, when nothing is written any more. `false` if
     /// something is still out, or failed: then nothing is noted.
     pub fn close(&mut self, storage: &mut dyn Storage, cache: &mut BlockCache) -> bool {
+        if self.upkeep.is_unsettled() && !self.upkeep.is_installing() {
+            return true; // Nothing was written since it was opened.
+        }
         if self.log.is_out() || self.log.is_stalled() || self.upkeep.is_installing() {
             return false;
         }
@@ -491,7 +659,7 @@ impl Db {
     pub fn stats(&self) -> Stats {
         let Counts { flushes, compactions, failed_jobs } = self.upkeep.counts();
         let mut stats = Stats {
-            memtable_bytes: self.memtables().map(Memtable::bytes).sum(),
+            memtable_bytes: self.unflushed_bytes(),
             row_bytes: self.active.rows().bytes(),
             frozen: self.frozen.len() as u32,
             log_bytes: self.log.bytes(),

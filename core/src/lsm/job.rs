@@ -7,7 +7,7 @@
 use super::{
     Error, Options,
     cache::{BlockCache, Cache},
-    compaction::MergePlan,
+    compaction::{Cut, MergePlan},
     entry::Kind,
     error::final_failure,
     log::log_file,
@@ -16,7 +16,7 @@ use super::{
     merge::{Merge, Source, Start},
     ranges::Ranges,
     table::{Loader, Table, TableWriter, table_file},
-    version::Edit,
+    version::{Edit, LEVEL_LAST},
 };
 use crate::base::Bug;
 use crate::storage::{FileId, Storage, StorageError, StorageErrorKind};
@@ -70,6 +70,8 @@ struct Compaction {
     merge: Option<Merge>,
     writer: RunWriter,
     space: u32,
+    /// While a purge looks whether its table is worth rewriting: the records that would stay.
+    counted: Option<u64>,
 }
 
 /// A finished job, to be handed back with [`super::Db::on_job`].
@@ -93,6 +95,8 @@ impl JobDone {
 #[derive(Debug, Clone)]
 pub(super) enum JobOutput {
     Tables(Vec<Table>),
+    /// Of a merge that stopped early.
+    Part(Vec<Table>, Cut),
     Installed(Place),
     Nothing,
 }
@@ -151,7 +155,10 @@ impl Job {
     pub(super) fn compact(plan: Arc<MergePlan>, numbers: Range<u64>, options: Arc<Options>) -> Job {
         let writer = RunWriter::new(numbers, options.clone(), plan.level, plan.ranges());
         let space = options.cache_space;
-        Job { task: Task::Compact(Box::new(Compaction { plan, merge: None, writer, space })), options }
+        // A table from before the sizes were fitted to the disk is split in any case.
+        let counted = (plan.is_purge && plan.bytes() <= 2 * u64::from(options.table_bytes)).then_some(0);
+        let compaction = Compaction { plan, merge: None, writer, space, counted };
+        Job { task: Task::Compact(Box::new(compaction)), options }
     }
     pub(super) fn install(
         place: Place,
@@ -210,7 +217,7 @@ impl Job {
             },
             Task::Compact(compaction) => match compaction.step(storage, budget_bytes, &self.options) {
                 Ok(None) => return None,
-                Ok(Some(tables)) => Ok(JobOutput::Tables(tables)),
+                Ok(Some(output)) => Ok(output),
                 Err(error) => {
                     compaction.writer.abandon(storage);
                     Err(error)
@@ -234,7 +241,7 @@ fn filter_bits(options: &Options, level: u8) -> u32 {
     match (bits, level) {
         (0, _) => 0,
         (bits, 0) => bits + 4,
-        (bits, 1..super::version::LEVEL_LAST) => bits + 2,
+        (bits, 1..LEVEL_LAST) => bits + 2,
         (bits, _) => bits,
     }
 }
@@ -251,7 +258,12 @@ fn install(
     };
     match installed {
         Ok(place) => Ok(JobOutput::Installed(place)),
-        Err(InstallError::NotDone(error)) => Err(JobError { error: error.into(), is_final: false }),
+        Err(InstallError::NotDone(error)) => {
+            if let Some((number, _)) = replace {
+                manifest::abandon(storage, *number);
+            }
+            Err(JobError { error: error.into(), is_final: false })
+        }
         Err(InstallError::Unknown(error)) => Err(JobError { error: Error::Io(error), is_final: true }),
     }
 }
@@ -324,7 +336,7 @@ impl Compaction {
         storage: &mut dyn Storage,
         budget: u64,
         options: &Options,
-    ) -> Result<Option<Vec<Table>>, JobError> {
+    ) -> Result<Option<JobOutput>, JobError> {
         let plan = &self.plan;
         // No cache: a compaction reads each block once and would only push out what clients read.
         let mut loader = Loader { storage: &*storage, cache: Cache::None, space: self.space };
@@ -344,6 +356,16 @@ impl Compaction {
                 self.merge = Some(merge);
                 return Ok(None);
             }
+            if self.writer.bytes() >= plan.bytes_max && plan.upper().any(|input| key < &input.table.to[..]) {
+                let cut = self.cut(storage, key)?;
+                return Ok(Some(JobOutput::Part(self.writer.finish(storage)?, cut)));
+            }
+            if plan.is_purge && (self.counted.is_some() || !merge.is_oldest()) {
+                self.counted = self.counted.map(|count| count + u64::from(merge.is_oldest()));
+                done += key.len() as u64 + 1;
+                merge.next(&mut Loader { storage: &*storage, cache: Cache::None, space: self.space })?;
+                continue;
+            }
             merge.load(&mut Loader { storage: &*storage, cache: Cache::None, space: self.space })?;
             let (key, kind, value) = (merge.key().unwrap_or_default(), merge.kind(), merge.value_slice());
             let is_dropped = (kind == Kind::Deleted && plan.is_last())
@@ -354,7 +376,24 @@ impl Compaction {
             done += (key.len() + value.len()) as u64 + 1;
             merge.next(&mut Loader { storage: &*storage, cache: Cache::None, space: self.space })?;
         }
-        Ok(Some(self.writer.finish(storage)?))
+        Ok(match self.counted.take() {
+            Some(count) if plan.inputs.iter().all(|input| input.table.entries == count) => {
+                Some(JobOutput::Nothing)
+            }
+            Some(_) => None, // The next step begins again, and writes.
+            None => Some(JobOutput::Tables(self.writer.finish(storage)?)),
+        })
+    }
+    /// Ends a sweep before `key`.
+    fn cut(&self, storage: &dyn Storage, key: &[u8]) -> Result<Cut, Error> {
+        let (plan, to) = (&self.plan, Bytes::copy_from_slice(key));
+        if plan.upper().any(|input| !input.table.ranges.is_empty()) {
+            return Ok(Cut { upper_from: to.clone(), to });
+        }
+        let upper = plan.runs.iter().filter(|run| plan.upper().any(|input| input.run == run.id));
+        let mut loader = Loader { storage, cache: Cache::None, space: self.space };
+        let rest = Merge::start(&mut loader, upper.cloned().map(Source::run).collect(), Start::From(key))?;
+        Ok(Cut { upper_from: rest.key().map_or_else(|| to.clone(), Bytes::copy_from_slice), to })
     }
 }
 
@@ -368,6 +407,7 @@ struct RunWriter {
     is_packed: bool,
     table: Option<TableWriter>,
     done: Vec<Table>,
+    done_bytes: u64,
     /// What the run removes from older ones; each table gets its part.
     ranges: Ranges,
     /// Where the bounds of the next table start.
@@ -384,10 +424,15 @@ impl RunWriter {
             is_packed: true,
             table: None,
             done: Vec::new(),
+            done_bytes: 0,
             ranges,
             from: Bytes::new(),
             created: Vec::new(),
         }
+    }
+    /// Bytes written so far, about.
+    fn bytes(&self) -> u64 {
+        self.done_bytes + self.table.as_ref().map_or(0, TableWriter::bytes)
     }
     fn table(&mut self, storage: &mut dyn Storage) -> Result<TableWriter, StorageError> {
         match self.table.take() {
@@ -413,6 +458,7 @@ impl RunWriter {
         if is_full && !self.numbers.is_empty() {
             let table = self.table(storage)?;
             let ranges = self.ranges.clipped(&self.from, Some(key));
+            self.done_bytes += table.bytes();
             self.done.push(table.finish(storage, ranges)?);
             self.from = Bytes::copy_from_slice(key);
         }

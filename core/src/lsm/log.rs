@@ -170,6 +170,8 @@ struct Segment {
     bytes: u64,
     /// Bytes it was made for: records beyond go into the next one.
     bytes_max: u64,
+    /// It was made ahead with that size.
+    is_allocated: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -215,7 +217,7 @@ pub(super) struct Log {
 }
 
 /// Bytes that a record of this batch alone takes, at most.
-fn need_of(batch: &[u8]) -> u64 {
+pub(super) fn need_of(batch: &[u8]) -> u64 {
     (frame::HEADER_BYTES + 10 + batch.len()) as u64
 }
 
@@ -227,8 +229,13 @@ impl Log {
         ready: Option<(u64, u64)>,
         kept: Vec<(u64, u64, u64)>,
     ) -> Log {
-        let segments =
-            kept.into_iter().map(|(number, last, bytes)| Segment { number, last, bytes, bytes_max: bytes });
+        let segments = kept.into_iter().map(|(number, last, bytes)| Segment {
+            number,
+            last,
+            bytes,
+            bytes_max: bytes,
+            is_allocated: false,
+        });
         Log {
             segment_bytes,
             written_bytes: 0,
@@ -279,6 +286,12 @@ impl Log {
     /// Bytes in segments that are still needed.
     pub(super) fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.bytes).sum()
+    }
+    /// Bytes that fit into segments that were made ahead, so that no space can run out under them.
+    pub(super) fn allocated_bytes(&self) -> u64 {
+        let open = self.segments.back().filter(|last| !self.must_rotate && last.is_allocated);
+        let rest = open.map_or(0, |last| last.bytes_max.saturating_sub(last.bytes));
+        self.ready.iter().map(|(_, bytes)| *bytes).fold(rest, u64::max)
     }
     pub(super) fn ready_count(&self) -> usize {
         self.ready.len()
@@ -343,7 +356,13 @@ impl Log {
                 (new_number(), self.segment_bytes)
             });
             self.newest = number;
-            self.segments.push_back(Segment { number, last: self.issued, bytes: 0, bytes_max });
+            self.segments.push_back(Segment {
+                number,
+                last: self.issued,
+                bytes: 0,
+                bytes_max,
+                is_allocated: !is_new,
+            });
         }
         let Some(segment) = self.segments.back_mut() else {
             unreachable!("one was just made if there was none")

@@ -161,6 +161,12 @@ pub(super) fn replace(storage: &mut dyn Storage, manifest: u64, state: &Edit) ->
     Ok(Place { manifest, offset: record.len() as u64, ordinal: 2 })
 }
 
+/// Removes what a [`replace`] has left that was not done.
+pub(super) fn abandon(storage: &mut dyn Storage, manifest: u64) {
+    let _ = storage.remove(manifest_file(manifest));
+    let _ = storage.remove(FileId { kind: FileKind::Temporary, number: manifest });
+}
+
 /// The format of the folder and the number of its manifest; `None` if there is no `CURRENT`.
 pub(super) fn read_current(storage: &dyn Storage) -> Result<Option<(Format, u64)>, Error> {
     let mut bytes = [0; CURRENT_BYTES];

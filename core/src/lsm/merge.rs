@@ -261,6 +261,10 @@ impl Merge {
             _ => Ok(()),
         }
     }
+    /// Whether the current record is that of the oldest source.
+    pub(super) fn is_oldest(&self) -> bool {
+        self.current.is_some_and(|at| at + 1 == self.sources.len())
+    }
     pub(super) fn kind(&self) -> Kind {
         self.current.map_or(Kind::Deleted, |at| self.sources[at].kind())
     }

@@ -15,7 +15,7 @@
 //! Records have no sequence numbers. Of two records of a key the one in the newer place counts, and the places are in
 //! order of age.
 //!
-//! The modules below are in reading order: the engine, its log and how it opens, memory, tables, background work,
+//! The modules below are in reading order: the engine, its free space, its log and how it opens, memory, tables, background work,
 //! reads, and what the engine reports.
 //!
 //! Sources: O'Neil et al., "The log-structured merge-tree" (1996); Dayan and Idreos, "Dostoevsky" (2018) for lazy
@@ -23,6 +23,9 @@
 
 mod db;
 mod options;
+
+mod ballast;
+mod reserve;
 
 mod batch;
 mod frame;
@@ -44,6 +47,7 @@ mod table;
 mod compaction;
 mod job;
 mod manifest;
+mod reclaim;
 mod upkeep;
 mod v0;
 mod version;
@@ -60,6 +64,7 @@ mod picture;
 #[cfg(test)]
 mod tests;
 
+pub use ballast::Ballast;
 pub use batch::{BATCH_BYTES_MAX, Batch, KEY_BYTES_MAX};
 pub use cache::{BlockCache, CacheShards};
 pub use db::{Db, Stats};
@@ -72,4 +77,5 @@ pub use options::Options;
 pub use picture::{Picture, ReadAnswer, ReadPlace, TablePicture};
 pub use read::{Lookup, ReadDone, TableRead};
 pub use recover::Recovery;
+pub use reserve::{DiskState, Purpose, reserve_bytes};
 pub use scan::{Scan, ScanPage, ScanRange};

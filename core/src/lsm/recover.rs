@@ -7,6 +7,9 @@
 //! 2. write what is kept of the log again, and sync it: the page cache may show bytes that the disk lacks;
 //! 3. write a new manifest that says where the log begins and ends, make it current;
 //! 4. remove what is superfluous.
+//!
+//! A disk without room for step 3 opens all the same. The engine then answers reads, and writes the manifest before anything else
+//! once there is room.
 
 use super::{
     Error, Options,
@@ -40,7 +43,8 @@ pub(super) struct Recovered {
     /// Oldest first.
     pub(super) frozen: Vec<Frozen>,
     pub(super) state: State,
-    pub(super) place: Place,
+    /// `Err` if there was no room for a manifest: the one of this number is still the current one.
+    pub(super) place: Result<Place, u64>,
     /// The last ticket that is in tables or memtables.
     pub(super) last: u64,
     /// Segments that hold what is in the memtables: number, last ticket, bytes.
@@ -137,8 +141,20 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
             }
             match settle_in_place(storage, state.clone(), segments.clone(), logs.clone()) {
                 Err(Error::NoSpace) => {
-                    remove_old_manifests(storage, &files, current)?;
-                    settle_in_place(storage, state, segments, logs.clone())?
+                    let Some((_, manifest)) = current else { return Err(Error::NoSpace) };
+                    remove_superfluous(storage, &files, manifest, state.log_first)?;
+                    match settle_in_place(storage, state.clone(), segments.clone(), logs.clone()) {
+                        Err(Error::NoSpace) => {
+                            seal_in_place(&mut state, &segments, logs.clone());
+                            let is_empty = |number: &u64| state.sealed.get(number) == Some(&0);
+                            let trash_logs = logs.filter(is_empty).collect();
+                            let (place, ready) = (Err(manifest), None);
+                            let recovered =
+                                Recovered { active, frozen, state, place, last, segments, ready, trash_logs };
+                            return Ok((recovered, recovery));
+                        }
+                        settled => settled?,
+                    }
                 }
                 settled => settled?,
             }
@@ -149,7 +165,8 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
         let _ = storage.remove(*file);
     }
     let is_superfluous = |number: &u64| *number < state.log_first || state.sealed.get(number) == Some(&0);
-    let mut trash_logs: Vec<u64> = logs.filter(is_superfluous).collect();
+    let is_there = |number: &u64| storage.len(log_file(*number)).is_ok();
+    let mut trash_logs: Vec<u64> = logs.filter(is_superfluous).filter(is_there).collect();
     // One is kept to be used again. The rest goes at once: a node that ends before any job has run, again and again, must
     // not fill its disk.
     for number in trash_logs.drain(trash_logs.len().min(1)..) {
@@ -164,8 +181,11 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
         storage.sync(log_file(number))?;
         storage.sync_dir()
     })();
+    if made.is_err() {
+        let _ = storage.remove(log_file(number));
+    }
     let ready = made.is_ok().then_some((number, bytes));
-    let recovered = Recovered { active, frozen, state, place, last, segments, ready, trash_logs };
+    let recovered = Recovered { active, frozen, state, place: Ok(place), last, segments, ready, trash_logs };
     Ok((recovered, recovery))
 }
 
@@ -206,22 +226,31 @@ fn settle_in_place(
     for (number, _, _) in &segments {
         storage.sync(log_file(*number))?;
     }
-    let log_first = state.log_first;
-    state.sealed.extend(logs.filter(|number| *number >= log_first).map(|number| (number, 0)));
-    state.sealed.extend(segments.iter().map(|(number, _, bytes)| (*number, *bytes)));
+    seal_in_place(&mut state, &segments, logs);
     Ok(Settled { place: install(storage, &mut state)?, state, segments })
 }
 
-/// Makes room for a new manifest: a power cut brings back old ones that were removed. They go again once the name of the
-/// current one is durable.
-fn remove_old_manifests(
+/// Notes where each segment ends: `segments` behind their last record, all other `logs` at their start.
+fn seal_in_place(state: &mut State, segments: &[Segment], logs: impl Iterator<Item = u64>) {
+    let log_first = state.log_first;
+    state.sealed.extend(logs.filter(|number| *number >= log_first).map(|number| (number, 0)));
+    state.sealed.extend(segments.iter().map(|(number, _, bytes)| (*number, *bytes)));
+}
+
+/// Makes room for a new manifest. Older manifests and segments go once the current manifest and its name are durable.
+fn remove_superfluous(
     storage: &mut dyn Storage,
     files: &BTreeSet<FileId>,
-    current: Option<(Format, u64)>,
+    manifest: u64,
+    log_first: u64,
 ) -> Result<(), Error> {
+    let current = manifest_file(manifest);
+    let bytes = storage.len(current)?;
+    rewrite::file_in_place(storage, current, bytes)?;
     storage.sync_dir().map_err(final_failure)?;
-    for file in files.iter().filter(|file| file.kind == FileKind::Manifest) {
-        if current.is_some_and(|(_, number)| number != file.number) {
+    for file in files {
+        let is_old_log = file.kind == FileKind::Log && file.number < log_first;
+        if is_old_log || (file.kind == FileKind::Manifest && *file != current) {
             let _ = storage.remove(*file);
         }
     }
@@ -235,8 +264,7 @@ fn install(storage: &mut dyn Storage, state: &mut State) -> Result<Place, Error>
     let written = manifest::replace(storage, number, &state.to_edit());
     written.map_err(|error| match error {
         InstallError::NotDone(error) => {
-            let _ = storage.remove(manifest_file(number));
-            let _ = storage.remove(FileId { kind: FileKind::Temporary, number });
+            manifest::abandon(storage, number);
             error.into()
         }
         InstallError::Unknown(error) => error.into(),

@@ -16,7 +16,7 @@ use super::{
     log::log_file,
 };
 use crate::base::Format;
-use crate::storage::{FileId, Storage};
+use crate::storage::{FileId, Storage, StorageErrorKind};
 use alloc::vec::Vec;
 
 /// So many bytes are written at once.
@@ -109,21 +109,26 @@ fn write_segment(
 
 /// Writes the segments over themselves and syncs. Takes no room.
 pub(super) fn in_place(storage: &mut dyn Storage, segments: &[Segment]) -> Result<(), Error> {
-    let mut chunk = Vec::new();
-    for (number, _, bytes) in segments {
-        let (file, mut offset) = (log_file(*number), 0);
-        while offset < *bytes {
-            chunk.resize((*bytes - offset).min(CHUNK_BYTES as u64) as usize, 0);
-            let count = storage.read_at(file, offset, &mut chunk)?;
-            if count < chunk.len() {
-                return Err(changed(file, offset));
-            }
-            storage.write_at(file, offset, &chunk)?;
-            offset += count as u64;
+    segments.iter().try_for_each(|(number, _, bytes)| file_in_place(storage, log_file(*number), *bytes))
+}
+
+/// Writes the first `bytes` of a file over themselves and syncs. A full copy-on-write file system refuses even that: then the
+/// file is only synced.
+pub(super) fn file_in_place(storage: &mut dyn Storage, file: FileId, bytes: u64) -> Result<(), Error> {
+    let (mut chunk, mut offset) = (Vec::new(), 0);
+    while offset < bytes {
+        chunk.resize((bytes - offset).min(CHUNK_BYTES as u64) as usize, 0);
+        let count = storage.read_at(file, offset, &mut chunk)?;
+        if count < chunk.len() {
+            return Err(changed(file, offset));
         }
-        storage.sync(file).map_err(final_failure)?;
+        match storage.write_at(file, offset, &chunk) {
+            Err(error) if error.kind == StorageErrorKind::NoSpace => break,
+            written => written?,
+        }
+        offset += count as u64;
     }
-    Ok(())
+    Ok(storage.sync(file).map_err(final_failure)?)
 }
 
 fn changed(file: FileId, offset: u64) -> Error {

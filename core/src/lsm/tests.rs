@@ -12,6 +12,7 @@ mod lying;
 mod model;
 mod older;
 mod sabotage;
+mod space;
 mod waste;
 
 use super::*;

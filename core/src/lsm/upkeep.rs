@@ -1,7 +1,7 @@
 //! Keeps an engine's files in order: says which background work is due, and takes in what came of it.
 //!
 //! [`Upkeep`] owns what the manifest says, the numbers of files, and all work that is under way. It returns jobs and facts. It
-//! knows neither what is written nor what is read. `compaction.rs` chooses what to merge, and `job.rs` does the work.
+//! knows neither what is written nor what is read. `reclaim.rs` and `compaction.rs` choose what to merge, and `job.rs` does the work.
 //!
 //! ```text
 //!  flush        ─┐                          ┌─▶ the tables that reads ask
@@ -13,21 +13,27 @@
 
 use super::{
     Error, Event, Job, JobDone, JobKind, Options,
-    compaction::{self, MergePlan, Plan},
+    compaction::{self, Cut, MergePlan, Plan},
     event::Events,
     job::{JobError, JobOutput},
     log::{Log, log_file},
     manifest::{self, MANIFEST_BYTES_MAX, Place, State, manifest_file},
     memtable::Frozen,
+    reclaim::{Reclaim, Situation},
+    reserve::Room,
+    table::Table,
     version::{Added, Edit, LEVEL_LAST, Removed, Version},
 };
-use crate::storage::{FileId, StorageError};
+use crate::storage::{FileId, FileKind, StorageError, StorageErrorKind};
 use alloc::{sync::Arc, vec::Vec};
 use core::ops::Range;
 
 /// Flushes compress once the last level is this large. In a smaller store, reading fast matters more than writing less. Small
 /// in tests, so that both kinds occur.
 const PACKED_FLUSH_BYTES: u64 = if cfg!(test) { 16 << 10 } else { 128 << 20 };
+
+/// No smaller log segment is made ahead, however little room there is.
+const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 
 /// See the module. [`Upkeep::check`] says which fields can be set together.
 #[derive(Debug, Clone)]
@@ -36,6 +42,8 @@ pub(super) struct Upkeep {
     /// What the manifest says durably.
     state: State,
     place: Place,
+    /// Opening found no room for a new manifest, which has to say where the log ends before anything else is written.
+    is_unsettled: bool,
     /// Bytes of the manifest when it was new.
     manifest_bytes: u64,
     /// Greater than any number given to a file.
@@ -47,6 +55,7 @@ pub(super) struct Upkeep {
     /// The last ticket of the memtable that is being flushed.
     flushing: Option<Stage<u64>>,
     compacting: Option<Stage<Arc<MergePlan>>>,
+    reclaim: Reclaim,
     /// Number and size of the log segment that is being made ahead: only while none is ready.
     preparing: Option<(u64, u64)>,
     is_removing: bool,
@@ -110,10 +119,14 @@ impl Upkeep {
     pub(super) fn new(
         options: Arc<Options>,
         state: State,
-        place: Place,
+        place: Result<Place, u64>,
         ready: Option<(u64, u64)>,
         trash_logs: Vec<u64>,
     ) -> Upkeep {
+        let is_unsettled = place.is_err();
+        let place = place.unwrap_or_else(|manifest| Place { manifest, ..Place::default() });
+        let no_space = StorageError { kind: StorageErrorKind::NoSpace, file: None, call: "write" };
+        let shortage = is_unsettled.then_some(no_space);
         Upkeep {
             options,
             manifest_bytes: place.offset,
@@ -121,15 +134,17 @@ impl Upkeep {
             run_next: state.run_next,
             state,
             place,
-            pending: ready.map(made),
+            is_unsettled,
+            pending: ready.map(made).or(is_unsettled.then(Edit::default)),
             installing: None,
             flushing: None,
             compacting: None,
+            reclaim: Reclaim::default(),
             preparing: None,
             is_removing: false,
             trash: Vec::new(),
             trash_logs,
-            stalled: Stalled::default(),
+            stalled: Stalled { short_jobs: is_unsettled, shortage, ..Stalled::default() },
             failure: None,
             counts: Counts::default(),
         }
@@ -161,23 +176,46 @@ impl Upkeep {
     }
     /// Makes jobs that failed due again.
     pub(super) fn retry(&mut self) {
-        self.stalled = Stalled::default();
+        self.stalled =
+            Stalled { shortage: self.stalled.shortage.filter(|_| self.is_unsettled), ..Stalled::default() };
+    }
+    /// Whether nothing may be written, because the manifest is still that of the run before.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.is_unsettled
+    }
+    /// Asks for a compaction of all levels, once tables hold everything up to `ticket`.
+    pub(super) fn want_reclaim(&mut self, ticket: u64) {
+        self.stalled.compaction = false;
+        self.reclaim.want(ticket);
+    }
+    /// Whether that is still to come or under way.
+    pub(super) fn is_reclaiming(&self) -> bool {
+        self.reclaim.is_busy()
     }
 
     /// Work that is due; `oldest` is the memtable to be flushed next, once the log holds it.
-    pub(super) fn job(&mut self, log: &Log, oldest: Option<&Frozen>, events: &mut Events) -> Option<Job> {
-        self.short_job(log).or_else(|| self.flush(oldest)).or_else(|| self.compact(log, events))
+    pub(super) fn job(
+        &mut self,
+        log: &Log,
+        oldest: Option<&Frozen>,
+        room: Room,
+        events: &mut Events,
+    ) -> Option<Job> {
+        if self.is_unsettled {
+            return if self.stalled.short_jobs { None } else { self.install(log) };
+        }
+        self.short_job(log, room).or_else(|| self.flush(oldest)).or_else(|| self.compact(log, room, events))
     }
     /// Notes in the manifest where the log ends. `None` while another install is out.
     pub(super) fn seal(&mut self, log: &Log) -> Option<Job> {
         self.edit(Edit { sealed: log.ends(), ..Edit::default() });
         self.install(log)
     }
-    fn short_job(&mut self, log: &Log) -> Option<Job> {
+    fn short_job(&mut self, log: &Log, room: Room) -> Option<Job> {
         if self.stalled.short_jobs {
             return None;
         }
-        self.install(log).or_else(|| self.prepare(log)).or_else(|| self.remove(log))
+        self.install(log).or_else(|| self.prepare(log, room)).or_else(|| self.remove(log))
     }
     /// Queues an edit for the next install.
     fn edit(&mut self, edit: Edit) {
@@ -193,8 +231,10 @@ impl Upkeep {
             let next_number = self.preparing.map_or(self.number_next, |(number, _)| number);
             edit.log_first = Some(log.first_needed(flushed, next_number));
         }
-        let is_large = self.place.offset > MANIFEST_BYTES_MAX.max(self.manifest_bytes * 2);
-        let manifest = is_large.then(|| self.next_number());
+        // It shrinks with the memtables, which are fitted to the disk.
+        let bytes_max = MANIFEST_BYTES_MAX.min(self.options.segment_bytes());
+        let is_large = self.place.offset > bytes_max.max(self.manifest_bytes * 2);
+        let manifest = (is_large || self.is_unsettled).then(|| self.next_number());
         edit.number_next = Some(self.number_next);
         edit.run_next = Some(self.run_next);
         let replace = manifest.map(|number| {
@@ -210,13 +250,18 @@ impl Upkeep {
         self.installing = Some(Installing { edit, manifest });
         Some(Job::install(self.place, record, replace, self.options.clone()))
     }
-    fn prepare(&mut self, log: &Log) -> Option<Job> {
+    fn prepare(&mut self, log: &Log, room: Room) -> Option<Job> {
         if self.preparing.is_some() || log.ready_count() > 0 {
             return None;
         }
         let recycled = self.trash_logs.iter().position(|number| !log.is_in_flight(*number));
+        // The rest of the room is for flushes and compactions.
+        let bytes_max = room.bytes / 4 / SEGMENT_BYTES_MIN * SEGMENT_BYTES_MIN;
+        if recycled.is_none() && bytes_max == 0 {
+            return None;
+        }
         let recycled = recycled.map(|at| self.trash_logs.remove(at));
-        let segment = (self.next_number(), log.next_segment_bytes());
+        let segment = (self.next_number(), log.next_segment_bytes().min(bytes_max.max(SEGMENT_BYTES_MIN)));
         self.preparing = Some(segment);
         Some(Job::prepare(segment, recycled, self.place.manifest, self.options.clone()))
     }
@@ -226,7 +271,10 @@ impl Upkeep {
         if self.is_removing || is_replacing {
             return None;
         }
-        let mut files = core::mem::take(&mut self.trash);
+        // A segment that is being made ahead may still sync the manifest that was current when it began.
+        let is_in_use = |file: &FileId| file.kind == FileKind::Manifest && self.preparing.is_some();
+        let mut files: Vec<FileId>;
+        (self.trash, files) = core::mem::take(&mut self.trash).into_iter().partition(is_in_use);
         // One segment is kept to be used again.
         let mut kept = 0;
         self.trash_logs.retain(|number| {
@@ -260,7 +308,7 @@ impl Upkeep {
         self.number_next += bytes / u64::from(self.options.table_bytes) * 2 + 4;
         first..self.number_next - 1
     }
-    fn compact(&mut self, log: &Log, events: &mut Events) -> Option<Job> {
+    fn compact(&mut self, log: &Log, mut room: Room, events: &mut Events) -> Option<Job> {
         if self.compacting.is_some() || self.stalled.compaction {
             return None;
         }
@@ -273,9 +321,12 @@ impl Upkeep {
         {
             self.edit(edit);
             self.compacting = Some(Stage::Installing);
-            return self.short_job(log);
+            return self.short_job(log, room);
         }
-        match compaction::pick(&self.state.version, &self.options)? {
+        room.is_stale |= self.is_removing;
+        let State { ref version, flushed, .. } = self.state;
+        let situation = Situation { version, options: &self.options, flushed, run_next: self.run_next, room };
+        match self.reclaim.next(situation)? {
             Plan::Move { inputs, level } => {
                 let run = self.run_for(level);
                 let count = inputs.len() as u32;
@@ -291,7 +342,7 @@ impl Upkeep {
                 }
                 self.edit(edit);
                 self.compacting = Some(Stage::Installing);
-                self.short_job(log)
+                self.short_job(log, room)
             }
             Plan::Merge(plan) => {
                 let plan = Arc::new(plan);
@@ -333,17 +384,10 @@ impl Upkeep {
                 self.edit(edit);
                 self.flushing = Some(Stage::Installing);
             }
-            (JobKind::Compaction, JobOutput::Tables(tables)) => {
-                let Some(Stage::Working(plan)) = self.compacting.clone() else { return Ok(None) };
-                let run = self.run_for(plan.level);
-                events.note(Event::Compacted {
-                    level: plan.level,
-                    tables_in: plan.inputs.len() as u32,
-                    tables_out: tables.len() as u32,
-                });
-                self.edit(plan.edit(tables, run));
-                self.compacting = Some(Stage::Installing);
-            }
+            (JobKind::Compaction, JobOutput::Tables(tables)) => self.on_merged(tables, None, events),
+            (JobKind::Compaction, JobOutput::Part(tables, cut)) => self.on_merged(tables, Some(&cut), events),
+            // A purge that found nothing hidden.
+            (JobKind::Compaction, JobOutput::Nothing) => self.compacting = None,
             (JobKind::Install, JobOutput::Installed(place)) => return Ok(self.on_installed(place, log)),
             (JobKind::Prepare, _) => {
                 let Some((number, bytes)) = self.preparing.take() else { return Ok(None) };
@@ -359,6 +403,16 @@ impl Upkeep {
         }
         Ok(None)
     }
+    fn on_merged(&mut self, tables: Vec<Table>, cut: Option<&Cut>, events: &mut Events) {
+        let Some(Stage::Working(plan)) = self.compacting.clone() else { return };
+        let purged = plan.inputs.first().filter(|_| plan.is_purge);
+        let run = purged.map_or_else(|| self.run_for(plan.level), |input| input.run);
+        let tables_out = tables.len() as u32;
+        let edit = plan.edit(tables, run, cut);
+        events.note(Event::Compacted { level: plan.level, tables_in: edit.removed.len() as u32, tables_out });
+        self.edit(edit);
+        self.compacting = Some(Stage::Installing);
+    }
     fn on_installed(&mut self, place: Place, log: &mut Log) -> Option<Installed> {
         let Installing { edit, manifest } = self.installing.take()?;
         if manifest.is_some() {
@@ -366,6 +420,9 @@ impl Upkeep {
             self.manifest_bytes = place.offset;
         }
         self.place = place;
+        if core::mem::take(&mut self.is_unsettled) {
+            self.stalled.shortage = None;
+        }
         let applied = self.state.apply(&edit);
         assert!(applied.is_ok(), "an edit is made from the state that it is applied to");
         self.trash.extend(edit.files_gone());
@@ -384,12 +441,19 @@ impl Upkeep {
         self.counts.failed_jobs += 1;
         match kind {
             JobKind::Flush => self.flushing = None,
-            JobKind::Compaction => self.compacting = None,
+            JobKind::Compaction => {
+                if let Some(Stage::Working(plan)) = self.compacting.take()
+                    && failed.error == Error::NoSpace
+                    && self.reclaim.on_no_space(&plan, &self.state.version)
+                {
+                    return Ok(());
+                }
+                self.reclaim.give_up();
+            }
             JobKind::Install => {
-                if let Some(Installing { mut edit, manifest }) = self.installing.take() {
+                if let Some(Installing { mut edit, .. }) = self.installing.take() {
                     edit.then(self.pending.take().unwrap_or_default());
                     self.pending = Some(edit);
-                    self.trash.extend(manifest.map(manifest_file));
                 }
             }
             JobKind::Prepare => self.preparing = None,
@@ -433,7 +497,9 @@ impl Upkeep {
         if self.preparing.is_some() && log.ready_count() > 0 {
             return Err("a log segment is made ahead while one is ready");
         }
-        if self.stalled.shortage.is_some() && !(self.stalled.flush || self.stalled.short_jobs) {
+        if self.stalled.shortage.is_some()
+            && !(self.stalled.flush || self.stalled.short_jobs || self.is_unsettled)
+        {
             return Err("writes wait for a job that has not failed");
         }
         let is_named = |file: &FileId| {

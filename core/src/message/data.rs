@@ -96,8 +96,10 @@ pub enum RefusedWhy {
     NotOwner,
     /// It lost its store and is being refilled.
     Refilling,
-    /// Its disk is full, failed or damaged.
+    /// Its disk has failed or is damaged. Before protocol 4 also: it is full.
     Storage,
+    /// Its disk has no room for the write.
+    DiskFull,
     /// It holds as many hints as it may.
     HintQuota,
     /// Too much waits already.
@@ -154,6 +156,11 @@ pub enum ForwardAnswer {
         acks: u8,
         /// Acknowledgements needed.
         needed: u8,
+    },
+    /// Outcome unknown: it is stored here, and too many others have no space for it.
+    PartlyStored {
+        /// Who has none.
+        full: Vec<MemberId>,
     },
 }
 

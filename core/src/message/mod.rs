@@ -6,6 +6,7 @@
 mod control;
 mod data;
 mod frame;
+mod space;
 mod strong;
 mod vote;
 
@@ -70,7 +71,7 @@ impl PeerMessage {
                 DataMessage::WriteAnswer { op: *op, answer: WriteAnswer::Held }
             }
             DataMessage::PullRest(pull, _) => DataMessage::Pull(*pull),
-            _ => return None,
+            other => other.without_space()?,
         };
         (message.protocol() <= protocol).then_some(PeerMessage::Data { partition: *partition, message })
     }

@@ -7,8 +7,9 @@
 //! owners as it does.
 
 use super::data::{read_refused, refused};
+use super::space::{TAG_DISK_FULL, read_members, write_members};
 use super::{Answer, Ballot, OpId, Proposal, Question, RefusedWhy};
-use crate::base::{DecodeError, Epoch, KeyspaceId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, Writer};
 use crate::value::{Outcome, Update};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -28,6 +29,8 @@ pub struct Vote {
     pub key: Bytes,
     /// What is asked; values are encoded contents.
     pub question: Question<Bytes>,
+    /// About how many bytes of new data the vote is to store: 0 for reads and deletions, `None` for few or an unknown number.
+    pub adds: Option<u32>,
 }
 
 /// What do you hold of this key? Answered by [`StrongMessage::Seen`].
@@ -90,6 +93,13 @@ pub enum ChangeAnswer {
     NoQuorum(u8),
     /// Not done.
     Refused(RefusedWhy),
+    /// Too many owners have no space for it.
+    DiskFull {
+        /// It was proposed before they said so. Otherwise it is not done.
+        may_be_done: bool,
+        /// Who has none.
+        full: Vec<MemberId>,
+    },
 }
 
 /// One message about a key of a strong keyspace.
@@ -154,8 +164,12 @@ impl StrongMessage {
     pub(super) fn encode(&self, w: &mut Writer<'_>) {
         w.u64(self.op());
         match self {
-            StrongMessage::Vote(Vote { since, keyspace, key, question, .. }) => {
+            StrongMessage::Vote(Vote { since, keyspace, key, question, adds, .. }) => {
                 place(w, *since, *keyspace, key);
+                if let Some(bytes) = adds {
+                    w.u8(TAG_DISK_FULL);
+                    w.varint(u64::from(*bytes));
+                }
                 match question {
                     Question::Prepare(ballot) => {
                         w.u8(0);
@@ -226,6 +240,10 @@ impl StrongMessage {
                     outcomes.iter().for_each(|outcome| outcome.encode(w));
                 }
                 ChangeAnswer::InDoubt => w.u8(1),
+                ChangeAnswer::DiskFull { may_be_done, full } => {
+                    w.raw(&[TAG_DISK_FULL, u8::from(*may_be_done)]);
+                    write_members(w, full);
+                }
                 ChangeAnswer::NoQuorum(answered) => w.raw(&[2, *answered]),
                 ChangeAnswer::Refused(why) => {
                     w.u8(3);
@@ -240,12 +258,16 @@ impl StrongMessage {
         Ok(match kind {
             41 => {
                 let (since, keyspace, key) = read_place(r)?;
-                let question = match r.u8()? {
+                let (adds, tag) = match r.u8()? {
+                    TAG_DISK_FULL => (Some(r.varint_u32()?), r.u8()?),
+                    tag => (None, tag),
+                };
+                let question = match tag {
                     0 => Question::Prepare(Ballot::decode(r)?),
                     1 => Question::Accept(read_proposal(r)?),
                     _ => return Err(r.error("a known question")),
                 };
-                StrongMessage::Vote(Vote { op, since, keyspace, key, question })
+                StrongMessage::Vote(Vote { op, since, keyspace, key, question, adds })
             }
             42 => {
                 let through = Hlc(r.u64()?);
@@ -291,6 +313,9 @@ impl StrongMessage {
                         ChangeAnswer::Done((0..count).map(|_| Outcome::decode(r)).collect::<Result<_, _>>()?)
                     }
                     1 => ChangeAnswer::InDoubt,
+                    TAG_DISK_FULL => {
+                        ChangeAnswer::DiskFull { may_be_done: r.u8()? != 0, full: read_members(r)? }
+                    }
                     2 => ChangeAnswer::NoQuorum(r.u8()?),
                     3 => ChangeAnswer::Refused(read_refused(r)?),
                     _ => return Err(r.error("a known end of a change")),

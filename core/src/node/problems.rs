@@ -5,6 +5,8 @@
 
 use crate::base::{MemberId, Now, PartitionId};
 use crate::control::Loss;
+use crate::data::DiskReport;
+use crate::lsm::DiskState;
 use crate::quorum::Electorate;
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, wall_offset_ms};
 use alloc::{format, string::String, vec::Vec};
@@ -153,6 +155,25 @@ pub enum Disk {
     Failed(String),
     /// A read has returned damaged data.
     Damaged,
+}
+
+impl Disk {
+    /// From what the shards of a node report. It has not failed as far as these tell.
+    pub fn of(reports: impl IntoIterator<Item = DiskReport>) -> Disk {
+        let Some(DiskReport { state, space, reserve_bytes }) =
+            reports.into_iter().max_by_key(|report| report.state)
+        else {
+            return Disk::Fine;
+        };
+        let free_bytes = space.map_or(0, |space| space.free_bytes);
+        // In time for an operator: a tenth of a small disk before the reserve, a twentieth of a large one.
+        let warning_bytes = space.map_or(0, |space| (space.total_bytes / 20).max(reserve_bytes / 2));
+        match state {
+            DiskState::Low | DiskState::Full => Disk::Full { free_bytes },
+            DiskState::Room if free_bytes < reserve_bytes + warning_bytes => Disk::Low { free_bytes },
+            DiskState::Room => Disk::Fine,
+        }
+    }
 }
 
 /// A member that hears this node but cannot connect to it.

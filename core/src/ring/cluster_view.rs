@@ -30,6 +30,8 @@ pub struct ClusterView {
     pub put_back: Vec<MemberId>,
     /// Members under whose name a node with an empty folder waits to be admitted, sorted.
     pub emptied: Vec<MemberId>,
+    /// Members that have failed to adopt a topology for a while, as one does whose disk is full. A move counts them as down.
+    pub behind: Vec<MemberId>,
     /// Set while this node wants a member marked away: its shards have the other owners compare their data first.
     pub comparison: Option<Comparison>,
 }
@@ -65,6 +67,7 @@ impl ClusterView {
             unchecked: Vec::new(),
             put_back: Vec::new(),
             emptied: Vec::new(),
+            behind: Vec::new(),
             comparison: None,
         }
     }

@@ -5,7 +5,7 @@ use super::host::WALL_AT_START_MS;
 use super::swarm::Options;
 use crate::base::BTreeMap;
 use crate::base::{Micros, Random};
-use crate::data::{ExpireWhen, Expiry, Op, ReadReply, Refusal, Reply, Request};
+use crate::data::{ExpireWhen, Expiry, Op, ReadReply, Reply, Request};
 use crate::ring::Mode;
 use crate::value::{self, Update, When};
 use crate::version::{Resolve, encode_context};
@@ -262,7 +262,7 @@ pub(super) fn told_by(reply: &Reply, now_ms: u64, key: u16, history: &History) -
 pub(super) fn outcome_of(reply: &Reply) -> Outcome {
     match reply {
         Reply::Written(written) => Outcome::Done { hinted: written.hinted, stamp: written.stamp },
-        Reply::Refused(Refusal::InDoubt { .. }) => Outcome::Unknown,
+        Reply::Refused(refusal) if refusal.is_in_doubt() => Outcome::Unknown,
         Reply::Refused(_) => Outcome::NotDone,
         _ => Outcome::Done { hinted: 0, stamp: None },
     }

@@ -201,6 +201,7 @@ impl Guest {
                         | Refusal::ClusterDown { .. }
                         | Refusal::NoQuorum { .. }
                         | Refusal::Storage(_)
+                        | Refusal::DiskFull(_)
                 )))
         )
     }

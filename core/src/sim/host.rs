@@ -2,6 +2,7 @@
 //!
 //! A disk call is performed when it ends, not when it begins, so a crash may find it undone, half done or done.
 
+use super::filling::Filling;
 use super::operator::Leaving;
 use super::script::{DiskMood, NodeIndex};
 use super::swarm::Options;
@@ -78,6 +79,7 @@ pub(super) struct Host {
     pub troubled_at: Micros,
     pub offset_ms: i32,
     pub mood: DiskMood,
+    filling: Filling,
     pub wake: Option<Micros>,
     pub calls: BTreeMap<u64, DiskCall>,
     next_call: u64,
@@ -85,13 +87,14 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub fn new(index: NodeIndex, shards: u8, seed: u64) -> Host {
+    pub fn new(index: NodeIndex, options: &Options) -> Host {
+        let (shards, seed, filling) = (options.shards, options.seed, Filling::new(options, index));
         let mut random = Random::named(seed, "host").fork(&alloc::format!("{index}"));
         Host {
             index,
             name: index.to_string(),
             node: None,
-            disks: (0..shards).map(|_| MemoryDisk::new()).collect(),
+            disks: (0..shards).map(|_| filling.disk()).collect(),
             undamaged: None,
             snapshot: None,
             recovers: None,
@@ -108,6 +111,7 @@ impl Host {
             troubled_at: Micros(0),
             offset_ms: 0,
             mood: DiskMood::Ok,
+            filling,
             wake: None,
             calls: BTreeMap::new(),
             next_call: 0,
@@ -175,7 +179,9 @@ impl Host {
     /// Asks the disk for something and says when it will be done.
     pub fn call(&mut self, call: DiskCall) -> (u64, Micros) {
         let micros = match &call {
-            DiskCall::Log(..) | DiskCall::Sync(..) => self.random.between(60, 600),
+            DiskCall::Log(..) | DiskCall::Sync(..) | DiskCall::Work(_, _, Work::Keep(_)) => {
+                self.random.between(60, 600)
+            }
             DiskCall::Work(_, _, Work::Job(_)) => self.random.between(1_000, 6_000),
             DiskCall::Work(..) => self.random.between(20, 150),
         };
@@ -227,6 +233,13 @@ impl Host {
                     self.run(call);
                     self.disks.iter_mut().for_each(|disk| disk.faults_mut().fail_syncs = false);
                 }
+                (call @ DiskCall::Work(_, _, Work::Keep(_)), 1) => {
+                    // It ends at one of its calls: a power cut may then tear what was written and not synced.
+                    let disk = &mut self.disks[0];
+                    disk.faults_mut().fail_call = Some(disk.calls() + device.below(4));
+                    self.run(call);
+                    self.disks[0].faults_mut().fail_call = None;
+                }
                 (call, 2) => {
                     self.run(call);
                 }
@@ -249,7 +262,7 @@ impl Host {
     /// The disks are lost; the next life has empty ones and another number.
     pub fn wipe(&mut self) {
         for disk in &mut self.disks {
-            *disk = MemoryDisk::new();
+            *disk = self.filling.disk();
         }
         self.store = self.random.next_u64() | 1;
         self.set_mood(self.mood);
@@ -286,9 +299,7 @@ impl Host {
     }
     pub fn set_mood(&mut self, mood: DiskMood) {
         self.mood = mood;
-        for disk in &mut self.disks {
-            disk.faults_mut().is_full = mood == DiskMood::Full;
-        }
+        self.filling.set_full(&mut self.disks, mood == DiskMood::Full);
     }
 }
 

@@ -29,6 +29,7 @@ mod swarm;
 mod word;
 
 mod client;
+mod filling;
 mod guest;
 mod history;
 mod requests;

@@ -169,6 +169,9 @@ impl Nemesis<'_> {
     }
     fn disks(&mut self) {
         let faults = self.options.faults;
+        if super::filling::fill_all(self.options, &mut self.script, (FAULTS_AT, self.until)) {
+            return;
+        }
         for (level, mood) in [(faults.slow_disks, DiskMood::Slow), (faults.full_disks, DiskMood::Full)] {
             for at in self.times(level, 5_000, 2_000) {
                 let node = self.node();

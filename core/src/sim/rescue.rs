@@ -13,7 +13,7 @@ use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
 use crate::base::{BTreeMap, Micros};
 use crate::data::read_cell;
-use crate::node::{Code, Facts, Input, Problem, problems};
+use crate::node::{Code, Disk, Facts, Input, Problem, problems};
 use crate::ring::Mode;
 use crate::version::Stamp;
 use alloc::{format, string::String, vec::Vec};
@@ -51,7 +51,8 @@ impl World {
         let Some(node) = &host.node else { return Vec::new() };
         let stamps_ahead_seconds =
             node.shards().iter().map(|shard| shard.gauged().stamps_ahead_seconds).max().unwrap_or(0);
-        let facts = Facts { name: host.name.clone(), stamps_ahead_seconds, ..Facts::default() };
+        let disk = Disk::of(node.shards().iter().map(|shard| shard.disk()));
+        let facts = Facts { name: host.name.clone(), disk, stamps_ahead_seconds, ..Facts::default() };
         problems(host.now(self.now), node.view().map(|view| &**view), &facts)
     }
     /// The operator looks at each node's list, and runs the first command that can help.

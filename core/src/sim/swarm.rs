@@ -514,6 +514,11 @@ impl Options {
                 self.decide();
                 self.collect_after = Some(Micros::from_millis(100));
             }
+            Bug::LowDiskRefusesAll | Bug::PartlyStoredCalledNotDone => {
+                strict_quorum(self);
+                self.nodes = 3;
+                self.fill();
+            }
             _ => {} // They show in any run, or in those of their hazard.
         }
     }

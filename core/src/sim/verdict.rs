@@ -81,7 +81,8 @@ pub fn checker_of(bug: Bug) -> Checker {
         Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => Checker::C9,
         Bug::SiblingBoundIgnored | Bug::RepeatedPutAddsSibling => Checker::C10,
         Bug::ProcessDependentOrder => Checker::C11,
-        Bug::DeadlineNeverArmed => Checker::C12,
+        Bug::DeadlineNeverArmed | Bug::LowDiskRefusesAll => Checker::C12,
+        Bug::PartlyStoredCalledNotDone => Checker::C3,
         Bug::RequestStampedAgain
         | Bug::RequestNotRemembered
         | Bug::AnsweredBeforeDecision

@@ -33,7 +33,7 @@ use crate::base::BTreeMap;
 use crate::base::trace::{Kind, TraceHash, push_record, records, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::control::{Destination, Leave, Notice};
-use crate::data::RequestId;
+use crate::data::{RequestId, Work};
 use crate::message::PeerMessage;
 use crate::node::{Input, Output};
 use alloc::format;
@@ -143,8 +143,7 @@ impl World {
     /// A world that has not begun.
     pub fn new(options: Options, script: Script) -> World {
         let quorum_checker = QuorumChecker::new(options.n, options.w);
-        let hosts =
-            (0..options.node_count()).map(|index| Host::new(NodeIndex(index), options.shards, options.seed));
+        let hosts = (0..options.node_count()).map(|index| Host::new(NodeIndex(index), &options));
         let hosts_count = usize::from(options.node_count());
         let clients = (0..options.clients).map(|index| Client::new(options.seed, index));
         let habits = Habits::drawn(&options);
@@ -529,6 +528,11 @@ impl World {
                 Output::Log { shard, write, is_synced: false } => {
                     // In the turn itself, as natively.
                     if let Some(input) = self.host(at).map(|host| host.run(DiskCall::Log(shard, write))) {
+                        self.handle(at, input);
+                    }
+                }
+                Output::Work { shard, id, work: work @ Work::Measure } => {
+                    if let Some(input) = self.host(at).map(|host| host.run(DiskCall::Work(shard, id, work))) {
                         self.handle(at, input);
                     }
                 }

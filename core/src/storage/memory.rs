@@ -11,7 +11,7 @@
 //!
 //! Contents are chunks behind `Arc`, so that cloning a disk, and with it a world, copies no bytes.
 
-use super::{FileId, Storage, StorageError, StorageErrorKind};
+use super::{FileId, Space, Storage, StorageError, StorageErrorKind};
 use crate::base::Random;
 use crate::base::{BTreeMap, Order};
 use alloc::{sync::Arc, vec::Vec};
@@ -71,6 +71,8 @@ pub struct MemoryDisk {
     inodes: BTreeMap<u64, Arc<Inode>>,
     inode_next: u64,
     bytes_used: u64,
+    /// What another program has taken of the capacity.
+    foreign_bytes: u64,
     faults: Faults,
     calls: Cell<u64>,
 }
@@ -211,6 +213,10 @@ impl MemoryDisk {
     pub fn bytes_used(&self) -> u64 {
         self.bytes_used
     }
+    /// Another program takes so much of the capacity that at most `bytes` are free, in place of what it had taken before.
+    pub(crate) fn leave_free(&mut self, bytes: u64) {
+        self.foreign_bytes = self.faults.capacity_bytes.unwrap_or(0).saturating_sub(self.bytes_used + bytes);
+    }
     /// Cuts the power. What was synced stays; the rest fares as `style` says. Faults and the call count stay.
     pub fn crash(&mut self, style: CrashStyle, random: &mut Random) {
         for change in core::mem::take(&mut self.name_changes) {
@@ -293,7 +299,7 @@ impl MemoryDisk {
             return len;
         }
         match self.faults.capacity_bytes {
-            Some(capacity) => len + capacity.saturating_sub(self.bytes_used),
+            Some(capacity) => len + capacity.saturating_sub(self.bytes_used + self.foreign_bytes),
             None => u64::MAX,
         }
     }
@@ -454,6 +460,11 @@ impl Storage for MemoryDisk {
         }
         self.forget_unnamed();
         Ok(())
+    }
+
+    /// Only a disk with a capacity has a size.
+    fn space(&self) -> Option<Space> {
+        Some(Space::new(self.faults.capacity_bytes?, self.len_max(0)))
     }
 }
 

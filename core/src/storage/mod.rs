@@ -32,7 +32,8 @@ pub enum FileKind {
     Table,
     /// A manifest: `000017.manifest`.
     Manifest,
-    /// The file that names the current manifest: `CURRENT`. Its number is always 0.
+    /// With the number 0, the file that names the current manifest: `CURRENT`. With another number, a small file of the
+    /// engine's owner, which the engine leaves alone: `000001.state`.
     Current,
     /// A file being written, to be renamed: `000017.tmp`.
     Temporary,
@@ -59,6 +60,7 @@ impl FileId {
             "sst" => FileKind::Table,
             "manifest" => FileKind::Manifest,
             "tmp" => FileKind::Temporary,
+            "state" => FileKind::Current,
             _ => return None,
         };
         let file = FileId { kind, number: number.parse().ok()? };
@@ -73,7 +75,8 @@ impl fmt::Display for FileId {
             FileKind::Log => write!(f, "{:06}.wal", self.number),
             FileKind::Table => write!(f, "{:06}.sst", self.number),
             FileKind::Manifest => write!(f, "{:06}.manifest", self.number),
-            FileKind::Current => f.write_str("CURRENT"),
+            FileKind::Current if self.number == 0 => f.write_str("CURRENT"),
+            FileKind::Current => write!(f, "{:06}.state", self.number),
             FileKind::Temporary => write!(f, "{:06}.tmp", self.number),
         }
     }
@@ -133,6 +136,30 @@ impl fmt::Display for StorageError {
 }
 impl core::error::Error for StorageError {}
 
+/// The size of a disk and what is free on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
+pub struct Space {
+    /// The size of the disk, or the quota if that is smaller.
+    pub total_bytes: u64,
+    /// What may still be written, within the quota.
+    pub free_bytes: u64,
+    /// What can still be written, whatever the quota says.
+    pub device_free_bytes: u64,
+}
+
+impl Space {
+    /// Of a disk without a quota.
+    pub fn new(total_bytes: u64, free_bytes: u64) -> Space {
+        Space { total_bytes, free_bytes, device_free_bytes: free_bytes }
+    }
+    /// The same disk for files that may take `quota_bytes` and do take `used_bytes`.
+    pub fn within(self, quota_bytes: u64, used_bytes: u64) -> Space {
+        let free_bytes = self.free_bytes.min(quota_bytes.saturating_sub(used_bytes));
+        Space { total_bytes: self.total_bytes.min(quota_bytes), free_bytes, ..self }
+    }
+}
+
 /// One directory of files. A handle: natively cloned for each thread, in the simulator a node's only one.
 pub trait Storage {
     /// Makes an empty file; [`StorageErrorKind::Exists`] if there is one.
@@ -158,4 +185,8 @@ pub trait Storage {
     fn list(&self) -> Result<Vec<FileId>, StorageError>;
     /// Makes creations, renames and removals durable. Fails with [`StorageErrorKind::Shortage`] at its first call only.
     fn sync_dir(&mut self) -> Result<(), StorageError>;
+    /// Measures the disk; `None` if this storage cannot.
+    fn space(&self) -> Option<Space> {
+        None
+    }
 }

@@ -83,9 +83,9 @@ fn refused(admin: &Admin, refusal: &Refusal) -> Response {
         | Refusal::CameLate { .. }
         | Refusal::ClusterDown { .. }
         | Refusal::NoQuorum { .. } => StatusCode::SERVICE_UNAVAILABLE,
-        Refusal::InDoubt { .. } => StatusCode::GATEWAY_TIMEOUT,
+        _ if refusal.is_in_doubt() => StatusCode::GATEWAY_TIMEOUT,
         Refusal::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-        Refusal::Storage(_) => StatusCode::INSUFFICIENT_STORAGE,
+        Refusal::Storage(_) | Refusal::DiskFull(_) => StatusCode::INSUFFICIENT_STORAGE,
         _ => StatusCode::BAD_REQUEST,
     };
     problem(status, refusal.code(), said(admin, refusal))

@@ -64,6 +64,7 @@ pub async fn metrics(State(admin): State<Admin>) -> impl IntoResponse {
     time_lines(&admin, &mut text);
     shard_lines(&snapshots, &mut text);
     engine_lines(&snapshots, &mut text);
+    disk_lines(&snapshots, &mut text);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text.0)
 }
 
@@ -244,6 +245,30 @@ fn shard_lines(snapshots: &[Snapshot], text: &mut Text) {
             );
         }
     }
+}
+
+/// All shards have the same disk.
+fn disk_lines(snapshots: &[Snapshot], text: &mut Text) {
+    let Some(disk) = snapshots.first().map(|snapshot| snapshot.disk) else { return };
+    let Some(space) = disk.space else { return };
+    text.one(
+        "kvorum_disk_total_bytes",
+        "gauge",
+        "The size of the disk, or --disk-max if less.",
+        &space.total_bytes,
+    );
+    text.one(
+        "kvorum_disk_free_bytes",
+        "gauge",
+        "What is free of it, the reserve included.",
+        &space.free_bytes,
+    );
+    text.one(
+        "kvorum_disk_reserve_bytes",
+        "gauge",
+        "With less free, writes that add data are refused.",
+        &disk.reserve_bytes,
+    );
 }
 
 fn engine_lines(snapshots: &[Snapshot], text: &mut Text) {

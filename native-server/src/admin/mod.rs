@@ -190,6 +190,9 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
             "a disk has failed, and no write is taken until the node is started again: look after the disk first",
         );
     }
+    if shared.is_behind.load(std::sync::atomic::Ordering::Relaxed) {
+        return Some("behind the topology: it cannot store the newest one; make room on its disk");
+    }
     let Some(view) = shared.view() else { return Some("no member of a cluster yet") };
     match view.folder {
         Folder::Unchecked => return Some("starting: the other members check its data folder"),

@@ -52,17 +52,19 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot]) -> Vec<Problem> {
             .map(|(member, why)| Unanswering { member, why })
             .collect(),
         reload_failures: crate::reloads::so_far().failures,
-        ..Facts::default()
+        is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
     };
     problems(shared.clock.now(), view.as_deref(), &facts)
 }
 
 fn disk(shared: &Shared, snapshots: &[Snapshot]) -> Disk {
-    match snapshots.iter().find_map(|snapshot| snapshot.engine.refusing.clone()) {
-        Some(why) if why == EngineError::NoSpace.to_string() => Disk::Full { free_bytes: 0 },
-        Some(why) => Disk::Failed(why),
+    let measured = Disk::of(snapshots.iter().map(|snapshot| snapshot.disk));
+    let mut refusals = snapshots.iter().filter_map(|snapshot| snapshot.engine.refusing.clone());
+    match refusals.find(|why| *why != EngineError::Overloaded.to_string()) {
+        Some(why) if why != EngineError::NoSpace.to_string() => Disk::Failed(why),
+        Some(_) if !matches!(measured, Disk::Full { .. }) => Disk::Full { free_bytes: 0 },
         None if shared.is_damaged.load(Ordering::Relaxed) => Disk::Damaged,
-        None => Disk::Fine,
+        _ => measured,
     }
 }
 

@@ -42,6 +42,9 @@ pub struct Local {
     /// Its list of problems; older builds have none.
     #[serde(default)]
     problems: Vec<Reported>,
+    /// What is free on its disk, within `--disk-max`.
+    #[serde(default)]
+    free_bytes: Option<u64>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -93,6 +96,8 @@ struct Node {
     keys: Option<u64>,
     /// What its data takes, in memory and in tables.
     bytes: Option<u64>,
+    /// What is free on its disk, within `--disk-max`.
+    free_bytes: Option<u64>,
     /// Milliseconds by which its clock is ahead of that of the node that was asked.
     clock_ahead_ms: Option<i64>,
     primaries: usize,
@@ -158,12 +163,14 @@ pub async fn local(admin: &Admin) -> Local {
         damaged: admin.shared.is_damaged.load(Ordering::Relaxed),
         refusing: None,
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
+        free_bytes: None,
         roots: BTreeMap::new(),
     };
     for snapshot in snapshots {
         local.hints += snapshot.counters.hints_pending;
         local.keys += snapshot.counters.keys;
         local.tombstones += snapshot.counters.tombstones;
+        local.free_bytes = snapshot.disk.space.map(|space| space.free_bytes);
         let engine = &snapshot.engine;
         local.refusing = local.refusing.or_else(|| engine.refusing.clone());
         let bytes = engine.memtable_bytes + engine.table_bytes.iter().sum::<u64>();
@@ -213,6 +220,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
             hints: answer.map(|local| local.hints),
             keys: answer.map(|local| local.keys),
             bytes: answer.and_then(|local| local.bytes),
+            free_bytes: answer.and_then(|local| local.free_bytes),
             clock_ahead_ms: clocks.get(&member.id).copied().flatten(),
             primaries: topology.partitions.iter().filter(|p| p.owners.first() == Some(&member.id)).count(),
             replicas: topology.partitions.iter().filter(|p| p.owners.contains(&member.id)).count(),

@@ -4,6 +4,7 @@ use super::client::{Answer, Client};
 use super::{AdminOptions, DONE, NOT_DONE, complain};
 use crate::admin::Reported;
 use clap::Args;
+use indicatif::HumanBytes;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -107,6 +108,8 @@ pub struct Node {
     /// What its data takes.
     #[serde(default)]
     pub bytes: Option<u64>,
+    #[serde(default)]
+    free_bytes: Option<u64>,
     answers: bool,
     hints: Option<u64>,
     keys: Option<u64>,
@@ -201,9 +204,11 @@ fn table(status: &Status) -> String {
             node.primaries.to_string(),
             node.replicas.to_string(),
             number(node.hints),
+            node.free_bytes.map_or_else(|| "?".into(), |bytes| HumanBytes(bytes).to_string()),
         ]
     });
-    let head = ["NODE", "STATE", "CLIENTS", "KEYS", "FIRST FOR", "HOLDS", "HINTS"].map(String::from);
+    let head =
+        ["NODE", "STATE", "CLIENTS", "KEYS", "FIRST FOR", "HOLDS", "HINTS", "DISK FREE"].map(String::from);
     let _ = writeln!(text, "{}", columns(std::iter::once(head).chain(rows)));
     let same = status.partitions.iter().filter(|partition| partition.is_level()).count();
     let unknown = status.partitions.iter().filter(|partition| !partition.is_known()).count();

@@ -277,7 +277,7 @@ impl Task {
     }
     /// The first refusal is the answer, but "outcome unknown" outranks "not done": parts may have been done.
     fn refuse(&mut self, refusal: Refusal) {
-        let in_doubt = matches!(refusal, Refusal::InDoubt { .. });
+        let in_doubt = refusal.is_in_doubt();
         if self.refusal.is_none() || in_doubt {
             self.refusal = Some(refusal);
         }

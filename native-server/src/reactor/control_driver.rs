@@ -63,6 +63,18 @@ impl ControlDriver {
                 other => want(other),
             }
         }
+        if let Some(topology) = self.control.unstored() {
+            shared.set_users(topology);
+        }
+        let is_behind = self.control.is_behind();
+        if shared.is_behind.swap(is_behind, Ordering::Relaxed) != is_behind {
+            match is_behind {
+                true => tracing::error!(
+                    "this node cannot store the newest topology, and is not ready: make room on its disk"
+                ),
+                false => tracing::info!("this node has stored the newest topology"),
+            }
+        }
         if self.is_traced {
             let words = self.control.take_trace();
             if !words.is_empty() {

@@ -5,7 +5,7 @@ use super::ShardMail;
 use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
 use crate::disk::Disk;
-use kvorum_core::data::{Input, WorkDone};
+use kvorum_core::data::{Input, KeptWrite, WorkDone};
 use kvorum_core::lsm::{BlockCache, Job, LogSync, LogWrite};
 use std::collections::VecDeque;
 use std::sync::Weak;
@@ -21,6 +21,7 @@ const JOB_CACHE_BYTES: u64 = 1 << 20;
 enum SyncWork {
     Write(LogWrite),
     Sync(LogSync),
+    Keep(u64, KeptWrite),
     /// A job has ended, and may have removed log segments that this thread has open.
     CloseRemoved,
 }
@@ -54,6 +55,10 @@ impl DiskHands {
     /// Syncs elsewhere.
     pub fn sync(&self, sync: LogSync) {
         let _ = self.syncs.send(SyncWork::Sync(sync));
+    }
+    /// Writes and syncs state of the control plane elsewhere.
+    pub fn keep(&self, id: u64, write: KeptWrite) {
+        let _ = self.syncs.send(SyncWork::Keep(id, write));
     }
     /// Runs a job elsewhere.
     pub fn run(&self, id: u64, job: Job) {
@@ -90,6 +95,7 @@ fn sync_loop(shard: usize, mut disk: Disk, works: &Receiver<SyncWork>, shared: &
         let done = match work {
             SyncWork::Write(write) => Input::Log(write.run(&mut disk)),
             SyncWork::Sync(sync) => Input::LogSync(sync.run(&mut disk)),
+            SyncWork::Keep(id, write) => Input::Work { id, done: WorkDone::Kept(write.run(&mut disk)) },
             SyncWork::CloseRemoved => {
                 disk.close_removed();
                 continue;

@@ -52,7 +52,7 @@ impl ThreadNotices {
         }
     }
     /// A request was refused because of a disk.
-    pub fn refused_by_disk(&mut self, now: Micros, what: &str) {
+    pub fn refused_by_disk(&mut self, now: Micros, what: &dyn std::fmt::Display) {
         if self.refusing.is_due(now) {
             tracing::error!("requests are refused: {what}");
         }

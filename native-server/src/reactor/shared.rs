@@ -6,7 +6,7 @@ use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
 use crate::peer::{AddressBook, Reach};
 use kvorum_core::data::{Counters, Refusal};
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::{ClusterView, Topology};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
@@ -115,6 +115,10 @@ pub struct Shared {
     is_listened_to: AtomicBool,
     view: RwLock<Option<Arc<ClusterView>>>,
     view_version: AtomicU64,
+    /// The epoch of the topology whose users are in force. It may be ahead of the view's.
+    users_epoch: AtomicU64,
+    /// This node cannot store the newest topology.
+    pub is_behind: AtomicBool,
     stage: AtomicU8,
     /// Why the node cannot go on, if it cannot.
     fatal: Mutex<Option<String>>,
@@ -156,6 +160,8 @@ impl Shared {
             is_listened_to: AtomicBool::new(false),
             view: RwLock::new(None),
             view_version: AtomicU64::new(0),
+            users_epoch: AtomicU64::new(0),
+            is_behind: AtomicBool::new(false),
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
@@ -178,13 +184,37 @@ impl Shared {
     /// Publishes a view to all threads.
     pub fn set_view(&self, view: Arc<ClusterView>) {
         // First, so that no thread serves by this view with older rights.
-        if let Err(why) = self.settings.access.adopt(&view.topology.users) {
+        if let Err(why) = self.adopt_users(&view.topology) {
             return self.fail(why);
         }
         let before = self.view.write().unwrap_or_else(PoisonError::into_inner).replace(view.clone());
         if let Some(before) = before {
             super::members::log_changes(&before.topology, &view.topology);
         }
+        self.tell_threads();
+    }
+    /// Puts the users of a decided topology in force, although it is not stored yet.
+    pub fn set_users(&self, topology: &Topology) {
+        match self.adopt_users(topology) {
+            Ok(true) => self.tell_threads(),
+            Ok(false) => {}
+            Err(why) => self.fail(why),
+        }
+    }
+    /// The epoch of the topology whose users are in force.
+    pub fn users_epoch(&self) -> u64 {
+        self.users_epoch.load(Ordering::Acquire)
+    }
+    /// Returns whether they are newer than those in force. Only the thread of the control plane calls it.
+    fn adopt_users(&self, topology: &Topology) -> Result<bool, String> {
+        let is_newer = topology.epoch.0 > self.users_epoch();
+        if is_newer {
+            self.settings.access.adopt(&topology.users)?;
+            self.users_epoch.store(topology.epoch.0, Ordering::Release);
+        }
+        Ok(is_newer)
+    }
+    fn tell_threads(&self) {
         self.view_version.fetch_add(1, Ordering::Release);
         self.mailboxes.iter().for_each(Mailbox::notify);
     }

@@ -125,6 +125,8 @@ pub struct DataThread {
     /// The own wall clock when it was last compared with the members', and the Unix millisecond that they agreed on.
     agreed_time: std::cell::Cell<(Micros, u64)>,
     view_version: u64,
+    /// The epoch of the users that its clients' rights were last compared with.
+    users_epoch: u64,
     tasks: Vec<TaskSlot>,
     free_tasks: Vec<u32>,
     /// When the rate of commands is next sampled (thread 0).
@@ -224,6 +226,7 @@ impl DataThread {
             view: None,
             agreed_time: Default::default(),
             view_version: 0,
+            users_epoch: 0,
             tasks: Vec::new(),
             free_tasks: Vec::new(),
             sample_at: Micros(0),
@@ -489,8 +492,9 @@ impl DataThread {
 
     fn refresh_view(&mut self, shared: &Arc<Shared>, now: Now) {
         self.view_version = shared.view_version();
-        let before = std::mem::replace(&mut self.view, shared.view());
-        if before.map(|view| view.topology.epoch) != self.view.as_ref().map(|view| view.topology.epoch) {
+        self.view = shared.view();
+        let users_epoch = shared.users_epoch();
+        if std::mem::replace(&mut self.users_epoch, users_epoch) != users_epoch {
             self.refresh_logins(shared);
         }
         if let Some(view) = &self.view {

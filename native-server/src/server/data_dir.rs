@@ -1,9 +1,10 @@
 //! The data folder of a node: its lock, its format, its number of shards, and whether all of it is there. A folder of a
 //! later format is refused and left as it is.
 
-use crate::disk::Disk;
+use crate::disk::{self, Disk};
 use kvorum_core::base::{Format, ShardIndex, TooNew};
 use kvorum_core::lsm::{Db, Error as EngineError};
+use kvorum_core::storage::{FileKind, Storage, StorageError};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{DirBuilder, File, OpenOptions, create_dir_all, rename};
 use std::io::{ErrorKind, Write};
@@ -18,7 +19,7 @@ use std::path::{Path, PathBuf};
 ///  shard-0/  one folder for each shard's engine
 /// ```
 ///
-/// Everything that must survive, but for what `node` says, is in the engines.
+/// Everything that must survive, but for what `node` says, is in the shards' folders.
 #[derive(Debug)]
 pub struct DataDir {
     root: PathBuf,
@@ -37,6 +38,10 @@ pub struct DataDir {
 
 /// A file that marks the folder as incomplete until `kvorum restore` has finished.
 pub(super) const RESTORING: &str = "restoring";
+
+/// Free space that converting a folder takes at least: for the files of the control plane, and for each shard's first files.
+const CONVERSION_BYTES: u64 = 1 << 20;
+const SHARD_CONVERSION_BYTES: u64 = 128 << 10;
 
 /// What `node` begins with in every format; the format's number ends the line.
 const HEAD: &str = "kvorum data folder, format ";
@@ -136,6 +141,7 @@ impl DataDir {
     /// file that it reads. Opening a shard converts it, also if an earlier start was interrupted in between.
     pub fn upgrade(&mut self) -> Result<(), String> {
         if self.format < Format::LATEST {
+            self.check_space_to_convert()?;
             write_node(&self.root, self.store, self.shard_count, self.was_whole)?;
             tracing::info!(
                 "the data folder was of format {}, it is converted to {}",
@@ -145,6 +151,25 @@ impl DataDir {
             self.format = Format::LATEST;
         }
         Ok(())
+    }
+    /// A folder is converted only if the node can then delete data. Otherwise it stays as it is, so the older build still opens it.
+    fn check_space_to_convert(&self) -> Result<(), String> {
+        let mut wanted_bytes = CONVERSION_BYTES;
+        for folder in (0..self.shard_count).map(|index| self.shard(index)).filter(|folder| folder.exists()) {
+            let wanted = Disk::open(&folder).and_then(|disk| bytes_to_convert(&disk, self.format));
+            wanted_bytes += wanted.map_err(|error| cannot_open(&folder, &EngineError::Io(error)))?;
+        }
+        match disk::missing_bytes(&self.root, wanted_bytes) {
+            0 => Ok(()),
+            missing => Err(format!(
+                "no space left on the disk to convert the data folder {} from format {} to {}: free at least {} MiB there, or enlarge \
+                 the disk by as much, and start again; nothing was changed",
+                self.root.display(),
+                self.format.0,
+                Format::LATEST.0,
+                missing.div_ceil(1 << 20)
+            )),
+        }
     }
     /// Closes the shards' folders to other accounts. Earlier versions left them open, and the data folder itself keeps its rights:
     /// it may be a mount point.
@@ -215,6 +240,21 @@ impl DataDir {
         self.was_whole = true;
         write_node(&self.root, self.store, self.shard_count, true)
     }
+}
+
+/// What a shard of an older format needs: a new manifest, and room to rewrite its largest file, since older builds did not fit their
+/// files to the disk. The log of format 0 is copied whole.
+fn bytes_to_convert(disk: &Disk, format: Format) -> Result<u64, StorageError> {
+    let (mut copied, mut largest) = (SHARD_CONVERSION_BYTES, 0);
+    for file in disk.list()? {
+        let bytes = disk.len(file)?;
+        match file.kind {
+            FileKind::Manifest => copied += bytes,
+            FileKind::Log if format == Format(0) => copied += bytes,
+            _ => largest = largest.max(bytes),
+        }
+    }
+    Ok(copied + largest)
 }
 
 fn lock(root: &Path) -> Result<File, String> {

@@ -87,6 +87,10 @@ pub struct ServerOptions {
     /// the machine or the container has, at least 256M
     #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
     pub memory: Option<u64>,
+    /// Most disk space for the data folder: bytes, or with K, M, G. Writes that add data are refused before it is reached, as on a
+    /// full disk. By default the whole disk
+    #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
+    pub disk_max: Option<u64>,
     /// Most client connections
     #[arg(long, default_value_t = 10_000, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub max_connections: u32,
@@ -309,6 +313,9 @@ impl ServerOptions {
         }
         if self.memory.is_some_and(|memory| memory < 8 << 20) {
             return Err("--memory: at least 8M".into());
+        }
+        if self.disk_max.is_some_and(|bytes| bytes < 8 << 20) {
+            return Err("--disk-max: at least 8M".into());
         }
         if let Some(seed) = &self.join {
             let (host, port) = seed.rsplit_once(':').unwrap_or((seed, ""));

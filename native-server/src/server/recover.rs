@@ -9,7 +9,7 @@ use crate::disk::Disk;
 use clap::Args;
 use kvorum_core::base::{Kept, Sabotage, ShardIndex};
 use kvorum_core::control::{Control, Founding};
-use kvorum_core::data::{Config, Input, Output, Shard, ToControl, Work, WorkDone};
+use kvorum_core::data::{Config, Input, Output, Shard, ToControl};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::storage::{Shadow, Storage};
 use kvorum_core::version::Hlc;
@@ -194,8 +194,8 @@ impl Keeper {
                     let done = sync.run(&mut self.disk);
                     self.handle(Input::LogSync(done));
                 }
-                Output::Work { id, work: Work::Job(job) } => {
-                    let done = WorkDone::Job(job.run(&mut self.disk, &mut self.cache));
+                Output::Work { id, work } => {
+                    let done = work.run(&mut self.disk, &mut self.cache);
                     self.handle(Input::Work { id, done });
                 }
                 Output::Control(ToControl::Persisted(TICKET)) => is_kept = true,

@@ -15,7 +15,7 @@ use crate::certificates::Certificates;
 use crate::clock::Clock;
 use crate::command::NodeSettings;
 use crate::command::local::new_lineage;
-use crate::disk::Disk;
+use crate::disk::{Disk, Quota};
 use crate::peer::Greeting;
 use crate::reactor::{
     ClientSockets, ControlDriver, DataThread, DiskHands, Guest, IdleHands, Listeners, Mail, Mailbox,
@@ -134,8 +134,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     };
     (settings.store, settings.shard_count) = (data.store, data.shard_count);
     let clock = Clock::start();
-    let (drivers, kept) =
-        open_shards(&mut data, clock, shares.per_disk, settings.memory_bytes, options.bootstrap)?;
+    let (drivers, kept) = open_shards(&mut data, clock, shares.per_disk, settings.memory_bytes, options)?;
     settings.store = data.store;
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
         porch.say(LISTENING);
@@ -308,7 +307,7 @@ fn open_shards(
     clock: Clock,
     open_max: usize,
     memory_bytes: u64,
-    is_bootstrap: bool,
+    options: &ServerOptions,
 ) -> Result<(Drivers, Kept), String> {
     let shard_count = u64::from(data.shard_count);
     let memory = memory_bytes / shard_count;
@@ -318,13 +317,14 @@ fn open_shards(
     // The memtable twice: while one fills, the one before it is being flushed.
     let row_bytes = memory - cache_bytes - 2 * memtable_bytes;
     let engine_count = data.engine_count()?;
-    if engine_count == 0 && is_bootstrap && data.was_whole {
+    if engine_count == 0 && options.bootstrap && data.was_whole {
         return Err(lost_shards(data));
     }
     if engine_count == 0 && !data.is_new {
         data.renew(random()?)?;
     }
     data.upgrade()?;
+    let quota = options.disk_max.map(Quota::new);
     let mut drivers = Vec::new();
     let mut first_kept = Kept::default();
     for index in 0..data.shard_count {
@@ -336,6 +336,9 @@ fn open_shards(
         let broken = |error: &EngineError| cannot_open(&folder, error);
         let mut disk = Disk::open(&folder).map_err(|error| broken(&EngineError::Io(error)))?;
         disk.set_open_max(open_max);
+        if let Some(quota) = &quota {
+            disk.count_against(quota.clone()).map_err(|error| broken(&EngineError::Io(error)))?;
+        }
         let mut cache = BlockCache::lending(cache_bytes);
         let config = ShardConfig {
             shard: ShardIndex(index),

@@ -18,6 +18,8 @@ const MINUTES: u32 = 70;
 const FAILURES: &[(&str, &str, &str)] = &[
     ("KvorumScrapeFails", "up", "0+0"),
     ("KvorumNotReady", "kvorum_ready", "0+0"),
+    ("KvorumDiskFillsUp", "kvorum_disk_free_bytes", "1000+0"),
+    ("KvorumDiskFillsUp", "kvorum_disk_free_bytes", "1000000000000-10000000000"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"CLUSTERDOWN\"", "0+60"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"NOQUORUM\"", "0+60"),
     ("KvorumRequestsFail", "kvorum_replies_refused_total{code=\"INDOUBT\"", "0+60"),
@@ -89,7 +91,7 @@ fn case(scrape: &str, change: Option<(&str, &str)>, alerts: &[&str]) -> Value {
 
 #[test]
 fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
-    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    let mut cluster = Cluster::start(3, &["--partitions", "64", "--disk-max", "256M"]);
     let healthy = scrape(&cluster[0], &["kvorum_clock_ahead_seconds{", "{state=\"up\"} 3"]);
     cluster[2].kill();
     let one_down =

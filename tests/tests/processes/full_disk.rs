@@ -1,60 +1,340 @@
-//! Space on the disk: a small tmpfs that runs full, which takes root to mount, and space that has to come back.
+//! Space on the disk: `--disk-max`, small file systems that run full, which take root to mount, and space that has to come back.
 
-use kvorum_tests::node::{Node, PATIENCE, kvorum};
-use kvorum_tests::resp::Reply;
-use kvorum_tests::say;
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::folders::{data_of, unpack};
+use kvorum_tests::http;
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::{say, short_or_long};
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-struct Mount<'a>(&'a Path);
+const NOT_MOUNTED: &str =
+    "SKIPPED: no file system can be mounted here (that takes root), so a full disk was not tried";
 
-impl<'a> Mount<'a> {
-    fn tmpfs(path: &'a Path, size: &str) -> Option<Mount<'a>> {
-        let options = format!("size={size}");
-        let mounted =
-            Command::new("mount").args(["-t", "tmpfs", "-o", &options, "kvorum-test"]).arg(path).output();
-        mounted.is_ok_and(|output| output.status.success()).then_some(Mount(path))
+struct Mount(PathBuf);
+
+fn succeeds(command: &mut Command) -> bool {
+    command.output().is_ok_and(|output| output.status.success())
+}
+
+impl Mount {
+    fn tmpfs(path: &Path, mib: u64) -> Option<Mount> {
+        std::fs::create_dir_all(path).unwrap();
+        let options = format!("size={mib}M");
+        succeeds(Command::new("mount").args(["-t", "tmpfs", "-o", &options, "kvorum-test"]).arg(path))
+            .then(|| Mount(path.into()))
+    }
+    /// On an image beside `path`. Its loop device goes with the mount.
+    fn ext4(path: &Path, mib: u64) -> Option<Mount> {
+        std::fs::create_dir_all(path).unwrap();
+        let image = path.with_extension("image");
+        std::fs::File::create(&image).unwrap().set_len(mib << 20).unwrap();
+        let is_made = succeeds(Command::new("mkfs.ext4").arg("-q").arg(&image));
+        (is_made && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(path)))
+            .then(|| Mount(path.into()))
+    }
+    /// Another program takes all that is free. Returns its file.
+    fn take_the_rest(&self) -> PathBuf {
+        let path = self.0.join("ballast");
+        let mut file = std::fs::File::options().create(true).append(true).open(&path).unwrap();
+        while file.write_all(&[1; 4 << 10]).is_ok() {}
+        path
     }
 }
 
-impl Drop for Mount<'_> {
+impl Drop for Mount {
     fn drop(&mut self) {
         // Lazily: a node that a failed test left may still be about to end.
-        let _ = Command::new("umount").arg("-l").arg(self.0).output();
+        let _ = Command::new("umount").arg("-l").arg(&self.0).output();
     }
+}
+
+/// Hard to compress, so that it takes its room.
+fn noise(index: usize, bytes: usize) -> Vec<u8> {
+    let mut state = index as u64 + 1;
+    let step = |_| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (state >> 56) as u8
+    };
+    (0..bytes).map(step).collect()
+}
+
+fn client_of(node: &Node, database: &str) -> Client {
+    let mut client = node.client();
+    assert_eq!(client.ask(&["SELECT", database]).unwrap(), Reply::ok());
+    client
+}
+
+/// Writes values until all `nodes` refuse them, and judges every answer. Returns the numbers of the keys that were acknowledged, and
+/// of those that were not done.
+fn fill(nodes: &[Node], database: &str, bytes: usize) -> (Vec<usize>, Vec<usize>) {
+    let mut clients: Vec<Client> = nodes.iter().map(|node| client_of(node, database)).collect();
+    let (mut acked, mut not_done) = (Vec::new(), Vec::new());
+    for round in 0.. {
+        assert!(round < 20_000, "{} writes, and the disks are not full", acked.len());
+        let (client, keys) = (&mut clients[round % nodes.len()], round * 32..(round + 1) * 32);
+        for index in keys.clone() {
+            client.push(&[b"SET", format!("k{index}").as_bytes(), &noise(index, bytes)]);
+        }
+        client.flush().unwrap();
+        let refused_before = not_done.len();
+        for index in keys {
+            match client.receive().unwrap() {
+                Reply::Simple(_) => acked.push(index),
+                Reply::Error(text) if !text.contains("no space left on the disk of n") => panic!("{text}"),
+                Reply::Error(text) if text.starts_with("ERR not done") => not_done.push(index),
+                other => assert!(other.error().starts_with("INDOUBT"), "{other:?}"),
+            }
+        }
+        if not_done.len() - refused_before == 32 {
+            break;
+        }
+    }
+    (acked, not_done)
+}
+
+fn wait_for_room(node: &Node, database: &str) {
+    let mut client = client_of(node, database);
+    until(PATIENCE, "writes are taken again, and half of the disk is free", || {
+        let (free, total) = (node.metric("kvorum_disk_free_bytes"), node.metric("kvorum_disk_total_bytes"));
+        match client.ask(&["SET", "after", "x"]).unwrap() {
+            Reply::Simple(_) if free * 2.0 > total => Ok(()),
+            other => Err(format!("{other:?} with {free} of {total} bytes free")),
+        }
+    });
+}
+
+/// Three full nodes restart, answer reads, take `FLUSHALL`, and then writes again.
+fn restart_and_empty(
+    cluster: &mut Cluster,
+    database: &str,
+    bytes: usize,
+    (acked, not_done): (Vec<usize>, Vec<usize>),
+) {
+    say(format!("full after {} values of {bytes} bytes", acked.len()));
+    for node in &mut cluster.nodes {
+        assert!(node.terminate().0.success());
+    }
+    (0..3).for_each(|index| cluster.spawn(index));
+    cluster.wait_whole();
+    let mut client = client_of(&cluster[1], database);
+    for (keys, is_there) in [(&acked, true), (&not_done, false)] {
+        for index in keys.iter().rev().step_by(1 + keys.len() / 200) {
+            let found = client.ask(&["GET", &format!("k{index}")]).unwrap();
+            assert!(
+                (found == Reply::Bulk(noise(*index, bytes))) == is_there && found.error().is_empty(),
+                "k{index}"
+            );
+        }
+    }
+    assert_eq!(client.ask(&["DEL", &format!("k{}", acked[0])]).unwrap().integer(), Some(1));
+    assert_eq!(client.ask(&["FLUSHALL"]).unwrap(), Reply::ok());
+    cluster.nodes.iter().for_each(|node| wait_for_room(node, database));
+}
+
+fn folder_bytes(folder: &Path) -> u64 {
+    let bytes = |entry: std::io::Result<std::fs::DirEntry>| {
+        let (path, metadata) = entry.ok().and_then(|entry| Some((entry.path(), entry.metadata().ok()?)))?;
+        Some(if metadata.is_dir() { folder_bytes(&path) } else { metadata.len() })
+    };
+    std::fs::read_dir(folder).unwrap().filter_map(bytes).sum()
+}
+
+#[test]
+fn three_nodes_stay_within_disk_max_and_are_emptied_in_a_strong_keyspace() {
+    let mut cluster = Cluster::start(3, &["--partitions", "64", "--disk-max", "8M", "--shards", "2"]);
+    let filled = fill(&cluster.nodes, "1", 4_000);
+    for node in &cluster.nodes {
+        assert!((5 << 20..8 << 20).contains(&folder_bytes(&node.data)), "{}", folder_bytes(&node.data));
+    }
+    let status = http::get(cluster[0].admin, "/status").unwrap().text();
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+    assert!(status["nodes"][2]["free_bytes"].as_u64().is_some_and(|free| free < 3 << 20), "{status}");
+    let mut client = cluster[2].client();
+    assert_eq!(client.ask(&["ACL", "SETUSER", "new", "on", ">secret"]).unwrap(), Reply::ok());
+    restart_and_empty(&mut cluster, "1", 4_000, filled);
+}
+
+fn start_new(cluster: &mut Cluster, index: usize) {
+    match index {
+        0 => cluster[0].spawn(&["--bootstrap"]),
+        _ => cluster.spawn(index),
+    }
+    cluster[index].wait_ready();
+}
+
+/// `None` if nothing can be mounted.
+fn cluster_on(mount: fn(&Path, u64) -> Option<Mount>, mib: u64) -> Option<(Cluster, Vec<Mount>)> {
+    let (mut cluster, mut mounts) = (Cluster::empty(), Vec::new());
+    for index in 0..3 {
+        mounts.push(mount(&cluster.add(&["--partitions", "64"]).data, mib)?);
+        start_new(&mut cluster, index);
+    }
+    cluster.wait_whole();
+    Some((cluster, mounts))
+}
+
+#[test]
+fn three_nodes_fill_their_tmpfs_restart_and_are_emptied() {
+    let Some((mut cluster, _mounts)) = cluster_on(Mount::tmpfs, short_or_long(12, 48)) else {
+        return say(NOT_MOUNTED);
+    };
+    let bytes = short_or_long(4_000, 40);
+    let filled = fill(&cluster.nodes, "0", bytes);
+    restart_and_empty(&mut cluster, "0", bytes, filled);
+}
+
+#[test]
+fn three_nodes_fill_their_ext4_restart_and_are_emptied() {
+    let Some((mut cluster, _mounts)) = cluster_on(Mount::ext4, short_or_long(16, 128)) else {
+        return say(NOT_MOUNTED);
+    };
+    let filled = fill(&cluster.nodes, "0", 4_000);
+    restart_and_empty(&mut cluster, "0", 4_000, filled);
+}
+
+#[test]
+fn keys_that_expire_make_room_although_the_owners_filled_up_one_after_the_other() {
+    let mut cluster = Cluster::empty();
+    for (index, disk_max) in ["12M", "16M", "16M"].into_iter().enumerate() {
+        cluster.add(&["--partitions", "64", "--disk-max", disk_max]);
+        start_new(&mut cluster, index);
+    }
+    cluster.wait_whole();
+    // They get their end only now, so that the disks fill up on a machine of any speed.
+    let (acked, not_done) = fill(&cluster.nodes, "0", 8_000);
+    let mut client = cluster[0].client();
+    for index in 0..=*acked.iter().chain(&not_done).max().unwrap() {
+        let expired = client.ask(&["PEXPIRE", &format!("k{index}"), "100"]).unwrap();
+        assert!(expired.integer().is_some(), "{expired:?}");
+    }
+    cluster.nodes.iter().for_each(|node| wait_for_room(node, "0"));
+}
+
+#[test]
+fn a_node_without_a_free_byte_starts_reads_and_follows_the_topology() {
+    let Some((mut cluster, mounts)) = cluster_on(Mount::tmpfs, 16) else { return say(NOT_MOUNTED) };
+    for database in ["0", "1"] {
+        client_of(&cluster[0], database).set_keys(50, "value").unwrap();
+    }
+    cluster.wait_agreed(PATIENCE);
+    cluster[2].kill();
+    let ballast = mounts[2].take_the_rest();
+    cluster.spawn(2);
+    cluster.wait_whole();
+    mounts[2].take_the_rest();
+    let mut client = cluster[0].client();
+    assert_eq!(
+        client.ask(&["ACL", "SETUSER", "former", "on", ">secret", "~*", "+@all"]).unwrap(),
+        Reply::ok()
+    );
+    cluster.add(&[]);
+    cluster.spawn(3);
+    cluster.wait_whole();
+    for database in ["0", "1"] {
+        let mut client = client_of(&cluster[2], database);
+        assert_eq!(client.ask(&["KEYS", "*"]).unwrap().items().len(), 50);
+        assert_eq!(client.ask(&["SET", "others", "have room"]).unwrap(), Reply::ok());
+        assert_eq!(client.ask(&["GET", "others"]).unwrap(), Reply::bulk("have room"));
+    }
+
+    // Users that outgrow the space that was allocated for topologies.
+    mounts[2].take_the_rest();
+    let patterns: Vec<String> = (0..900).map(|index| format!("~{index:0100}")).collect();
+    let words = ["ACL", "SETUSER", "wide"].into_iter().chain(patterns.iter().map(String::as_str));
+    assert_eq!(client.ask(&words.collect::<Vec<_>>()).unwrap(), Reply::ok());
+    assert_eq!(client.ask(&["ACL", "DELUSER", "former"]).unwrap().integer(), Some(1));
+    let is_ready = |node: &Node| http::get(node.admin, "/readyz").unwrap().status == 200;
+    until_true(PATIENCE, "the full node is not ready", || !is_ready(&cluster[2]));
+    until_true(PATIENCE, "it knows the deleted user no more", || {
+        cluster[2].client().ask(&["AUTH", "former", "secret"]).unwrap() != Reply::ok()
+    });
+    cluster.add(&[]);
+    cluster.spawn(4);
+    until(PATIENCE, "a move ends without it", || {
+        let status = cluster.status()?;
+        let has_joined = status.nodes.get(4).is_some_and(|node| node.primaries > 0);
+        if has_joined && status.moving == 0 {
+            Ok(())
+        } else {
+            Err(format!("{} partitions move", status.moving))
+        }
+    });
+    std::fs::remove_file(ballast).unwrap();
+    cluster.wait_whole();
+    cluster.wait_agreed(PATIENCE);
+}
+
+#[test]
+fn a_full_node_is_drained() {
+    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    cluster.add(&["--disk-max", "8M"]);
+    cluster.spawn(3);
+    cluster.wait_whole();
+    let (mut client, mut count) = (cluster[3].client(), 0);
+    while cluster[3].metric("kvorum_lsm_refusing") == 0.0 || count < 600 {
+        for index in count..count + 50 {
+            let set = client.ask_bytes(&[b"SET", format!("k{index}").as_bytes(), &noise(index, 20_000)]);
+            assert_eq!(set.unwrap(), Reply::ok(), "the others have room");
+        }
+        count += 50;
+    }
+    let drained = kvorum(&["node", "drain", "n4", "--yes", "--admin", &cluster[0].url()]);
+    assert!(drained.status.success(), "{}", complaint(&drained));
+    let mut client = cluster[0].client();
+    for index in 0..count {
+        assert!(
+            client.ask(&["GET", &format!("k{index}")]).unwrap() == Reply::Bulk(noise(index, 20_000)),
+            "k{index}"
+        );
+    }
+}
+
+#[test]
+fn a_full_folder_of_format_1_says_what_must_be_freed_and_stays_as_it_is() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mount) = Mount::tmpfs(&dir.path().join("disk"), 128) else { return say(NOT_MOUNTED) };
+    unpack(&data_of(1).join("one-shard.tar.gz"), &mount.0);
+    let folder =
+        std::fs::read_dir(&mount.0).unwrap().map(|entry| entry.unwrap().path()).find(|path| path.is_dir());
+    let folder = folder.unwrap();
+    let mut node = Node::new(dir.path(), folder.file_name().unwrap().to_str().unwrap(), &[]);
+    std::os::unix::fs::symlink(&folder, &node.data).unwrap();
+    let content = || {
+        let sums = Command::new("sh")
+            .args(["-c", "find . -type f ! -name lock | sort | xargs cksum"])
+            .current_dir(&folder)
+            .output();
+        sums.unwrap().stdout
+    };
+    let (ballast, before) = (mount.take_the_rest(), content());
+    let said = complaint(&node.refused(&[]));
+    assert!(!before.is_empty() && content() == before, "{said}");
+    let mib = said
+        .split_once("free at least ")
+        .and_then(|(_, rest)| rest.split_once(" MiB")?.0.parse::<u64>().ok());
+    let ballast = std::fs::File::options().write(true).open(ballast).unwrap();
+    ballast.set_len(ballast.metadata().unwrap().len() - (mib.expect(&said) << 20)).unwrap();
+    node.spawn(&[]);
+    node.wait_ready();
+    assert_eq!(node.client().ask(&["FLUSHALL"]).unwrap(), Reply::ok());
 }
 
 #[test]
 fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(_mount) = Mount::tmpfs(dir.path(), "64M") else {
-        say("SKIPPED: a tmpfs cannot be mounted here (that takes root), so a full disk was not tried");
-        return;
-    };
-    let ballast = dir.path().join("ballast");
+    let Some(mount) = Mount::tmpfs(&dir.path().join("n1"), 64) else { return say(NOT_MOUNTED) };
+    let ballast = mount.0.join("ballast");
     std::fs::write(&ballast, vec![1; 24 << 20]).unwrap();
-    // Another program that takes what is left: a flush would free some of it, and the node would take writes again.
-    let take_the_rest = || {
-        let mut file = std::fs::File::options().append(true).open(&ballast).unwrap();
-        while file.write_all(&[1; 4 << 10]).is_ok() {}
-    };
     let mut node = Node::new(dir.path(), "n1", &["--memory", "8M"]);
     node.spawn(&["--bootstrap"]);
     node.wait_ready();
     let mut client = node.client();
-    let value = |index: usize| {
-        // Hard to compress, so that it takes its room.
-        let mut state = index as u64 + 1;
-        let step = |_| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            (state >> 56) as u8
-        };
-        (0..32 << 10).map(step).collect::<Vec<u8>>()
-    };
+    let value = |index| noise(index, 32 << 10);
     let mut acked = 0;
-    let mut was_in_doubt = false;
     let mut other = node.client();
     let mut status_is = |status: &str| {
         let text = other.ask(&["INFO", "persistence"]).unwrap().text().unwrap();
@@ -68,16 +348,11 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
     let refusal = loop {
         assert!(acked < 4_000 && began.elapsed() < 2 * PATIENCE, "{acked} writes, and the disk is not full");
         match client.ask_bytes(&[b"SET", format!("k{acked}").as_bytes(), &value(acked)]).unwrap() {
-            Reply::Simple(_) => {
-                acked += 1;
-                was_in_doubt = false;
-            }
-            // The write whose bytes meet the full disk stays queued and may yet be written: only this one is in doubt,
-            // until a flush makes room for some more.
-            Reply::Error(text) if text.starts_with("INDOUBT") && !was_in_doubt => was_in_doubt = true,
+            Reply::Simple(_) => acked += 1,
             Reply::Error(text) => {
-                assert!(text.contains("space"), "{text}");
-                take_the_rest();
+                assert!(text.starts_with("ERR not done: no space left on the disk of n1"), "{text}");
+                // A compaction would free some of it, and the node would take writes again.
+                mount.take_the_rest();
                 if status_is("err") && is_named() {
                     break text;
                 }
@@ -86,7 +361,9 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         }
     };
     say(format!("full after {acked} writes of 32 KiB: {refusal}"));
-    assert!(node.log().contains("writes are refused by shard 0 of this node: no space left on the disk"));
+    until_true(PATIENCE, "the log says why", || {
+        node.log().contains("writes are refused by shard 0 of this node: no space left on the disk")
+    });
     for index in 0..acked {
         let found = client.ask(&["GET", &format!("k{index}")]).unwrap();
         assert!(found == Reply::Bulk(value(index)), "k{index} while the disk is full");

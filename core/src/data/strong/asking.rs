@@ -7,6 +7,7 @@
 //! otherwise the first to come back would get a vote of its own, and the others would wait for its end.
 
 use super::StrongKey;
+use super::full::adds_data;
 use crate::base::trace::{Answered, Ended, Kind, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order, PartitionId};
 use crate::data::client::Client;
@@ -222,11 +223,15 @@ impl Shard {
             let rest = waiting.split_off(count);
             self.strong.asking.count -= count;
             self.begin_ask(key.clone(), waiting);
-            if let Some(line) = self.strong.asking.waiting.get_mut(&key.cell_key) {
-                let (next, deadline) = (line.op, rest.iter().map(|asked| asked.deadline).min());
-                line.waiting.extend(rest);
-                deadline.into_iter().for_each(|deadline| self.arm_deadline(next, deadline));
-            }
+            self.queue_behind(key, rest);
+        }
+    }
+    /// Lets updates wait for the request that has just begun.
+    fn queue_behind(&mut self, key: &StrongKey, rest: Vec<Asked>) {
+        if let Some(line) = self.strong.asking.waiting.get_mut(&key.cell_key) {
+            let (next, deadline) = (line.op, rest.iter().map(|asked| asked.deadline).min());
+            line.waiting.extend(rest);
+            deadline.into_iter().for_each(|deadline| self.arm_deadline(next, deadline));
         }
     }
     fn ask_op(&mut self, id: OpId) -> Option<&mut AskOp> {
@@ -340,14 +345,19 @@ impl Shard {
         let Some(op) = self.ask_op(id) else { return };
         let Some(asked) = op.asked.iter_mut().find(|(member, ..)| *member == from) else { return };
         let took = now.since(asked.1);
-        let refused = matches!(answer, ChangeAnswer::NoQuorum(_) | ChangeAnswer::Refused(_));
+        let refused = matches!(
+            answer,
+            ChangeAnswer::NoQuorum(_)
+                | ChangeAnswer::Refused(_)
+                | ChangeAnswer::DiskFull { may_be_done: false, .. }
+        );
         asked.2 |= refused;
         let is_surely_not = !op.may_be_done && op.asked.iter().all(|(_, _, is_refused)| *is_refused);
         self.peers.answered(from, took);
         let answered = match answer {
             ChangeAnswer::Done(_) => Answered::Ack,
-            ChangeAnswer::InDoubt => Answered::InDoubt,
-            ChangeAnswer::NoQuorum(_) | ChangeAnswer::Refused(_) => Answered::Refused,
+            _ if refused => Answered::Refused,
+            _ => Answered::InDoubt,
         };
         self.trace_answered(id, from, answered);
         match answer {
@@ -366,6 +376,14 @@ impl Shard {
                 self.refuse_ask(id, |needed| Refusal::NoQuorum { answered, needed });
             }
             ChangeAnswer::NoQuorum(_) => {}
+            ChangeAnswer::DiskFull { full, .. } if is_surely_not => {
+                self.refuse_additions(id, self.disk_full(&full))
+            }
+            ChangeAnswer::DiskFull { full, .. } => {
+                let Some(partition) = self.ask_op(id).map(|op| op.key.partition) else { return };
+                let refusal = self.in_doubt(0, self.votes_needed(partition), &full);
+                self.refuse_ask(id, |_| refusal.clone());
+            }
             ChangeAnswer::Refused(why) => {
                 if let RefusedWhy::StaleEpoch(epoch) = why {
                     self.saw_epoch(from, epoch);
@@ -391,13 +409,36 @@ impl Shard {
     fn refuse_ask(&mut self, id: OpId, why: impl Fn(u8) -> Refusal) {
         let Some(op) = self.end_ask(id) else { return };
         let needed = self.votes_needed(op.key.partition);
-        let is_doubtful = matches!(why(needed), Refusal::InDoubt { .. });
+        let is_doubtful = why(needed).is_in_doubt();
         self.trace_ended(id, if is_doubtful { Ended::Unknown } else { Ended::NotDone }, 0, 0);
         for (client, update) in op.clients.into_iter().zip(&op.updates) {
             if let Some((request, ..)) = client {
                 self.refuse(request, about(update, why(needed)));
             }
         }
+    }
+    /// Nothing was done, for lack of space. Reads and deletions that were sent with updates that add data are asked for again.
+    fn refuse_additions(&mut self, id: OpId, refusal: Refusal) {
+        let Some(op) = self.ask_op(id) else { return };
+        let mut rest = Vec::new();
+        if op.updates.iter().any(adds_data) {
+            for (client, update) in
+                op.clients.iter_mut().zip(&op.updates).filter(|(_, update)| !adds_data(update))
+            {
+                let asked =
+                    |(client, deadline, worded)| Asked { client, deadline, worded, update: update.clone() };
+                rest.extend(client.take().map(asked));
+            }
+        }
+        if rest.is_empty() {
+            return self.refuse_ask(id, |_| refusal.clone());
+        }
+        let Some(Running::Ask(op)) = self.ops.remove(&id) else { return };
+        self.trace_ended(id, Ended::NotDone, 0, 0);
+        op.clients.into_iter().flatten().for_each(|(request, ..)| self.refuse(request, refusal.clone()));
+        let line = self.strong.asking.waiting.remove(&op.key.cell_key);
+        self.begin_ask(op.key.clone(), rest);
+        self.queue_behind(&op.key, line.map(|line| line.waiting).unwrap_or_default());
     }
     /// The time of some clients is over.
     pub(in crate::data) fn expire_ask(&mut self, id: OpId) {
@@ -456,6 +497,7 @@ fn about(update: &Update, refusal: Refusal) -> Refusal {
         Refusal::InDoubt { acks: answered, needed } if !update.changes() => {
             Refusal::NoQuorum { answered, needed }
         }
+        Refusal::PartlyStored { full, .. } if !update.changes() => Refusal::DiskFull(full),
         refusal => refusal,
     }
 }

@@ -7,6 +7,7 @@
 //!  voting      at each owner: promises, accepts, tells what it holds
 //!  looking     where the client is: reads a key without a vote if a majority of its owners holds the same
 //!  record      what an owner holds, as bytes
+//!  full        what a vote adds to the voters' disks
 //!  draft       a copy of a key on which a script works
 //! ```
 //!
@@ -25,6 +26,7 @@
 
 mod asking;
 mod draft;
+mod full;
 mod looking;
 mod proposing;
 mod record;

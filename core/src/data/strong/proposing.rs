@@ -4,6 +4,7 @@
 //! Any owner may propose. Requests that arrive during a vote wait for its end and are then decided together, so a busy key
 //! costs one vote for many of them.
 
+use super::full::{added_by, adds_data};
 use super::{Record, StrongKey};
 use crate::base::trace::{Answered, Ended, Kind, Verb};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
@@ -19,7 +20,7 @@ use crate::quorum::Electorate;
 use crate::register::{Proposer, Step};
 use crate::ring::Liveness;
 use crate::value::{Content, Outcome, Request, Update};
-use crate::version::{Actor, Hlc};
+use crate::version::{Actor, Hlc, Stamp};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -64,6 +65,10 @@ struct Proposal {
     own: Own,
     /// When its latest timer is due. An older timer must not set that one again, or those of a busy key would pile up.
     armed: Micros,
+    /// What the voters are told that the vote under way adds: [`Vote::adds`].
+    adds: Option<u32>,
+    /// Voters that have refused it for lack of space.
+    full: Vec<MemberId>,
 }
 
 /// What this node's own record of the key says of promises that its proposers had.
@@ -88,6 +93,12 @@ struct Asked {
     deadline: Micros,
     /// It was in a proposal whose end is not known.
     may_be_done: bool,
+}
+
+impl Asked {
+    fn adds_data(&self) -> bool {
+        self.updates.iter().any(adds_data)
+    }
 }
 
 impl Shard {
@@ -117,6 +128,9 @@ impl Shard {
         if over_ms > u64::from(lifetime_ms) + LATE_MS_MAX || is_ahead {
             return refuse(self, RefusedWhy::Past);
         }
+        if self.taken.contains(from, op, Stamp { hlc: stamp, member: from }) {
+            return; // A second copy of what was refused for lack of space: its client was told that it is not done.
+        }
         self.store.clock.observe(stamp);
         let lifetime = Micros::from_millis(u64::from(lifetime_ms).saturating_sub(over_ms.min(LATE_MS_MAX)));
         let deadline = self.now.mono + lifetime;
@@ -135,6 +149,8 @@ impl Shard {
                 proposed: Vec::with_capacity(1),
                 own: Own::Unseen,
                 armed: Micros(0),
+                adds: None,
+                full: Vec::new(),
             })
         });
         let is_twin = |known: &Asked| (known.actor, known.stamp) == (actor, stamp);
@@ -182,12 +198,20 @@ impl Shard {
         // Silent voters may accept a value and never say so, which leaves its client in doubt. While most are silent they are asked
         // for a promise first, which changes no value.
         let partition = proposal.key.partition;
+        let adds = added_by(proposal.waiting.iter().flat_map(|asked| &asked.updates));
+        proposal.adds = adds;
+        proposal.full.clear();
+        let holds_promise = proposal.proposer.holds_promise();
+        // So are voters that may have no space: they can refuse a promise without leaving anybody in doubt.
+        let is_adding = holds_promise && adds != Some(0);
+        let may_go_on = holds_promise && !(is_adding && self.lacks_space_for(adds.map_or(0, u64::from)));
+        let has_space = |member| !is_adding || !self.is_known_full(member);
         let answers = |member| member == me || view.liveness_of(member) == Liveness::Up;
         let is_heard = Electorate::of_partition(&view, partition).is_some_and(|voters| {
-            let (heard, needed) = voters.within_reach(answers);
+            let (heard, needed) = voters.within_reach(|member| answers(member) && has_space(member));
             heard >= needed
         });
-        let questions: Questions = if proposal.proposer.holds_promise() && is_heard {
+        let questions: Questions = if may_go_on && is_heard {
             let content = self.apply(cell_key);
             let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
             proposal.proposer.go_on(now, content).collect()
@@ -253,6 +277,10 @@ impl Shard {
         self.trace_proposal(cell_key);
         let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return Bytes::new() };
         for asked in core::mem::take(&mut proposal.waiting) {
+            if proposal.adds == Some(0) && asked.adds_data() {
+                proposal.waiting.push(asked); // It came after the voters were told that nothing is added.
+                continue;
+            }
             let Asked { actor, mut stamp, ref updates, .. } = asked;
             if self.config.sabotage.is(Bug::RequestNotRemembered) {
                 stamp = self.store.clock.next(self.now.wall);
@@ -279,7 +307,7 @@ impl Shard {
     fn ask_voters(&mut self, cell_key: &Bytes, questions: Questions) {
         let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
         let StrongKey { partition, keyspace, key, .. } = proposal.key.clone();
-        let (op, since) = (proposal.op, proposal.since);
+        let (op, since, adds) = (proposal.op, proposal.since, proposal.adds);
         if let Some(at) = proposal.proposer.wake_at().filter(|at| *at != proposal.armed) {
             proposal.armed = at;
             self.timers.set(at, Timer::Hedge(op));
@@ -291,7 +319,7 @@ impl Shard {
             if matches!(question, Question::Accept(_)) {
                 self.trace_op(Kind::ReplicaAsked, op, &[u32::from(voter.0), 0, 0]);
             }
-            let vote = Vote { op, since, keyspace, key: key.clone(), question };
+            let vote = Vote { op, since, keyspace, key: key.clone(), question, adds };
             self.send(voter, partition, DataMessage::Strong(StrongMessage::Vote(vote)));
         }
     }
@@ -308,6 +336,7 @@ impl Shard {
         let answer = match answer {
             Ok(answer) => answer,
             Err(RefusedWhy::StaleEpoch(epoch)) => return self.saw_epoch(from, epoch),
+            Err(RefusedWhy::DiskFull) => return self.on_voter_full(&cell_key, from),
             Err(_) => return, // It is asked again.
         };
         match &answer {
@@ -342,6 +371,35 @@ impl Shard {
                 self.go_on_proposing(&cell_key);
             }
         }
+    }
+    /// A voter has no space. If the others are no majority, the requests that add data are refused, and the rest is voted on alone.
+    fn on_voter_full(&mut self, cell_key: &Bytes, voter: MemberId) {
+        self.note_full(voter);
+        let Some(view) = self.view.clone() else { return };
+        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+        let partition = proposal.key.partition;
+        if !proposal.full.contains(&voter) {
+            proposal.full.push(voter);
+        }
+        let can_vote = |member| !proposal.full.contains(&member) && view.is_usable(member);
+        if Electorate::of_partition(&view, partition).is_none_or(|voters| voters.is_decided(can_vote)) {
+            return;
+        }
+        proposal.proposer.reset();
+        // The next vote gets another number, so that late refusals of this one are ignored.
+        self.ops.remove(&core::mem::take(&mut proposal.op));
+        let proposed = core::mem::take(&mut proposal.proposed).into_iter();
+        let proposed = proposed.map(|(asked, _)| Asked { may_be_done: true, ..asked });
+        let all = proposed.chain(core::mem::take(&mut proposal.waiting));
+        let (refused, rest): (Vec<Asked>, _) =
+            all.partition(|asked| proposal.adds == Some(0) || asked.adds_data());
+        proposal.waiting = rest;
+        let full = proposal.full.clone();
+        for Asked { from, op, stamp, may_be_done, .. } in refused {
+            self.taken.add(from, op, Stamp { hlc: stamp, member: from });
+            self.tell_change(from, partition, op, ChangeAnswer::DiskFull { may_be_done, full: full.clone() });
+        }
+        self.go_on_proposing(cell_key);
     }
     /// Answers the requests of the last proposal.
     fn tell_outcomes(&mut self, cell_key: &Bytes) {

@@ -33,6 +33,10 @@ impl Record {
     pub fn content(&self) -> Result<Content, DecodeError> {
         self.0.accepted().map_or(Ok(Content::default()), |held| Content::decode(&held.value))
     }
+    /// The bytes of that.
+    pub fn content_bytes(&self) -> usize {
+        self.0.accepted().map_or(0, |held| held.value.len())
+    }
     /// The value in it, ended or not.
     pub fn held(&self) -> Result<Option<Held>, DecodeError> {
         self.0.accepted().map_or(Ok(None), |held| Content::decode_held(&held.value))
@@ -64,8 +68,7 @@ impl Record {
     }
     pub fn to_bytes(&self) -> Bytes {
         let (promised, accepted) = (self.0.promised(), self.0.accepted());
-        let size = accepted.map_or(0, |held| held.value.len());
-        let mut bytes = Vec::with_capacity(48 + size);
+        let mut bytes = Vec::with_capacity(48 + self.content_bytes());
         let is_ahead = accepted.is_none_or(|held| held.ballot < promised);
         let mut w = Writer(&mut bytes);
         w.raw(&[RECORD_MARK, u8::from(is_ahead) | u8::from(accepted.is_some()) << 1]);

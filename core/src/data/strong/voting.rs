@@ -8,7 +8,7 @@ use crate::data::replica::refusal_of;
 use crate::data::shard::Shard;
 use crate::data::timers::way_of;
 use crate::data::waits::{Until, Waiter};
-use crate::lsm::Ticket;
+use crate::lsm::{Purpose, Ticket};
 use crate::message::{
     Answer, Ballot, DataMessage, Look, Looked, OpId, Question, RefusedWhy, StrongMessage, Vote, WriteAnswer,
 };
@@ -66,7 +66,7 @@ impl Shard {
         Ok(cell_key)
     }
     pub(super) fn on_vote(&mut self, from: MemberId, partition: PartitionId, vote: Vote) {
-        let Vote { op, since, keyspace, key, question } = vote;
+        let Vote { op, since, keyspace, key, question, adds } = vote;
         match self.judged(from, partition, since, keyspace, &key) {
             Ok(cell_key) => {
                 if let Question::Accept(Proposal { value, .. }) = &question
@@ -75,7 +75,7 @@ impl Shard {
                 {
                     self.strong.heard.insert(cell_key.clone(), self.now.mono + way_of(Some(value)));
                 }
-                self.access(cell_key, Then::Vote { to: from, partition, op, since, question });
+                self.access(cell_key, Then::Vote { to: from, partition, op, since, question, adds });
             }
             Err(why) => self.tell_vote(from, partition, op, Err(why)),
         }
@@ -99,7 +99,7 @@ impl Shard {
         cell_key: &Bytes,
         value: Option<Bytes>,
         (to, partition, op, since): (MemberId, PartitionId, OpId, Epoch),
-        question: Question<Bytes>,
+        (question, adds): (Question<Bytes>, Option<u32>),
     ) {
         if since != self.since(partition) {
             return; // The owners changed while the disk was read.
@@ -120,6 +120,10 @@ impl Shard {
             return self.tell_vote(to, partition, op, Ok(Answer::Reject { ballot, promised }));
         }
         let is_prepare = matches!(question, Question::Prepare(_));
+        // Before anything is proposed, so that the client can be told that nothing was done.
+        if is_prepare && adds != Some(0) && self.lacks_space_for(adds.map_or(0, u64::from)) {
+            return self.tell_vote(to, partition, op, Err(RefusedWhy::DiskFull));
+        }
         let Reply { answer, needs } = match question {
             Question::Prepare(ballot) => record.0.on_prepare(ballot),
             Question::Accept(proposal) => record.0.on_accept(proposal),
@@ -129,8 +133,10 @@ impl Shard {
         if needs == Needs::Nothing || is_alone {
             return self.tell_vote(to, partition, op, Ok(answer));
         }
+        // A read may have to store a value that only a minority holds.
+        let least = if adds == Some(0) { Purpose::WriteBack } else { Purpose::Adding };
         if needs == Needs::Write
-            && let Err(why) = self.keep_record(cell_key, held.as_ref(), &record)
+            && let Err(why) = self.keep_record(least, cell_key, held.as_ref(), &record)
         {
             return self.tell_vote(to, partition, op, Err(why));
         }
@@ -148,11 +154,12 @@ impl Shard {
     }
     fn keep_record(
         &mut self,
+        least: Purpose,
         cell_key: &Bytes,
         held: Option<&Record>,
         new: &Record,
     ) -> Result<(), RefusedWhy> {
-        let written = self.store.put_record(self.now, cell_key, held, new);
+        let written = self.store.put_record(least, self.now, cell_key, held, new);
         let ticket = written.map_err(|error| refusal_of(&error))?;
         self.strong.unsynced.tickets.insert(checksum(cell_key), ticket);
         Ok(())
@@ -257,9 +264,10 @@ impl Shard {
                 return self.acknowledge_now(partition, ack, WriteAnswer::Refused(RefusedWhy::Overloaded));
             }
         }
+        let least = self.purpose_of(partition, ack);
         if held.as_ref() != Some(&record)
             && record != Record::blank()
-            && let Err(why) = self.keep_record(cell_key, held.as_ref(), &record)
+            && let Err(why) = self.keep_record(least, cell_key, held.as_ref(), &record)
         {
             return self.acknowledge_now(partition, ack, WriteAnswer::Refused(why));
         }

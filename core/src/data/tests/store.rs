@@ -29,7 +29,10 @@ fn an_emptied_store_needs_nothing_of_its_damaged_tables() {
     let mut disk = MemoryDisk::default();
     let mut store = open(&mut disk);
     let topology = Bytes::from_static(b"topology");
-    store.keep(1, &topology).unwrap();
+    store.kept.settle(&mut disk).unwrap();
+    let write = store.kept.keep(7, 1, topology.clone()).unwrap();
+    store.kept.on_done(write.run(&mut disk)).unwrap();
+    store.note_kept_in_files();
     let held = Held::decode(cell(Some(b"milk"))).unwrap();
     let place = cell_key(PartitionId(3), KeyspaceId(0), 9, b"k");
     store.put_cell(Now::default(), &place, None, &held).unwrap();
@@ -40,7 +43,7 @@ fn an_emptied_store_needs_nothing_of_its_damaged_tables() {
     store.empty(Epoch(4)).unwrap();
     flush(&mut store, &mut disk);
     let restarted = open(&mut disk);
-    assert_eq!((restarted.emptied, restarted.kept()[1].as_ref()), (Epoch(4), Some(&topology)));
+    assert_eq!((restarted.emptied, restarted.kept.content()[1].as_ref()), (Epoch(4), Some(&topology)));
     assert!(restarted.clock.ceiling() >= ceiling);
     assert_eq!(restarted.trees.held().count(), 0);
 }

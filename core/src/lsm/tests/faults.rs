@@ -183,7 +183,7 @@ fn a_full_disk_refuses_writes_and_heals_without_a_restart() {
         let mut history = History::new();
         let (mut rig, _) = Rig::open(MemoryDisk::new(), &tiny()).unwrap();
         for round in 0..4 {
-            let capacity = rig.disk.bytes_used() + random.below(40_000);
+            let capacity = rig.disk.bytes_used() + random.below(8_000);
             rig.disk.faults_mut().capacity_bytes = Some(capacity);
             let mut refusals = 0;
             for _ in 0..2000 {

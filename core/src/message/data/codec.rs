@@ -7,6 +7,7 @@ use super::{
 };
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::StrongMessage;
+use crate::message::space::{TAG_DISK_FULL, read_members, write_members};
 use crate::value::RECORD_MARK;
 use crate::version::{Actor, Dot, Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
@@ -63,6 +64,7 @@ impl DataMessage {
     pub fn protocol(&self) -> u16 {
         match self {
             DataMessage::RepairRound { .. } => 4,
+            _ if self.tells_of_space() => 4,
             DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
             DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => 3,
             _ if self.tag() < TAG_OF_PROTOCOL_2 => 1,
@@ -581,6 +583,7 @@ pub fn refused(w: &mut Writer<'_>, why: RefusedWhy) {
         RefusedWhy::HintQuota => w.u8(4),
         RefusedWhy::Overloaded => w.u8(5),
         RefusedWhy::Past => w.u8(6),
+        RefusedWhy::DiskFull => w.u8(TAG_DISK_FULL),
     }
 }
 pub fn read_refused(r: &mut Reader<'_>) -> Result<RefusedWhy, DecodeError> {
@@ -592,6 +595,7 @@ pub fn read_refused(r: &mut Reader<'_>) -> Result<RefusedWhy, DecodeError> {
         4 => RefusedWhy::HintQuota,
         5 => RefusedWhy::Overloaded,
         6 => RefusedWhy::Past,
+        TAG_DISK_FULL => RefusedWhy::DiskFull,
         _ => return Err(r.error("a known refusal")),
     })
 }
@@ -620,6 +624,10 @@ fn forward_answer(w: &mut Writer<'_>, answer: &ForwardAnswer) {
             w.varint(*millis);
         }
         ForwardAnswer::InDoubt { acks, needed } => w.raw(&[7, *acks, *needed]),
+        ForwardAnswer::PartlyStored { full } => {
+            w.u8(TAG_DISK_FULL);
+            write_members(w, full);
+        }
         ForwardAnswer::Ahead(millis) => {
             w.u8(8);
             w.varint(*millis);
@@ -637,6 +645,7 @@ fn read_forward_answer(r: &mut Reader<'_>) -> Result<ForwardAnswer, DecodeError>
         6 => ForwardAnswer::Expired(r.varint()?),
         7 => ForwardAnswer::InDoubt { acks: r.u8()?, needed: r.u8()? },
         8 => ForwardAnswer::Ahead(r.varint()?),
+        TAG_DISK_FULL => ForwardAnswer::PartlyStored { full: read_members(r)? },
         _ => return Err(r.error("a known answer")),
     })
 }

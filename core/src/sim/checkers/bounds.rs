@@ -53,9 +53,11 @@ pub fn success(
     healed: Option<Micros>,
     at: Micros,
 ) -> Option<Violation> {
-    use Refusal::{ClusterDown, InDoubt, NoQuorum, Storage, TryAgain};
+    use Refusal::{ClusterDown, DiskFull, NoQuorum, Storage, TryAgain};
     let Reply::Refused(refusal) = reply else { return None };
-    if !matches!(refusal, TryAgain(_) | ClusterDown { .. } | NoQuorum { .. } | InDoubt { .. } | Storage(_)) {
+    if !refusal.is_in_doubt()
+        && !matches!(refusal, TryAgain(_) | ClusterDown { .. } | NoQuorum { .. } | Storage(_) | DiskFull(_))
+    {
         return None;
     }
     let healed = healed.filter(|healed| record.started > *healed + HEALED_GRACE)?;

@@ -12,6 +12,7 @@ use kvorum_core::data::{Input, Output, Reply, RequestId, Work, WorkDone, wanted_
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::message::{DataMessage, PeerMessage};
 use kvorum_core::node::{Wanted, told};
+use kvorum_core::storage::Storage;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -241,6 +242,11 @@ impl DataThread {
                 }
                 Output::LogSync(sync) => driver.hands.sync(sync),
                 Output::Work { id, work: Work::Job(job) } => driver.hands.run(id, job),
+                Output::Work { id, work: Work::Keep(write) } => driver.hands.keep(id, write),
+                Output::Work { id, work: Work::Measure } => {
+                    let done = WorkDone::Measured(driver.disk.space());
+                    driver.shard.handle(now, Input::Work { id, done });
+                }
                 Output::Work { id, work: Work::Read(read) } => {
                     let done = WorkDone::Read(read.run(&driver.disk, &mut driver.cache));
                     driver.shard.handle(now, Input::Work { id, done });

@@ -271,8 +271,8 @@ impl DataThread {
         let codes = Refusal::CODES;
         let index = codes.iter().position(|known| *known == code).unwrap_or(codes.len() - 1);
         bump(&self.counters(shared).refusals[index], 1);
-        if let Refusal::Storage(what) = refusal {
-            self.notices.refused_by_disk(now.mono, what);
+        if matches!(refusal, Refusal::Storage(_) | Refusal::DiskFull(_)) {
+            self.notices.refused_by_disk(now.mono, refusal);
         }
     }
 }
