@@ -89,6 +89,8 @@ spec:
             - { name: KVORUM_CERTS, value: /secrets }
             - { name: KVORUM_PASSWORD_FILE, value: /secrets/password }
             - { name: KVORUM_LOG_FORMAT, value: json }
+            # A quarter of the limit below. Clients take up to half as much again, and the page cache needs the rest.
+            - { name: KVORUM_MEMORY, value: 512M }
             # For the page behind `kubectl port-forward`.
             - { name: KVORUM_ADMIN_NAME, value: localhost }
           ports:

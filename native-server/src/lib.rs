@@ -3,7 +3,8 @@
 //! The core decides; this crate performs. Read [`server`] first, which starts a node, then [`reactor`], the turn loop
 //! of the data path. [`resp`] and [`command`] are what clients speak, [`peer`] is what nodes speak, [`admin`] is HTTP
 //! for operators, and [`cli`] is the command line. All connections are a [`stream::Stream`], which [`certificates`] may
-//! encrypt; [`access`] has the users, and [`tuning`] the settings that change while the node runs.
+//! encrypt; [`access`] has the users, [`budget`] the memory that clients share, and [`tuning`] the settings that change while
+//! the node runs.
 //! [`engine`] drives one engine for embedded use.
 
 pub mod cli;
@@ -20,6 +21,7 @@ pub mod backup;
 pub mod engine;
 
 pub mod access;
+pub mod budget;
 pub mod certificates;
 mod reloads;
 pub mod tuning;

@@ -11,8 +11,10 @@
 //! - Bytes that were not taken are offered again as they were, because they may be encrypted already.
 //! - Whoever connects sends nothing before [`Stream::is_connected`], which includes the handshake.
 
+mod progress;
 mod tls;
 
+pub use progress::{has_hung_up, keep_little_unsent, unacknowledged_bytes};
 pub use tls::Tls;
 
 use mio::net::TcpStream;

@@ -57,6 +57,8 @@ pub struct Node {
     /// Its `--request-time`, unless a flag says otherwise; `None` for the server's default. It is long, so that a slow
     /// machine makes no request fail.
     pub request_time_ms: Option<u32>,
+    /// Without a flag it has the server's default `--memory`, not a small one.
+    pub has_default_memory: bool,
     /// Environment variables for [`Node::spawn`].
     pub variables: Vec<(&'static str, String)>,
     child: Option<Child>,
@@ -75,6 +77,7 @@ impl Node {
             binary: binary(),
             open_files_max: None,
             request_time_ms: Some(10_000),
+            has_default_memory: false,
             variables: Vec::new(),
             child: None,
         }
@@ -88,7 +91,7 @@ impl Node {
         }
         // Many run at once.
         let mut flags = self.flags.iter().map(String::as_str).chain(begin.iter().copied());
-        if !flags.any(|flag| flag == "--memory") {
+        if !self.has_default_memory && !flags.any(|flag| flag == "--memory") {
             args.extend(["--memory".into(), "256M".into()]);
         }
         args.extend(self.flags.iter().cloned());
@@ -162,6 +165,12 @@ impl Node {
     /// Its process number.
     pub fn pid(&self) -> u32 {
         self.child.as_ref().expect("it runs").id()
+    }
+    /// The most memory that its process has had, in MiB.
+    pub fn peak_mib(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).expect("it runs");
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
+        peak.and_then(|kib| kib.parse::<u64>().ok()).expect("Linux tells it") >> 10
     }
     /// Sends a signal. After SIGSTOP it waits until the process stands still: its threads run on until one of them has seen
     /// the signal, which takes a while on a busy machine.

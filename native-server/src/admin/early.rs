@@ -4,7 +4,7 @@
 use super::guard;
 use crate::certificates::Certificates;
 use crate::keepalive::keep_alive;
-use crate::stream::{AsyncStream, Stream};
+use crate::stream::{AsyncStream, Stream, keep_little_unsent};
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
@@ -47,6 +47,7 @@ impl Listener for Queue {
         loop {
             let (tcp, address) = Listener::accept(&mut self.listener).await;
             keep_alive(&tcp);
+            keep_little_unsent(&tcp);
             let _ = tcp.set_nodelay(true);
             match self.certificates.of_http() {
                 Ok(tls) => return (AsyncStream::accepted(tcp, tls), address),

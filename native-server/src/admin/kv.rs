@@ -1,9 +1,11 @@
 //! Keys over HTTP: one at a time under `/kv/{key}`, many at once with `/bulk` and `/scan`, all of it
 //! under `/keyspace/{number}`, too. The bodies of `/bulk` and `/scan` are sequences of [`Entry`], which `kvorum import` writes and `kvorum export` reads.
 
+use super::budget::Room;
 use super::keyspaces::Within;
 use super::{Admin, percent, problem};
-use crate::command::ScanWalk;
+use crate::command::{ScanWalk, cursor_of, reply_bytes};
+use crate::reactor::NOT_BEGUN;
 use axum::Json;
 use axum::body::Bytes as Body;
 use axum::extract::rejection::QueryRejection;
@@ -26,6 +28,9 @@ pub const CURSOR_HEADER: &str = "x-kvorum-cursor";
 const SCAN_COUNT_MAX: u32 = 4_096;
 /// Bytes of values of a page, about.
 const SCAN_BYTES_MAX: usize = 16 << 20;
+/// Values that a scan reads at once: at first, and at most while they are small.
+const SCAN_READS_START: usize = 2;
+const SCAN_READS_MAX: usize = 128;
 
 /// A key and its value, as batches and scans carry them.
 ///
@@ -121,14 +126,35 @@ async fn write(admin: &Admin, keyspace: KeyspaceId, op: Op) -> Response {
     }
 }
 
+/// Reads keys for a request that holds `held_bytes` already. If there is no room for the values, they are dropped, and read
+/// again when there is.
+async fn read(
+    admin: &Admin,
+    keyspace: KeyspaceId,
+    keys: &[Bytes],
+    room: &mut Room,
+    held_bytes: usize,
+) -> Vec<Reply> {
+    loop {
+        let gets = keys.iter().map(|key| Op::Get { key: key.clone(), r: None });
+        let replies = admin.ask(keyspace, gets.collect()).await;
+        if room.grow_to(held_bytes + replies.iter().map(reply_bytes).sum::<usize>(), 0) {
+            return replies;
+        }
+        drop(replies);
+        room.wait().await;
+    }
+}
+
 /// `GET /kv/{key}`.
 pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: axum::http::Uri) -> Response {
     let Some(key) = key(&uri) else { return bad("the key is not percent-encoded") };
-    match admin.ask_one(keyspace, Op::Get { key, r: None }).await {
+    let mut room = Room::new(&admin);
+    match read(&admin, keyspace, &[key], &mut room, 0).await.pop().unwrap_or(Reply::Refused(NOT_BEGUN)) {
         Reply::Read(read) => {
             let winner = read.cell.as_ref().and_then(|cell| cell.winner(admin.now_ms()));
             match winner.and_then(Sibling::value) {
-                Some(value) => value.clone().into_response(),
+                Some(value) => room.send(value.clone()),
                 None => (StatusCode::NOT_FOUND, "no such key\n").into_response(),
             }
         }
@@ -264,32 +290,58 @@ pub async fn scan(
         return bad("invalid cursor");
     };
     let mut walk = ScanWalk::new(Some(at), partition_count, limit).through_all();
-    let mut body = Vec::new();
+    let (mut body, mut room, mut read_count, mut cut) =
+        (Vec::new(), Room::new(&admin), SCAN_READS_START, None);
     while let Some(op) = walk.pull().filter(|_| body.len() < SCAN_BYTES_MAX) {
+        let Op::Scan { partition, .. } = op else { break };
         let entries = match admin.ask_one(keyspace, op).await {
             Reply::Page(page) => walk.on_page(page),
             Reply::Refused(refusal) => return refused(&admin, &refusal),
             _ => return bad("internal: the reply does not fit the request"),
         };
-        let get = |key: &Bytes| Op::Get { key: key.clone(), r: None };
-        let values = admin.ask(keyspace, entries.iter().map(|entry| get(&entry.key)).collect()).await;
-        for (entry, reply) in entries.iter().zip(values) {
-            match reply {
-                Reply::Read(read) => {
-                    let winner = read.cell.as_ref().and_then(|cell| cell.winner(admin.now_ms()));
-                    // One that has gone meanwhile is no longer part of the answer.
-                    if let Some((winner, value)) = winner.and_then(|winner| Some((winner, winner.value()?))) {
-                        write_entry(&mut body, &entry.key, value, winner.expires_at_ms().unwrap_or(0));
-                    }
-                }
-                Reply::Refused(refusal) => return refused(&admin, &refusal),
-                _ => {}
+        let mut rest = &entries[..];
+        while let Some(last) = rest.get(read_count - 1).or(rest.last()) {
+            if body.len() >= SCAN_BYTES_MAX {
+                cut = Some(cursor_of(partition, rest[0].hash));
+                break;
             }
+            // Keys of one hash stay together, for a cursor cannot lie between them.
+            let (next, behind) = rest.split_at(rest.partition_point(|entry| entry.hash <= last.hash));
+            let keys: Vec<Bytes> = next.iter().map(|entry| entry.key.clone()).collect();
+            let replies = read(&admin, keyspace, &keys, &mut room, body.len()).await;
+            let largest = replies.iter().map(reply_bytes).max().unwrap_or(0);
+            read_count = (SCAN_BYTES_MAX / 4 / largest.max(1)).clamp(1, SCAN_READS_MAX.min(4 * read_count));
+            if let Err(refusal) = write_entries(&mut body, &keys, replies, admin.now_ms()) {
+                return refused(&admin, &refusal);
+            }
+            rest = behind;
         }
     }
     let mut headers = HeaderMap::new();
-    headers.insert(CURSOR_HEADER, HeaderValue::from(walk.cursor()));
-    (headers, body).into_response()
+    headers.insert(CURSOR_HEADER, HeaderValue::from(cut.unwrap_or(walk.cursor())));
+    (headers, room.send(body.into())).into_response()
+}
+
+/// Appends the keys with the values that were read. A key that has gone meanwhile is left out.
+fn write_entries(
+    body: &mut Vec<u8>,
+    keys: &[Bytes],
+    replies: Vec<Reply>,
+    now_ms: u64,
+) -> Result<(), Refusal> {
+    for (key, reply) in keys.iter().zip(replies) {
+        match reply {
+            Reply::Read(read) => {
+                let winner = read.cell.as_ref().and_then(|cell| cell.winner(now_ms));
+                if let Some((winner, value)) = winner.and_then(|winner| Some((winner, winner.value()?))) {
+                    write_entry(body, key, value, winner.expires_at_ms().unwrap_or(0));
+                }
+            }
+            Reply::Refused(refusal) => return Err(refusal),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

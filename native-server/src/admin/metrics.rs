@@ -117,12 +117,26 @@ fn request_lines(admin: &Admin, text: &mut Text) {
     text.one("kvorum_connections", "gauge", "Open client connections.", &sum(|thread| &thread.connections));
     let total = admin.shared.connection_total.load(Ordering::Relaxed);
     text.one("kvorum_connections_total", "counter", "Client connections since the start.", &total);
-    let cut_off = sum(|thread| &thread.clients_cut_off);
+    let (settings, usage) = (&admin.shared.settings, admin.shared.settings.budget.usage());
+    text.one("kvorum_memory_bytes", "gauge", "The setting --memory.", &settings.memory_bytes);
+    text.one(
+        "kvorum_client_budget_bytes",
+        "gauge",
+        "Memory that clients share.",
+        &settings.budget.bytes_max(),
+    );
+    text.one(
+        "kvorum_client_budget_used_bytes",
+        "gauge",
+        "What clients hold beyond their shares.",
+        &usage.bytes,
+    );
+    text.one("kvorum_clients_waiting", "gauge", "Clients that wait for memory.", &usage.waiting_count);
     text.one(
         "kvorum_clients_cut_off_total",
         "counter",
-        "Clients cut off because they did not read.",
-        &cut_off,
+        "Clients cut off because they stalled.",
+        &usage.cut_off_count,
     );
     text.one("kvorum_turns_total", "counter", "Turns of the data threads.", &sum(|thread| &thread.turns));
     text.head("kvorum_peer_messages_total", "counter", "Messages between nodes.");

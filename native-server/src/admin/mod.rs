@@ -14,6 +14,7 @@ mod refill;
 mod status;
 
 mod backup;
+mod budget;
 mod kv;
 pub mod percent;
 
@@ -153,8 +154,8 @@ fn router(admin: Admin) -> Router {
         .route("/members/{name}/events", get(relay::events))
         .route("/backup/survey", get(backup::survey))
         .route("/backup/page", get(backup::page))
-        .merge(keys())
-        .nest("/keyspace/{number}", keys())
+        .merge(keys(&admin))
+        .nest("/keyspace/{number}", keys(&admin))
         .merge(shared)
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), login::permit))
         .fallback(page::file)
@@ -169,13 +170,14 @@ fn router(admin: Admin) -> Router {
 }
 
 /// What reads and writes keys.
-fn keys() -> Router<Admin> {
+fn keys(admin: &Admin) -> Router<Admin> {
     Router::new()
         .route("/kv/{key}", get(kv::get).put(kv::put).delete(kv::delete))
         // The empty key: no segment of a path, and a key like any other.
         .route("/kv/", get(kv::get).put(kv::put).delete(kv::delete))
         .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(kv::BULK_BYTES_MAX)))
         .route("/scan", get(kv::scan))
+        .route_layer(axum::middleware::from_fn_with_state(admin.clone(), budget::meter))
 }
 
 /// Why the node is not ready, if it is not. Ready is one that can coordinate and whose word counts: whoever replaces nodes one

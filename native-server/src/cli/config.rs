@@ -2,7 +2,7 @@
 
 use super::settings::{Settings, settings_of, unknown_variables};
 use super::{Cli, Command, DONE, MISTAKE, complain, say};
-use crate::server::ServerOptions;
+use crate::server::{ServerOptions, memory};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;
 use std::fmt::Write;
@@ -58,7 +58,11 @@ fn show(server: &clap::Command, settings: &Settings) -> u8 {
     for (name, arg) in settings_of(server).filter(|(_, arg)| !arg.is_hide_set()) {
         let said = values.get_raw(arg.get_id().as_str()).into_iter().flatten();
         let said: Vec<String> = said.map(|value| plain(&value.to_string_lossy())).collect();
-        let value = if said.is_empty() { "-".to_owned() } else { said.join(", ") };
+        let value = match name {
+            _ if !said.is_empty() => said.join(", "),
+            "memory" => memory::text_of(memory::default_bytes()),
+            _ => "-".to_owned(),
+        };
         let from = settings
             .origins
             .get(name)

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Named, Refusal, Reply, version_of};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::Version;
+use kvorum_core::value::{Outcome, Version};
 use kvorum_core::version::{Cell, Sibling, encode_context};
 use std::sync::{Arc, OnceLock};
 
@@ -99,6 +99,40 @@ pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'
     out.error(refusal.code(), &words(refusal, view));
 }
 
+/// Memory for a key of a page beside its bytes.
+pub(super) const LISTED_KEY_BYTES: usize = 48;
+
+/// The bytes of the values or keys in a reply. No answer that is made of it is much larger.
+#[inline]
+pub fn reply_bytes(reply: &Reply) -> usize {
+    match reply {
+        Reply::Written(_) => 0,
+        Reply::Read(read) => match read.cell.as_ref().map(Cell::siblings) {
+            None => 0,
+            Some([only]) => value_bytes(only),
+            Some(_) => rare_reply_bytes(reply),
+        },
+        _ => rare_reply_bytes(reply),
+    }
+}
+
+#[inline(never)]
+fn rare_reply_bytes(reply: &Reply) -> usize {
+    match reply {
+        Reply::Read(read) => read.cell.iter().flat_map(Cell::siblings).map(value_bytes).sum(),
+        Reply::Updated(Outcome::Value(Some(value))) => value.len(),
+        Reply::Updated(Outcome::Found(Some(held))) => held.bytes.len(),
+        Reply::Together(Some(replies)) => replies.iter().map(reply_bytes).sum(),
+        Reply::Page(page) => page.entries.iter().map(|entry| entry.key.len() + LISTED_KEY_BYTES).sum(),
+        _ => 0,
+    }
+}
+
+#[inline]
+fn value_bytes(sibling: &Sibling) -> usize {
+    sibling.value().map_or(0, Bytes::len)
+}
+
 fn winner(cell: &Option<Cell>, moment: Moment) -> Option<&Sibling> {
     cell.as_ref().and_then(|cell| cell.winner(moment.now_ms))
 }
@@ -118,12 +152,27 @@ fn part_of<'a>(value: Option<&'a Bytes>, part: &Part) -> &'a [u8] {
 }
 
 impl Answer {
+    /// Whether the answer to a read contains values, and not only facts about them.
+    pub(super) fn has_value(&self) -> bool {
+        matches!(self, Answer::Value | Answer::Part(_) | Answer::Siblings(_))
+    }
+    /// The bytes of the values in the answer.
+    pub fn bytes(&self, reply: &Reply, moment: Moment) -> usize {
+        let Reply::Read(read) = reply else { return reply_bytes(reply) };
+        let found = winner(&read.cell, moment);
+        match self {
+            Answer::Value => found.map_or(0, value_bytes),
+            Answer::Part(part) => part_of(found.and_then(Sibling::value), part).len(),
+            Answer::Siblings(_) => reply_bytes(reply),
+            _ => 0,
+        }
+    }
     /// Appends the answer.
     #[inline]
     pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         match (self, reply) {
             (Answer::Value, Reply::Read(read)) => match winner(&read.cell, moment).and_then(Sibling::value) {
-                Some(value) => out.bulk(value),
+                Some(value) => out.value(value),
                 None => out.null(),
             },
             (Answer::Ok, Reply::Written(_)) => out.ok(),
@@ -211,7 +260,7 @@ impl Answer {
                 let live = cell.as_ref().map(|cell| cell.live(moment.now_ms)).unwrap_or_default();
                 out.array(live.len());
                 for sibling in live {
-                    out.bulk(sibling.value().map_or(&[], |value| value));
+                    out.value(sibling.value().unwrap_or(&Bytes::new()));
                 }
             }
             _ => out.error("ERR", "internal: the reply does not fit the request"),

@@ -3,6 +3,7 @@
 
 use super::{ClientInfo, SlowLog};
 use crate::access::Access;
+use crate::budget::Budget;
 use crate::certificates::Certificates;
 use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
@@ -43,6 +44,8 @@ pub struct NodeSettings {
     pub away_max: Option<std::time::Duration>,
     /// Budget of memtables and block caches.
     pub memory_bytes: u64,
+    /// The memory that its clients share, on top of that.
+    pub budget: Arc<Budget>,
     /// The peer protocols that it speaks.
     pub protocols: Protocols,
     /// Who may use it.

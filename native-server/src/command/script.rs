@@ -25,6 +25,9 @@ use kvorum_core::data::{Draft, Found, Op, Refusal, Reply};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// A larger answer is kept only if the client has room for it.
+const SMALL_ANSWER_BYTES: usize = 256;
+
 /// A script that a client has called.
 #[derive(Debug)]
 pub struct Run {
@@ -48,6 +51,12 @@ pub struct Run {
     is_wary: bool,
     state: State,
     said: Said,
+    /// The memory of `said`.
+    said_bytes: usize,
+    /// It is not known yet whether there is room for `said`. Nothing is written until then.
+    is_unjudged: bool,
+    /// When a run was discarded for lack of room. The wait for that does not count toward `until`.
+    discarded_at: Option<Instant>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -110,6 +119,9 @@ pub fn plan(
         is_wary: false,
         state: State::Begins,
         said: Said::Nothing,
+        said_bytes: 0,
+        is_unjudged: false,
+        discarded_at: None,
     };
     Ok(Plan::Run(Box::new(Task::new(TaskKind::Script(Box::new(run))))))
 }
@@ -145,8 +157,36 @@ fn scripts_command(
 }
 
 impl Run {
+    /// Memory of its answer, once that is kept.
+    pub fn answer_bytes(&self) -> usize {
+        if self.is_unjudged { 0 } else { self.said_bytes }
+    }
+    /// Memory of an answer that waits for [`Run::judge`].
+    pub fn unjudged_bytes(&self) -> Option<usize> {
+        self.is_unjudged.then_some(self.said_bytes)
+    }
+    /// Keeps the answer, or discards the run so that the script runs again.
+    pub fn judge(&mut self, is_kept: bool) {
+        self.is_unjudged = false;
+        if !is_kept {
+            self.set_said(Said::Nothing);
+            (self.step, self.state, self.discarded_at) = (None, State::Begins, Some(Instant::now()));
+        }
+    }
+    fn set_said(&mut self, said: Said) {
+        self.said_bytes = said.held_bytes();
+        self.is_unjudged = self.said_bytes > SMALL_ANSWER_BYTES;
+        self.said = said;
+    }
     /// What to ask next.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
+        if self.is_unjudged {
+            return None;
+        }
+        if let Some(waited) = self.discarded_at.take().map(|at| at.elapsed()) {
+            self.until += waited;
+            self.now_ms += waited.as_millis() as u64;
+        }
         match std::mem::replace(&mut self.state, State::Waits) {
             State::Begins => {
                 let Some(key) = self.key.clone() else {
@@ -159,6 +199,7 @@ impl Run {
                 self.run(Some(held));
                 if self.state == State::Done {
                     // It has only read, and what it has read may never be written.
+                    self.set_said(Said::Nothing);
                     (self.is_wary, self.state) = (true, State::Waits);
                     return Some((0, Op::Get { key, r: None }));
                 }
@@ -180,6 +221,7 @@ impl Run {
             }
             Reply::Together(None) => {
                 self.step = None;
+                self.set_said(Said::Nothing);
                 if self.until <= Instant::now() {
                     return Err(Refusal::TryAgain("other clients change the key too often for a script"));
                 }
@@ -211,12 +253,12 @@ impl Run {
             call(words, &mut draft, now_ms, &mut is_astray)
         };
         let (said, is_stopped) = lua::run(&self.script, key.as_slice(), &self.arguments, &mut call);
-        self.said = said;
+        self.set_said(said);
         // One that ends with an error has written what it wrote before that, as in Redis; one that is stopped has not.
         let change = draft.filter(|_| !is_stopped && !is_astray).and_then(|draft| draft.change());
         let Some((held, op)) = change else {
             if is_astray {
-                self.said = Said::Error(ASTRAY.into());
+                self.set_said(Said::Error(ASTRAY.into()));
             }
             self.state = State::Done;
             return;

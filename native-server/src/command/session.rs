@@ -164,6 +164,15 @@ impl Session {
         session.set_login(login);
         session
     }
+    /// Memory that the commands in its `MULTI` hold.
+    pub fn queued_bytes(&self) -> usize {
+        self.queue.as_ref().map_or(0, Queue::held_bytes)
+    }
+    /// Memory of the answers that commands in its `MULTI` have already.
+    #[inline]
+    pub fn queued_answer_bytes(&self) -> usize {
+        self.queue.as_ref().map_or(0, Queue::answer_bytes)
+    }
     /// The user that it acts as.
     #[inline]
     pub fn login(&self) -> Option<&Login> {

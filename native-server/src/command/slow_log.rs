@@ -36,10 +36,19 @@ impl Summary {
         (self.verb, self.argument_count, self.first_bytes) =
             (verb, args.len() as u32 - 1, first.len() as u32);
     }
+    /// The first argument, if all of it is kept.
+    pub fn first_argument(&self) -> Option<&[u8]> {
+        self.first.get(..self.first_bytes as usize)
+    }
+    /// Whether [`Summary::first_argument`] is this key of the command.
+    #[inline]
+    pub fn has_key(&self, key: &[u8]) -> bool {
+        key.len() <= KEPT_BYTES && (self.verb == Some(Verb::Get) || self.first_argument() == Some(key))
+    }
     /// The command as Redis abbreviates one.
     fn words(&self) -> Vec<Vec<u8>> {
         let name = self.verb.map_or("", |verb| specs()[verb as usize].name).to_ascii_uppercase();
-        let first = match self.first.get(..self.first_bytes as usize) {
+        let first = match self.first_argument() {
             _ if self.verb == Some(Verb::Auth) => b"(redacted)".to_vec(),
             Some(whole) => whole.to_vec(),
             None => [

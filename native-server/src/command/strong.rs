@@ -134,9 +134,9 @@ impl Answer {
             (_, Outcome::Done { .. }) => out.integer(1),
             (_, Outcome::Unmet { .. }) => out.integer(0),
             (_, Outcome::Number(number)) => out.integer(*number),
-            (_, Outcome::Value(Some(value))) => out.bulk(value),
+            (_, Outcome::Value(Some(value))) => out.value(value),
             (_, Outcome::Value(None) | Outcome::Found(None)) => out.null(),
-            (_, Outcome::Found(Some(held))) => out.bulk(&held.bytes),
+            (_, Outcome::Found(Some(held))) => out.value(&held.bytes),
             (_, Outcome::All(_)) => out.error("ERR", "internal: the reply does not fit the request"),
             (_, Outcome::Misfit(misfit)) => {
                 let wrong = match misfit {

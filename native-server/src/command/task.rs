@@ -1,7 +1,8 @@
 //! Commands that take several requests, such as `MGET`, `SCAN` and `FLUSHDB`. A [`Task`] says what to ask next,
 //! collects the replies in any order, and encodes one answer. It knows no shards and no connection.
 
-use super::answer::{Moment, refuse};
+use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
+use super::measured::Measured;
 use super::script;
 use super::transaction::Transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk};
@@ -20,8 +21,9 @@ const WINDOW: usize = 128;
 const KEYS_COUNT_MAX: usize = 1_000_000;
 /// Most bytes of keys that `KEYS` lists.
 const KEYS_BYTES_MAX: usize = 48 << 20;
-/// Most bytes of values that `MGET` answers with.
-const GET_BYTES_MAX: usize = 512 << 20;
+/// Most bytes of values that `MGET` or `EXEC` answers with.
+pub(super) const GET_BYTES_MAX: usize = 512 << 20;
+
 /// A command that takes several requests. Pulled: [`Task::pull`] says what to ask, [`Task::on_reply`] takes the
 /// answers in any order, [`Task::encode`] words the whole once [`Task::is_finished`].
 #[derive(Debug)]
@@ -31,6 +33,8 @@ pub struct Task {
     kind: TaskKind,
     outstanding: usize,
     refusal: Option<Refusal>,
+    /// Memory of the keys that `SCAN` or `KEYS` has found.
+    listed_bytes: usize,
 }
 
 /// What is done.
@@ -72,6 +76,8 @@ pub enum TaskKind {
         /// 0 nothing asked, 1 read, 2 expiry asked.
         step: u8,
     },
+    /// `GETDEL` and its kin, if the value may be large.
+    Measured(Box<Measured>),
     /// `SCAN`.
     Scan {
         /// Where it goes, and how far.
@@ -133,7 +139,7 @@ fn get(key: Bytes) -> Op {
 impl Task {
     /// A task that has asked nothing yet.
     pub fn new(kind: TaskKind) -> Task {
-        Task { keyspace: KeyspaceId(0), kind, outstanding: 0, refusal: None }
+        Task { keyspace: KeyspaceId(0), kind, outstanding: 0, refusal: None, listed_bytes: 0 }
     }
     /// Whether it must replace nothing that is written after its client has gone. `FLUSHDB` deletes whatever it finds.
     pub fn respects_newer(&self) -> bool {
@@ -148,6 +154,59 @@ impl Task {
         match &self.kind {
             TaskKind::Transaction(transaction) => transaction.keyspace().unwrap_or(self.keyspace),
             _ => self.keyspace,
+        }
+    }
+    /// Memory that it holds for its answer, which is about the size of that.
+    pub fn answer_bytes(&self) -> usize {
+        match &self.kind {
+            TaskKind::Transaction(transaction) => transaction.answer_bytes(),
+            TaskKind::Script(run) => run.answer_bytes(),
+            TaskKind::Measured(write) => write.answer_bytes(),
+            TaskKind::Get { values, bytes, .. } if !values.is_empty() => *bytes,
+            TaskKind::GetThenExpire { value, .. } => value.as_ref().map_or(0, Bytes::len),
+            _ => self.listed_bytes,
+        }
+    }
+    /// Whether it keeps values that it reads now for its answer.
+    pub(super) fn keeps_values(&self) -> bool {
+        match &self.kind {
+            TaskKind::Transaction(transaction) => transaction.keeps_values(),
+            TaskKind::Get { .. } | TaskKind::GetThenExpire { .. } | TaskKind::Measured(_) => {
+                self.refusal.is_none()
+            }
+            _ => false,
+        }
+    }
+    /// By how much the reply to a read would increase [`Task::answer_bytes`].
+    pub fn kept_bytes(&self, reply: &Reply, moment: Moment) -> usize {
+        let listed = |pattern: Option<&Bytes>| {
+            let Reply::Page(page) = reply else { return 0 };
+            let keys = page.entries.iter().map(|entry| &entry.key);
+            let matching = keys.filter(|key| pattern.is_none_or(|pattern| glob::matches(pattern, key)));
+            matching.map(|key| key.len() + LISTED_KEY_BYTES).sum()
+        };
+        match &self.kind {
+            TaskKind::Transaction(transaction) => transaction.kept_bytes(reply, moment),
+            TaskKind::Scan { pattern, .. } => listed(pattern.as_ref()),
+            TaskKind::Keys { pattern, .. } => listed(Some(pattern)),
+            _ if self.keeps_values() => Answer::Value.bytes(reply, moment),
+            _ => 0,
+        }
+    }
+    /// The size of an answer that a script has just made. The task does not go on until that is judged.
+    pub fn script_answer_bytes(&self) -> Option<usize> {
+        match &self.kind {
+            TaskKind::Transaction(transaction) => transaction.running()?.script_answer_bytes(),
+            TaskKind::Script(run) => run.unjudged_bytes(),
+            _ => None,
+        }
+    }
+    /// Keeps that answer, or discards the run, which has written nothing yet. Then the script runs again at the next pull.
+    pub fn judge_script_answer(&mut self, is_kept: bool) {
+        match &mut self.kind {
+            TaskKind::Transaction(transaction) => transaction.judge_script_answer(is_kept),
+            TaskKind::Script(run) => run.judge(is_kept),
+            _ => {}
         }
     }
     /// What to ask next, with a number that comes back with its reply; `None` for now when as much as may be is in
@@ -188,6 +247,7 @@ impl Task {
             }),
             TaskKind::Transaction(transaction) => transaction.pull(self.keyspace),
             TaskKind::Script(run) => run.pull(),
+            TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, rest } => match keys.pop_front() {
                 Some(key) => Some((u32::MAX, Op::Delete { key, context: None, w: None })),
                 None => walk.pull().or_else(|| {
@@ -239,13 +299,17 @@ impl Task {
             TaskKind::Scan { walk, pattern, found } => {
                 let Reply::Page(page) = reply else { return };
                 let keys = walk.on_page(page).into_iter().map(|entry| entry.key);
-                found.extend(keys.filter(|key| pattern.as_ref().is_none_or(|p| glob::matches(p, key))));
+                for key in keys.filter(|key| pattern.as_ref().is_none_or(|p| glob::matches(p, key))) {
+                    self.listed_bytes += key.len() + LISTED_KEY_BYTES;
+                    found.push(key);
+                }
             }
             TaskKind::Keys { walk, pattern, found, bytes } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
                 for entry in page.entries.into_iter().filter(|entry| glob::matches(pattern, &entry.key)) {
                     *bytes += entry.key.len() + 16;
+                    self.listed_bytes += entry.key.len() + LISTED_KEY_BYTES;
                     found.push(entry.key);
                 }
                 if found.len() > KEYS_COUNT_MAX || *bytes > KEYS_BYTES_MAX {
@@ -262,6 +326,7 @@ impl Task {
                     *sum += count;
                 }
             }
+            TaskKind::Measured(write) => write.on_reply(reply, moment),
             TaskKind::Transaction(_) => {} // Taken above.
             TaskKind::Script(run) => {
                 if let Err(refusal) = run.on_reply(&reply, moment) {
@@ -284,7 +349,7 @@ impl Task {
     }
     /// Whether all is asked and answered. Ask [`Task::pull`] first.
     pub fn is_finished(&self) -> bool {
-        self.outstanding == 0
+        self.outstanding == 0 && self.script_answer_bytes().is_none()
     }
     /// Appends the answer.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
@@ -296,7 +361,7 @@ impl Task {
                 out.array(values.len());
                 for value in values {
                     match value {
-                        Some(value) => out.bulk(value),
+                        Some(value) => out.value(value),
                         None => out.null(),
                     }
                 }
@@ -304,9 +369,10 @@ impl Task {
             TaskKind::Set { .. } | TaskKind::Flush { .. } => out.ok(),
             TaskKind::Transaction(transaction) => transaction.encode(view, out),
             TaskKind::Script(run) => run.encode(out),
+            TaskKind::Measured(write) => write.encode(view, out),
             TaskKind::Tally { count, .. } => out.integer(*count),
             TaskKind::GetThenExpire { value, .. } => match value {
-                Some(value) => out.bulk(value),
+                Some(value) => out.value(value),
                 None => out.null(),
             },
             TaskKind::Scan { walk, found, .. } => {

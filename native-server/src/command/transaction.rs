@@ -9,12 +9,12 @@
 
 use super::arguments::{Wrong, wrong};
 use super::plan::plan_one;
-use super::task::Task;
-use super::{Answer, Moment, NodeFacts, Plan, Session, TaskKind, Verb, find, refuse, strong};
-use crate::resp::{Args, OwnedArgs, Replies};
+use super::task::{GET_BYTES_MAX, Task};
+use super::{Answer, Moment, NodeFacts, Plan, Session, TaskKind, Verb, find, refuse, reply_bytes, strong};
+use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Op, Reply};
+use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Version, When};
 use std::collections::VecDeque;
@@ -23,12 +23,24 @@ use std::sync::{Arc, OnceLock};
 /// Most commands of a transaction, and the bytes of their arguments.
 const COMMANDS_MAX: usize = 10_000;
 const BYTES_MAX: usize = 64 << 20;
+/// Memory for a queued command and for each of its arguments, beside their bytes.
+const COMMAND_BYTES: usize = 128;
+const ARGUMENT_BYTES: usize = 8;
+
+/// Takes the place of a read whose values do not fit into the answer of `EXEC` any more.
+const TOO_LARGE: Refusal =
+    Refusal::Invalid("the values of the transaction come to more than 512 MiB; ask for fewer at once");
 
 /// Commands behind a `MULTI`.
 #[derive(Debug, Default)]
 pub struct Queue {
     commands: Vec<Queued>,
+    /// Of their arguments.
     bytes: usize,
+    /// Memory of those that are not answered.
+    held_bytes: usize,
+    /// Memory of the answers of the others.
+    answer_bytes: usize,
     /// One of them was refused: nothing will be done.
     is_broken: bool,
     /// The rights that they were checked against have changed: nothing will be done.
@@ -64,6 +76,14 @@ impl Queue {
     /// The queue behind a `MULTI` that was refused. Clients send their commands without waiting for that answer.
     pub(super) fn refused() -> Queue {
         Queue { is_broken: true, ..Queue::default() }
+    }
+    /// Memory that its commands hold.
+    pub(super) fn held_bytes(&self) -> usize {
+        self.held_bytes
+    }
+    /// Memory of the answers that some commands have already.
+    pub(super) fn answer_bytes(&self) -> usize {
+        self.answer_bytes
     }
 }
 
@@ -101,14 +121,20 @@ pub fn gather(
         },
     };
     let queue = session.queue.get_or_insert_default();
-    queue.bytes += args.iter().map(<[u8]>::len).sum::<usize>();
+    let bytes = args.iter().map(<[u8]>::len).sum::<usize>();
+    queue.bytes += bytes;
+    let is_full = queue.commands.len() >= COMMANDS_MAX || queue.bytes.max(queue.answer_bytes) > BYTES_MAX;
     match refused {
-        Ok(_) if queue.commands.len() >= COMMANDS_MAX || queue.bytes > BYTES_MAX => {
-            queue.is_broken = true;
-            queue.commands.clear();
+        Ok(_) if is_full => {
+            *queue = Queue { bytes: queue.bytes, ..Queue::refused() };
             out.error("ERR", "a transaction takes 10000 commands and 64 MiB at most");
         }
         Ok(command) => {
+            queue.held_bytes += COMMAND_BYTES;
+            match &command {
+                Queued::Said(said) => queue.answer_bytes += said.len(),
+                Queued::Command(_) => queue.held_bytes += bytes + args.len() * ARGUMENT_BYTES,
+            }
             queue.commands.push(command);
             out.simple("QUEUED");
         }
@@ -223,7 +249,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         return Err(abort("after WATCH all commands have to be about the watched key"));
     }
     let together = key.map(|key| (key, watched.map(|watched| watched.version)));
-    let kind = TaskKind::Transaction(Box::new(Transaction::new(steps, together)));
+    let kind = TaskKind::Transaction(Box::new(Transaction::new(steps, together, session.protocol)));
     Ok(Plan::Run(Box::new(Task::new(kind))))
 }
 
@@ -238,6 +264,9 @@ pub struct Transaction {
     /// What is waited for.
     awaited: Option<Answer>,
     done: Vec<Done>,
+    /// Memory of the answers in `done` and `steps`.
+    answer_bytes: usize,
+    protocol: Protocol,
     moment: Moment,
     /// How it ended as a whole, if not by the answers of its commands.
     end: Option<End>,
@@ -258,10 +287,50 @@ enum End {
 }
 
 impl Transaction {
-    fn new(steps: Vec<Step>, together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>) -> Transaction {
-        let moment = Moment { now_ms: 0, lineage: 0 };
-        let steps = steps.into();
-        Transaction { steps, together, running: None, awaited: None, done: Vec::new(), moment, end: None }
+    fn new(
+        steps: Vec<Step>,
+        together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>,
+        protocol: Protocol,
+    ) -> Transaction {
+        let said_bytes = |step: &Step| if let Step::Said(said) = step { said.len() } else { 0 };
+        Transaction {
+            answer_bytes: steps.iter().map(said_bytes).sum(),
+            steps: steps.into(),
+            together,
+            running: None,
+            awaited: None,
+            done: Vec::new(),
+            protocol,
+            moment: Moment { now_ms: 0, lineage: 0 },
+            end: None,
+        }
+    }
+    /// The command that takes several requests, and is under way.
+    pub fn running(&self) -> Option<&Task> {
+        self.running.as_deref()
+    }
+    /// See [`Task::answer_bytes`].
+    pub fn answer_bytes(&self) -> usize {
+        self.answer_bytes + self.running().map_or(0, Task::answer_bytes)
+    }
+    /// See [`Task::keeps_values`].
+    pub fn keeps_values(&self) -> bool {
+        self.running()
+            .map_or_else(|| self.awaited.as_ref().is_some_and(Answer::has_value), Task::keeps_values)
+    }
+    /// See [`Task::kept_bytes`].
+    pub fn kept_bytes(&self, reply: &Reply, moment: Moment) -> usize {
+        match (&self.running, &self.awaited) {
+            (Some(task), _) => task.kept_bytes(reply, moment),
+            (None, Some(answer)) => answer.bytes(reply, moment),
+            (None, None) => 0,
+        }
+    }
+    /// See [`Task::judge_script_answer`].
+    pub fn judge_script_answer(&mut self, is_kept: bool) {
+        if let Some(task) = &mut self.running {
+            task.judge_script_answer(is_kept);
+        }
     }
     /// The keyspace of the command that runs, if that chooses one.
     pub fn keyspace(&self) -> Option<KeyspaceId> {
@@ -291,6 +360,7 @@ impl Transaction {
                 if next.is_some() || !task.is_finished() {
                     return next;
                 }
+                self.answer_bytes += task.answer_bytes();
                 self.done.extend(self.running.take().map(Done::Ran));
             }
             if self.awaited.is_some() {
@@ -312,19 +382,33 @@ impl Transaction {
     /// Takes a reply.
     pub fn on_reply(&mut self, number: u32, reply: Reply, moment: Moment) {
         self.moment = moment;
+        let is_too_large = matches!(reply, Reply::Read(_))
+            && self.keeps_values()
+            && self.answer_bytes() + self.kept_bytes(&reply, moment) > GET_BYTES_MAX;
+        let reply = if is_too_large { Reply::Refused(TOO_LARGE) } else { reply };
         if let Some(task) = &mut self.running {
             return task.on_reply(number, reply, moment);
         }
         if let Some(answer) = self.awaited.take() {
+            self.answer_bytes += answer.bytes(&reply, moment);
+            if matches!(reply, Reply::Read(_)) && answer.bytes(&reply, moment) < reply_bytes(&reply) {
+                // The answer needs only a part of the reply, or a fact about it.
+                let mut said = Vec::new();
+                answer.encode(&reply, moment, None, &mut Replies::new(&mut said, self.protocol));
+                return self.done.push(Done::Said(said));
+            }
             return self.done.push(Done::Asked(answer, reply));
         }
         match reply {
             Reply::Together(Some(replies)) => {
                 let asked = self.done.iter_mut().filter_map(|done| match done {
-                    Done::Asked(_, reply) => Some(reply),
+                    Done::Asked(answer, reply) => Some((answer, reply)),
                     _ => None,
                 });
-                asked.zip(replies).for_each(|(place, reply)| *place = reply);
+                for ((answer, place), reply) in asked.zip(replies) {
+                    self.answer_bytes += answer.bytes(&reply, moment);
+                    *place = reply;
+                }
             }
             Reply::Together(None) => self.end = Some(End::Changed),
             reply => self.end = Some(End::Refused(reply)),

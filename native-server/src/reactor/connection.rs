@@ -1,17 +1,23 @@
 //! A client connection: what the client has sent, its commands in flight, and the answers that it has not read yet.
 //!
 //! Answers leave in the order of the commands, in whatever order shards reply. A command waits for an earlier one to
-//! the same key if either of them writes it. [`Limits`] bound what one client can keep in memory.
+//! the same key if either of them writes it. Its [`Allowance`] bounds what a client keeps in memory.
 
 use super::Input;
+use super::allowance::{Allowance, Side};
+use super::intake::{ARGUMENT_BYTES, Intake};
 use super::left::Left;
+use super::output::Output;
+use super::read_turns::ReadSize;
 use super::standstill::Waited;
 use super::stats::Stats;
 use super::tasks::{UNHEARD, UNREAD};
+use crate::budget::{Account, SHARE_BYTES};
 use crate::command::{Answer, Plan, ReplyMode, Session, Summary, refuse};
-use crate::resp::{Parser, Protocol, Replies};
+use crate::resp::{Encoded, Parser, Protocol, Replies};
 use crate::stream::{ReadOutcome, Stream};
-use kvorum_core::base::{Micros, Now};
+use bytes::Bytes;
+use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::data::Op;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,45 +27,26 @@ use std::sync::Arc;
 pub struct Limits {
     /// Commands in flight; more wait in the socket.
     pub in_flight_max: usize,
-    /// Bytes of answers not yet taken by the client, beyond which nothing more is done for it.
-    pub backlog_bytes_pause: usize,
-    /// Bytes of answers not yet taken, beyond which the client is cut off.
-    pub backlog_bytes_max: usize,
     /// Bytes read from one client in one turn; the rest waits for the next.
     pub turn_bytes: usize,
     /// Bytes of commands that are kept for a client that sends and does not read.
     pub ahead_bytes_max: usize,
-    /// The same, for all clients of the node together.
-    pub ahead_bytes_total_max: usize,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits {
-            in_flight_max: 1_024,
-            backlog_bytes_pause: 1 << 20,
-            backlog_bytes_max: 64 << 20,
-            turn_bytes: 256 << 10,
-            ahead_bytes_max: 64 << 20,
-            ahead_bytes_total_max: 256 << 20,
-        }
-    }
-}
-
-impl Limits {
-    /// Those of one of `thread_count` data threads.
-    pub fn of_thread(thread_count: usize) -> Limits {
-        let limits = Limits::default();
-        Limits { ahead_bytes_total_max: limits.ahead_bytes_total_max / thread_count.max(1), ..limits }
+        Limits { in_flight_max: 1_024, turn_bytes: 256 << 10, ahead_bytes_max: 64 << 20 }
     }
 }
 
 /// Commands in flight of a client whose answers may yet be of any size; more as they turn out small.
 const WINDOW_START: usize = 16;
 /// What the answers to a full window come to, if each is as large as the largest of late.
-const WINDOW_BYTES: usize = 16 << 20;
-/// An output buffer above this is given back once it is empty, so that idle clients cost little.
-const KEPT_BYTES: usize = 16 << 10;
+pub const WINDOW_BYTES: usize = 16 << 20;
+/// Parsing pauses so far below what answers may hold, so that those of the writes in flight still fit.
+pub const PAUSE_MARGIN_BYTES: usize = SHARE_BYTES / 2;
+/// Most deferred reads of a connection that are at shards at a time.
+const REPEATED_COUNT_MAX: usize = 16;
 
 /// Since when a command is asked, and in which histogram its time is counted.
 #[derive(Debug, Clone, Copy)]
@@ -174,6 +161,10 @@ pub enum Pending {
         effect: Effect,
         /// The hash of its key, by which later commands know that they have to wait for it.
         hash: u32,
+        /// The keyspace of its key.
+        keyspace: KeyspaceId,
+        /// A copy of a read, for repeating it. `None` if `timing` has the whole key, as for most reads.
+        read: Option<Box<Op>>,
     },
     /// A task is at work.
     Task {
@@ -185,7 +176,17 @@ pub enum Pending {
         is_silent: bool,
     },
     /// The answer, as bytes.
-    Ready(Vec<u8>),
+    Ready(Encoded),
+}
+
+/// A read that did not go to its shard at once: it may be large and takes turns, or there was no room for its first reply.
+#[derive(Debug)]
+struct Deferred {
+    sequence: u32,
+    /// The room that its answer needs; 0 if that is not known.
+    bytes: usize,
+    /// It is at its shard now, and room is reserved for its answer.
+    is_repeated: bool,
 }
 
 /// A client: its socket, what it has sent and what it will be sent.
@@ -209,17 +210,30 @@ pub struct Connection {
     /// It takes no answers, perhaps because it is still sending: commands are read, to be done later.
     pub reads_ahead: bool,
     /// Bytes to be sent.
-    out: Vec<u8>,
-    /// How many of them are sent.
-    out_at: usize,
-    /// Bytes that the socket has taken since it was opened.
-    pub taken: u64,
+    pub output: Output,
+    /// The memory that it may hold.
+    pub allowance: Allowance,
+    /// The memory that its commands hold.
+    pub intake: Intake,
     /// Commands in order.
     ring: VecDeque<Pending>,
     /// Sequence of the first in the ring.
     base: u32,
-    /// Bytes of answers in the ring, which wait for earlier ones.
-    ready_bytes: usize,
+    /// Bytes of answers that are not in `output` yet: those that wait in the ring for earlier ones, room for repeated
+    /// reads, and `gathered_bytes`.
+    later_bytes: usize,
+    /// What its task or its `MULTI` holds for an answer.
+    gathered_bytes: usize,
+    /// In the order of their commands.
+    deferred: Vec<Deferred>,
+    /// How many of them are not at a shard.
+    unasked_count: usize,
+    /// What is expected of its next read.
+    pub read_size: ReadSize,
+    /// Listed for a turn to read.
+    pub waits_to_read: bool,
+    /// The place of its task, while that waits for room.
+    pub paused_task: Option<u32>,
     /// Size of the largest answer of late.
     answer_bytes: usize,
     /// Most commands in flight, beside the limit for all clients.
@@ -246,14 +260,12 @@ pub struct Connection {
     pub drain: Option<Drain>,
     /// The socket is broken: forget it.
     pub is_broken: bool,
-    /// Broken by this side: more was asked than the client takes.
-    pub is_cut_off: bool,
     /// Listed for writing at the end of the turn.
     pub is_dirty: bool,
     /// Listed for going on parsing.
     pub is_waiting: bool,
-    /// Listed because it does not take its answers.
-    pub is_unread: bool,
+    /// Listed because it has unsent answers, or holds more than its share.
+    pub is_watched: bool,
 }
 
 /// What a client still sends after an error that ends its connection is read past for this long.
@@ -291,7 +303,7 @@ pub enum Held {
 
 impl Connection {
     /// A new one whose ring goes on from sequence `base`.
-    pub fn new(stream: Stream, session: Session, base: u32) -> Connection {
+    pub fn new(stream: Stream, session: Session, account: Account, base: u32) -> Connection {
         Connection {
             stream,
             session,
@@ -302,12 +314,18 @@ impl Connection {
             left: None,
             has_ended: false,
             reads_ahead: false,
-            out: Vec::new(),
-            out_at: 0,
-            taken: 0,
+            output: Output::default(),
+            allowance: Allowance::new(account),
+            intake: Intake::default(),
             ring: VecDeque::new(),
             base,
-            ready_bytes: 0,
+            later_bytes: 0,
+            gathered_bytes: 0,
+            deferred: Vec::new(),
+            unasked_count: 0,
+            read_size: ReadSize::UNKNOWN,
+            waits_to_read: false,
+            paused_task: None,
             answer_bytes: 0,
             window: WINDOW_START,
             reads: InFlight::default(),
@@ -321,10 +339,9 @@ impl Connection {
             is_closing: false,
             drain: None,
             is_broken: false,
-            is_cut_off: false,
             is_dirty: false,
             is_waiting: false,
-            is_unread: false,
+            is_watched: false,
         }
     }
     /// The sequence that the next command gets: where the ring of the next connection at this place goes on.
@@ -367,23 +384,111 @@ impl Connection {
     pub fn in_flight(&self) -> usize {
         self.ring.len()
     }
+    /// Whether all commands that were parsed are answered.
+    pub fn is_idle(&self) -> bool {
+        self.ring.is_empty() && self.held.is_none() && !self.has_task
+    }
     /// Bytes not yet taken by the client.
     pub fn backlog(&self) -> usize {
-        self.out.len() - self.out_at
+        self.output.unsent_bytes()
+    }
+    /// Memory that its answers hold.
+    #[inline]
+    pub fn output_bytes(&self) -> usize {
+        self.output.held_bytes() + self.later_bytes
+    }
+    /// Memory that its commands hold.
+    pub fn input_bytes(&mut self) -> usize {
+        if self.is_idle() {
+            self.intake.free_all(self.input.len(), self.session.queued_bytes());
+        } else if self.held.is_none() && self.session.queue.is_none() {
+            self.intake.free_answered(self.input.len(), self.base, self.next_sequence());
+        }
+        self.intake.held_bytes() + self.parser.argument_count() * ARGUMENT_BYTES
+    }
+    /// Notes what its task or its `MULTI` holds for an answer.
+    #[inline]
+    pub fn set_gathered(&mut self, bytes: usize) {
+        self.later_bytes = self.later_bytes + bytes - std::mem::replace(&mut self.gathered_bytes, bytes);
+    }
+    /// Whether an answer of that size can be taken without a look at the budget.
+    #[inline]
+    pub fn has_room(&self, bytes: usize) -> bool {
+        self.output_bytes() + bytes <= self.allowance.bytes_max(Side::Output) && self.deferred.is_empty()
     }
     /// Whether more commands may be parsed now.
+    #[inline]
     pub fn may_parse(&self, limits: &Limits) -> bool {
         !self.is_closing
             && !self.is_broken
             && self.held.is_none()
             && !self.has_task
             && self.ring.len() < limits.in_flight_max.min(self.window)
-            && self.backlog() < self.pause_at(limits)
+            && self.unasked_count == 0
+            && self.output_bytes() + PAUSE_MARGIN_BYTES <= self.allowance.bytes_max(Side::Output)
     }
-    /// From how many bytes of answers on it must wait. Where more than that is kept of its commands, answers may be as many:
-    /// those of writes are smaller than the commands that they replace.
-    fn pause_at(&self, limits: &Limits) -> usize {
-        limits.backlog_bytes_pause.max(self.unparsed.min(limits.backlog_bytes_max / 4))
+    /// Whether more may be read if there is room for it: to be parsed now, or to be kept until the client reads.
+    #[inline]
+    pub fn may_read(&self, limits: &Limits) -> bool {
+        self.may_parse(limits)
+            || (self.reads_ahead
+                && !self.is_closing
+                && !self.is_broken
+                && self.unparsed < limits.ahead_bytes_max)
+    }
+    /// How the reply to that command is encoded; `None` if nobody will read it.
+    pub fn awaited(&self, sequence: u32) -> Option<&Answer> {
+        match self.ring.get(sequence.wrapping_sub(self.base) as usize)? {
+            Pending::Asked { answer, is_silent: false, .. } if !self.is_broken => Some(answer),
+            _ => None,
+        }
+    }
+    /// Whether the command of that sequence is in flight.
+    pub fn is_in_flight(&self, sequence: u32) -> bool {
+        (sequence.wrapping_sub(self.base) as usize) < self.ring.len()
+    }
+    /// The read of that sequence goes to its shard later: when there is room for `bytes`, or in its turn if they are 0.
+    pub fn defer(&mut self, sequence: u32, bytes: usize) {
+        if !self.is_in_flight(sequence) {
+            return;
+        }
+        let index_of = |sequence: u32| sequence.wrapping_sub(self.base);
+        let at = self.deferred.partition_point(|other| index_of(other.sequence) < index_of(sequence));
+        self.deferred.insert(at, Deferred { sequence, bytes, is_repeated: false });
+        self.unasked_count += 1;
+        self.window = self.window.min(SHARE_BYTES / bytes.max(1)).max(1);
+        self.allowance.is_in_use = true;
+    }
+    /// Whether a read waits to go to its shard.
+    pub fn has_deferred(&self) -> bool {
+        self.unasked_count > 0
+    }
+    /// The sequence of the next read to be repeated, and the room that it needs.
+    pub fn next_deferred(&self) -> Option<(u32, usize)> {
+        let next = self.deferred.iter().take(REPEATED_COUNT_MAX).find(|deferred| !deferred.is_repeated)?;
+        Some((next.sequence, next.bytes))
+    }
+    /// Reserves room for the answer of a deferred read, and returns the read.
+    pub fn repeat(&mut self, sequence: u32) -> Option<(KeyspaceId, Op)> {
+        let pending = self.ring.get(sequence.wrapping_sub(self.base) as usize)?;
+        let Pending::Asked { keyspace, read, timing, .. } = pending else { return None };
+        let op = match read {
+            Some(read) => Op::clone(read),
+            None => Op::Get { key: Bytes::copy_from_slice(timing.summary.first_argument()?), r: None },
+        };
+        let deferred = self.deferred.iter_mut().find(|deferred| deferred.sequence == sequence)?;
+        deferred.is_repeated = true;
+        self.unasked_count -= 1;
+        self.later_bytes += deferred.bytes;
+        Some((*keyspace, op))
+    }
+    /// A reply has come: if it is that of a repeated read, the room that was reserved is free for it.
+    pub fn end_deferral(&mut self, sequence: u32) {
+        if let Some(at) =
+            self.deferred.iter().position(|other| other.sequence == sequence && other.is_repeated)
+        {
+            self.later_bytes -= self.deferred.remove(at).bytes;
+        }
     }
     /// Whether a request has to wait for one of the same key that was sent before it.
     #[inline]
@@ -432,8 +537,8 @@ impl Connection {
         let protocol = self.session.protocol;
         let is_first = self.ring.is_empty();
         let mut later = Vec::new();
-        let start = self.out.len();
-        let out = if is_first { &mut self.out } else { &mut later };
+        let start = self.output.tail.len();
+        let out = if is_first { &mut self.output.tail } else { &mut later };
         let mut out = Replies::new(out, protocol);
         let begin = out.position();
         let planned = plan(&mut self.session, &mut out);
@@ -441,11 +546,11 @@ impl Connection {
             stats.said(&out, begin);
             let is_silent = silence(before, &mut self.session.reply_mode);
             if is_first {
-                self.out.truncate(if is_silent { start } else { usize::MAX });
+                self.output.tail.truncate(if is_silent { start } else { usize::MAX });
             } else {
                 later.truncate(if is_silent { 0 } else { usize::MAX });
-                self.ready_bytes += later.len();
-                self.ring.push_back(Pending::Ready(later));
+                self.later_bytes += later.len();
+                self.ring.push_back(Pending::Ready(later.into()));
             }
         }
         planned
@@ -458,13 +563,13 @@ impl Connection {
             ((), Plan::Answered)
         });
     }
-    /// Takes the answer of the command of that sequence; `say` words it, and its timing is added to `answered`. False for
-    /// a command that is long gone.
+    /// Takes the answer of the command of that sequence, which has about `answer_bytes`; `say` words it, and its timing is
+    /// added to `answered`. False for a command that is long gone.
     #[inline]
     pub fn answer(
         &mut self,
         sequence: u32,
-        limits: &Limits,
+        answer_bytes: usize,
         stats: &Stats,
         answered: &mut Vec<Timing>,
         say: impl FnOnce(Option<&Answer>, &mut Replies<'_>),
@@ -472,7 +577,7 @@ impl Connection {
         let index = sequence.wrapping_sub(self.base) as usize;
         let Some(pending) = self.ring.get_mut(index) else { return false };
         let (answer, timing, protocol, is_silent, effect, hash) = match pending {
-            Pending::Asked { answer, timing, protocol, is_silent, effect, hash } => {
+            Pending::Asked { answer, timing, protocol, is_silent, effect, hash, .. } => {
                 (Some(&*answer), timing, *protocol, *is_silent, *effect, *hash)
             }
             Pending::Task { timing, protocol, is_silent } => {
@@ -483,61 +588,49 @@ impl Connection {
         answered.push(*timing);
         // Nobody reads what a broken one is told.
         let is_silent = is_silent || self.is_broken;
-        let say = |out: &mut Vec<u8>| {
-            let mut out = Replies::new(out, protocol);
-            let begin = out.position();
-            say(answer, &mut out);
-            stats.said(&out, begin);
-        };
-        if index == 0 {
-            let start = self.out.len();
+        let say = |mut out: Replies<'_>| {
             if !is_silent {
-                say(&mut self.out);
+                let begin = out.position();
+                say(answer, &mut out);
+                stats.said(&out, begin);
             }
-            let bytes = self.out.len() - start;
+        };
+        let bytes = if index == 0 && !Encoded::is_worth(answer_bytes) {
+            let start = self.output.tail.len();
+            say(Replies::new(&mut self.output.tail, protocol));
             self.ring.pop_front();
             self.base = self.base.wrapping_add(1);
-            while let Some(Pending::Ready(bytes)) = self.ring.front() {
-                self.ready_bytes = self.ready_bytes.saturating_sub(bytes.len());
-                self.out.extend_from_slice(bytes);
-                self.ring.pop_front();
-                self.base = self.base.wrapping_add(1);
-            }
-            self.note_answer(bytes, limits);
+            self.output.tail.len() - start
         } else {
-            let mut bytes = Vec::new();
-            if !is_silent {
-                say(&mut bytes);
-            }
-            let count = bytes.len();
-            self.ready_bytes += count;
-            *pending = Pending::Ready(bytes);
-            self.note_answer(count, limits);
+            let mut encoded = Encoded::default();
+            say(encoded.replies(protocol, answer_bytes));
+            let bytes = encoded.byte_count();
+            self.later_bytes += bytes;
+            *pending = Pending::Ready(encoded);
+            bytes
+        };
+        if matches!(self.ring.front(), Some(Pending::Ready(_))) {
+            self.output_ready();
         }
+        self.fit_window(bytes);
         self.end(effect, hash);
         true
     }
-    /// Fits the window to the size of answers, and cuts off a client for which too much is kept.
+    /// Moves the answers that wait for no earlier one to the output.
+    fn output_ready(&mut self) {
+        while let Some(Pending::Ready(ready)) = self.ring.front_mut() {
+            self.later_bytes -= ready.byte_count();
+            self.output.append(std::mem::take(ready));
+            self.ring.pop_front();
+            self.base = self.base.wrapping_add(1);
+        }
+    }
+    /// Fits the window to the size of answers.
     #[inline]
-    fn note_answer(&mut self, bytes: usize, limits: &Limits) {
+    fn fit_window(&mut self, bytes: usize) {
         self.answer_bytes = bytes.max(self.answer_bytes - self.answer_bytes / 64);
         let fitting = WINDOW_BYTES / self.answer_bytes.max(1);
         self.window = self.window.saturating_add(1).min(fitting.max(1));
-        if self.backlog() + self.ready_bytes > limits.backlog_bytes_max {
-            self.cut_off(bytes, limits);
-        }
-    }
-    #[cold]
-    fn cut_off(&mut self, bytes: usize, limits: &Limits) {
-        // It may be reading well, and one answer may be as large as it has to be: what was left before it counts.
-        self.flush();
-        let left = (self.backlog() + self.ready_bytes).saturating_sub(bytes);
-        if !self.is_broken && left > limits.backlog_bytes_max {
-            self.is_broken = true;
-            self.is_cut_off = true;
-            self.out = Vec::new();
-            self.out_at = 0;
-        }
     }
     /// Whether the next command is to be answered, as `CLIENT REPLY` said; takes note of a `SKIP`.
     #[inline]
@@ -548,21 +641,8 @@ impl Connection {
     /// Writes what the socket takes.
     #[inline]
     pub fn flush(&mut self) {
-        if self.out_at < self.out.len() {
-            let Ok(count) = self.stream.write(&self.out[self.out_at..]) else {
-                self.is_broken = true;
-                return;
-            };
-            self.out_at += count;
-            self.taken += count as u64;
-            if self.out_at < self.out.len() {
-                return;
-            }
-        }
-        self.out_at = 0;
-        self.out.clear();
-        if self.out.capacity() > KEPT_BYTES {
-            self.out = Vec::new();
+        if self.output.write_to(&mut self.stream).is_err() {
+            self.is_broken = true;
         }
     }
     /// Reads past what came, at most `budget` bytes now.
@@ -594,12 +674,12 @@ impl Connection {
         }
     }
     /// The node ends: says of each command in flight what is known of it.
-    pub fn abandon(&mut self, limits: &Limits, stats: &Stats) {
+    pub fn abandon(&mut self, stats: &Stats) {
         for sequence in self.base..self.next_sequence() {
             let index = sequence.wrapping_sub(self.base) as usize;
             let is_read = matches!(self.ring.get(index), Some(Pending::Asked { effect: Effect::Read, .. }));
             let refusal = if is_read { UNREAD } else { UNHEARD };
-            self.answer(sequence, limits, stats, &mut Vec::new(), |_, out| refuse(&refusal, None, out));
+            self.answer(sequence, 0, stats, &mut Vec::new(), |_, out| refuse(&refusal, None, out));
         }
         self.flush();
     }

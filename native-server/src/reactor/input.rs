@@ -41,6 +41,9 @@ impl Input {
             if self.next.capacity() > KEPT_BYTES {
                 self.next = Vec::new();
             }
+        } else if self.parsed > KEPT_BYTES && self.parsed > self.next.len() / 2 {
+            // The beginning of the next command must not keep the buffer of a large one.
+            self.next = self.next[std::mem::take(&mut self.parsed)..].to_vec();
         }
     }
     /// Takes what was received. `is_next` says that it is parsed soon, not kept to be done later.

@@ -2,6 +2,7 @@
 
 use super::standstill::Waited;
 use super::tasks::NOT_BEGUN;
+use super::transit::LargeReply;
 use crate::command::{Errand, ErrandDone, Session};
 use crate::resp::Parser;
 use crate::stream::Stream;
@@ -59,6 +60,10 @@ pub type Errands = tokio::sync::mpsc::UnboundedSender<(Caller, Errand)>;
 pub enum Mail {
     /// Replies to its requests, from a thread that drove another shard.
     Replies(Vec<(RequestId, Reply)>),
+    /// A large reply to one of its requests.
+    LargeReply(LargeReply),
+    /// The budget has given room to the connection at this place.
+    Room(usize),
     /// A client has come, and may have waited.
     Client(Stream, SocketAddr, Option<Waited>),
     /// One that has waited for the node.

@@ -10,13 +10,17 @@
 //! and job threads of a shard, `control_driver` runs the control plane beside shard 0, and `tasks` has the work that
 //! takes several requests. `standstill` finds out that requests may have waited unread, and `left` what clients had sent
 //! before they hung up. `mailbox` is how other threads reach a data thread, `shared` is what all threads see, and `notices`
-//! is what the log tells operators.
+//! is what the log tells operators. `allowance`, `intake` and `transit` count the memory that clients hold, and
+//! `read_turns` limits the reads of large values that are under way.
 
 mod thread;
 
+mod allowance;
 mod connection;
 mod input;
+mod intake;
 mod left;
+mod output;
 
 mod cell;
 mod disk_hands;
@@ -24,7 +28,10 @@ mod disk_hands;
 mod control_driver;
 
 mod ids;
+mod read_turns;
+mod task_requests;
 mod tasks;
+mod transit;
 
 mod mailbox;
 mod scheduling;

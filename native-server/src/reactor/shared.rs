@@ -1,6 +1,7 @@
 //! What all threads of a node share: the clock, the settings, the shards, the mailboxes, the latest view, the counters,
 //! the list of clients, and whether the node is stopping.
 
+use super::transit::Transit;
 use super::{Errands, Family, Histogram, Mail, Mailbox, ShardCell, ShardMail, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
@@ -54,8 +55,6 @@ pub struct ThreadCounters {
     pub misses: AtomicU64,
     /// Clients that were refused because there were too many.
     pub clients_rejected: AtomicU64,
-    /// Clients that were cut off because they did not read.
-    pub clients_cut_off: AtomicU64,
     /// From the turn that read a request to the turn's end that answered it, by [`Family`].
     pub request_times: [Histogram; Family::NAMES.len()],
 }
@@ -74,7 +73,6 @@ impl Default for ThreadCounters {
             hits: AtomicU64::new(0),
             misses: AtomicU64::new(0),
             clients_rejected: AtomicU64::new(0),
-            clients_cut_off: AtomicU64::new(0),
             request_times: Default::default(),
         }
     }
@@ -104,6 +102,8 @@ pub struct Shared {
     pub reach: Reach,
     /// Set when the admin thread starts.
     pub errands: OnceLock<Errands>,
+    /// Large replies between threads.
+    pub(super) transit: Transit,
     /// Errors by code, and the rate of commands.
     pub stats: Stats,
     /// Whether the node stood still, for those who ask from outside the data threads.
@@ -153,6 +153,7 @@ impl Shared {
             mailboxes,
             counters,
             errands: OnceLock::new(),
+            transit: Transit::default(),
             stats: Stats::default(),
             watch: Watch::new(clock.now()),
             sync_times: Histogram::default(),

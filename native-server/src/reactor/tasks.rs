@@ -4,6 +4,8 @@
 
 use super::left::Left;
 use super::mailbox::Calls;
+use super::read_turns::ReadSize;
+use super::task_requests::TaskRequests;
 use crate::command::{Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::data::{Op, Refusal, Reply};
@@ -131,6 +133,13 @@ impl Running {
             done(replies);
         }
     }
+    /// The client's command, if it is one.
+    pub fn task(&mut self) -> Option<&mut Task> {
+        match self {
+            Running::Command { task, .. } => Some(task),
+            Running::Calls { .. } => None,
+        }
+    }
     /// Whether all is asked and answered. Ask [`Running::pull`] first.
     pub fn is_finished(&self) -> bool {
         match self {
@@ -149,6 +158,16 @@ pub struct TaskSlot {
     pub running: Option<Running>,
     /// How many requests that has made.
     pub asked: u32,
+    /// Those of them that have no reply yet.
+    pub requests: TaskRequests,
+    /// What is expected of its next read.
+    pub read_size: ReadSize,
+    /// Listed for a turn to read.
+    pub waits_to_read: bool,
+    /// A script has made an answer of this size, for which there was no room. It runs again when there is.
+    pub script_needs: Option<usize>,
+    /// Room that is kept for that second run.
+    pub script_bytes: usize,
     /// Since when it may have waited unread, on the wall clock.
     pub since: Option<Micros>,
     /// Its client has nothing more to say, and may be gone.

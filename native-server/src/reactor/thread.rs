@@ -4,17 +4,20 @@
 //! and clients. This file has the turn, the start and the end of a thread. The parts are in `thread/`: `clients` reads
 //! commands and starts them, `requests` passes requests to shards and takes their replies, `machines` drives control
 //! and the shards, and `peers` handles messages between nodes. `facts` answers what commands ask about the node.
-//! `large` and `unread` deal with large values and with clients that do not read their answers, `users` with logins.
+//! `tasks` runs what takes several requests. `large` makes large writes take turns, `room` keeps clients within their
+//! memory, `stalls` watches those that stop, and `users` deals with logins.
 
 mod clients;
 mod requests;
+mod tasks;
 
 mod machines;
 mod peers;
 
 mod facts;
 mod large;
-mod unread;
+mod room;
+mod stalls;
 mod users;
 
 use super::cell::ShardMail;
@@ -23,6 +26,7 @@ use super::control_driver::ControlDriver;
 use super::left::Lately;
 use super::mailbox::{Guest, Mail};
 use super::notices::ThreadNotices;
+use super::read_turns::ReadTurns;
 use super::shared::{Shared, Stage, ThreadCounters, bump};
 use super::standstill::{Pulse, SLEEP_MAX, Waited};
 use super::tasks::{Running, TaskSlot};
@@ -40,7 +44,6 @@ use std::collections::VecDeque;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
-use unread::Unread;
 
 /// How long in-flight requests may take to end when the node stops.
 const STOP_TIME: Micros = Micros::from_secs(2);
@@ -141,10 +144,10 @@ pub struct DataThread {
     lately: Lately,
     /// Commands of this turn.
     turn_commands: u32,
-    /// Clients that do not take their answers.
-    unread: Vec<Unread>,
-    /// Bytes of commands that are kept to be done later, over all clients of this thread.
-    ahead_bytes: usize,
+    /// Clients that may have stopped.
+    stalls: stalls::Stalls,
+    /// Connections that may have room now for a read or a task that had to wait.
+    resumable: Vec<u32>,
     /// What tasks have asked for in this turn.
     task_work: u32,
     /// Tasks that go on in the next turn.
@@ -166,6 +169,8 @@ pub struct DataThread {
     guests_until: Option<Micros>,
     /// Large values that its clients write.
     large: large::Large,
+    /// Values that its clients read, and that may be large.
+    read_turns: ReadTurns,
     /// Connections with something to write.
     dirty: Vec<u32>,
     /// Connections that stopped parsing or reading and may go on.
@@ -215,7 +220,7 @@ impl DataThread {
             poll,
             listeners,
             next_thread: 0,
-            limits: Limits::of_thread(thread_count),
+            limits: Limits::default(),
             resp_limits: RespLimits::default(),
             connections: Vec::new(),
             sequences: Vec::new(),
@@ -235,8 +240,8 @@ impl DataThread {
             waited_next: None,
             lately: Lately::default(),
             turn_commands: 0,
-            unread: Vec::new(),
-            ahead_bytes: 0,
+            stalls: stalls::Stalls::default(),
+            resumable: Vec::new(),
             task_work: 0,
             resting: VecDeque::new(),
             finished: Vec::new(),
@@ -249,6 +254,7 @@ impl DataThread {
             guests: Vec::new(),
             guests_until: None,
             large: large::Large::default(),
+            read_turns: ReadTurns::default(),
             dirty: Vec::new(),
             waiting: Vec::new(),
             more_inbounds: Vec::new(),
@@ -305,6 +311,12 @@ impl DataThread {
         }
         self.wake_large(now.mono);
         self.read_mail(shared, now);
+        if self.read_turns.due().is_some() {
+            self.call_readers(shared, now);
+        }
+        while let Some(place) = self.resumable.pop() {
+            self.resume(shared, now, place as usize);
+        }
         self.go_on(shared, now);
         if !self.draining.is_empty() {
             self.end_drains(now);
@@ -318,8 +330,8 @@ impl DataThread {
             self.accept_clients(shared, true);
             self.accept_peers(shared);
         }
-        if !self.unread.is_empty() {
-            self.look_at_unread(shared, now);
+        if self.stalls.due().is_some_and(|due| due <= now.mono) {
+            self.look_at_stalls(shared, now);
         }
         if self.strangers_due <= now.mono {
             self.close_strangers(shared, now);
@@ -382,6 +394,7 @@ impl DataThread {
         let is_busy = !self.waiting.is_empty()
             || !self.more_inbounds.is_empty()
             || !self.resting.is_empty()
+            || !self.resumable.is_empty()
             || self.waited_next.is_some();
         let mut until = if is_busy { now } else { now + SLEEP_MAX };
         until = until.min(self.links_due).min(self.accept_at.unwrap_or(until));
@@ -392,8 +405,11 @@ impl DataThread {
         if !self.draining.is_empty() {
             until = until.min(now + DRAIN_CHECK);
         }
-        if !self.unread.is_empty() {
-            until = until.min(now + unread::CHECK_EVERY);
+        if let Some(due) = self.read_turns.due() {
+            until = until.min(due);
+        }
+        if let Some(due) = self.stalls.due() {
+            until = until.min(due);
         }
         if self.stops_at.is_some() {
             until = until.min(now + Micros::from_millis(1));
@@ -452,6 +468,8 @@ impl DataThread {
                         self.on_reply(shared, now, id, &mut reply);
                     }
                 }
+                Mail::LargeReply(large) => self.on_large_reply(shared, now, large),
+                Mail::Room(place) => self.on_room(shared, now, place),
                 Mail::Client(stream, address, waited) => {
                     self.add_client(shared, stream, address, waited);
                 }
@@ -473,7 +491,8 @@ impl DataThread {
                 }
                 Mail::ErrandDone(caller, done) => self.end_errand(shared, caller, done),
                 Mail::Calls(calls) => {
-                    self.start_task(shared, now, Running::calls(calls), None, None);
+                    let task = self.add_task(Running::calls(calls), None, None);
+                    self.pull_task(shared, now, task);
                 }
                 Mail::Control(input) => self.control_inputs.push(input),
                 Mail::ControlSnapshot(take) => {
@@ -538,20 +557,14 @@ impl DataThread {
             if connection.drain.is_some() {
                 connection.end_writing();
             }
-            if connection.is_cut_off || connection.backlog() > self.limits.backlog_bytes_max {
-                let counters = &shared.counters[self.index];
-                bump(&counters.clients_cut_off, 1);
-                tracing::warn!("client {} does not read: cut off", connection.session.info.addr);
-                connection.is_broken = true;
-            }
             if connection.is_over() {
                 self.remove_client(shared, place);
                 continue;
             }
-            if connection.backlog() >= self.limits.backlog_bytes_pause && !connection.is_unread {
-                connection.is_unread = true;
-                self.unread.push(Unread::from(now.mono, place as u32, connection.taken));
+            if connection.allowance.is_in_use || connection.output_bytes() > 0 {
+                self.settle(now, place);
             }
+            let Some(connection) = &mut self.connections[place] else { continue };
             if connection.is_stalled && connection.may_parse(&self.limits) {
                 mark(&mut self.waiting, &mut connection.is_waiting, place);
             }
@@ -602,7 +615,7 @@ impl DataThread {
         self.drive_shards(shared, now);
         self.flush(shared, now);
         for connection in self.connections.iter_mut().flatten() {
-            connection.abandon(&self.limits, &shared.stats);
+            connection.abandon(&shared.stats);
         }
         for running in self.tasks.iter_mut().filter_map(|slot| slot.running.take()) {
             running.abandon();

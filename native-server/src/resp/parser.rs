@@ -39,6 +39,8 @@ impl Default for Limits {
 
 /// An argument announced longer than this is not even read past: the connection ends. As in Redis.
 const BULK_BYTES_ABSURD: i64 = 512 << 20;
+/// A parser keeps room for so many arguments from one command to the next.
+const ARGUMENTS_KEPT: usize = 1_024;
 /// Longest `*12\r\n` or `$12\r\n` line; longer ones are no numbers.
 const NUMBER_BYTES_MAX: usize = 32;
 
@@ -191,6 +193,24 @@ impl Parser {
     #[inline]
     pub fn take_back(&mut self, arguments: Arguments) {
         self.arguments = arguments;
+    }
+    /// How many bytes are announced and still missing, if so many of the current command have come.
+    pub fn missing_bytes(&self, received: usize) -> usize {
+        let end =
+            self.bulk.filter(|_| self.position > 0).map_or(0, |length| self.position + length as usize + 2);
+        end.saturating_sub(received)
+    }
+    /// How many arguments of an unfinished command have come.
+    pub fn argument_count(&self) -> usize {
+        if self.position > 0 { self.arguments.ranges.len() } else { 0 }
+    }
+    /// Frees the memory that a command with very many arguments has left.
+    pub fn trim(&mut self) {
+        let is_used = self.argument_count() > ARGUMENTS_KEPT / 2;
+        if self.arguments.ranges.capacity() > ARGUMENTS_KEPT && !is_used {
+            self.arguments.ranges.truncate(self.argument_count());
+            self.arguments.ranges.shrink_to_fit();
+        }
     }
     /// Looks for a whole command at the start of `bytes`, going on where it stopped.
     #[inline(always)] // Of its two callers one does it for every command.

@@ -1,6 +1,58 @@
 //! Encodes replies for the protocol version of a connection. Callers ask for a map, a set or a null; RESP2, which has
 //! fewer types, gets the nearest one.
 
+use bytes::Bytes;
+
+/// In an answer of this size, values are not copied. For a smaller one a copy costs less than more writes to the socket.
+const SHARING_ANSWER_BYTES: usize = 1 << 20;
+/// Shorter values are always copied.
+const SHARED_VALUE_BYTES: usize = 16 << 10;
+
+/// An answer in a buffer of its own. A large one refers to its large values, and holds no second copy of them.
+#[derive(Debug, Default)]
+pub struct Encoded {
+    bytes: Vec<u8>,
+    /// Values in order, each with the offset in `bytes` at which it belongs.
+    values: Vec<(usize, Bytes)>,
+}
+
+impl Encoded {
+    /// Whether an answer of about that size should be encoded on its own.
+    #[inline]
+    pub fn is_worth(answer_bytes: usize) -> bool {
+        answer_bytes >= SHARING_ANSWER_BYTES
+    }
+    /// Appends an answer of about that size.
+    pub fn replies(&mut self, protocol: Protocol, answer_bytes: usize) -> Replies<'_> {
+        let values = Encoded::is_worth(answer_bytes).then_some(&mut self.values);
+        Replies { out: &mut self.bytes, values, protocol }
+    }
+    /// Its size.
+    pub fn byte_count(&self) -> usize {
+        self.bytes.len() + self.values.iter().map(|(_, value)| value.len()).sum::<usize>()
+    }
+    /// All of it, if it is in one piece.
+    pub fn as_slice(&self) -> Option<&[u8]> {
+        self.values.is_empty().then_some(&self.bytes)
+    }
+    /// Its pieces in order.
+    pub fn into_pieces(self) -> Vec<Bytes> {
+        let (bytes, mut pieces, mut from) = (Bytes::from(self.bytes), Vec::new(), 0);
+        for (offset, value) in self.values {
+            pieces.extend([bytes.slice(from..offset), value]);
+            from = offset;
+        }
+        pieces.push(bytes.slice(from..));
+        pieces
+    }
+}
+
+impl From<Vec<u8>> for Encoded {
+    fn from(bytes: Vec<u8>) -> Encoded {
+        Encoded { bytes, values: Vec::new() }
+    }
+}
+
 /// Which version a connection speaks; [`Protocol::V2`] until `HELLO 3`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Protocol {
@@ -14,13 +66,15 @@ pub enum Protocol {
 /// Appends answers to a connection's output.
 pub struct Replies<'a> {
     out: &'a mut Vec<u8>,
+    /// Takes large values, if they are not to be copied.
+    values: Option<&'a mut Vec<(usize, Bytes)>>,
     protocol: Protocol,
 }
 
 impl<'a> Replies<'a> {
     /// Answers in `protocol`, appended to `out`.
     pub fn new(out: &'a mut Vec<u8>, protocol: Protocol) -> Replies<'a> {
-        Replies { out, protocol }
+        Replies { out, values: None, protocol }
     }
     /// The version spoken.
     pub fn protocol(&self) -> Protocol {
@@ -80,6 +134,20 @@ impl<'a> Replies<'a> {
         self.header(b'$', bytes.len());
         self.out.extend_from_slice(bytes);
         self.out.extend_from_slice(b"\r\n");
+    }
+    /// The same as [`Replies::bulk`], for bytes that need not be copied.
+    #[inline]
+    pub fn value(&mut self, value: &Bytes) {
+        match &mut self.values {
+            Some(values) if value.len() >= SHARED_VALUE_BYTES => {
+                self.out.push(b'$');
+                push_decimal(self.out, value.len() as u64);
+                self.out.extend_from_slice(b"\r\n");
+                values.push((self.out.len(), value.clone()));
+                self.out.extend_from_slice(b"\r\n");
+            }
+            _ => self.bulk(value),
+        }
     }
     /// Nothing.
     #[inline]

@@ -3,19 +3,27 @@
 use std::fs::read_to_string;
 use std::path::Path;
 
-/// The share, and the least.
-const PART: u64 = 8;
-const LEAST: u64 = 256 << 20;
+/// The least `--memory`.
+pub const BYTES_MIN: u64 = 8 << 20;
+/// The default is at least this, where there is four times as much.
+const USUAL_BYTES_MIN: u64 = 256 << 20;
 
 /// What `--memory` is without a word of the operator.
-pub fn share() -> u64 {
+pub fn default_bytes() -> u64 {
     let read = |path: &str| read_to_string(path).ok();
     let found = [total(&read("/proc/meminfo").unwrap_or_default()), group_limit(read)];
-    share_of(found.into_iter().flatten().min())
+    default_of(found.into_iter().flatten().min())
 }
 
-fn share_of(memory: Option<u64>) -> u64 {
-    (memory.unwrap_or(0) / PART).max(LEAST)
+/// A size as `--memory` takes it.
+pub fn text_of(bytes: u64) -> String {
+    if bytes.is_multiple_of(1 << 20) { format!("{}M", bytes >> 20) } else { bytes.to_string() }
+}
+
+/// In whole MiB. A quarter is the most, for the program, the budget of clients and the page cache need the rest.
+fn default_of(available: Option<u64>) -> u64 {
+    let bytes = available.map_or(USUAL_BYTES_MIN, |bytes| (bytes / 8).max(USUAL_BYTES_MIN).min(bytes / 4));
+    (bytes >> 20 << 20).max(BYTES_MIN)
 }
 
 /// Of the machine, as Linux tells it.
@@ -31,19 +39,21 @@ fn group_limit(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     for line in groups.lines() {
         let mut parts = line.splitn(3, ':').skip(1);
         let (Some(controllers), Some(group)) = (parts.next(), parts.next()) else { continue };
-        let (root, file) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
+        // Above `memory.high` a process is not killed, but slowed down until it is of no use.
+        let (root, files) = match controllers {
+            "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),
             _ if controllers.split(',').any(|name| name == "memory") => {
-                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+                ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"][..])
             }
             _ => continue,
         };
         for around in Path::new(group).ancestors() {
             let folder = around.display().to_string();
-            let limit = read(&format!("{root}{}/{file}", folder.trim_end_matches('/')));
+            let texts = files
+                .iter()
+                .filter_map(|file| read(&format!("{root}{}/{file}", folder.trim_end_matches('/'))));
             // `max` is none.
-            let limit = limit.and_then(|text| text.trim().parse::<u64>().ok());
-            least = least.into_iter().chain(limit).min();
+            least = texts.filter_map(|text| text.trim().parse::<u64>().ok()).chain(least).min();
         }
     }
     least
@@ -57,9 +67,15 @@ mod tests {
     fn a_node_takes_an_eighth_of_what_it_may_have() {
         assert_eq!(total("MemTotal:       24689764 kB\nMemFree: 1 kB\n"), Some(24_689_764 << 10));
         assert_eq!(total("MemTotal: much\n"), None);
-        assert_eq!(share_of(Some(24 << 30)), 3 << 30);
-        assert_eq!((share_of(Some(1 << 30)), share_of(None)), (LEAST, LEAST));
-        assert!(share() >= LEAST);
+        assert_eq!(default_of(Some(24 << 30)), 3 << 30);
+        assert_eq!((default_of(Some(1 << 30)), default_of(None)), (256 << 20, 256 << 20));
+        assert_eq!(text_of(default_of(Some(24_689_764 << 10))), "3013M");
+    }
+
+    #[test]
+    fn in_a_small_container_a_node_takes_a_quarter() {
+        let default_mib = |limit_mib: u64| default_of(Some(limit_mib << 20)) >> 20;
+        assert_eq!([512, 256, 128, 64, 16].map(default_mib), [128, 64, 32, 16, 8]);
     }
 
     #[test]
@@ -86,6 +102,12 @@ mod tests {
             limit(&[("/proc/self/cgroup", "0::/\n"), ("/sys/fs/cgroup/memory.max", "1073741824\n")]),
             Some(1 << 30)
         );
+        let high = limit(&[
+            ("/proc/self/cgroup", "0::/\n"),
+            ("/sys/fs/cgroup/memory.max", "1073741824\n"),
+            ("/sys/fs/cgroup/memory.high", "268435456\n"),
+        ]);
+        assert_eq!(high, Some(256 << 20));
         assert_eq!(limit(&[]), None);
     }
 }

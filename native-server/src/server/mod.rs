@@ -12,7 +12,7 @@ mod files;
 mod advertise;
 
 mod knock;
-mod memory;
+pub mod memory;
 mod porch;
 mod systemd;
 

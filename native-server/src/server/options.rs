@@ -83,8 +83,8 @@ pub struct ServerOptions {
     /// Shards of this node, each with a data thread: a power of two up to 16 (fixed when the data folder is created)
     #[arg(long, value_name = "K")]
     pub shards: Option<u8>,
-    /// Memory for memtables, block caches and the records of keys in use: bytes, or with K, M, G. By default an eighth of what
-    /// the machine or the container has, at least 256M
+    /// Memory for memtables, block caches and the records of keys in use: bytes, or with K, M, G. Clients share half as much again.
+    /// By default an eighth of what the machine or the container has, at least 256M, but at most a quarter
     #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
     pub memory: Option<u64>,
     /// Most disk space for the data folder: bytes, or with K, M, G. Writes that add data are refused before it is reached, as on a
@@ -311,7 +311,7 @@ impl ServerOptions {
         {
             return Err("--name: 1 to 64 characters without blanks".into());
         }
-        if self.memory.is_some_and(|memory| memory < 8 << 20) {
+        if self.memory.is_some_and(|memory| memory < super::memory::BYTES_MIN) {
             return Err("--memory: at least 8M".into());
         }
         if self.disk_max.is_some_and(|bytes| bytes < 8 << 20) {

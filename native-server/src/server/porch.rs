@@ -4,6 +4,7 @@
 //! and `/readyz` does not. Clients that are still connected when the node serves go on with the same connection.
 
 use crate::admin;
+use crate::budget::SHARE_BYTES;
 use crate::certificates::Certificates;
 use crate::command::{ClientInfo, NodeFacts, NodeLoad, NodeSettings, Plan, Session, Verb, find, plan};
 use crate::keepalive::keep_alive;
@@ -177,8 +178,9 @@ async fn wait_on(
         let next = guest.answer(&facts, &mut out);
         stream.write_all(&out).await.ok()?;
         match next {
-            Next::Read => {}
-            Next::Wait => drop(told.wait_for(Option::is_none).await),
+            Next::Read if guest.input.len() < SHARE_BYTES => {}
+            // The node reads the rest of a large command, within its budget.
+            Next::Read | Next::Wait => drop(told.wait_for(Option::is_none).await),
             Next::Close => return None,
         }
     }
@@ -334,6 +336,7 @@ mod tests {
             slow_log: Arc::default(),
             away_max: None,
             memory_bytes: 0,
+            budget: crate::budget::Budget::for_memory(0).into(),
             protocols: Protocols::ALL,
             access: Access::default(),
             certificates: Certificates::default(),

@@ -11,6 +11,7 @@ use super::porch::{LISTENING, Porch, READING};
 use super::{DataDir, ServerOptions, advertise};
 use crate::access::Access;
 use crate::admin::{self, Hub};
+use crate::budget::Budget;
 use crate::certificates::Certificates;
 use crate::clock::Clock;
 use crate::command::NodeSettings;
@@ -279,6 +280,14 @@ fn settings(
         }
         Err(_) => flag.to_owned(),
     };
+    let memory_bytes = options.memory.unwrap_or_else(memory::default_bytes);
+    let budget = Budget::for_memory(memory_bytes);
+    tracing::info!(
+        "--memory is {}{}; clients share {} more for their commands and answers",
+        memory::text_of(memory_bytes),
+        if options.memory.is_some() { "" } else { " by default" },
+        memory::text_of(budget.bytes_max() as u64),
+    );
     NodeSettings {
         name: options.name.clone(),
         store: 0,
@@ -292,7 +301,8 @@ fn settings(
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
         slow_log: Arc::default(),
         away_max: options.away_max.0,
-        memory_bytes: options.memory.unwrap_or_else(memory::share),
+        memory_bytes,
+        budget: budget.into(),
         protocols: Protocols { newest: options.peer_protocol, ..Protocols::ALL },
         access,
         certificates,

@@ -161,7 +161,7 @@ fn an_error_does_not_repeat_the_password_in_an_address() {
 }
 
 /// The certificates of an authority for one node.
-fn certificates(root: &Path, authority: &str, name: &str) -> String {
+pub fn certificates(root: &Path, authority: &str, name: &str) -> String {
     let (certs, out) = (root.join(authority), root.join(format!("{authority}-{name}")));
     let (certs, out) = (certs.display().to_string(), out.display().to_string());
     if !Path::new(&certs).exists() {

@@ -2,15 +2,9 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::{Load, Plan};
+use kvorum_tests::node::Node;
 use kvorum_tests::resp::Reply;
 use std::net::SocketAddr;
-
-/// Most memory that a process had so far, in MiB.
-fn peak_mib(pid: u32) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() >> 10
-}
 
 /// A value must reach its owners within its time-out, which has 100 ms for each MiB. Else it is sent again, and waits
 /// behind itself.
@@ -29,13 +23,13 @@ fn clients_that_write_large_values_at_once_do_not_fill_the_memory_on_a_quiet_mac
             assert_eq!(client.receive().unwrap(), Reply::ok());
         }
     }
-    let before: Vec<u64> = cluster.nodes.iter().map(|node| peak_mib(node.pid())).collect();
+    let before: Vec<u64> = cluster.nodes.iter().map(Node::peak_mib).collect();
 
     let plan = Plan { connections: 3, keys: 3, value_bytes: 8 << 20, ..Plan::through(&nodes) };
     let large = Load::start(&plan);
     large.wait_acked(40);
     let large = large.finish();
-    let after: Vec<u64> = cluster.nodes.iter().map(|node| peak_mib(node.pid())).collect();
+    let after: Vec<u64> = cluster.nodes.iter().map(Node::peak_mib).collect();
     println!("large: {}; memory before {before:?} MiB, after {after:?} MiB", large.line());
     // Records in use give way to what is written. Buffers that the allocator keeps for a while come on top.
     assert!(after.iter().all(|mib| *mib <= 512), "--memory 256M, and {after:?} MiB were taken");

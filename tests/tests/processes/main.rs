@@ -21,6 +21,7 @@ mod walks;
 mod watching;
 
 mod bad_input;
+mod client_memory;
 mod cut_clients;
 mod large_values;
 mod stock_clients;

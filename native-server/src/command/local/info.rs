@@ -81,6 +81,16 @@ fn write_section(section: &str, node: &dyn NodeFacts, text: &mut String) {
             line("used_memory_rss", &used);
             line("maxmemory", &0);
             line("maxmemory_policy", &"noeviction");
+            let usage = settings.budget.usage();
+            line("kvorum_memory", &settings.memory_bytes);
+            line(
+                "kvorum_memory_human",
+                &format_args!("{:.2}M", settings.memory_bytes as f64 / (1u64 << 20) as f64),
+            );
+            line("kvorum_client_budget", &settings.budget.bytes_max());
+            line("kvorum_client_budget_used", &usage.bytes);
+            line("kvorum_clients_waiting", &usage.waiting_count);
+            line("kvorum_clients_cut_off", &usage.cut_off_count);
         }
         "persistence" => {
             // Redis has files of two kinds; here an engine that cannot write one can write none.

@@ -50,6 +50,14 @@ pub enum Said {
 }
 
 impl Said {
+    /// The memory that it holds.
+    pub fn held_bytes(&self) -> usize {
+        match self {
+            Said::Nothing | Said::Integer(_) => 0,
+            Said::Bulk(bytes) | Said::Status(bytes) | Said::Error(bytes) => bytes.len(),
+            Said::Array(items) => items.iter().map(|item| size_of::<Said>() + item.held_bytes()).sum(),
+        }
+    }
     /// Appends it for a client.
     pub fn encode(&self, out: &mut Replies<'_>) {
         match self {

@@ -3,17 +3,21 @@
 
 use super::super::connection::{Connection, Drain, Effect, Family, Held, Pending};
 use super::super::ids::{CONNECTION_COUNT_MAX, Waiter, pack};
+use super::super::intake::ARGUMENT_BYTES;
 use super::super::mailbox::{Guest, Mail};
 use super::super::shared::{Shared, bump};
 use super::super::standstill::Waited;
 use super::facts::Facts;
 use super::large::large_bytes;
 use super::requests::after_answer;
+use super::room::CREDIT_BYTES_MIN;
 use super::{DataThread, KIND_CLIENT, TURN_COMMANDS_MAX, mark};
-use crate::command::{Answer, ClientInfo, Plan, Session, Verb, plan, plan_plain};
+use crate::budget::Account;
+use crate::command::{Answer, ClientInfo, Measured, Plan, Session, Task, TaskKind, Verb, plan, plan_plain};
 use crate::keepalive::keep_alive;
 use crate::resp::{Args, Limits, Step};
-use crate::stream::{ReadOutcome, Stream};
+use crate::stream::{ReadOutcome, Stream, has_hung_up};
+use bytes::Bytes;
 use kvorum_core::base::{Now, hash_key};
 use kvorum_core::data::Op;
 use mio::{Interest, Token};
@@ -88,6 +92,7 @@ impl DataThread {
             if !input.is_empty() {
                 connection.waited = Some(Waited::from(since, now));
             }
+            connection.intake.received = input.len() as u64;
             connection.input.receive(&input, true);
         }
     }
@@ -113,7 +118,14 @@ impl DataThread {
         shared.connection_count.fetch_add(1, Ordering::Relaxed);
         bump(&self.counters(shared).connections, 1);
         shared.add_client(session.info.clone());
-        let connection = Connection::new(stream, session, self.sequences[place]);
+        let (node, thread) = (Arc::downgrade(shared), self.index);
+        let wake = move || {
+            if let Some(node) = node.upgrade() {
+                node.mailboxes[thread].send(Mail::Room(place));
+            }
+        };
+        let account = Account::new(shared.settings.budget.clone(), Arc::new(wake));
+        let connection = Connection::new(stream, session, account, self.sequences[place]);
         Some(self.connections[place].insert(Box::new(connection)))
     }
 
@@ -125,7 +137,9 @@ impl DataThread {
         self.sequences[place] = connection.next_sequence();
         self.free_connections.push(place);
         self.lately.forget(place as u32);
-        self.ahead_bytes -= connection.unparsed;
+        if let Some(task) = connection.paused_task {
+            self.rest_task(task);
+        }
         shared.connection_count.fetch_sub(1, Ordering::Relaxed);
         let counters = self.counters(shared);
         counters.connections.store(counters.connections.load(Ordering::Relaxed) - 1, Ordering::Relaxed);
@@ -137,7 +151,7 @@ impl DataThread {
         let Some(mut connection) = self.connections[place].take() else { return };
         let mut scratch = std::mem::take(&mut self.scratch);
         let mut budget = self.limits.turn_bytes;
-        let before = connection.unparsed;
+        connection.intake.is_starved = false;
         loop {
             connection.unparsed = connection.input.len();
             if connection.unparsed > 0 {
@@ -152,11 +166,18 @@ impl DataThread {
             if self.stops_at.is_some() && connection.drain.is_none() {
                 connection.stream.pause();
             }
-            let may_read = || connection.may_parse(&self.limits) || self.may_read_ahead(&connection, before);
-            if !connection.stream.is_readable() || !may_read() || budget == 0 {
+            if !connection.stream.is_readable() || !connection.may_read(&self.limits) || budget == 0 {
                 break;
             }
-            match connection.stream.read(&mut scratch) {
+            if connection.intake.credit() < CREDIT_BYTES_MIN {
+                connection.renew_credit(now);
+                if connection.intake.credit() == 0 {
+                    (connection.intake.is_starved, connection.allowance.is_in_use) = (true, true);
+                    break;
+                }
+            }
+            let room = connection.intake.credit().min(scratch.len());
+            match connection.stream.read(&mut scratch[..room]) {
                 Ok(ReadOutcome::Nothing) => {}
                 Ok(ReadOutcome::End) => connection.has_ended = true,
                 Ok(ReadOutcome::Bytes(count)) => {
@@ -164,6 +185,14 @@ impl DataThread {
                         connection.stream.wake();
                     }
                     budget = budget.saturating_sub(count);
+                    connection.intake.received += count as u64;
+                    // A client that gave up while it waited for the budget may have written something newer since. The end
+                    // of its connection arrives only now, behind its bytes.
+                    if let Some(since) = connection.intake.waited_since
+                        && has_hung_up(&connection.stream)
+                    {
+                        connection.mark_waited(now, Some(Waited::from(since, now)));
+                    }
                     let used = match connection.input.is_empty() {
                         true => self.parse(shared, now, place, &mut connection, &scratch[..count]),
                         false => 0,
@@ -191,7 +220,6 @@ impl DataThread {
         if connection.has_ended && (connection.unparsed == 0 || connection.may_parse(&self.limits)) {
             connection.is_closing = true;
         }
-        self.ahead_bytes = self.ahead_bytes + connection.unparsed - before;
         if connection.drain.is_some() {
             connection.read_past(&mut scratch, budget);
         }
@@ -199,8 +227,8 @@ impl DataThread {
         connection.waited = connection.waited.filter(|_| has_more || connection.held.is_some());
         connection.is_stalled = has_more && !connection.may_parse(&self.limits);
         // A budget used up, with more to come: in the next turn, behind everybody else.
-        let may_read = !connection.is_stalled || self.may_read_ahead(&connection, connection.unparsed);
-        if connection.stream.is_readable() && (may_read || connection.drain.is_some()) {
+        let may_read = || connection.may_read(&self.limits) && !connection.intake.is_starved;
+        if connection.stream.is_readable() && (may_read() || connection.drain.is_some()) {
             mark(&mut self.waiting, &mut connection.is_waiting, place);
         }
         // Also when nothing was said: the event may have been that the socket takes bytes again.
@@ -276,6 +304,7 @@ impl DataThread {
             connection.plan(&shared.stats, |session, out| plan(args, session, &facts, now_ms, out));
         self.count(shared, verb);
         connection.latest.set(verb, args);
+        connection.set_gathered(connection.session.queued_answer_bytes());
         match what {
             Plan::Answered => self.answered.extend(verb.map(|_| connection.timing(now, place, None))),
             Plan::Wait(errand) => self.begin_errand(shared, place, connection, *errand),
@@ -284,14 +313,34 @@ impl DataThread {
                 connection.is_broken = true;
                 self.notices.hung_up_on_http(now.mono, connection.session.info.addr);
             }
+            // Large writes take turns already, and hold room for their own value.
+            Plan::Ask { op, answer }
+                if connection.read_size.may_be_large() && Measured::is_for(&op) && large_bytes(&op) == 0 =>
+            {
+                let task = Task::new(TaskKind::Measured(Measured::new(op, answer).into()));
+                self.run_or_hold(shared, now, place, connection, task.into());
+            }
             Plan::Ask { op, answer } => self.ask_or_hold(shared, now, place, connection, op, answer),
             Plan::Run(task) => {
-                if connection.in_flight() > 0 {
-                    connection.held = Some(Held::Run(task));
-                } else {
-                    self.run_task(shared, now, place, connection, task);
-                }
+                connection.intake.task_bytes = args.len() * ARGUMENT_BYTES;
+                self.run_or_hold(shared, now, place, connection, task);
             }
+        }
+    }
+
+    /// Starts a task, unless it has to wait for earlier commands.
+    fn run_or_hold(
+        &mut self,
+        shared: &Arc<Shared>,
+        now: Now,
+        place: usize,
+        connection: &mut Connection,
+        task: Box<Task>,
+    ) {
+        if connection.in_flight() > 0 {
+            connection.held = Some(Held::Run(task));
+        } else {
+            self.run_task(shared, now, place, connection, task);
         }
     }
 
@@ -358,7 +407,27 @@ impl DataThread {
         let protocol = connection.session.protocol;
         let is_silent = connection.is_silent_now();
         let timing = connection.timing(now, place, Some(Family::of(&op)));
-        let sequence = connection.push(Pending::Asked { answer, timing, protocol, is_silent, effect, hash });
+        let read = match &op {
+            Op::Get { key, r } if r.is_some() || !connection.latest.has_key(key) => {
+                Some(Box::new(Op::Get { key: Bytes::copy_from_slice(key), r: *r }))
+            }
+            _ => None,
+        };
+        let keyspace = connection.session.keyspace;
+        let sequence = connection.push(Pending::Asked {
+            answer,
+            timing,
+            protocol,
+            is_silent,
+            effect,
+            hash,
+            keyspace,
+            read,
+        });
+        if connection.read_size.may_be_large() && matches!(op, Op::Get { .. }) {
+            connection.defer(sequence, 0);
+            return self.ask_deferred(shared, now, place, connection);
+        }
         let large = large_bytes(&op);
         if large > 0 {
             self.begin_large(now.mono, large);
@@ -366,7 +435,7 @@ impl DataThread {
         }
         let waiter = Waiter::Client { connection: place as u32, sequence };
         let since = connection.waits_since(now).or_else(|| Some(connection.left.as_ref()?.since(&op)));
-        self.request(shared, now, pack(self.index, waiter), (connection.session.keyspace, op), since);
+        self.request(shared, now, pack(self.index, waiter), (keyspace, op), since);
     }
 
     /// Goes on with clients and peers that had to wait.
@@ -374,10 +443,15 @@ impl DataThread {
         for (place, sequence, task) in std::mem::take(&mut self.finished) {
             let Some(Some(connection)) = self.connections.get_mut(place as usize) else { continue };
             let view = self.view.as_deref();
-            if connection.answer(sequence, &self.limits, &shared.stats, &mut self.answered, |_, out| {
-                task.encode(view, out)
-            }) {
+            if connection.answer(
+                sequence,
+                task.answer_bytes(),
+                &shared.stats,
+                &mut self.answered,
+                |_, out| task.encode(view, out),
+            ) {
                 connection.has_task = false;
+                connection.set_gathered(0);
                 after_answer(connection, place as usize, &self.limits, &mut self.dirty, &mut self.waiting);
             }
         }

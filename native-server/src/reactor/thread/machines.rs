@@ -5,7 +5,9 @@ use super::super::cell::{ShardDriver, ShardMail};
 use super::super::ids::{Waiter, thread_of, waiter_of};
 use super::super::mailbox::Mail;
 use super::super::shared::Shared;
+use super::super::transit::COUNTED_BYTES;
 use super::DataThread;
+use crate::command::reply_bytes;
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::control::Input as ControlInput;
 use kvorum_core::data::{Input, Output, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input};
@@ -128,8 +130,12 @@ impl DataThread {
             Waiter::Task { .. } => Some(&mut self.replies),
             Waiter::Client { .. } => return self.on_reply(shared, now, id, reply),
         };
-        if let Some(later) = later {
+        let Some(later) = later else { return };
+        if reply_bytes(reply) < COUNTED_BYTES {
             later.push((id, std::mem::replace(reply, Reply::Count(0))));
+        } else {
+            let large = shared.transit.admit(id, std::mem::replace(reply, Reply::Count(0)));
+            shared.mailboxes[thread].send(Mail::LargeReply(large));
         }
     }
     /// Encodes the replies and messages that a shard has ready. They are large, so they are read where they lie.

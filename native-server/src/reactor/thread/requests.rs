@@ -2,15 +2,14 @@
 //! told when a client has hung up, because nobody waits for its requests any more.
 
 use super::super::cell::ShardMail;
-use super::super::connection::{Connection, Effect, Family, Limits, Pending};
-use super::super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, pack, waiter_of};
-use super::super::left::Left;
+use super::super::connection::{Connection, Limits};
+use super::super::ids::{NUMBER_MAX, Waiter, pack, waiter_of};
 use super::super::shared::{Shared, bump};
-use super::super::tasks::{Running, TURN_WORK_MAX, TaskSlot, work_of};
+use super::super::tasks::Running;
 use super::large::time_for;
 use super::{DataThread, mark};
-use crate::command::{Moment, Task};
-use kvorum_core::base::{KeyspaceId, Micros, Now, hash_key};
+use crate::command::{Moment, reply_bytes};
+use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::data::{Input, Op, Refusal, Reply, Request, RequestId};
 use kvorum_core::node::shard_of;
 use std::sync::Arc;
@@ -75,131 +74,6 @@ impl DataThread {
             }
         }
     }
-    pub(super) fn run_task(
-        &mut self,
-        shared: &Arc<Shared>,
-        now: Now,
-        place: usize,
-        connection: &mut Connection,
-        mut task: Box<Task>,
-    ) {
-        task.set_keyspace(connection.session.keyspace);
-        let protocol = connection.session.protocol;
-        let is_silent = connection.is_silent_now();
-        let sequence = connection.push(Pending::Task {
-            timing: connection.timing(now, place, Some(Family::Other)),
-            protocol,
-            is_silent,
-        });
-        connection.has_task = true;
-        let running = Running::Command { task, connection: place as u32, sequence };
-        self.start_task(shared, now, running, connection.waits_since(now), connection.left.clone());
-    }
-
-    pub(super) fn start_task(
-        &mut self,
-        shared: &Arc<Shared>,
-        now: Now,
-        running: Running,
-        since: Option<Micros>,
-        left: Option<Arc<Left>>,
-    ) {
-        let place = self.free_tasks.pop().unwrap_or_else(|| {
-            self.tasks.push(TaskSlot::default());
-            (self.tasks.len() - 1) as u32
-        });
-        assert!(
-            (place as usize) < TASK_COUNT_MAX,
-            "a connection runs one task, and there are fewer of those"
-        );
-        let slot = &mut self.tasks[place as usize];
-        slot.life = slot.life.wrapping_add(1) & 0x3fff;
-        slot.running = Some(running);
-        slot.asked = 0;
-        slot.is_left = false;
-        slot.since = since;
-        slot.left = left;
-        self.pull_task(shared, now, place);
-    }
-
-    /// Asks what a task wants asked; ends it when it is finished.
-    pub(super) fn pull_task(&mut self, shared: &Arc<Shared>, now: Now, place: u32) {
-        let slot = &mut self.tasks[place as usize];
-        let Some(mut running) = slot.running.take() else { return };
-        if slot.is_left {
-            // Shards know that nobody waits for what is in flight. What follows belongs to another life, and has a `since`.
-            if !running.is_finished() {
-                slot.running = Some(running);
-                return;
-            }
-            slot.life = slot.life.wrapping_add(1) & 0x3fff;
-            slot.is_left = false;
-        }
-        let (life, waited, left) = (slot.life, slot.since, slot.left.clone());
-        let client = match &running {
-            Running::Command { connection, .. } => Some(*connection),
-            Running::Calls { .. } => None,
-        };
-        while self.task_work < TURN_WORK_MAX {
-            let Some((number, op)) = running.pull() else { break };
-            let asked = &mut self.tasks[place as usize].asked;
-            self.task_work += work_of(&op, *asked);
-            *asked = asked.saturating_add(1);
-            let since = waited.or_else(|| Some(left.as_ref()?.since(&op)));
-            if let (Some(client), true, Some(key)) = (client, Effect::of(&op).writes(), op.key()) {
-                self.lately.wrote(client, hash_key(key) as u32);
-            }
-            let waiter = Waiter::Task { task: place, life, number };
-            self.request(shared, now, pack(self.index, waiter), (running.keyspace(), op), since);
-        }
-        // Whether it is finished can be said only after it was asked for more.
-        let must_rest = self.task_work >= TURN_WORK_MAX;
-        if must_rest || !running.is_finished() {
-            let slot = &mut self.tasks[place as usize];
-            slot.running = Some(running);
-            if must_rest && !std::mem::replace(&mut slot.is_resting, true) {
-                self.resting.push_back(place);
-            }
-            return;
-        }
-        self.free_tasks.push(place);
-        match running {
-            Running::Command { task, connection: place, sequence } => {
-                // When it ends at once, its connection is still in the hands of who started it.
-                self.finished.push((place, sequence, task));
-            }
-            Running::Calls { replies, done, .. } => done(replies),
-        }
-    }
-
-    /// Goes on with tasks that had to leave the last turn to others, those that have waited longest first.
-    pub(super) fn wake_tasks(&mut self, shared: &Arc<Shared>, now: Now) {
-        self.task_work = 0;
-        for _ in 0..self.resting.len() {
-            if self.task_work >= TURN_WORK_MAX {
-                break;
-            }
-            let Some(place) = self.resting.pop_front() else { break };
-            self.tasks[place as usize].is_resting = false;
-            self.pull_task(shared, now, place);
-        }
-    }
-
-    pub(super) fn on_task_reply(
-        &mut self,
-        shared: &Arc<Shared>,
-        now: Now,
-        place: u32,
-        life: u16,
-        number: u32,
-        reply: Reply,
-    ) {
-        let moment = self.moment(now);
-        let Some(slot) = self.tasks.get_mut(place as usize).filter(|slot| slot.life == life) else { return };
-        let Some(running) = &mut slot.running else { return };
-        running.on_reply(number, reply, moment);
-        self.pull_task(shared, now, place);
-    }
 
     pub(super) fn moment(&self, now: Now) -> Moment {
         let lineage = self.view.as_ref().map_or(0, |view| view.topology.lineage);
@@ -214,7 +88,44 @@ impl DataThread {
     /// Hands a reply to its client or task. It is borrowed to save a copy, and the caller must not use it afterwards.
     #[inline]
     pub(super) fn on_reply(&mut self, shared: &Arc<Shared>, now: Now, id: RequestId, reply: &mut Reply) {
-        match &*reply {
+        match waiter_of(id) {
+            Waiter::Client { connection: place, sequence } => {
+                let (moment, view) = (self.moment(now), self.view.as_deref());
+                let Some(Some(connection)) = self.connections.get_mut(place as usize) else {
+                    return self.count_reply(shared, now, reply);
+                };
+                let bytes = reply_bytes(reply);
+                if !connection.has_room(bytes) {
+                    // A write that returns a value tells the size as well.
+                    let read_bytes = (matches!(reply, Reply::Read(_)) || bytes > 0).then_some(bytes);
+                    self.read_turns.end(now.mono, id, &mut connection.read_size, read_bytes);
+                    if !connection.admit(sequence, reply, moment) {
+                        return mark(&mut self.dirty, &mut connection.is_dirty, place as usize);
+                    }
+                }
+                connection.answer(sequence, bytes, &shared.stats, &mut self.answered, |answer, out| {
+                    if let Some(answer) = answer {
+                        answer.encode(reply, moment, view, out);
+                    }
+                });
+                after_answer(connection, place as usize, &self.limits, &mut self.dirty, &mut self.waiting);
+                if !connection.large.is_empty() {
+                    let over = connection.take_large(Some(sequence));
+                    self.end_large(now.mono, over);
+                }
+                self.count_reply(shared, now, reply);
+            }
+            Waiter::Task { task, life, number } => {
+                let reply = std::mem::replace(reply, Reply::Count(0));
+                self.on_task_reply(shared, now, (task, life, number), Ok(reply));
+            }
+        }
+    }
+
+    /// Counts a reply that is taken, and not one whose read will be repeated.
+    #[inline(always)] // Saves a call for each request.
+    pub(super) fn count_reply(&mut self, shared: &Arc<Shared>, now: Now, reply: &Reply) {
+        match reply {
             Reply::Refused(refusal) => self.count_refusal(shared, now, refusal),
             Reply::Read(read) => {
                 let is_hit =
@@ -223,38 +134,6 @@ impl DataThread {
                 bump(if is_hit { &counters.hits } else { &counters.misses }, 1);
             }
             _ => {}
-        }
-        match waiter_of(id) {
-            Waiter::Client { connection: place, sequence } => {
-                let (moment, view) = (self.moment(now), self.view.as_deref());
-                let Some(Some(connection)) = self.connections.get_mut(place as usize) else { return };
-                connection.answer(
-                    sequence,
-                    &self.limits,
-                    &shared.stats,
-                    &mut self.answered,
-                    |answer, out| {
-                        if let Some(answer) = answer {
-                            answer.encode(reply, moment, view, out);
-                        }
-                    },
-                );
-                after_answer(connection, place as usize, &self.limits, &mut self.dirty, &mut self.waiting);
-                if !connection.large.is_empty() {
-                    let over = connection.take_large(Some(sequence));
-                    self.end_large(now.mono, over);
-                }
-            }
-            Waiter::Task { task, life, number } => {
-                self.on_task_reply(
-                    shared,
-                    now,
-                    task,
-                    life,
-                    number,
-                    std::mem::replace(reply, Reply::Count(0)),
-                );
-            }
         }
     }
 

@@ -1,0 +1,74 @@
+//! The requests of one task that have no reply yet. Reads are kept, so that they can be repeated if there was no room
+//! for their reply.
+
+use kvorum_core::base::KeyspaceId;
+use kvorum_core::data::Op;
+use std::collections::VecDeque;
+
+/// Requests by the index under which shards know them.
+#[derive(Debug, Default)]
+pub struct TaskRequests {
+    asked: Vec<Option<Asked>>,
+    free: Vec<u32>,
+    /// Reads to be repeated: the index, and the room that its reply needs.
+    deferred: VecDeque<(u32, usize)>,
+    /// Room that is kept for the replies of repeated reads.
+    reserved_bytes: usize,
+}
+
+#[derive(Debug)]
+struct Asked {
+    /// What the task calls it.
+    number: u32,
+    read: Option<(KeyspaceId, Op)>,
+    reserved_bytes: usize,
+}
+
+impl TaskRequests {
+    /// Notes a request, and returns its index.
+    pub fn add(&mut self, number: u32, keyspace: KeyspaceId, op: &Op) -> u32 {
+        let read = matches!(op, Op::Get { .. } | Op::Scan { .. }).then(|| (keyspace, op.clone()));
+        let index = self.free.pop().unwrap_or_else(|| {
+            self.asked.push(None);
+            self.asked.len() as u32 - 1
+        });
+        self.asked[index as usize] = Some(Asked { number, read, reserved_bytes: 0 });
+        index
+    }
+    /// Room that is kept for replies.
+    pub fn reserved_bytes(&self) -> usize {
+        self.reserved_bytes
+    }
+    /// A reply has come. False if no such request is known. Follow it with `finish` or `defer`.
+    pub fn on_reply(&mut self, index: u32) -> bool {
+        let Some(Some(asked)) = self.asked.get_mut(index as usize) else { return false };
+        self.reserved_bytes -= std::mem::take(&mut asked.reserved_bytes);
+        true
+    }
+    /// Forgets a request, and returns what the task calls it.
+    pub fn finish(&mut self, index: u32) -> Option<u32> {
+        let asked = self.asked.get_mut(index as usize)?.take()?;
+        self.free.push(index);
+        Some(asked.number)
+    }
+    /// A read goes to its shard later: when there is room for `bytes`, or in its turn if they are 0.
+    pub fn defer(&mut self, index: u32, bytes: usize) {
+        self.deferred.push_back((index, bytes));
+    }
+    /// The room that the next read to be repeated needs.
+    pub fn next_deferred(&self) -> Option<usize> {
+        self.deferred.front().map(|(_, bytes)| *bytes)
+    }
+    /// Reserves that room, and returns the index and the read.
+    pub fn repeat(&mut self) -> Option<(u32, (KeyspaceId, Op))> {
+        let (index, bytes) = self.deferred.pop_front()?;
+        let asked = self.asked.get_mut(index as usize)?.as_mut()?;
+        asked.reserved_bytes = bytes;
+        self.reserved_bytes += bytes;
+        Some((index, asked.read.clone()?))
+    }
+    /// Whether as much room is reserved as a connection may have in flight.
+    pub fn is_full(&self) -> bool {
+        self.reserved_bytes >= super::connection::WINDOW_BYTES / 2
+    }
+}

@@ -1,0 +1,56 @@
+//! Large replies on their way from a shard to the thread or the task that asked for them.
+//!
+//! They are not counted for a client before they arrive, and a busy thread may let thousands of them wait. So their sum has
+//! a bound of its own. The reply to a read that does not fit is dropped, and the read is repeated.
+
+use crate::command::reply_bytes;
+use kvorum_core::data::{Reply, RequestId};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// Smaller replies travel in batches, and are not counted.
+pub const COUNTED_BYTES: usize = 16 << 10;
+/// Most bytes on their way. Any one reply fits.
+const BYTES_MAX: usize = 32 << 20;
+
+/// The bytes of all large replies that are on their way.
+#[derive(Debug, Default)]
+pub struct Transit(Arc<AtomicUsize>);
+
+/// A large reply, which is counted as long as this exists.
+#[derive(Debug)]
+pub struct LargeReply {
+    /// Of its request.
+    pub id: RequestId,
+    /// `None` if it was dropped.
+    pub reply: Option<Reply>,
+    /// Its size.
+    pub bytes: usize,
+    counted_in: Option<Arc<AtomicUsize>>,
+}
+
+impl Transit {
+    /// Sends a reply on its way.
+    pub fn admit(&self, id: RequestId, reply: Reply) -> LargeReply {
+        let bytes = reply_bytes(&reply);
+        let before = self.0.load(Ordering::Relaxed);
+        if is_repeatable(&reply) && before > 0 && before + bytes > BYTES_MAX {
+            return LargeReply { id, reply: None, bytes, counted_in: None };
+        }
+        self.0.fetch_add(bytes, Ordering::Relaxed);
+        LargeReply { id, reply: Some(reply), bytes, counted_in: Some(self.0.clone()) }
+    }
+}
+
+impl Drop for LargeReply {
+    fn drop(&mut self) {
+        if let Some(sum) = &self.counted_in {
+            sum.fetch_sub(self.bytes, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Whether the request of this reply has changed nothing, so that it can be made again.
+pub fn is_repeatable(reply: &Reply) -> bool {
+    matches!(reply, Reply::Read(_) | Reply::Page(_))
+}
