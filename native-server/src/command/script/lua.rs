@@ -164,7 +164,15 @@ pub fn run(
         is_stopped = is_late() || is_too_large;
         said
     });
-    (said, is_stopped)
+    (if is_stopped { said_when_stopped(said) } else { said }, is_stopped)
+}
+
+/// A script that is stopped writes nothing, so it must not answer as if it had. Its time may end while its answer is copied.
+fn said_when_stopped(said: Said) -> Said {
+    match said {
+        Said::Error(_) => said,
+        _ => Said::Error(format!("ERR {LATE}").into_bytes()),
+    }
 }
 
 fn with_machine(work: impl FnOnce(&mut Machine) -> mlua::Result<Said>) -> Said {

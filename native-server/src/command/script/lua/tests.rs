@@ -179,3 +179,11 @@ fn patterns_mean_what_they_mean_in_lua() {
     }
     assert!(compared > 5_000, "{compared}");
 }
+
+#[test]
+fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
+    let late = Said::Error(b"ERR the script took too long".to_vec());
+    assert_eq!(said_when_stopped(Said::Bulk(b"done".to_vec())), late);
+    let too_long = Said::Error(ANSWER_TOO_LONG.into());
+    assert_eq!(said_when_stopped(too_long.clone()), too_long);
+}
