@@ -58,7 +58,8 @@ pub struct ReadTurns {
     /// Oldest first: the request, the bytes that are expected, and when it began.
     under_way: VecDeque<(RequestId, usize, Micros)>,
     under_way_bytes: usize,
-    waiting: VecDeque<Reader>,
+    /// Oldest first, each with whether this is its very first read.
+    waiting: VecDeque<(Reader, bool)>,
     is_newest_next: bool,
     /// Whose turn it is.
     called: Option<Reader>,
@@ -70,11 +71,11 @@ pub struct ReadTurns {
 
 impl ReadTurns {
     /// Whether a read may begin now. If not, the reader is listed, unless `is_listed` says that it is.
-    pub fn may_begin(&mut self, reader: Reader, is_listed: &mut bool) -> bool {
+    pub fn may_begin(&mut self, reader: Reader, is_first: bool, is_listed: &mut bool) -> bool {
         let is_next = self.waiting.is_empty() || self.called == Some(reader);
         let may_begin = is_next && self.under_way_bytes < UNDER_WAY_MAX;
         if !may_begin && !std::mem::replace(is_listed, true) {
-            self.waiting.push_back(reader);
+            self.waiting.push_back((reader, is_first));
         }
         may_begin
     }
@@ -119,8 +120,8 @@ impl ReadTurns {
         }
         Some(self.oldest_ends_at().filter(|_| self.under_way_bytes >= UNDER_WAY_MAX).unwrap_or(Micros(0)))
     }
-    /// Whose turn it is now. Call it until it is nobody's. The oldest and the newest go in turns, so that a new client need not
-    /// wait behind a whole crowd.
+    /// Whose turn it is now. Call it until it is nobody's. The oldest reader and the newest one that has not read yet go in
+    /// turns, so that a new client need not wait behind a whole crowd.
     pub fn call_next(&mut self, now: Micros) -> Option<Reader> {
         while self.oldest_ends_at().is_some_and(|at| at <= now) {
             self.under_way_bytes -= self.under_way.pop_front().map_or(0, |(_, bytes, _)| bytes);
@@ -128,11 +129,12 @@ impl ReadTurns {
                 self.learn_first(now, 0);
             }
         }
-        self.called = match self.is_newest_next {
-            _ if self.under_way_bytes >= UNDER_WAY_MAX => None,
-            true => self.waiting.pop_back(),
-            false => self.waiting.pop_front(),
-        };
+        self.called = None;
+        if self.under_way_bytes < UNDER_WAY_MAX {
+            let newest =
+                self.is_newest_next.then(|| self.waiting.iter().rposition(|(_, is_first)| *is_first));
+            self.called = self.waiting.remove(newest.flatten().unwrap_or(0)).map(|(reader, _)| reader);
+        }
         self.is_newest_next ^= self.called.is_some();
         self.called
     }
@@ -146,7 +148,7 @@ mod tests {
     fn rounds(reply_bytes: Option<usize>, count: usize) -> Vec<usize> {
         let (mut turns, mut now, mut asked) = (ReadTurns::default(), Micros::from_secs(10), Vec::new());
         let begin = |turns: &mut ReadTurns, now, client: u32, asked: &mut Vec<RequestId>| {
-            if turns.may_begin(Reader::Client(client), &mut false) {
+            if turns.may_begin(Reader::Client(client), true, &mut false) {
                 turns.begin(now, RequestId(client.into()), ReadSize::UNKNOWN);
                 asked.push(RequestId(client.into()));
             }
@@ -170,6 +172,18 @@ mod tests {
     fn a_burst_of_new_clients_is_let_through_as_far_as_their_values_are_small() {
         assert_eq!(rounds(Some(100), 3), [4, 64, 932]);
         assert_eq!(rounds(Some(4 << 20), 3), [4, 2, 2]);
+    }
+
+    #[test]
+    fn a_new_client_goes_before_those_that_read_on() {
+        let (mut turns, now) = (ReadTurns::default(), Micros::from_secs(10));
+        turns.begin(now, RequestId(0), ReadSize(UNDER_WAY_MAX));
+        for (client, is_first) in [(1, true), (2, true), (3, true), (4, false)] {
+            assert!(!turns.may_begin(Reader::Client(client), is_first, &mut false));
+        }
+        turns.end(now, RequestId(0), &mut ReadSize(0), None);
+        let order: Vec<Reader> = std::iter::from_fn(|| turns.call_next(now)).collect();
+        assert_eq!(order, [1, 3, 2, 4].map(Reader::Client));
     }
 
     #[test]

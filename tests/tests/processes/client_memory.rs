@@ -124,24 +124,24 @@ fn reads_of_a_transaction_beyond_512_mib_are_refused_and_its_writes_are_done() {
     assert_eq!(answers.items()[1..], [Reply::Integer(16 << 20), Reply::ok()]);
 }
 
-/// Each of 200 clients does one of `misdeeds`, while a good one is served until the first of them are cut off.
-fn serve_a_crowd(cluster: &Cluster, misdeeds: &[Vec<u8>]) {
+/// Each of `count` clients does one of `misdeeds`, while a good one is served until the first of them are cut off.
+fn serve_a_crowd(cluster: &Cluster, count: usize, misdeeds: &[Vec<u8>]) {
     let (node, mut good, large) = (&cluster[0], cluster[0].client(), value(1, 4 * MIB));
     (0..8).for_each(|number| set(&mut good, &format!("v{number}"), &large));
     let mut crowd: Vec<Rude<'_>> =
-        misdeeds.iter().cycle().take(200).map(|bytes| Rude::connect(node.listen, bytes)).collect();
-    let mut count = 0;
+        misdeeds.iter().cycle().take(count).map(|bytes| Rude::connect(node.listen, bytes)).collect();
+    let mut rounds = 0;
     until_true(PATIENCE, "some are cut off", || {
         crowd.iter_mut().for_each(Rude::send);
-        count += 1;
-        let (small, mut newcomer) = (value(count, 1_000), node.client());
+        rounds += 1;
+        let (small, mut newcomer) = (value(rounds, 1_000), node.client());
         set(&mut good, "small", &small);
         assert_is(&newcomer.ask(&["GET", "small"]).unwrap(), &small);
         node.metric(CUT_OFF) > 0.0
     });
     assert!(node.metric(WAITING) > 0.0);
     let peaks: Vec<u64> = cluster.nodes.iter().map(Node::peak_mib).collect();
-    say(format!("200 rude clients: {peaks:?} MiB at the peak, and {count} rounds of a good one"));
+    say(format!("{count} rude clients: {peaks:?} MiB at the peak, and {rounds} rounds of a good one"));
     assert!(peaks.iter().all(|mib| *mib < 400), "{peaks:?} MiB");
     drop(crowd);
     assert_is(&good.ask(&["GET", "v0"]).unwrap(), &large);
@@ -157,11 +157,11 @@ fn reads_and_uploads() -> Vec<Vec<u8>> {
 
 #[test]
 fn two_hundred_clients_that_stop_reading_or_sending_do_not_fill_the_memory() {
-    serve_a_crowd(&Cluster::start(1, &["--memory", "64M", "--shards", "4"]), &reads_and_uploads());
+    serve_a_crowd(&Cluster::start(1, &["--memory", "64M", "--shards", "4"]), 200, &reads_and_uploads());
 }
 
 #[test]
-fn two_hundred_clients_with_large_transactions_and_scripts_do_not_fill_the_memory() {
+fn many_clients_with_large_transactions_and_scripts_do_not_fill_the_memory() {
     let queued = [upload("q", MIB), value(0, MIB), b"\r\n".into()].concat();
     let misdeeds = [
         format!("MGET{}\r\n", " v0 v1 v2 v3 v4 v5 v6 v7".repeat(3)).into(),
@@ -170,25 +170,33 @@ fn two_hundred_clients_with_large_transactions_and_scripts_do_not_fill_the_memor
         [b"MULTI\r\n".into(), queued.repeat(30)].concat(),
         [upload("u", 16_000_000), value(0, 15_000_000)].concat(),
     ];
-    serve_a_crowd(&Cluster::start(1, &["--memory", "64M", "--shards", "2"]), &misdeeds);
+    serve_a_crowd(
+        &Cluster::start(1, &["--memory", "64M", "--shards", "2"]),
+        short_or_long(50, 200),
+        &misdeeds,
+    );
 }
 
 #[test]
-fn two_hundred_clients_with_writes_that_return_large_values_do_not_fill_the_memory() {
+fn many_clients_with_writes_that_return_large_values_do_not_fill_the_memory() {
     let cluster = Cluster::start(1, &["--memory", "64M"]);
     let (mut client, large) = (cluster[0].client(), value(2, 4 * MIB));
     client.ask(&["SELECT", "1"]).unwrap();
     set(&mut client, "v", &large);
     let misdeeds = ["SET v other NX GET\r\n", "GETEX v PERSIST\r\n"];
-    serve_a_crowd(&cluster, &misdeeds.map(|write| format!("SELECT 1\r\n{}", write.repeat(50)).into()));
+    serve_a_crowd(
+        &cluster,
+        short_or_long(50, 200),
+        &misdeeds.map(|write| format!("SELECT 1\r\n{}", write.repeat(50)).into()),
+    );
     assert_is(&client.ask(&["GETDEL", "v"]).unwrap(), &large);
     assert_eq!(client.ask(&["GETDEL", "v"]).unwrap(), Reply::Null);
 }
 
 /// The good client's messages share the links between the nodes with the large values.
 #[test]
-fn two_hundred_rude_clients_do_not_fill_the_memory_of_a_cluster() {
-    serve_a_crowd(&Cluster::start(3, &["--memory", "64M"]), &reads_and_uploads());
+fn many_rude_clients_do_not_fill_the_memory_of_a_cluster() {
+    serve_a_crowd(&Cluster::start(3, &["--memory", "64M"]), short_or_long(50, 200), &reads_and_uploads());
 }
 
 #[test]

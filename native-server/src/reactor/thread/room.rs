@@ -11,7 +11,7 @@
 use super::super::allowance::Side;
 use super::super::connection::{Connection, PAUSE_MARGIN_BYTES, WINDOW_BYTES};
 use super::super::ids::{Waiter, pack, waiter_of};
-use super::super::read_turns::Reader;
+use super::super::read_turns::{ReadSize, Reader};
 use super::super::shared::Shared;
 use super::super::transit::{LargeReply, is_repeatable};
 use super::{DataThread, mark};
@@ -171,8 +171,13 @@ impl DataThread {
         connection: &mut Connection,
     ) {
         while let Some((sequence, bytes)) = connection.next_deferred() {
+            let is_first = connection.read_size == ReadSize::UNKNOWN && connection.in_flight() == 1;
             let may_begin = match bytes {
-                0 => self.read_turns.may_begin(Reader::Client(place as u32), &mut connection.waits_to_read),
+                0 => self.read_turns.may_begin(
+                    Reader::Client(place as u32),
+                    is_first,
+                    &mut connection.waits_to_read,
+                ),
                 _ => connection.make_room(bytes, sequence == connection.first_sequence()),
             };
             let Some(read) = may_begin.then(|| connection.repeat(sequence)).flatten() else { return };

@@ -150,7 +150,9 @@ impl DataThread {
             if !make_room(slot, running, client, deferred.unwrap_or(0)) {
                 return Stop::Paused;
             }
-            if deferred == Some(0) && !self.read_turns.may_begin(Reader::Task(place), &mut slot.waits_to_read)
+            let is_first = slot.read_size == ReadSize::UNKNOWN && slot.asked == 1;
+            if deferred == Some(0)
+                && !self.read_turns.may_begin(Reader::Task(place), is_first, &mut slot.waits_to_read)
             {
                 return Stop::Asked;
             }
