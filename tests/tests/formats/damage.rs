@@ -105,7 +105,7 @@ fn a_later_format_is_refused_by_name_and_nothing_is_touched() {
         fs::write(&node, text).unwrap();
         let said = refused_untouched(&folders);
         assert!(
-            said.contains("written by format 3, this build reads 0 to 1") && said.contains("run a newer"),
+            said.contains("written by format 3, this build reads 0 to 2") && said.contains("run a newer"),
             "{said}"
         );
         assert!(!said.contains("damaged"), "{said}");
@@ -186,7 +186,7 @@ fn put_raw(shard: &Path, key: &str, value: &[u8]) {
 #[test]
 fn a_value_that_cannot_be_read_is_named() {
     for (value, why) in
-        [(&[4, 1, 2][..], "written by format 3, this build reads 0 to 1"), (&[1, 9, 9], "damaged")]
+        [(&[4, 1, 2][..], "written by format 3, this build reads 0 to 2"), (&[1, 9, 9], "damaged")]
     {
         let folders = Folders::named(0, "one-shard");
         put_raw(&folders.folder("n1/shard-0"), "user:서울", value);
