@@ -7,10 +7,12 @@
 
 use super::away::Candidate;
 use super::evolution::{self, Wishes};
-use super::keeper::SLOT_TOPOLOGY;
+use super::inheritance::Inheritance;
+use super::keeper::{SLOT_FORMER_TOPOLOGY, SLOT_TOPOLOGY};
 use super::outbox::Outbox;
 use super::reports::{Reports, Subject, holds};
 use super::schedule::Schedule;
+use super::voter::Voter;
 use super::{Control, Current, Departure, Learned, Leave, Notice, admission};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
@@ -226,6 +228,7 @@ impl Control {
             all_speak_extension: self.config.protocol >= EXTENSION_PROTOCOL
                 && current.topology.members.iter().all(speaks),
             redundant: self.away.redundant(),
+            inheritance: self.inheritance.as_ref(),
             put_back: &self.put_back.wished(now),
             accepts_loss: !self.accepted_loss.wished(now).is_empty(),
             sabotage: self.config.sabotage,
@@ -248,8 +251,9 @@ impl Control {
                 && wishes.keyspaces.is_empty()
                 && wishes.users.is_empty()
                 && wishes.put_back.is_empty());
-            // No other member knows of a change of users or of a comparison, so this node does not wait for its turn.
-            let is_own = !wishes.users.is_empty() || wishes.redundant.is_some();
+            // No other member knows of a change of users, a comparison or an inheritance, so this node does not wait for its turn.
+            let is_own =
+                !wishes.users.is_empty() || wishes.redundant.is_some() || wishes.inheritance.is_some();
             (
                 evolution::amount(topology, wishes),
                 is_wished || topology.members.iter().any(is_awaited),
@@ -377,7 +381,9 @@ impl Control {
         let follows = |newest: &Arc<Topology>| match topology.lineage == newest.lineage {
             true => topology.epoch > newest.epoch,
             // Only the members that `kvorum recover` has kept change over.
-            false => extension.former_lineages.contains(&newest.lineage) && self.number_in(&topology).is_ok(),
+            false => {
+                self.number_in(&topology).is_ok() && self.is_succeeded_by(newest, (&topology, &extension))
+            }
         };
         if !newest.is_none_or(follows) {
             return;
@@ -400,10 +406,24 @@ impl Control {
         let mut bytes = Vec::new();
         topology.encode_extended(&extension, &mut bytes);
         let bytes = Bytes::from(bytes);
+        if let Some(former) =
+            self.current.as_ref().filter(|current| current.topology.lineage != topology.lineage)
+        {
+            self.keeper.keep(SLOT_FORMER_TOPOLOGY, former.bytes.clone());
+        }
         let version = self.keeper.keep(SLOT_TOPOLOGY, bytes.clone());
         let (topology, extension) = (Arc::new(topology), Arc::new(extension));
         self.learned = Some(Learned { topology, extension, bytes, me, version });
         self.arrivals.learned_at.get_or_insert(self.now);
+    }
+    /// Whether a topology of another lineage was recovered from this node's. If `recover` was run on several survivors, the
+    /// topologies have a common ancestor, and those that have not begun to serve give way to the latest.
+    fn is_succeeded_by(&self, own: &Topology, (other, extension): (&Topology, &Extension)) -> bool {
+        let ancestors = self.current.iter().filter(|current| !current.extension.merging.is_empty());
+        let mut ancestors = ancestors.flat_map(|current| &current.extension.former_lineages);
+        extension.former_lineages.contains(&own.lineage)
+            || (ancestors.any(|lineage| extension.former_lineages.contains(lineage))
+                && (other.epoch, other.lineage) > (own.epoch, own.lineage))
     }
     /// This node is a member no more. One that has handed over all that it held keeps that in mind, so that its next start
     /// says so at once. The data of any other may be all that is left one day.
@@ -442,9 +462,13 @@ impl Control {
             self.out.notice(Notice::Joined(me));
         }
         self.out.notice(Notice::Adopted(topology.epoch));
-        if before.as_ref().is_some_and(|before| before.topology.lineage != topology.lineage) {
+        if let Some(former) = before.as_ref().filter(|before| before.topology.lineage != topology.lineage) {
             self.out.notice(Notice::Recovered);
+            self.inheritance = Inheritance::read(&former.bytes);
+            // Its votes were about the other lineage, whose epoch may be the same.
+            self.voter = Voter::new(self.config.sabotage);
         }
+        self.inheritance.take_if(|inheritance| !inheritance.is_open(&extension));
         let at_risk_before = before.as_ref().map_or(0, |before| before.extension.at_risk.len());
         match extension.at_risk.len() {
             count if count > at_risk_before => self.out.notice(Notice::AtRisk(count as u32)),

@@ -11,6 +11,7 @@
 
 use super::assignment::{Assigned, Assignment};
 use super::departure::{Departure, Leave, loss_obstacle, voters_obstacle};
+use super::inheritance::Inheritance;
 use super::keyspaces::KeyspaceWish;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
@@ -51,6 +52,8 @@ pub(super) struct Wishes<'a> {
     pub put_back: &'a [(MemberId, u64)],
     /// An operator accepts that acknowledged writes may be lost.
     pub accepts_loss: bool,
+    /// Later settings than those that the recovered cluster has.
+    pub inheritance: Option<&'a Inheritance>,
     /// Which bug is built in.
     pub sabotage: Sabotage,
 }
@@ -484,6 +487,7 @@ mod tests {
                 extension: &Extension::default(),
                 all_speak_extension: false,
                 redundant: None,
+                inheritance: None,
                 put_back: &[],
                 accepts_loss: false,
                 sabotage: Sabotage::NONE,

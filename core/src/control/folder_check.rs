@@ -244,9 +244,11 @@ impl FolderCheck {
     fn write_soon(&mut self, now: Micros) {
         (self.is_dirty, self.write_at) = (true, now);
     }
-    /// A node alone has nobody to tell.
+    /// A start that no member hears of is not recorded, so a node that restarts again and again on its own forgets nothing.
     fn is_to_write(&self) -> bool {
-        (self.is_dirty || self.has_written) && self.is_in_force && !self.peers.is_empty()
+        (self.is_dirty || self.has_written)
+            && self.is_in_force
+            && self.peers.values().any(|peer| peer.has_answered)
     }
     /// The mark that a member may be told.
     fn told(&self, member: MemberId) -> Option<StartMark> {

@@ -33,6 +33,10 @@ pub struct Founding {
     pub owners_left: Vec<u16>,
     /// Partitions that have lost so many owners that they may lack acknowledged writes.
     pub at_risk: u16,
+    /// The epoch of the topology that it knows.
+    pub epoch: Epoch,
+    /// Kept members whose outdated data is merged as it is, for it is all that is left of some partitions.
+    pub outdated: Vec<String>,
     /// All partitions.
     pub partitions: u16,
     /// To be kept in this slot.
@@ -58,7 +62,7 @@ pub enum FoundingError {
 impl fmt::Display for FoundingError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            FoundingError::Unknown(name) => return write!(f, "it knows no member called {name}"),
+            FoundingError::Unknown(name) => return write!(f, "it knows no member called {name}. If that one has joined later, run this command on its folder"),
             FoundingError::NoMember => "it belongs to no cluster",
             FoundingError::Unreadable => "what it kept of its cluster cannot be read",
             FoundingError::Refilling => "its own data was lost and had not come back from the others yet",
@@ -103,31 +107,56 @@ impl Control {
                 as u16;
         let others =
             old.members.iter().filter(|member| !stays(member)).map(|member| member.name.clone()).collect();
-        // Whom they were to hand over to is gone, and what they hold is all that is left.
-        let as_it_is = |member: &Member| Member {
-            refilling: false,
-            leaving: false,
-            successor: String::new(),
-            away: false,
-            void: Epoch(0),
-            ..member.clone()
+        // A member that was away or put back holds keys that were deleted since. Its data counts only where nothing else is left.
+        let is_outdated = |member: &Member| member.away || member.void > Epoch(0);
+        let is_last = |member: &Member| {
+            let mut owned = old.partitions.iter().filter(|state| state.owners.contains(&member.id));
+            owned.any(|state| !state.owners.iter().any(|owner| is_whole(&owner)))
         };
-        let members: Vec<Member> = old.members.iter().filter(stays).map(as_it_is).collect();
-        let is_alone = members.len() == 1;
+        let outdated =
+            old.members.iter().filter(|member| stays(member) && is_outdated(member) && is_last(member));
+        let outdated: Vec<String> = outdated.map(|member| member.name.clone()).collect();
+        let is_alone = old.members.iter().filter(stays).count() == 1;
         // Votes about the epoch after the old one are over.
         let epoch = Epoch(old.epoch.0.saturating_add(if is_alone { 1 } else { EPOCHS_SKIPPED }));
+        // Whom they were to hand over to is gone.
+        let survivor = |member: &Member| {
+            let refilling = is_outdated(member) && !outdated.contains(&member.name);
+            let void = if refilling { epoch } else { Epoch(0) };
+            Member {
+                refilling,
+                leaving: false,
+                successor: String::new(),
+                away: false,
+                void,
+                ..member.clone()
+            }
+        };
+        let members: Vec<Member> = old.members.iter().filter(stays).map(survivor).collect();
         let old_owners: Vec<Vec<MemberId>> =
             old.partitions.iter().map(|state| state.owners.clone()).collect();
         let mut extension = Extension { protocol: EXTENSION_PROTOCOL, ..Extension::default() };
         if !is_alone {
             extension.merging = (0..old.partition_count()).map(PartitionId).collect();
+            // Nothing is merged yet of a cluster that was recovered before, so it may still lack the settings of a kept member.
+            let is_unfinished = !before.former_lineages.is_empty() && !before.merging.is_empty();
+            extension.recovered_epoch = if is_unfinished { before.recovered_epoch } else { old.epoch };
             let lineages = [old.lineage].into_iter().chain(before.former_lineages);
             extension.former_lineages = lineages.take(FORMER_LINEAGE_COUNT_MAX).collect();
         }
         // Numbers of members are in versions of cells: `next_member` stays, so that none is given twice.
+        let known_epoch = old.epoch;
         let mut new = Topology { lineage, epoch, members, partitions: Vec::new(), ..old };
         let state = |owners| PartitionState { owners, since: epoch, ..PartitionState::default() };
         new.partitions = claim(&old_owners, &new.claimants(), n).owners.into_iter().map(state).collect();
+        // Only owners with whole data merge, so each partition needs one.
+        let whole: Vec<MemberId> =
+            new.members.iter().filter(|member| !member.refilling).map(|member| member.id).collect();
+        for state in
+            new.partitions.iter_mut().filter(|state| !state.owners.iter().any(|owner| whole.contains(owner)))
+        {
+            state.owners[0] = whole[0];
+        }
         new.check().map_err(|_| FoundingError::Unreadable)?;
         let mut bytes = Vec::new();
         new.encode_extended(&extension, &mut bytes);
@@ -139,6 +168,8 @@ impl Control {
             held,
             owners_left,
             at_risk,
+            epoch: known_epoch,
+            outdated,
             partitions,
             slot,
             bytes,
@@ -188,6 +219,19 @@ mod tests {
         let (new, extension) = Topology::decode_extended(&mut Reader::new(&founding.bytes)).unwrap();
         assert!(new.partitions.iter().all(|state| state.owners.len() == 2));
         assert_eq!((extension.merging.len(), extension.former_lineages), (64, vec![old.lineage]));
+    }
+
+    #[test]
+    fn a_kept_member_that_was_away_is_refilled_unless_it_has_the_last_copy() {
+        let mut old = (*fixture::view(4, 3).topology).clone();
+        (old.members[3].away, old.members[3].refilling) = (true, true);
+        let found = |keep: &[String]| {
+            let founding = Control::founding(&kept(&old), old.members[0].store, 99, keep).unwrap();
+            let new = Topology::decode(&mut Reader::new(&founding.bytes)).unwrap();
+            (new.member_named("n3").unwrap().has_copy(), founding.outdated)
+        };
+        assert_eq!(found(&["n1".into(), "n3".into()]), (false, vec![]));
+        assert_eq!(found(&["n3".into()]), (true, vec!["n3".into()]));
     }
 
     #[test]

@@ -15,6 +15,8 @@ pub(super) const SLOT_ACCEPTOR: u8 = 1;
 pub(super) const SLOT_INCARNATION: u8 = 2;
 /// The starts of this folder, and the newest one of each other member.
 pub(super) const SLOT_STARTS: u8 = 3;
+/// The last topology of the lineage that this node has changed over from.
+pub(super) const SLOT_FORMER_TOPOLOGY: u8 = 4;
 
 /// When bytes that were not confirmed are handed out again: a full disk may have refused them.
 const AGAIN_AFTER: Micros = Micros::from_millis(1_000);

@@ -26,7 +26,8 @@
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
 //! - `keeper` waits for the disk, `behind` notices that it waits too long, `fetcher` gets a topology that this node missed,
-//!   `outbox` collects outputs, and `founding` starts a new cluster from surviving members.
+//!   `outbox` collects outputs, and `founding` starts a new cluster from surviving members, with the
+//!   `inheritance` of those that know later settings.
 
 mod config;
 mod io;
@@ -57,6 +58,7 @@ mod voter;
 mod behind;
 mod fetcher;
 mod founding;
+mod inheritance;
 mod keeper;
 mod outbox;
 #[cfg(feature = "std")]
@@ -89,7 +91,8 @@ use bytes::Bytes;
 use clocks::Clocks;
 use fetcher::Fetcher;
 use folder_check::FolderCheck;
-use keeper::{Keeper, SLOT_ACCEPTOR, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY};
+use inheritance::Inheritance;
+use keeper::{Keeper, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY};
 use ledger::Ledger;
 use outbox::Outbox;
 use prober::Prober;
@@ -138,6 +141,8 @@ pub struct Control {
     accepted_loss: Repeated<()>,
     folder: FolderCheck,
     away: AwayCheck,
+    /// Settings that the recovered cluster has yet to take over from this node.
+    inheritance: Option<Inheritance>,
     /// Stores under the numbers of former members that are not those that left: disks that were replaced before.
     revenants: Vec<u64>,
     reports: Reports,
@@ -218,6 +223,7 @@ impl Control {
             accepted_loss: Repeated::default(),
             folder,
             away: AwayCheck::default(),
+            inheritance: kept[usize::from(SLOT_FORMER_TOPOLOGY)].as_deref().and_then(Inheritance::read),
             revenants: Vec::new(),
             reports: Reports::default(),
             fetcher: Fetcher::default(),
@@ -643,7 +649,7 @@ impl Control {
             },
             extension: current.extension.clone(),
             clocks: self.clocks.offsets_ms().collect(),
-            folder: self.folder.state(),
+            folder: if self.inheritance.is_some() { Folder::Unchecked } else { self.folder.state() },
             unchecked,
             put_back,
             emptied: self.admission.emptied(now, &current.topology),

@@ -15,6 +15,7 @@ impl Wishes<'_> {
     pub(super) fn changes_extension(&self, topology: &Topology) -> bool {
         let is_merged = |id: &PartitionId| self.is_merged(topology, *id);
         self.begins_extension()
+            || self.inheritance.is_some()
             || (self.accepts_loss && !self.extension.at_risk.is_empty())
             || self.put_back.iter().any(|(member, start)| self.can_note(topology, *member, *start))
             || self.extension.merging.iter().any(is_merged)
@@ -33,6 +34,7 @@ impl Wishes<'_> {
     /// Whether every owner has merged the partition from all members.
     fn is_merged(&self, topology: &Topology, id: PartitionId) -> bool {
         let Some(state) = topology.partition(id) else { return true };
+        // The copies of an owner that is to be emptied count for nothing, and it is refilled afterwards.
         let mut owners =
             state.owners.iter().filter(|owner| topology.member(**owner).is_some_and(Member::has_copy));
         owners.all(|owner| {
@@ -60,7 +62,14 @@ pub(super) fn extend(
     if !wishes.extension.is_in_force() {
         return extension;
     }
-    end_merges(next, &mut extension, topology, wishes);
+    if let Some(inheritance) = wishes.inheritance {
+        next.keyspaces.clone_from(&inheritance.keyspaces);
+        next.users.clone_from(&inheritance.users);
+        extension.recovered_epoch = inheritance.epoch;
+        extension.merging.iter().for_each(|id| renew(next, *id));
+    } else {
+        end_merges(next, &mut extension, topology, wishes);
+    }
     let mut lost = note_put_back(next, &mut extension, topology, wishes);
     for member in next.members.iter().filter(|member| member.refilling) {
         let Some(before) = topology.member(member.id) else { continue };

@@ -380,7 +380,7 @@ impl Refusal {
             }
             Refusal::WrongClock { ahead_ms } => {
                 let (seconds, way) = (ahead_ms.unsigned_abs() / 1_000, if *ahead_ms > 0 { "ahead of" } else { "behind" });
-                write!(f, "not done: it depends on the time, and the clock of this node is {seconds} s {way} most members' clocks")
+                write!(f, "not done: it depends on the time, and the clock of this node is {seconds} s {way} the other members' clocks")
             }
             Refusal::LossNotAccepted => f.write_str(
                 "not done: too many owners of the key have lost their data, so it may be out of date; see `kvorum node accept-loss`",

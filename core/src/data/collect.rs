@@ -99,11 +99,8 @@ impl Shard {
             )
         });
         trusted.advance(now);
-        let through = if self.config.sabotage.is(Bug::LoneNodeTrustsClock) {
-            now.wall
-        } else {
-            trusted.wall().min(now.wall)
-        };
+        let through =
+            if self.config.sabotage.is(Bug::LoneNodeTrustsClock) { now.wall } else { trusted.wall() };
         self.store.alone_through = Some(Hlc::from_millis(through.as_millis()));
         self.keep_trusted_time(if self.store.trees.expects_any() {
             KEEP_TRUSTED_EVERY
@@ -113,8 +110,8 @@ impl Shard {
     }
     /// Writes the trusted time if it has advanced by so much. A write that fails only delays removal after the next start.
     pub(super) fn keep_trusted_time(&mut self, step: Micros) {
-        let Some(time) = self.collection.trusted.map(|trusted| trusted.wall()) else { return };
-        if self.store.trusted_kept.is_none_or(|kept| kept + step <= time) {
+        let Some(time) = self.collection.trusted.map(TrustedTime::to_keep) else { return };
+        if self.store.trusted_kept.is_none_or(|kept| kept.0.abs_diff(time.0) >= step.0) {
             let _ = self.store.keep_trusted(Some(time));
         }
     }

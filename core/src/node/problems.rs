@@ -317,7 +317,10 @@ impl List {
         let has_majority = |is_missing: &dyn Fn(MemberId) -> bool| {
             voters.iter().filter(|voter| !is_missing(**voter)).count() * 2 > voters.len()
         };
-        if !has_majority(&|voter| view.emptied.contains(&voter)) {
+        let is_old =
+            |member| view.put_back.contains(&member) || (member == view.me && view.folder == Folder::PutBack);
+        if !view.emptied.is_empty() && !has_majority(&|voter| view.emptied.contains(&voter) || is_old(voter))
+        {
             let lost = names(view, |member| view.emptied.contains(&member.id));
             return self.critical(
                 Code::MajorityLost,
@@ -326,16 +329,17 @@ impl List {
             );
         }
         let is_silent = |member| is_silent(view, member);
+        let is_missing = |member| is_silent(member) || is_old(member);
         let partitions = (0..topology.partition_count()).map(PartitionId);
         let lacks_majority = |partition: &PartitionId| {
             let electorate = Electorate::of_partition(view, *partition);
-            electorate.is_some_and(|owners| !owners.is_decided(|owner| !is_silent(owner)))
+            electorate.is_some_and(|owners| !owners.is_decided(|owner| !is_missing(owner)))
         };
         let unserved = partitions.filter(lacks_majority).count();
         let silent = names(view, |member| is_silent(member.id) && !member.is_given_up());
         let message =
             format!("{unserved} of {} partitions lack a majority of their owners", topology.partitions.len());
-        if !has_majority(&is_silent) {
+        if !silent.is_empty() && !has_majority(&is_missing) {
             self.critical(
                 Code::NoQuorum,
                 format!("{message}, and no change of members can be decided: no answer from {silent}"),
@@ -357,8 +361,8 @@ impl List {
                 format!("{count} of {all} partitions serve nothing until they are merged from all members"),
                 if silent.is_empty() { "wait: `kvorum status` shows the progress" } else { &step },
             );
-        } else if unserved > 0 && view.extension.at_risk.is_empty() {
-            let refilling = names(view, |member| member.refilling);
+        } else if unserved > 0 && !Loss::of(view).is_open {
+            let refilling = names(view, |member| member.refilling || is_old(member.id));
             self.critical(
                 Code::NoQuorum,
                 format!("{message} until the data of {refilling} is restored from the others"),
@@ -372,16 +376,21 @@ impl List {
             |id| view.put_back.contains(&id) || (id == view.me && view.folder == Folder::PutBack);
         let put_back =
             names(view, |member| is_unnoted(member.id) || extension.is_put_back(topology, member.id));
+        let loss = Loss::of(view);
         if !put_back.is_empty() {
             self.warning(
                 Code::FolderPutBack,
                 format!(
                     "the data folder of {put_back} is an old copy: it does not vote until it is refilled"
                 ),
-                "keep the other members running: they refill it",
+                if loss.is_open {
+                    "see `kvorum node accept-loss`"
+                } else {
+                    "keep all other members running: they refill it"
+                },
             );
         }
-        let Loss { is_open: true, at_risk, partitions, old_copies, .. } = Loss::of(view) else { return };
+        let Loss { is_open: true, at_risk, partitions, old_copies, .. } = loss else { return };
         let refused = if old_copies.is_empty() && put_back.is_empty() {
             "their strong keys are"
         } else {
@@ -412,7 +421,7 @@ impl List {
             self.critical(
                 Code::Clock,
                 format!(
-                    "the clock of {own_name} is {} most members' clocks: it refuses writes that depend on the time",
+                    "the clock of {own_name} is {} the other members' clocks: it refuses writes that depend on the time",
                     difference(error_ms)
                 ),
                 "correct that clock, for example with NTP",

@@ -82,12 +82,17 @@ impl ClusterView {
         now.wall.as_millis().saturating_add_signed(-self.own_clock_error_ms(now).unwrap_or(0))
     }
     /// Milliseconds by which this node's wall clock is ahead of the median of the others, if it disagrees with a majority of
-    /// all members. Negative if it is behind.
+    /// all members. Negative if it is behind. A clock that is ahead of all that it has heard counts as wrong too, where more
+    /// members could tell: it would end values early.
     pub fn own_clock_error_ms(&self, now: Now) -> Option<i64> {
         let own = wall_offset_ms(now);
         let others = self.clocks.iter().map(|(_, offset)| *offset);
         let mut apart: Vec<i64> = others.filter(|offset| offset.abs_diff(own) > CLOCK_TOLERANCE_MS).collect();
-        if apart.len() * 2 <= self.topology.members.len() {
+        let is_ahead_of_all = self.topology.members.len() > 2
+            && !apart.is_empty()
+            && apart.len() == self.clocks.len()
+            && apart.iter().all(|offset| *offset < own);
+        if apart.len() * 2 <= self.topology.members.len() && !is_ahead_of_all {
             return None;
         }
         apart.order();
@@ -130,7 +135,8 @@ mod tests {
         assert_eq!(error(3, &[100_000, 101_000], 110_500), None, "one of the two agrees");
         assert_eq!(error(3, &[100_000, 101_000], 7_300_000), Some(7_200_000));
         assert_eq!(error(3, &[100_000, 101_000], 40_000), Some(-60_000));
-        assert_eq!(error(3, &[100_000], 7_300_000), None, "one other clock of three is no majority");
+        assert_eq!(error(3, &[100_000], 7_300_000), Some(7_200_000), "in doubt the slower clock counts");
+        assert_eq!(error(3, &[7_300_000], 100_000), None);
         assert_eq!(error(2, &[100_000], 7_300_000), None, "two clocks cannot tell which is wrong");
     }
 }

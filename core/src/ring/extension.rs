@@ -4,7 +4,7 @@
 //! topology of format 5 has the extension behind its other bytes.
 //!
 //! ```text
-//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┤       a count before each list
+//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┤    a count before each list
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -33,6 +33,8 @@ pub struct Extension {
     pub put_back: Vec<PutBack>,
     /// Lineages that `kvorum recover --keep` has ended. A member whose folder is still of one of them changes over.
     pub former_lineages: Vec<u64>,
+    /// The epoch of such a lineage from which the keyspaces and users were taken over.
+    pub recovered_epoch: Epoch,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -86,6 +88,7 @@ impl Extension {
         }
         w.varint(self.former_lineages.len() as u64);
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
+        w.varint(self.recovered_epoch.0);
     }
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
         let mut extension = Extension { protocol: r.u16()?, ..Extension::default() };
@@ -110,6 +113,7 @@ impl Extension {
         for _ in 0..r.count(8)? {
             extension.former_lineages.push(r.u64()?);
         }
+        extension.recovered_epoch = Epoch(r.varint()?);
         Ok(extension)
     }
 }

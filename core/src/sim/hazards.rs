@@ -74,7 +74,11 @@ impl Hazard {
             Hazard::LostDisks => {
                 let nodes =
                     if seed % 4 < 2 { 5 + (seed / 4 % 2) as u8 } else { 3 + (seed / 4 % 3).min(1) as u8 };
-                Options { nodes, ..options.for_salvage() }
+                Options {
+                    nodes,
+                    collect_after: collect_after.filter(|_| seed % 2 == 1),
+                    ..options.for_salvage()
+                }
             }
         }
     }

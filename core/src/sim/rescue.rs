@@ -13,6 +13,7 @@ use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
 use crate::base::{BTreeMap, Micros};
 use crate::data::read_cell;
+use crate::message::{DataMessage, PeerMessage, StrongMessage};
 use crate::node::{Code, Disk, Facts, Input, Problem, problems};
 use crate::ring::Mode;
 use crate::version::Stamp;
@@ -155,6 +156,18 @@ impl World {
                 );
                 self.violations.push(Violation { checker: Checker::C2, at: self.now, text });
             }
+        }
+    }
+    /// No strong key is voted on while its partition is merged: the voters may lack its newest value.
+    pub(super) fn judge_vote(&mut self, from: NodeIndex, message: &PeerMessage) {
+        if let PeerMessage::Data { partition, message: DataMessage::Strong(StrongMessage::Vote(vote)) } =
+            message
+            && let Some(view) = self.node(from).and_then(|node| node.view())
+            && view.extension.is_merging(*partition)
+            && view.partition(*partition).is_some_and(|state| state.since == vote.since)
+        {
+            let text = format!("{from} proposes for a key of {partition} before that is merged");
+            self.violations.push(Violation { checker: Checker::C1, at: self.now, text });
         }
     }
     /// No node has removed a value before its end by the true time, as long as any member's clock is right.

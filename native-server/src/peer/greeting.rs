@@ -87,6 +87,13 @@ impl Greeting {
                 hello.name, hello.lineage, view.topology.lineage
             ));
         }
+        // Only a restored machine can be that old. It would not notice that its folder is an old copy.
+        if is_member && hello.protocols.newest < view.extension.protocol {
+            return Err(format!(
+                "member '{}' runs an older kvorum than the cluster, as after the restore of a snapshot: start it with this version",
+                hello.name
+            ));
+        }
         Ok(sender(hello, view))
     }
 }
@@ -97,7 +104,8 @@ impl Greeting {
 pub fn sender(hello: &Hello, view: &ClusterView) -> Sender {
     let may_be = hello.lineage == 0
         || hello.lineage == view.topology.lineage
-        || view.extension.former_lineages.contains(&hello.lineage);
+        // A connection keeps the hello that a kept member said before it changed over.
+        || !view.extension.former_lineages.is_empty();
     let is_it = |member: &&Member| {
         member.name == hello.name
             && member.store == hello.store

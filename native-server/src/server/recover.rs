@@ -89,7 +89,7 @@ pub fn recover(options: &RecoverOptions) -> Result<String, Failure> {
 
 /// What the new cluster would have, and what it may lack.
 fn describe(founding: &Founding, kept: &[&str], newest: Hlc) -> String {
-    let Founding { name, others, held, owners_left, at_risk, partitions, .. } = founding;
+    let Founding { name, others, held, owners_left, at_risk, epoch, outdated, partitions, .. } = founding;
     let members = match kept {
         [] => "It becomes the only member".to_owned(),
         _ => format!("It and {} become the members", kept.join(", ")),
@@ -110,12 +110,22 @@ fn describe(founding: &Founding, kept: &[&str], newest: Hlc) -> String {
         counts.map(|(owners, count)| format!("{owners} in {count} partitions")).collect();
     let mut text = format!(
         "{name} holds {held} of {partitions} partitions. {members} of a new lineage of its cluster; members no more: \
-         {others}.\n{newest}.\nOwners left: {}",
+         {others}.\n{newest}, and it knows epoch {}: use the survivor with the highest.\nOwners left: {}",
+        epoch.0,
         counts.join(", ")
     );
     if *at_risk > 0 {
         text +=
             &format!(". {at_risk} partitions may lack acknowledged writes that only the other members had");
+    }
+    if !outdated.is_empty() {
+        text += &format!(
+            ". The data of {} is outdated, but is all that is left of some partitions",
+            outdated.join(", ")
+        );
+    }
+    if !kept.is_empty() {
+        text += ". The folders are merged as they are: an outdated one brings deleted keys back";
     }
     text
 }

@@ -205,3 +205,42 @@ fn recover_keeps_the_data_of_all_survivors() {
     cluster.wait_whole();
     expect(&cluster[3], &Reply::bulk("v"));
 }
+
+#[test]
+fn recover_takes_over_later_keyspaces_even_if_it_is_run_on_both_survivors() {
+    let mut cluster = start(3, &[]);
+    set(&cluster[0], "v");
+    cluster[0].terminate();
+    wait_down(&cluster[1], "n1");
+    let created = kvorum(&["keyspace", "create", "2", "--mode", "strong", "--admin", &cluster[1].url()]);
+    assert!(created.status.success(), "{}", complaint(&created));
+    until_all(&cluster[1], 2, KEYS, &["SET", "later"], &Reply::ok());
+    lose_disk(&mut cluster[2]);
+    cluster[1].kill();
+    // The second run on the first folder has the highest epoch, and the oldest keyspaces.
+    for (index, other) in [(1, "n1"), (0, "n2"), (0, "n2")] {
+        let done = kvorum(&[
+            "recover",
+            "--data",
+            &cluster[index].data.display().to_string(),
+            "--keep",
+            other,
+            "--yes",
+        ]);
+        assert!(done.status.success(), "{}", complaint(&done));
+    }
+    (0..3).for_each(|index| cluster.spawn(index));
+    cluster.wait_whole();
+    expect(&cluster[0], &Reply::bulk("v"));
+    until_all(&cluster[0], 2, KEYS, &["GET"], &Reply::bulk("later"));
+}
+
+#[test]
+fn a_restored_machine_with_an_older_version_is_not_listened_to() {
+    let mut cluster = start(3, &[]);
+    cluster[2].terminate();
+    cluster[2].flags.extend(["--peer-protocol", "3"].map(String::from));
+    cluster.spawn(2);
+    wait_logged(&cluster[0], "member 'n3' runs an older kvorum than the cluster");
+    wait_down(&cluster[0], "n3");
+}

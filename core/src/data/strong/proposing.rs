@@ -118,8 +118,13 @@ impl Shard {
         if !is_owner || key.partition != partition || !self.is_strong(keyspace) || self.is_refilling() {
             return refuse(self, RefusedWhy::NotOwner);
         }
-        // A wrong clock would end values at the wrong time. Votes that only repair a key (no operation) change nothing.
-        if self.time.error_ms().is_some() || (op != 0 && self.restriction(partition, true).is_some()) {
+        // A wrong clock would end values at the wrong time. A vote that only repairs a key has no operation. Even that has to
+        // wait for the end of a merge: a majority that lacks the newest value would decide an older one.
+        let is_merging = self.view.as_ref().is_some_and(|view| view.extension.is_merging(partition));
+        if self.time.error_ms().is_some()
+            || is_merging
+            || (op != 0 && self.restriction(partition, true).is_some())
+        {
             return refuse(self, RefusedWhy::NotOwner);
         }
         // A copy that sat in a paused process's socket must not come back as news.
@@ -462,7 +467,8 @@ impl Shard {
             let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { continue };
             proposal.proposer.reset();
             proposal.since = since(proposal.key.partition);
-            if view.owns(proposal.key.partition) && !self.is_refilling() {
+            let is_merging = view.extension.is_merging(proposal.key.partition);
+            if view.owns(proposal.key.partition) && !is_merging && !self.is_refilling() {
                 self.vote_again(&cell_key);
                 continue;
             }

@@ -56,6 +56,16 @@ fn old_copies_need_the_operator_only_if_too_few_others_are_left() {
 }
 
 #[test]
+fn an_old_copy_and_a_lost_disk_of_three_name_recover() {
+    let mut view = cluster(3);
+    (view.put_back, view.view.liveness) = (vec![MemberId(1)], vec![(MemberId(2), Liveness::Suspect)]);
+    assert_eq!(codes(&view), [Code::NoQuorum, Code::FolderPutBack]);
+    view.emptied = vec![MemberId(2)];
+    assert_eq!(codes(&view), [Code::MajorityLost, Code::FolderPutBack]);
+    assert!(list(&view)[0].next_step.contains("`kvorum recover"));
+}
+
+#[test]
 fn a_clock_that_holds_up_removal_is_named() {
     let (mut view, own) = (cluster(3), wall_offset_ms(NOW));
     view.clocks = vec![(MemberId(1), own), (MemberId(2), own - 7_200_000)];
@@ -63,7 +73,7 @@ fn a_clock_that_holds_up_removal_is_named() {
     assert!(list(&view)[1].message.contains("the clock of n2 is behind"));
     view.clocks[0].1 -= 7_200_000;
     assert_eq!(codes(&view), [Code::Clock]);
-    assert!(list(&view)[0].message.starts_with("the clock of n0 is 2 h ahead of most"));
+    assert!(list(&view)[0].message.starts_with("the clock of n0 is 2 h ahead of the other"));
     let facts = Facts { stamps_ahead_seconds: 31_536_000, ..Facts::default() };
     assert!(problems(NOW, Some(&cluster(3)), &facts)[0].message.contains("365 days ahead"));
 }

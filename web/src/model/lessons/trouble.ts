@@ -130,7 +130,7 @@ export const repair: Lesson = [
   {
     node: B,
     // It ends after b has rebuilt its trees, and before the owners next compare them.
-    moves: [wipe(0, C), start(500, B), wait(100)],
+    moves: [wipe(0, C), start(500, B), wait(550)],
     look: (seen) => {
       const tree = seen.inside?.tree;
       if (tree === undefined || tree.partition !== seen.key?.partition || hasB(seen) || keepersOf(seen).length > 0) return null;

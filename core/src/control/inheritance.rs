@@ -1,0 +1,31 @@
+//! Keyspaces and users that a kept member knows and the founder of a recovered cluster does not.
+//!
+//! `kvorum recover --keep` builds the new topology from one folder. Another survivor may know a later epoch, with a new
+//! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and lets
+//! nobody merge its data before they are decided.
+
+use crate::base::{Epoch, Reader};
+use crate::ring::{Extension, Keyspace, Topology};
+use alloc::vec::Vec;
+
+/// The settings of the last topology that this node had in its former lineage.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Inheritance {
+    pub epoch: Epoch,
+    pub keyspaces: Vec<Keyspace>,
+    pub users: Vec<u8>,
+}
+
+impl Inheritance {
+    /// From the bytes of that topology.
+    pub fn read(bytes: &[u8]) -> Option<Inheritance> {
+        let Topology { epoch, keyspaces, users, .. } = Topology::decode(&mut Reader::new(bytes)).ok()?;
+        Some(Inheritance { epoch, keyspaces, users })
+    }
+    /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.
+    pub fn is_open(&self, extension: &Extension) -> bool {
+        !extension.former_lineages.is_empty()
+            && !extension.merging.is_empty()
+            && self.epoch > extension.recovered_epoch
+    }
+}
