@@ -34,6 +34,8 @@ const PACKED_FLUSH_BYTES: u64 = if cfg!(test) { 16 << 10 } else { 128 << 20 };
 
 /// No smaller log segment is made ahead, however little room there is.
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
+/// With so much room, a segment of any size may wait to be used again.
+const AMPLE_BYTES: u64 = 1 << 30;
 
 /// See the module. [`Upkeep::check`] says which fields can be set together.
 #[derive(Debug, Clone)]
@@ -46,6 +48,8 @@ pub(super) struct Upkeep {
     is_unsettled: bool,
     /// Bytes of the manifest when it was new.
     manifest_bytes: u64,
+    /// Files with lower numbers are of earlier runs.
+    number_at_open: u64,
     /// Greater than any number given to a file.
     number_next: u64,
     run_next: u64,
@@ -131,6 +135,7 @@ impl Upkeep {
             options,
             manifest_bytes: place.offset,
             number_next: state.number_next,
+            number_at_open: state.number_next,
             run_next: state.run_next,
             state,
             place,
@@ -215,7 +220,7 @@ impl Upkeep {
         if self.stalled.short_jobs {
             return None;
         }
-        self.install(log).or_else(|| self.prepare(log, room)).or_else(|| self.remove(log))
+        self.install(log).or_else(|| self.prepare(log, room)).or_else(|| self.remove(log, room))
     }
     /// Queues an edit for the next install.
     fn edit(&mut self, edit: Edit) {
@@ -265,7 +270,7 @@ impl Upkeep {
         self.preparing = Some(segment);
         Some(Job::prepare(segment, recycled, self.place.manifest, self.options.clone()))
     }
-    fn remove(&mut self, log: &Log) -> Option<Job> {
+    fn remove(&mut self, log: &Log, room: Room) -> Option<Job> {
         // An install that replaces the manifest might remove the one that the job syncs.
         let is_replacing = self.installing.as_ref().is_some_and(|installing| installing.manifest.is_some());
         if self.is_removing || is_replacing {
@@ -275,11 +280,12 @@ impl Upkeep {
         let is_in_use = |file: &FileId| file.kind == FileKind::Manifest && self.preparing.is_some();
         let mut files: Vec<FileId>;
         (self.trash, files) = core::mem::take(&mut self.trash).into_iter().partition(is_in_use);
-        // One segment is kept to be used again.
+        // One segment is kept to be used again. One of an earlier run may be far larger than fits the disk now.
+        let kept_from = if room.bytes < AMPLE_BYTES { self.number_at_open } else { 0 };
         let mut kept = 0;
         self.trash_logs.retain(|number| {
-            kept += 1;
-            if kept == 1 || log.is_in_flight(*number) {
+            kept += u32::from(*number >= kept_from);
+            if (kept == 1 && *number >= kept_from) || log.is_in_flight(*number) {
                 return true;
             }
             files.push(log_file(*number));

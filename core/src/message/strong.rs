@@ -17,7 +17,7 @@ use bytes::Bytes;
 use core::ops::RangeInclusive;
 
 /// What a proposer asks an owner. Answered by [`StrongMessage::Voted`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Vote {
     /// The asker's operation.
     pub op: OpId,
@@ -31,6 +31,20 @@ pub struct Vote {
     pub question: Question<Bytes>,
     /// About how many bytes of new data the vote is to store: 0 for reads and deletions, `None` for few or an unknown number.
     pub adds: Option<u32>,
+}
+
+/// Without [`Vote::adds`] if that says nothing, as in the protocols before it.
+impl core::fmt::Debug for Vote {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        let Vote { op, since, keyspace, key, question, adds } = self;
+        let mut fields = f.debug_struct("Vote");
+        fields.field("op", op).field("since", since).field("keyspace", keyspace);
+        fields.field("key", key).field("question", question);
+        if let Some(adds) = adds {
+            fields.field("adds", adds);
+        }
+        fields.finish()
+    }
 }
 
 /// What do you hold of this key? Answered by [`StrongMessage::Seen`].

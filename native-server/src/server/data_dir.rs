@@ -243,7 +243,8 @@ impl DataDir {
 }
 
 /// What a shard of an older format needs: a new manifest, and room to rewrite its largest file, since older builds did not fit their
-/// files to the disk. The log of format 0 is copied whole.
+/// files to the disk. That counts twice: a log segment is freed only with the memtable that reaches into the next one. The log of
+/// format 0 is copied whole.
 fn bytes_to_convert(disk: &Disk, format: Format) -> Result<u64, StorageError> {
     let (mut copied, mut largest) = (SHARD_CONVERSION_BYTES, 0);
     for file in disk.list()? {
@@ -254,7 +255,7 @@ fn bytes_to_convert(disk: &Disk, format: Format) -> Result<u64, StorageError> {
             _ => largest = largest.max(bytes),
         }
     }
-    Ok(copied + largest)
+    Ok(copied + 2 * largest)
 }
 
 fn lock(root: &Path) -> Result<File, String> {
