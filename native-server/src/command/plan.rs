@@ -499,7 +499,12 @@ fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) ->
             let others = others.into_iter().flat_map(|view| &view.topology.keyspaces);
             let others = others.map(|keyspace| keyspace.id).filter(|id| *id != session.keyspace);
             let rest = others.map(|id| (id, Walk::new(partition_count))).collect();
-            TaskKind::Flush { walk: Walk::new(partition_count), keys: VecDeque::new(), rest }
+            TaskKind::Flush {
+                walk: Walk::new(partition_count),
+                keys: VecDeque::new(),
+                deleting: Vec::new(),
+                rest,
+            }
         }
     }))
 }

@@ -119,12 +119,17 @@ pub enum TaskKind {
     Flush {
         /// Pages still to be asked.
         walk: Walk,
-        /// Keys still to be deleted.
-        keys: VecDeque<Bytes>,
+        /// Keys still to be deleted, each with the tries that it has had.
+        keys: VecDeque<(Bytes, u8)>,
+        /// Those under way, by how far the number of the request lies below `u32::MAX`.
+        deleting: Vec<Option<(Bytes, u8)>>,
         /// Keyspaces that follow, each with all of its pages.
         rest: Vec<(KeyspaceId, Walk)>,
     },
 }
+
+/// How often `FLUSHDB` tries to delete a key. On a disk that is nearly full, deletions wait for compaction.
+const FLUSH_TRIES: u8 = 30;
 
 fn value_of(reply: &Reply, moment: Moment) -> Option<Bytes> {
     let Reply::Read(read) = reply else { return None };
@@ -248,8 +253,13 @@ impl Task {
             TaskKind::Transaction(transaction) => transaction.pull(self.keyspace),
             TaskKind::Script(run) => run.pull(),
             TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
-            TaskKind::Flush { walk, keys, rest } => match keys.pop_front() {
-                Some(key) => Some((u32::MAX, Op::Delete { key, context: None, w: None })),
+            TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
+                Some((key, tries)) => {
+                    let slot = deleting.iter().position(Option::is_none).unwrap_or(deleting.len());
+                    deleting.resize(deleting.len().max(slot + 1), None);
+                    deleting[slot] = Some((key.clone(), tries + 1));
+                    Some((u32::MAX - slot as u32, Op::Delete { key, context: None, w: None }))
+                }
                 None => walk.pull().or_else(|| {
                     let (keyspace, next) = if self.outstanding == 0 { rest.pop() } else { None }?;
                     (self.keyspace, *walk) = (keyspace, next);
@@ -265,6 +275,13 @@ impl Task {
         self.outstanding -= 1;
         if let TaskKind::Transaction(transaction) = &mut self.kind {
             return transaction.on_reply(number, reply, moment);
+        }
+        if let TaskKind::Flush { keys, deleting, .. } = &mut self.kind
+            && let Some((key, tries)) = deleting.get_mut((u32::MAX - number) as usize).and_then(Option::take)
+            && matches!(reply, Reply::Refused(Refusal::TryAgain(_)))
+            && tries < FLUSH_TRIES
+        {
+            return keys.push_front((key, tries));
         }
         let reply = match reply {
             Reply::Refused(refusal) => {
@@ -336,7 +353,7 @@ impl Task {
             TaskKind::Flush { walk, keys, .. } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
-                keys.extend(page.entries.into_iter().map(|entry| entry.key));
+                keys.extend(page.entries.into_iter().map(|entry| (entry.key, 0)));
             }
         }
     }
@@ -444,6 +461,7 @@ mod tests {
     fn a_flush_deletes_what_it_finds_and_doubt_outranks_not_done() {
         let mut deleted = 0;
         let kind = TaskKind::Flush {
+            deleting: Vec::new(),
             walk: Walk::new(64),
             keys: VecDeque::new(),
             rest: vec![(KeyspaceId(1), Walk::new(64))],
