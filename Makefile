@@ -225,8 +225,9 @@ page-test-long: page $(SERVER) test-tools
 bench: build ## Figures of the optimized server against peers, short; ALL=1 for all peers; writes docs/bench.md
 	$(NEED) redis-server redis-cli etcd rocksdb
 	tests/peers/bench.sh
-wasm-bench: build wasm ## Events a second in the optimized module against native, and sizes
+wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server
 	node wasm/npm/bench.mjs
+	node wasm/npm/test/server-bench.mjs
 page-bench: web ## What a frame of the optimized page costs, how soon the first put is done: figures, not a test
 	$(NEED) chromium
 	cd web && node test/e2e/bench.mjs
@@ -251,10 +252,11 @@ tarball: wasm-target npm-packages wasm-pack
 	@cp -R $(filter-out %/dist %/node_modules,$(wildcard wasm/npm/*)) $(NPM_OUT)/package/
 	@cd $(NPM_OUT)/package && npm pack --silent --pack-destination ..
 tarball-test:
-	$(STEP) 'KVORUM_BIN="$(RELEASE_BIN)" node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz'
+	$(STEP) 'KVORUM_BIN="$(RELEASE_BIN)" node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz && \
+		node wasm/npm/test/setups.mjs $(NPM_OUT)/kvorum-*.tgz'
 npm: tarball ## The optimized package `kvorum` as it is published, a tarball in target/npm
 	rm -rf wasm/npm/dist && cp -R $(NPM_OUT)/package/dist wasm/npm/
-npm-check: build npm ## That tarball in a fresh project: in Node, in a page and a worker; publint, attw, sizes
+npm-check: build npm ## That tarball in a fresh project: in Node, in a page and a worker, with Vite, Vitest and esbuild; publint, attw, sizes
 	$(NEED) chromium
 	@$(MAKE) tarball-test
 publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-run uploads nothing

@@ -5,13 +5,20 @@
  * Units: virtual times are microseconds since the start of the world unless a name says `Ms`. Seeds and hashes are
  * bigint or hex text, never number.
  */
+/// <reference lib="esnext.disposable" />
+
+/** An instance of a global class, if the project has types for it: those of the DOM or of Node. These types need neither. */
+type Global<Name extends string> = typeof globalThis extends Record<Name, { prototype: infer Instance }> ? Instance : object;
 
 // ---------------------------------------------------------------------------------------------- loading and errors
 
 /** Where the WebAssembly module comes from, if not from beside the package: bytes, a module, a response or an URL. */
 export interface LoadOptions {
-  wasm?: BufferSource | WebAssembly.Module | Response | Promise<Response> | URL | string;
+  wasm?: ArrayBuffer | ArrayBufferView | CompiledModule | Global<"Response"> | Promise<Global<"Response">> | Global<"URL"> | string;
 }
+
+/** A `WebAssembly.Module`, which has no members. */
+interface CompiledModule {}
 
 /** Loads `kvorum.wasm` once. `open` and `create` load what they need themselves; give `wasm` before the first of them. */
 export function load(options?: LoadOptions): Promise<void>;
@@ -25,8 +32,9 @@ export type KvorumErrorCode =
   | "BAD_SCRIPT" // not done: the text is no script; the message names the line
   | "SCRIPT_FULL" // not done: no more can be done to that cluster; create it anew
   | "STORAGE_UNAVAILABLE" // not done: that kind of storage does not exist here, or cannot be used; the message says why
-  | "STORAGE_BUSY" // not done: somebody else has the store open
+  | "STORAGE_BUSY" // not done: somebody else has the store open, or the tab that has it does not answer
   | "STORAGE_FULL" // not done: no space left; free some and try again
+  | "STORAGE_REMOVED" // the files of the open store were removed, with all its data; open it again for an empty one
   | "STORAGE_DAMAGED" // not done: bytes have changed since they were written; nothing was touched
   | "FORMAT_TOO_NEW" // not done: a newer version has written the store; nothing was touched
   | "LOAD_FAILED" // the module could not be loaded or compiled
@@ -110,16 +118,22 @@ export interface KeptOptions {
   /** For "file" the path of a folder, which is made if it is not there; for "opfs" any text. */
   name: string;
   /**
-   * "file": a folder in Node, Bun and Deno, on Linux and macOS. "opfs": the private file system of a browser. "auto": the
+   * "file": a folder in Node, Bun and Deno. "opfs": the private file system of a browser. "auto": the
    * one that is here, and never memory.
    */
   storage: "file" | "opfs" | "auto";
   durability?: Durability;
+  /** For "opfs": the address of the package's `lib/worker.js`, if a bundler has not taken it along. */
+  worker?: Global<"URL"> | string;
+}
+export interface DestroyOptions {
+  /** As of `Store.open` (default "auto"). */
+  storage?: KeptOptions["storage"];
 }
 
 /** An aborted call fails with the signal's reason. A write that has begun is done all the same. */
 export interface SignalOptions {
-  signal?: AbortSignal;
+  signal?: Global<"AbortSignal">;
 }
 export interface StorePutOptions extends SignalOptions {
   /** It is gone after so many milliseconds. */
@@ -139,8 +153,15 @@ export interface IteratorOptions<K = BytesLike> extends RangeOptions<K> {
 export type BatchOperation<K = BytesLike, V = BytesLike> =
   | { type: "put"; key: K; value: V; ttlMs?: number }
   | { type: "del"; key: K };
-/** `clear`: keys of the range were removed together. What expires is not told. */
-export type Change<K = Bytes, V = Bytes> = { type: "put"; key: K; value: V } | { type: "del"; key: K } | { type: "clear" };
+/**
+ * `clear`: keys of the range were removed together. `reset`: changes may have been missed, so read the range again; the watch
+ * goes on. What expires is not told.
+ */
+export type Change<K = Bytes, V = Bytes> =
+  | { type: "put"; key: K; value: V }
+  | { type: "del"; key: K }
+  | { type: "clear" }
+  | { type: "reset" };
 
 /** What a store, a sublevel and a snapshot have alike. Keys are in order of their bytes. */
 export interface Reader<K extends KeyEncoding = "bytes", V extends ValueEncoding = "bytes"> {
@@ -169,11 +190,20 @@ export interface Snapshot<K extends KeyEncoding = "bytes", V extends ValueEncodi
 export interface Sublevel<K extends KeyEncoding = "bytes", V extends ValueEncoding = "bytes"> extends Reader<K, V> {
   put(key: Written[K], value: Written[V], options?: StorePutOptions): Promise<void>;
   del(key: Written[K], options?: SignalOptions): Promise<void>;
+  /**
+   * Replaces a value by what `change` makes of it, atomically across all tabs, and returns the new one. `undefined` stands for a
+   * key that is not there, before and after. `change` is called again if somebody else has written the key in between.
+   */
+  update<New extends Written[V] | undefined>(
+    key: Written[K],
+    change: (value: Told[V] | undefined) => New | Promise<New>,
+    options?: StorePutOptions,
+  ): Promise<New>;
   /** All of it or nothing; so are `putMany` and `clear`. */
   batch(operations: readonly BatchOperation<Written[K], Written[V]>[], options?: SignalOptions): Promise<void>;
   putMany(entries: Iterable<readonly [Written[K], Written[V]]>, options?: StorePutOptions): Promise<void>;
   clear(options?: RangeOptions<Written[K]>): Promise<void>;
-  /** Changes from now on, by whoever has the store open, once they are done. At most 10,000 wait to be read. */
+  /** Changes from now on, by whoever has the store open, once they are done. More than 10,000 unread ones become a `reset`. */
   watch(options?: RangeOptions<Written[K]>): AsyncIterableIterator<Change<Told[K], Told[V]>>;
   snapshot(options?: SignalOptions): Promise<Snapshot<K, V>>;
   sublevel(name: string): Sublevel<K, V>;
@@ -187,6 +217,8 @@ export interface KeyValueStore<K extends KeyEncoding = "bytes", V extends ValueE
   stats(): Promise<StoreStats>;
   /** Makes durable what was written so far, whatever the durability. */
   flush(): Promise<void>;
+  /** Gives back the space of what was removed, replaced or has expired. It may rewrite the whole store; other calls go on. */
+  compact(): Promise<void>;
   /** Afterwards every call fails with `CLOSED`. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -208,6 +240,11 @@ export class Store {
   private constructor();
   static open(options: StoreOptions): Promise<Store>;
   static open<K extends KeyEncoding = "bytes", V extends ValueEncoding = "bytes">(options: OpenOptions<K, V>): Promise<KeyValueStore<K, V>>;
+  /**
+   * Removes a store with all its data, if there is one. A folder that is open is refused with `STORAGE_BUSY`. In a browser the
+   * store ends with `STORAGE_REMOVED` in all tabs that have it open.
+   */
+  static destroy(name: string, options?: DestroyOptions): Promise<void>;
 }
 
 // --------------------------------------------------------------------------------------------------- the cluster
@@ -600,3 +637,6 @@ export interface SiblingPicture {
 export const FLIGHT_FIELDS: 7;
 /** Names of message kinds by number, as in events. */
 export const MESSAGE_KINDS: Readonly<Record<number, string>>;
+
+// Without this, a declaration file also exports what is not marked so.
+export {};

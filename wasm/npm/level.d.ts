@@ -8,13 +8,14 @@ import {
   AbstractLevel,
   AbstractPutOptions,
 } from "abstract-level";
-import type { Durability, LoadOptions } from "./index.js";
+import type { Durability, KeptOptions, LoadOptions } from "./index.js";
 
 /** `createIfMissing: false` and `errorIfExists: true` are refused when it opens. */
 export interface KvorumLevelOptions<K = string, V = string> extends AbstractDatabaseOptions<K, V>, LoadOptions {
   /** As of `Store.open` (default "auto"). */
   storage?: "file" | "opfs" | "auto";
   durability?: Durability;
+  worker?: KeptOptions["worker"];
   /** Bytes of a memtable (default 4 MiB). */
   memtableBytes?: number;
 }

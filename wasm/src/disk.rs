@@ -12,6 +12,21 @@ pub enum Disk {
     Files(FileDisk),
 }
 
+impl Disk {
+    /// Whether JavaScript can sync its files in another thread.
+    pub(crate) fn syncs_in_background(&self) -> bool {
+        matches!(self, Disk::Files(files) if files.syncs_in_background())
+    }
+    /// Runs `work` with syncs that are only started, where that can be. Tells whether any was.
+    pub(crate) fn without_waiting<T>(&mut self, work: impl FnOnce(&mut Disk) -> T) -> (T, bool) {
+        if let Disk::Files(files) = self {
+            files.begin_deferring();
+        }
+        let result = work(self);
+        (result, if let Disk::Files(files) = self { files.end_deferring() } else { false })
+    }
+}
+
 macro_rules! ask {
     ($disk:expr, $name:ident($($argument:expr),*)) => {
         match $disk {

@@ -49,6 +49,17 @@ extern "C" {
     fn list(this: &Files) -> JsValue;
     #[wasm_bindgen(method, js_name = syncNames)]
     fn sync_names(this: &Files) -> f64;
+    /// The store is about to write a batch that no caller has asked for, which takes a ticket.
+    #[wasm_bindgen(method, js_name = beforeOwnBatch)]
+    fn before_own_batch(this: &Files);
+    /// Whether the next two functions exist.
+    #[wasm_bindgen(method, getter, js_name = syncsInBackground)]
+    fn syncs_in_background(this: &Files) -> bool;
+    /// Starts a sync in another thread. Whoever drives the store hands in its outcome.
+    #[wasm_bindgen(method, js_name = startSync)]
+    fn start_sync(this: &Files, file: f64) -> f64;
+    #[wasm_bindgen(method, js_name = startSyncNames)]
+    fn start_sync_names(this: &Files) -> f64;
 }
 
 /// What a failure means: the numbers of `FAILURES` in `wasm/npm/lib/failures.js`.
@@ -66,6 +77,11 @@ fn kind_of(failure: f64) -> StorageErrorKind {
 
 fn checked(result: f64, file: Option<FileId>, call: &'static str) -> Result<f64, StorageError> {
     if result >= 0.0 { Ok(result) } else { Err(StorageError { kind: kind_of(result), file, call }) }
+}
+
+/// What became of the sync of a file, or else of the folder.
+pub(crate) fn sync_outcome(outcome: f64, file: Option<FileId>) -> Result<(), StorageError> {
+    checked(outcome, file, if file.is_some() { "sync" } else { "sync of names" }).map(drop)
 }
 
 #[derive(Debug)]
@@ -118,12 +134,15 @@ impl Folder {
 pub struct FileDisk {
     folder: Rc<RefCell<Folder>>,
     is_reader: bool,
+    syncs_in_background: bool,
+    /// While syncs are only started: whether one was.
+    deferred: Option<bool>,
 }
 
 impl Clone for FileDisk {
     fn clone(&self) -> FileDisk {
         self.folder.borrow_mut().reader_count += 1;
-        FileDisk { folder: self.folder.clone(), is_reader: true }
+        FileDisk { folder: self.folder.clone(), is_reader: true, syncs_in_background: false, deferred: None }
     }
 }
 
@@ -145,9 +164,41 @@ impl Drop for FileDisk {
 impl FileDisk {
     /// On the files that these functions open.
     pub fn new(files: Files) -> FileDisk {
+        let syncs_in_background = files.syncs_in_background();
         let folder =
             Folder { files, open: Vec::new(), reader_count: 0, doomed: Vec::new(), is_closed: false };
-        FileDisk { folder: Rc::new(RefCell::new(folder)), is_reader: false }
+        FileDisk {
+            folder: Rc::new(RefCell::new(folder)),
+            is_reader: false,
+            syncs_in_background,
+            deferred: None,
+        }
+    }
+    pub(crate) fn syncs_in_background(&self) -> bool {
+        self.syncs_in_background
+    }
+    pub(crate) fn before_own_batch(&self) {
+        self.folder.borrow().files.before_own_batch();
+    }
+    /// Starts the sync of a file, or else of the folder, in another thread.
+    pub(crate) fn start_sync(&mut self, file: Option<FileId>) -> Result<(), StorageError> {
+        let mut folder = self.folder.borrow_mut();
+        let opened = file.map(|file| folder.file(file)).transpose()?;
+        let started = match opened {
+            Some(opened) => folder.files.start_sync(opened),
+            None => folder.files.start_sync_names(),
+        };
+        sync_outcome(started, file)?;
+        self.deferred = self.deferred.map(|_| true);
+        Ok(())
+    }
+    /// From now on a sync succeeds when it is started, if JavaScript can do it in another thread.
+    pub(crate) fn begin_deferring(&mut self) {
+        self.deferred = self.syncs_in_background.then_some(false);
+    }
+    /// Ends that, and tells whether a sync was started.
+    pub(crate) fn end_deferring(&mut self) -> bool {
+        self.deferred.take() == Some(true)
     }
     /// Closes all files. Every later call fails, those of readers too.
     pub fn close(&self) {
@@ -188,6 +239,12 @@ impl Storage for FileDisk {
     }
     fn allocate(&mut self, file: FileId, bytes: u64) -> Result<(), StorageError> {
         let mut len = self.len(file)?;
+        // A browser counts a file's length against the quota, which is all that the ballast is for.
+        if file.kind == FileKind::Temporary && !self.syncs_in_background && len < bytes {
+            let mut folder = self.folder.borrow_mut();
+            let opened = folder.file(file)?;
+            return checked(folder.files.truncate(opened, bytes as f64), Some(file), "allocate").map(drop);
+        }
         // Written rather than the length set, so that no space can run out under the log.
         let zeros = vec![0; ZERO_BYTES.min(bytes.saturating_sub(len) as usize)];
         while len < bytes {
@@ -207,9 +264,12 @@ impl Storage for FileDisk {
         Ok(())
     }
     fn sync(&mut self, file: FileId) -> Result<(), StorageError> {
+        if self.deferred.is_some() {
+            return self.start_sync(Some(file));
+        }
         let mut folder = self.folder.borrow_mut();
         let opened = folder.file(file)?;
-        checked(folder.files.sync(opened), Some(file), "sync").map(drop)
+        sync_outcome(folder.files.sync(opened), Some(file))
     }
     fn rename(&mut self, from: FileId, to: FileId) -> Result<(), StorageError> {
         let mut folder = self.folder.borrow_mut();
@@ -235,6 +295,9 @@ impl Storage for FileDisk {
         Ok(names.filter_map(|name| FileId::of_name(&name)).collect())
     }
     fn sync_dir(&mut self) -> Result<(), StorageError> {
-        checked(self.folder.borrow().files.sync_names(), None, "sync of names").map(drop)
+        if self.deferred.is_some() {
+            return self.start_sync(None);
+        }
+        sync_outcome(self.folder.borrow().files.sync_names(), None)
     }
 }

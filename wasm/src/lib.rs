@@ -18,7 +18,11 @@ mod cursor;
 mod disk;
 mod expiry;
 mod files;
+mod jobs;
 mod record;
+mod replay;
+mod reserve;
+mod space;
 mod trouble;
 
 mod fault;
@@ -28,6 +32,7 @@ pub use cluster::{Calm, Cluster};
 pub use cursor::{Cursor, Snapshot};
 pub use fault::Fault;
 pub use files::Files;
+pub use jobs::Progress;
 pub use record::WriteBatch;
 pub use store::Store;
 

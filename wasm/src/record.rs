@@ -9,13 +9,18 @@
 //! value.
 
 use crate::Fault;
+use crate::disk::Disk;
 use bytes::Bytes;
-use kvorum_core::lsm::Batch;
+use kvorum_core::lsm::{Batch, BlockCache, Db, Error, Lookup};
 use wasm_bindgen::prelude::wasm_bindgen;
 
 const PLAIN: u8 = b'v';
 const TIMED: u8 = b't';
 const TIMED_HEAD_BYTES: usize = 9;
+/// Of the deletions of a batch the first so many are measured, and then one of so many.
+const SAMPLED_EVERY: u64 = 16;
+/// A buffer above this is given back when a batch is used again.
+const KEPT_BYTES_MAX: usize = 64 << 10;
 
 /// A value as it was written.
 #[derive(Debug)]
@@ -46,6 +51,21 @@ impl Record {
     }
 }
 
+/// What the engine has under a key, expired or not.
+pub(crate) fn stored(
+    db: &mut Db,
+    disk: &Disk,
+    cache: &mut BlockCache,
+    key: &[u8],
+) -> Result<Option<Bytes>, Error> {
+    match db.get(key) {
+        Lookup::Found(stored) => Ok(Some(stored)),
+        Lookup::Absent => Ok(None),
+        // Nothing comes between the look-up and its end here, so that no table can be gone.
+        Lookup::OnDisk(read) => read.run(disk, cache).result,
+    }
+}
+
 /// Milliseconds since 1970.
 pub(crate) fn now_ms() -> u64 {
     js_sys::Date::now() as u64
@@ -57,8 +77,14 @@ pub(crate) fn now_ms() -> u64 {
 pub struct WriteBatch {
     pub(crate) batch: Batch,
     pub(crate) bytes: u64,
-    /// Something in it expires.
-    pub(crate) is_timed: bool,
+    /// When the first of its entries expires, in milliseconds since 1970.
+    pub(crate) earliest_ms: Option<u64>,
+    pub(crate) has_puts: bool,
+    /// Some of the deleted keys, each with the number of deletions that it stands for.
+    pub(crate) sampled_deletes: Vec<(Vec<u8>, u64)>,
+    /// The removed ranges.
+    pub(crate) cleared: Vec<(Bytes, Bytes)>,
+    delete_count: u64,
     stored: Vec<u8>,
 }
 
@@ -69,6 +95,14 @@ impl WriteBatch {
     pub fn new() -> WriteBatch {
         WriteBatch::default()
     }
+    /// Empties it, to be used again.
+    pub fn reset(&mut self) {
+        let (mut batch, mut stored) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.stored));
+        batch.clear();
+        stored.clear();
+        stored.shrink_to(KEPT_BYTES_MAX);
+        *self = WriteBatch { batch, stored, ..WriteBatch::default() };
+    }
     /// Adds a pair. With `ttl_ms` it is gone after so many milliseconds.
     pub fn put(&mut self, key: &[u8], value: &[u8], ttl_ms: Option<f64>) {
         self.stored.clear();
@@ -76,23 +110,34 @@ impl WriteBatch {
         match ttl_ms {
             None => self.stored.push(PLAIN),
             Some(ttl_ms) => {
-                self.is_timed = true;
+                let expires = now_ms() + ttl_ms as u64;
+                self.earliest_ms = Some(self.earliest_ms.map_or(expires, |other| other.min(expires)));
                 self.stored.push(TIMED);
-                self.stored.extend_from_slice(&(now_ms() + ttl_ms as u64).to_le_bytes());
+                self.stored.extend_from_slice(&expires.to_le_bytes());
             }
         }
         self.stored.extend_from_slice(value);
         self.batch.put(key, &self.stored, false);
+        self.has_puts = true;
         self.bytes += (key.len() + value.len()) as u64;
     }
     /// Removes a key.
     pub fn del(&mut self, key: &[u8]) {
         self.batch.delete(key);
         self.bytes += key.len() as u64;
+        self.delete_count += 1;
+        let weight = if self.delete_count <= SAMPLED_EVERY { 1 } else { SAMPLED_EVERY };
+        if self.delete_count.is_multiple_of(weight) {
+            self.sampled_deletes.push((key.to_vec(), weight));
+        }
     }
     /// Removes all keys from `from` (inclusive) up to `to` (exclusive; without one, to the last key).
     pub fn clear(&mut self, from: &[u8], to: Option<Vec<u8>>) {
-        self.batch.delete_range(from, &to.unwrap_or_else(crate::cursor::behind_all));
+        let to = to.unwrap_or_else(crate::cursor::behind_all);
+        self.batch.delete_range(from, &to);
+        if *from < *to {
+            self.cleared.push((Bytes::copy_from_slice(from), to.into()));
+        }
         self.bytes += from.len() as u64;
     }
 }

@@ -1,7 +1,6 @@
-import { KvorumError } from "./errors.js";
 import { compare } from "./range.js";
 
-/** So many changes wait for their reader. */
+/** So many changes wait for their reader. More are replaced by one `reset`. */
 const CHANGE_COUNT_MAX = 10_000;
 
 /** Which of these operations change something between two bounds. */
@@ -17,9 +16,9 @@ export function changesIn({ engine, prefix, keys, values }, range, signal) {
   signal?.throwIfAborted();
   const changes = new Changes((operations) =>
     operations.map(({ type, key, value }) => {
-      if (type === "clear") return { type };
+      if (type === "clear" || type === "reset") return { type };
       const told = { type, key: keys.decode(key.slice(prefix.length)) };
-      return type === "put" ? { ...told, value: values.decode(value) } : told;
+      return type === "put" ? { ...told, value: values.decode(value.slice()) } : told;
     }),
   );
   changes.begin(engine, range, signal);
@@ -76,9 +75,7 @@ class Changes {
       if (asked === undefined) this.#waiting.push(change);
       else asked.resolve({ done: false, value: change });
     }
-    if (this.#waiting.length > CHANGE_COUNT_MAX) {
-      this.#end(new KvorumError("NOT_DONE", `more than ${CHANGE_COUNT_MAX} changes wait to be read: watch again, and read what there is`, { retryable: true }));
-    }
+    if (this.#waiting.length > CHANGE_COUNT_MAX) this.#waiting = [{ type: "reset" }];
   }
   #end(problem) {
     if (this.#isDone) return;

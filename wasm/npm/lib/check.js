@@ -3,7 +3,23 @@ import { invalid } from "./errors.js";
 export const KEY_BYTES_MAX = 65_535;
 export const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 
+/** Texts of up to so many characters share buffers: making one for each costs more than encoding it. */
+const SHORT_TEXT_LENGTH = 128;
+const SHARED_BYTES = 1024;
+
 const encoder = new TextEncoder();
+/** What is left of the present shared buffer. Each part is written once. */
+let unused = new Uint8Array();
+
+/** @param {string} text */
+function encoded(text) {
+  if (text.length > SHORT_TEXT_LENGTH) return encoder.encode(text);
+  if (unused.length < 3 * text.length) unused = new Uint8Array(SHARED_BYTES);
+  const { written } = encoder.encodeInto(text, unused);
+  const bytes = unused.subarray(0, written);
+  unused = unused.subarray(written);
+  return bytes;
+}
 
 /** @param {unknown} value */
 function kind(value) {
@@ -12,22 +28,34 @@ function kind(value) {
 }
 
 /**
+ * Whether it is a `Uint8Array`, also one of another realm (an iframe, jsdom, `node:vm`), for which `instanceof` fails.
+ * @param {unknown} value
+ * @returns {value is Uint8Array}
+ */
+function isBytes(value) {
+  return ArrayBuffer.isView(value) && /** @type {Uint8Array} */ (value)[Symbol.toStringTag] === "Uint8Array";
+}
+
+/**
+ * The bytes of a key or value, in an array that nobody else has: the caller may change its own as soon as the call returns.
  * @param {unknown} value
  * @param {string} name
  * @param {number} bytesMax
  * @returns {Uint8Array}
  */
 function toBytes(value, name, bytesMax) {
+  const isText = typeof value === "string";
   if (typeof value === "string") {
     // Half a surrogate pair has no UTF-8; replacing it would make one key of two.
     if (/\p{Surrogate}/u.test(value)) throw invalid(`${name} is text with half a surrogate pair in it`);
-    value = encoder.encode(value);
+    value = encoded(value);
   }
-  if (!(value instanceof Uint8Array)) throw invalid(`${name} must be a string or a Uint8Array, not ${kind(value)}`);
+  if (!isBytes(value)) throw invalid(`${name} must be a string or a Uint8Array, not ${kind(value)}`);
   if (value.length > bytesMax) {
     throw invalid(`${name} has ${value.length} bytes; at most ${bytesMax} are allowed`);
   }
-  return value;
+  // Not `slice`, which makes no copy of a Buffer.
+  return isText ? value : new Uint8Array(value);
 }
 
 /** @param {unknown} key */

@@ -15,6 +15,12 @@ export class KvorumError extends Error {
   }
 }
 
+/** The files of an open store are gone. */
+export function removed() {
+  const message = "the store's files were removed while it was open, so its data is gone: open it again to begin with an empty one";
+  return new KvorumError("STORAGE_REMOVED", message);
+}
+
 /** @param {string} message */
 export function invalid(message) {
   return new KvorumError("INVALID_ARGUMENT", message);

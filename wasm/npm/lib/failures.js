@@ -30,7 +30,15 @@ export function told(body) {
   try {
     return body();
   } catch (error) {
-    const { code, name, errno } = /** @type {any} */ (error ?? {});
-    return KNOWN.get(code) ?? KNOWN.get(name) ?? SYSTEM - (Number.isInteger(errno) ? Math.abs(errno) : 0);
+    return failureOf(error);
   }
+}
+
+/**
+ * @param {unknown} error
+ * @returns {number}
+ */
+export function failureOf(error) {
+  const { code, name, errno } = /** @type {any} */ (error ?? {});
+  return KNOWN.get(code) ?? KNOWN.get(name) ?? SYSTEM - (Number.isInteger(errno) ? Math.abs(errno) : 0);
 }

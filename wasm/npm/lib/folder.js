@@ -1,22 +1,59 @@
-import { KvorumError, invalid } from "./errors.js";
-import { told } from "./failures.js";
+import { KvorumError, invalid, removed } from "./errors.js";
+import { failureOf, told } from "./failures.js";
 import { holdFolder } from "./lock.js";
 
-/** The files of one folder, by the synchronous functions of Node that the module calls. */
+/** So much background work is done with a commit at most: some milliseconds. */
+const TEND_BYTES = 512 << 10;
+/** Writes that wait for no sync let the event loop turn after so long. */
+const TURN_MS = 4;
+/** A look whether the files are there costs as much as a write, and holds for less time than removing a folder takes. */
+const LOOK_MS = 0.05;
+/** The names of an engine's files: `FileId` in `core/src/storage/mod.rs`. */
+const ENGINE_FILE = /^(CURRENT|\d{6,}\.(wal|sst|manifest|tmp))$/;
+
+/** Taken now, for a test of the app may replace the timers later, and writes must not wait for those. */
+const setImmediate = globalThis.process?.getBuiltinModule?.("node:timers")?.setImmediate;
+
+/** The files of one folder, by the functions of Node that the module calls. Only syncs can be done in another thread. */
 class FolderFiles {
+  syncsInBackground = true;
   #fs;
   #folder;
+  #marker;
   #names = null;
+  /** The outcomes of the syncs that were started since `synced` was called. */
+  #started = [];
+  /** By file: how many syncs are under way, and whether it is to be closed after them. */
+  #syncing = new Map();
+  /** The open segments of the log. */
+  #logs = new Set();
+  #isRemoved = false;
 
-  constructor(fs, folder) {
+  /** @param {string | null} marker a file that only this holder of the folder has, if there is one */
+  constructor(fs, folder, marker) {
     this.#fs = fs;
     this.#folder = folder;
+    this.#marker = marker;
+  }
+  /** Whether the store's files are still there. Without `isThorough` it takes one call of the system. */
+  isThere(isThorough) {
+    const fs = this.#fs;
+    this.#isRemoved ||= this.#marker !== null && !fs.existsSync(this.#marker);
+    if (isThorough) {
+      this.#isRemoved ||= !fs.existsSync(`${this.#folder}/CURRENT`) || [...this.#logs].some((file) => told(() => fs.fstatSync(file).nlink) === 0);
+    }
+    return !this.#isRemoved;
   }
   open(name, make) {
-    return told(() => this.#fs.openSync(this.#path(name), make ? "wx+" : "r+"));
+    const file = told(() => this.#fs.openSync(this.#path(name), make ? "wx+" : "r+"));
+    if (file >= 0 && name.endsWith(".wal")) this.#logs.add(file);
+    return file;
   }
   close(file) {
-    told(() => this.#fs.closeSync(file));
+    this.#logs.delete(file);
+    // Its number could go to another file before the other thread uses it.
+    if (this.#syncing.has(file)) this.#syncing.get(file).isClosed = true;
+    else told(() => this.#fs.closeSync(file));
   }
   size(file) {
     return told(() => this.#fs.fstatSync(file).size);
@@ -55,19 +92,51 @@ class FolderFiles {
     return told(() => this.#fs.readdirSync(this.#folder));
   }
   syncNames() {
-    return told(() => {
-      this.#names ??= this.#fs.openSync(this.#folder, "r");
-      this.#fs.fsyncSync(this.#names);
-      return 0;
-    });
+    return told(() => (syncsFolders() ? (this.#fs.fsyncSync(this.#openNames()) ?? 0) : 0));
+  }
+  beforeOwnBatch() {}
+  startSync(file) {
+    return this.#start("fdatasync", file);
+  }
+  startSyncNames() {
+    return told(() => (syncsFolders() ? this.#start("fsync", this.#openNames()) : 0));
+  }
+  /** The outcome of the syncs that were started since the last call: 0, or the first failure. */
+  async synced() {
+    return (await Promise.all(this.#started.splice(0))).find((outcome) => outcome < 0) ?? 0;
   }
   end() {
     if (this.#names !== null) this.close(this.#names);
     this.#names = null;
   }
+
+  #start(sync, file) {
+    const syncing = this.#syncing.get(file) ?? { count: 0, isClosed: false };
+    this.#syncing.set(file, syncing);
+    syncing.count += 1;
+    const done = new Promise((resolve, reject) => this.#fs[sync](file, (error) => (error ? reject(error) : resolve(0))));
+    this.#started.push(
+      done.catch(failureOf).finally(() => {
+        if ((syncing.count -= 1) > 0) return;
+        this.#syncing.delete(file);
+        if (syncing.isClosed) this.close(file);
+      }),
+    );
+    return 0;
+  }
+  #openNames() {
+    return (this.#names ??= this.#fs.openSync(this.#folder, "r"));
+  }
   #path(name) {
+    // Another store may have a new folder under the same path by now.
+    if (!this.isThere(false)) throw Object.assign(new Error("the folder was removed"), { code: "ENOENT" });
     return `${this.#folder}/${name}`;
   }
+}
+
+/** Windows cannot sync a folder. Its file systems keep a journal of names. */
+function syncsFolders() {
+  return process.platform !== "win32";
 }
 
 export function hasFolders() {
@@ -75,33 +144,87 @@ export function hasFolders() {
 }
 
 /**
- * Opens a folder for one store, and makes it if it is not there. `files` is for the module, `end` lets the folder go.
+ * Opens a folder for one store, and makes it if it is not there. `files` is for the module, `host` for the `Engine`.
  * @param {string} name
  */
 export async function openFolder(name) {
+  const { fs, path, folder } = located(name);
+  try {
+    makeFolder(fs, path, folder);
+    const { marker, letGo } = await holdStore(fs, path, folder);
+    const files = new FolderFiles(fs, folder, marker);
+    return { files, host: hostOf(files, letGo) };
+  } catch (cause) {
+    throw unusable(folder, cause, "opened");
+  }
+}
+
+/**
+ * Removes the files of a store that nobody has open, and the folder unless other files are in it.
+ * @param {string} name
+ */
+export async function destroyFolder(name) {
+  const { fs, path, folder } = located(name);
+  try {
+    if (!fs.existsSync(folder)) return;
+    const { letGo } = await holdStore(fs, path, folder);
+    try {
+      // CURRENT goes first, so that what a crash leaves is refused as damaged and is never taken for the whole store.
+      const names = fs.readdirSync(folder).filter((name) => ENGINE_FILE.test(name)).sort().reverse();
+      for (const name of names) await fs.promises.unlink(path.join(folder, name));
+    } finally {
+      letGo();
+    }
+    await fs.promises.rmdir(folder).catch(() => {}); // It holds files of somebody else, or is a link or a mount point.
+  } catch (cause) {
+    throw unusable(folder, cause, "removed");
+  }
+}
+
+function located(name) {
   if (typeof name !== "string" || name === "" || name.includes("\0")) {
     throw invalid("`name` must be the path of a folder, as text");
   }
-  if (!hasFolders() || process.platform === "win32") {
-    throw new KvorumError("STORAGE_UNAVAILABLE", 'there is no storage "file" here: it needs Node, Bun or Deno on Linux or macOS');
-  }
+  if (!hasFolders()) throw new KvorumError("STORAGE_UNAVAILABLE", 'there is no storage "file" here: it needs Node, Bun or Deno');
   const [fs, path] = ["node:fs", "node:path"].map((module) => process.getBuiltinModule(module));
-  const folder = path.resolve(name);
-  try {
-    makeFolder(fs, path, folder);
-    refuseServers(fs, path, folder);
-    refuseOthers(fs, path, folder);
-    const letGo = await holdFolder(folder);
-    const files = new FolderFiles(fs, folder);
-    const end = () => {
+  return { fs, path, folder: path.resolve(name) };
+}
+
+function holdStore(fs, path, folder) {
+  refuseServers(fs, path, folder);
+  refuseOthers(fs, path, folder);
+  return holdFolder(folder);
+}
+
+/** @returns {import("./engine.js").Host} */
+function hostOf(files, letGo) {
+  const pause = () => new Promise((done) => setImmediate(done));
+  const { performance } = process.getBuiltinModule("node:perf_hooks");
+  /** When the first commit of this turn of the event loop came, and when the files were last looked for. */
+  let [turnBegan, looked] = [null, 0];
+  return {
+    storage: "file",
+    tendBytes: TEND_BYTES,
+    pause,
+    confirm(isSynced) {
+      const [now, isThorough] = [performance.now(), isSynced || turnBegan === null];
+      if (isThorough || now - looked > LOOK_MS) {
+        if (!files.isThere(isThorough)) return Promise.reject(removed());
+        looked = now;
+      }
+      if (isSynced) return undefined;
+      // A loop of awaited writes consists of microtasks, and would keep timers and sockets waiting until it ends.
+      if (turnBegan !== null) return now - turnBegan > TURN_MS ? pause() : undefined;
+      turnBegan = now;
+      setImmediate(() => (turnBegan = null));
+      return undefined;
+    },
+    synced: () => files.synced(),
+    end() {
       files.end();
       letGo();
-    };
-    return { files, end };
-  } catch (cause) {
-    if (cause instanceof KvorumError) throw cause;
-    throw unusable(folder, cause);
-  }
+    },
+  };
 }
 
 /** Makes a folder and those above it. Node's own way to do that never ends where the system refuses with "not found". */
@@ -115,6 +238,7 @@ function makeFolder(fs, path, folder) {
     makeFolder(fs, path, above);
     fs.mkdirSync(folder);
   }
+  if (!syncsFolders()) return;
   // Its name should survive a power cut as what is in it does.
   const opened = fs.openSync(above, "r");
   try {
@@ -159,10 +283,11 @@ const ADVICE = {
 };
 
 /** Why a folder cannot be used, and what to do. */
-function unusable(folder, cause) {
+function unusable(folder, cause, verb) {
+  if (cause instanceof KvorumError) return cause;
   const code = cause?.code;
   const isFull = code === "ENOSPC" || code === "EDQUOT";
   const retryable = isFull || code === "EMFILE";
-  const message = `the store in ${folder} cannot be opened: ${ADVICE[code] ?? cause?.message ?? String(cause)}`;
+  const message = `the store in ${folder} cannot be ${verb}: ${ADVICE[code] ?? cause?.message ?? String(cause)}`;
   return new KvorumError(isFull ? "STORAGE_FULL" : "STORAGE_UNAVAILABLE", message, { cause, retryable });
 }

@@ -1,172 +1,247 @@
+import { KvorumError, removed } from "./errors.js";
 import { packed } from "./pages.js";
 import { channelOf, commonChannel, faultOf, lost, openLock } from "./topic.js";
 
 /** What this much of the work in the background needs is opened ahead. */
 const GROWTH_MIN = 64;
 const GROWTH_TRIES = 6;
-/** A tab in the background may be asleep: a leader that closes does not wait for it any longer. */
-const PAUSE_MS_MAX = 1_000;
+/** These may take long, so the other answers of their packet do not wait for them. */
+const SLOW = new Set(["count", "compact"]);
 
 /**
- * Serves one engine to all tabs. A packet is a list of requests `[number, method, argument]` that were made at the same
- * time; its answers are `[number, result, fault]`. Cursors and snapshots stay here, and tabs name them by numbers.
+ * @typedef {[number: number, method: string, argument: any]} Request
+ * @typedef {[number: number, result: unknown, fault: ReturnType<typeof faultOf> | undefined]} Answer
+ * @typedef {object} Packet Requests that a tab made at the same time.
+ * @property {Request[]} packet
+ * @property {number} [session] which the answers repeat: a tab begins a new one with each leader
+ * @property {number} [settled] the tab has the answers of all its writes below this number
+ * @typedef {object} Tab
+ * @property {string} id
+ * @property {(message: object) => void} post
+ * @property {Map<number, any>} things its cursors, snapshots and watches
+ * @property {boolean} isGone
+ * @typedef {object} Parts
+ * @property {import("./engine.js").Engine} engine
+ * @property {import("./pool.js").Pool} pool
+ * @property {import("./receipts.js").Receipts} receipts
+ * @property {import("./presence.js").Presence} presence
+ * @typedef {object} Own The worker that leads.
+ * @property {string} id
+ * @property {string} tab the tab that it belongs to
+ * @property {(message: object) => void} post to that tab
+ * @property {() => void} onStopped called when the module has stopped for good: another worker has to go on
+ * @property {() => void} onReleased called when a cursor or a snapshot has ended
  */
+
+/** Serves one engine to all tabs. Cursors and snapshots stay here, and tabs name them by numbers. */
 export class Leader {
   #name;
-  #id;
-  #engine;
-  #pool;
-  #onStopped;
+  #own;
+  #parts;
   #common;
   #inbox;
-  /** By tab: the channel to it, and what it has here. */
+  /** @type {Map<string, Tab>} */
   #tabs = new Map();
-  /** One packet after the other: files are opened between them. */
+  /** Packets begin one after the other, for files are opened between them. It never fails. */
   #last = Promise.resolve();
-  #isClosing = false;
-  /** Called when a tab has paused or gone. */
-  #onPaused = (_) => {};
+  /** @type {Set<Promise<void>>} Answers that are still to be posted. */
+  #answering = new Set();
+  /** Aborted when this one closes. */
+  #closing = new AbortController();
   #next = 1;
 
-  /**
-   * @param {string} name of the store
-   * @param {{ id: string, tab: string }} own this worker, and the tab that it belongs to
-   * @param {import("./engine.js").Engine} engine
-   * @param {import("./pool.js").Pool} pool
-   * @param {(message: object) => void} post to that tab
-   * @param {() => void} onStopped called when the module has stopped for good: another worker has to go on
-   */
-  constructor(name, { id, tab }, engine, pool, post, onStopped) {
+  /** @param {string} name of the store @param {Own} own @param {Parts} parts */
+  constructor(name, own, parts) {
     this.#name = name;
-    this.#id = id;
-    this.#engine = engine;
-    this.#pool = pool;
-    this.#onStopped = onStopped;
-    this.#tabs.set(tab, { post, things: new Map(), isOwn: true });
+    this.#own = own;
+    this.#parts = parts;
+    this.#tabs.set(own.tab, { id: own.tab, post: own.post, things: new Map(), isGone: false });
+    for (const tab of parts.receipts.tabs()) this.#tab(tab);
     this.#common = commonChannel(name);
-    this.#common.onmessage = ({ data }) => data.ask && this.#common.postMessage({ leader: id });
-    this.#inbox = channelOf(name, `leader:${id}`);
-    this.#inbox.onmessage = ({ data }) => (data.isPaused ? this.#onPaused(data.from) : this.receive(data.from, data.packet));
-    this.#common.postMessage({ leader: id });
+    // A tab that opens the store after the site's data was cleared must not follow this leader.
+    this.#common.onmessage = ({ data }) => data.ask && parts.presence.look().then(() => this.#announce());
+    this.#inbox = channelOf(name, `leader:${own.id}`);
+    this.#inbox.onmessage = ({ data }) => data.packet && this.receive(data.from, data);
+    this.#announce();
   }
-  /** Does what a packet asks for, in order, and answers when all of it is done. */
+  /** Whether the next leader would do worse: it has no cursors and snapshots of this one, and may not open at a full quota. */
+  get shouldStay() {
+    if (this.#parts.engine.isRefusing) return true;
+    return [...this.#tabs.values()].some(({ things }) => [...things.values()].some((thing) => typeof thing !== "function"));
+  }
+  /** Begins what a packet asks for, in order, and answers when all of it is done. @param {string} from @param {Packet} packet */
   receive(from, packet) {
+    if (this.#closing.signal.aborted) return; // The tab asks the next leader.
     const tab = this.#tab(from);
-    if (this.#isClosing) {
-      tab.post({ refused: packet.map(([number]) => number) }); // Whoever leads next will be asked.
-      return;
-    }
-    this.#last = this.#last.then(async () => {
-      await this.#grow();
-      tab.post({ answers: await this.#serve(tab, packet) });
-      try {
-        while (this.#engine.tend()) await this.#grow();
-      } catch {
-        this.#onStopped();
-      }
-    });
+    this.#last = this.#last.then(() => this.#serve(tab, packet)).catch(() => this.#own.onStopped());
   }
-  /** Lets the other tabs pause, so that nothing of theirs is on its way when this one is gone, and closes the store. */
-  async close() {
-    this.#isClosing = true;
-    const busy = new Set([...this.#tabs].filter(([, { isOwn }]) => !isOwn).map(([tab]) => tab));
-    await new Promise((done) => {
-      const timer = setTimeout(done, PAUSE_MS_MAX);
-      this.#onPaused = (tab) => {
-        busy.delete(tab);
-        if (busy.size > 0) return;
-        clearTimeout(timer);
-        done(undefined);
-      };
-      this.#onPaused("");
-      this.#common.postMessage({ pause: this.#id });
-    });
+  /** Answers what has begun, and closes the store. @param {{ isHurried: boolean }} options */
+  async close(options) {
+    this.#closing.abort();
+    this.#common.close();
+    this.#inbox.close();
     await this.#last;
     try {
-      await this.#engine.close();
+      await this.#parts.engine.close(options);
     } finally {
-      this.#common.close();
-      this.#inbox.close();
+      await Promise.all(this.#answering);
+      for (const tab of this.#tabs.values()) this.#forget(tab);
     }
   }
 
-  async #serve(tab, packet) {
+  #announce() {
+    if (this.#closing.signal.aborted) return;
+    const { receipts, presence } = this.#parts;
+    const { store, term } = receipts;
+    this.#common.postMessage(presence.isRemoved ? { removed: store } : { leader: this.#own.id, tab: this.#own.tab, store, term });
+  }
+  /** @param {Tab} tab @param {Packet} packet */
+  async #serve(tab, { packet, session, settled = 0 }) {
+    const looking = this.#parts.presence.lookForRead();
+    if (looking !== undefined) await looking;
+    if (this.#parts.pool.isShort) await this.#grow();
+    this.#parts.receipts.settle(tab.id, settled);
     const answers = [];
     for (const [number, method, argument] of packet) {
       // Awaited only if files are missing: what comes in one packet goes to the log together.
-      for (let growth = GROWTH_MIN; ; growth *= 2) {
+      for (let growth = GROWTH_MIN; !tab.isGone; growth *= 2) {
         try {
-          answers.push(answered(number, this.#do(tab, method, argument)));
+          const answer = answered(number, this.#do(tab, session, method, argument));
+          if (SLOW.has(method)) this.#answer(tab, session, [answer]);
+          else answers.push(answer);
           break;
         } catch (error) {
-          const isShort = error.code === "NOT_DONE" && error.retryable && growth < GROWTH_MIN << GROWTH_TRIES;
-          if (!isShort) {
-            answers.push([number, undefined, faultOf(error)]);
+          const isShort = error instanceof KvorumError && error.code === "NOT_DONE" && error.retryable && (method === "write" || method === "swap");
+          if (!isShort || growth >= GROWTH_MIN << GROWTH_TRIES) {
+            answers.push(answered(number, Promise.reject(error)));
             break;
           }
           await this.#grow(growth);
         }
       }
     }
-    return Promise.all(answers);
+    this.#answer(tab, session, answers);
   }
-  /** Begins a request. What is refused at once is thrown. */
-  #do({ things, post }, method, argument) {
+  /** @param {Tab} tab @param {number | undefined} session @param {Promise<Answer>[]} pending */
+  #answer(tab, session, pending) {
+    const posted = Promise.all(pending).then((all) => {
+      this.#answering.delete(posted);
+      // What the closing of this leader has cut short is asked of the next one.
+      const answers = all.filter(([, , fault]) => fault?.code !== "CLOSED");
+      try {
+        if (answers.length > 0) tab.post({ answers, session });
+      } catch (error) {
+        // Too large to be copied.
+        tab.post({ answers: answers.map(([number, result, fault]) => [number, undefined, fault ?? (result && faultOf(error))]), session });
+      }
+      if (answers.some(([, , fault]) => fault?.code === "PANICKED")) this.#own.onStopped();
+      if (this.#parts.presence.isRemoved) this.#announce();
+    });
+    this.#answering.add(posted);
+  }
+  /**
+   * Begins a request. What is refused at once is thrown.
+   * @param {Tab} tab @param {number | undefined} session @param {string} method @param {any} argument
+   * @returns {unknown}
+   */
+  #do(tab, session, method, argument) {
+    const { engine, presence } = this.#parts;
+    if (presence.isRemoved) throw removed();
+    /** @param {number | undefined} number */
     const thing = (number) => {
-      if (number === undefined || things.has(number)) return things.get(number);
+      if (number === undefined || tab.things.has(number)) return tab.things.get(/** @type {number} */ (number));
       throw lost();
     };
+    /** @param {Parameters<typeof engine.release>[0]} what */
     const keep = (what) => {
-      things.set(this.#next, what);
+      if (tab.isGone) engine.release(what);
+      else tab.things.set(this.#next, what);
       return this.#next++;
     };
     switch (method) {
       case "write":
-        return this.#engine.write(argument.operations, argument.durability);
+      case "swap":
+        return this.#write(tab, method, argument);
       case "getMany":
       case "has":
-        return this.#engine[method](argument.keys, thing(argument.snapshot));
+        return engine[method](argument.keys, thing(argument.snapshot));
       case "begin":
-        return this.#engine.begin({ ...argument, snapshot: thing(argument.snapshot) }).then(({ cursor, page }) => ({ cursor: cursor && keep(cursor), page: packed(page) }));
+        return engine.begin({ ...argument, snapshot: thing(argument.snapshot) }).then(({ cursor, page }) => ({ cursor: cursor && keep(cursor), page: packed(page) }));
       case "page":
-        return this.#engine.page(thing(argument)).then(packed);
+        return engine.page(thing(argument)).then(packed);
       case "count":
-        return this.#engine.count({ ...argument, snapshot: thing(argument.snapshot) });
+        return engine.count({ ...argument, snapshot: thing(argument.snapshot) });
       case "watch": {
         const { watch, range } = argument;
-        return this.#engine.watch(range, (operations, end) => post({ watch, operations, end })).then(keep);
+        return engine.watch(range, (operations, end) => end === undefined && tab.post({ watch, operations, session })).then(keep);
       }
       case "snapshot":
-        return this.#engine.snapshot().then(keep);
+        return engine.snapshot().then(keep);
       case "release":
-        if (things.has(argument)) this.#engine.release(things.get(argument));
-        things.delete(argument);
-        return undefined;
+        if (tab.things.has(argument)) engine.release(tab.things.get(argument));
+        tab.things.delete(argument);
+        return this.#own.onReleased();
       case "stats":
       case "flush":
-        return this.#engine[method]();
+      case "compact":
+        return engine[method]();
+      default:
+        throw new KvorumError("NOT_DONE", "the tab that leads has an older version of kvorum: load it anew");
     }
   }
-  async #grow(count) {
-    await this.#pool.grow(count).catch(() => {}); // The engine says what is missing.
+  /**
+   * Does a write, unless an earlier leader has done it.
+   * @param {Tab} tab
+   * @param {"write" | "swap"} method
+   * @param {{ operations: any[], expected?: Uint8Array, durability: import("./engine.js").Durability, serial?: number }} write
+   */
+  #write(tab, method, { operations, expected, durability, serial }) {
+    const { engine, receipts } = this.#parts;
+    const found = serial === undefined ? "new" : receipts.find(tab.id, serial);
+    if (found === "done") return Promise.resolve(engine.write([], durability)).then(() => (method === "swap" ? { isDone: true } : undefined));
+    if (found === "overtaken") {
+      if (method === "swap") return engine.getMany([operations[0].key]).then(([value]) => ({ isDone: false, found: value }));
+      return Promise.reject(new KvorumError("NOT_DONE", "the tab that led has refused this write and has gone: try again", { retryable: true }));
+    }
+    const result = method === "write" ? engine.write(operations, durability) : engine.swap(operations[0], expected, durability);
+    // A swap that finds another value says so without a promise.
+    if (serial === undefined) receipts.interrupt();
+    else if (result instanceof Promise) receipts.add(tab.id, serial, engine.ticket);
+    return result;
   }
+  /** @param {number} [count] */
+  async #grow(count) {
+    await this.#parts.pool.grow(count).catch(() => {}); // The engine says what is missing.
+  }
+  /** @param {string} id */
   #tab(id) {
     const known = this.#tabs.get(id);
     if (known !== undefined) return known;
     const channel = channelOf(this.#name, id);
-    const tab = { post: (message) => channel.postMessage(message), things: new Map(), isOwn: false };
+    /** @type {Tab & { channel: BroadcastChannel }} */
+    const tab = { id, post: (message) => tab.isGone || channel.postMessage(message), things: new Map(), isGone: false, channel };
     this.#tabs.set(id, tab);
-    // The tab holds this lock as long as its store is open.
-    void navigator.locks.request(openLock(this.#name, id), () => {
-      this.#tabs.delete(id);
-      this.#onPaused(id);
-      channel.close();
-      for (const what of tab.things.values()) this.#engine.release(what);
+    // The tab holds this lock as long as its store is open. What it has sent before it went is still done.
+    const gone = navigator.locks.request(openLock(this.#name, id), { signal: this.#closing.signal }, async () => {
+      await this.#last;
+      this.#forget(tab);
+      this.#parts.receipts.forget(id);
+      this.#own.onReleased();
     });
+    gone.catch(() => {}); // This leader has closed.
     return tab;
+  }
+  /** @param {Tab & { channel?: BroadcastChannel }} tab */
+  #forget(tab) {
+    tab.isGone = true;
+    this.#tabs.delete(tab.id);
+    tab.channel?.close();
+    for (const what of tab.things.values()) this.#parts.engine.release(what);
+    tab.things.clear();
   }
 }
 
+/** @param {number} number @param {unknown} result @returns {Promise<Answer>} */
 async function answered(number, result) {
   try {
     return [number, await result, undefined];

@@ -18,25 +18,24 @@ export class KvorumLevel extends AbstractLevel {
     this.#name = name;
   }
 
-  async _open({ createIfMissing, errorIfExists, storage = "auto", durability, memtableBytes, wasm }) {
+  async _open({ createIfMissing, errorIfExists, storage = "auto", durability, memtableBytes, wasm, worker }) {
     if (!createIfMissing || errorIfExists) throw invalid("`createIfMissing: false` and `errorIfExists: true` are not supported");
-    this.#store = await Store.open({ name: this.#name, storage, durability, memtableBytes, wasm });
+    this.#store = await Store.open({ name: this.#name, storage, durability, memtableBytes, wasm, worker });
   }
   async _close() {
     await this.#store.close();
   }
   async _get(key, { snapshot }) {
-    return (await this.#reader(snapshot)).get(key);
+    return this.#read([key], snapshot, (reader, [key]) => reader.get(key));
   }
   async _getMany(keys, { snapshot }) {
-    return (await this.#reader(snapshot)).getMany(keys);
+    return this.#read(keys, snapshot, (reader, keys) => reader.getMany(keys));
   }
   async _has(key, { snapshot }) {
-    return (await this.#reader(snapshot)).has(key);
+    return this.#read([key], snapshot, (reader, [key]) => reader.has(key));
   }
   async _hasMany(keys, { snapshot }) {
-    const reader = await this.#reader(snapshot);
-    return Promise.all(keys.map((key) => reader.has(key)));
+    return this.#read(keys, snapshot, (reader, keys) => Promise.all(keys.map((key) => reader.has(key))));
   }
   async _put(key, value, { ttlMs, sync }) {
     await this.#store.put(key, value, { ttlMs });
@@ -52,8 +51,9 @@ export class KvorumLevel extends AbstractLevel {
   }
   async _clear(options) {
     const { limit, reverse, snapshot } = options;
-    if (limit === -1 && snapshot == null) return this.#store.clear(boundsOf(options));
-    const keys = (await this.#reader(snapshot)).keys({ ...boundsOf(options), reverse, ...(limit !== -1 && { limit }) });
+    const bounds = boundsOf(options);
+    if (limit === -1 && snapshot == null) return this.#store.clear(bounds);
+    const keys = (await this.#reader(snapshot)).keys({ ...bounds, reverse, ...(limit !== -1 && { limit }) });
     for (let some; (some = await keys.take(Infinity)).length > 0; ) await this.#store.batch(some.map((key) => ({ type: "del", key })));
   }
   _iterator(options) {
@@ -67,6 +67,11 @@ export class KvorumLevel extends AbstractLevel {
   }
   _snapshot(options) {
     return new Snapshot(options, this.#store);
+  }
+  #read(keys, snapshot, read) {
+    if (snapshot == null) return read(this.#store, keys);
+    const copies = keys.map(copyOf);
+    return snapshot[STATE].then((reader) => read(reader, copies));
   }
   #reader(snapshot) {
     return snapshot == null ? this.#store : snapshot[STATE];
@@ -130,7 +135,7 @@ function reading(Base, method) {
       const isBelow = (gte && compare(target, gte) < 0) || (gt && compare(target, gt) <= 0);
       const isAbove = (lte && compare(target, lte) > 0) || (lt && compare(target, lt) >= 0);
       if (isBelow || isAbove) this.#rest = null;
-      else this.#rest = this.#isReverse ? { gte, gt, lte: target } : { gte: target, lte, lt };
+      else this.#rest = this.#isReverse ? { gte, gt, lte: copyOf(target) } : { gte: copyOf(target), lte, lt };
     }
     async _close() {
       this.#leave();
@@ -152,5 +157,10 @@ function stateOf(store) {
 
 /** `gte` and `lte` count where the other bound is given too, as in all databases with this face. */
 function boundsOf({ gte, gt, lte, lt }) {
-  return { gte, gt: gte === undefined ? gt : undefined, lte, lt: lte === undefined ? lt : undefined };
+  return { gte: copyOf(gte), gt: gte === undefined ? copyOf(gt) : undefined, lte: copyOf(lte), lt: lte === undefined ? copyOf(lt) : undefined };
+}
+
+/** For a key that is read after the call has returned, when the caller may have changed it. */
+function copyOf(key) {
+  return ArrayBuffer.isView(key) ? new Uint8Array(key) : key;
 }

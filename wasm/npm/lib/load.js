@@ -1,6 +1,13 @@
 import init, * as bindings from "../dist/kvorum_wasm.js";
 import { KvorumError, invalid } from "./errors.js";
 
+/** What to do if the package does not find its own files. */
+export const BUNDLER_ADVICE =
+  "A bundler may have moved the package away from its files. " +
+  'With the dev server of Vite 7 or older, set `optimizeDeps: { exclude: ["kvorum"] }`. ' +
+  "With esbuild, serve a copy of node_modules/kvorum and give the options `worker` (its lib/worker.js) or `wasm` (its dist/kvorum.wasm); " +
+  "for Node, use --external:kvorum";
+
 /**
  * A WebAssembly module with its bindings. All calls go through it: one that traps leaves the module's memory half changed, and
  * no later one may see it.
@@ -20,7 +27,7 @@ export class Module {
   /**
    * @param {(from: { module_or_path: unknown }) => Promise<unknown>} init
    * @param {Bindings & { lastPanic(): string }} bindings
-   * @param {URL} address where it lies, unless somebody gives it
+   * @param {() => URL} address where it lies, unless somebody gives it. A function, for in some bundles it throws
    */
   constructor(init, bindings, address) {
     this.#init = init;
@@ -40,7 +47,7 @@ export class Module {
       this.#loading = null;
       if (cause instanceof KvorumError) throw cause;
       const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new KvorumError("LOAD_FAILED", `the WebAssembly module could not be loaded: ${reason}`, { cause });
+      throw new KvorumError("LOAD_FAILED", `the WebAssembly module could not be loaded: ${reason}${wasm === undefined ? `. ${BUNDLER_ADVICE}` : ""}`, { cause });
     });
     return this.#loading;
   }
@@ -49,7 +56,7 @@ export class Module {
     const source = await wasm;
     // A response can be read once.
     this.given = typeof Response === "function" && source instanceof Response ? source.clone().arrayBuffer() : source;
-    await this.#init({ module_or_path: await bytesOfFile(source ?? this.#address) });
+    await this.#init({ module_or_path: await bytesOfFile(source ?? this.#address()) });
   }
   /**
    * @template T
@@ -85,7 +92,7 @@ export class Module {
 }
 
 /** The module with everything in it. */
-export const whole = new Module(init, bindings, new URL("../dist/kvorum.wasm", import.meta.url));
+export const whole = new Module(init, bindings, () => new URL("../dist/kvorum.wasm", import.meta.url));
 
 /** @param {import("../index.js").LoadOptions} [options] */
 export function load(options = {}) {
@@ -101,9 +108,10 @@ export function load(options = {}) {
  * @param {NonNullable<import("../index.js").LoadOptions["wasm"]>} source
  */
 async function bytesOfFile(source) {
-  const isFile = (source instanceof URL && source.protocol === "file:") || (typeof source === "string" && source.startsWith("file:"));
-  const files = isFile ? globalThis.process?.getBuiltinModule?.("node:fs/promises") : undefined;
-  return files ? files.readFile(new URL(source)) : source;
+  // As text, for under jsdom the global `URL` is not that of Node.
+  const address = typeof source === "string" ? source : source?.href;
+  const files = address?.startsWith("file:") ? globalThis.process?.getBuiltinModule?.("node:fs/promises") : undefined;
+  return files ? files.readFile(process.getBuiltinModule("node:url").fileURLToPath(address)) : (address ?? source);
 }
 
 /** @param {KvorumError} first */

@@ -3,7 +3,7 @@ import { KvorumError } from "./errors.js";
 /**
  * Who has a folder open. Node has no file locks, so each holder listens on a socket of its own in the folder, and whoever
  * comes later knocks at it. The kernel closes the sockets of a process that dies. `core/src/storage/lock.rs` does the same
- * for native programs and says why it is right.
+ * for native programs and says why it is right. Windows has no sockets in folders: there the lock is a named pipe.
  */
 const NAME = /^lock-(\d+)-[\da-f]{1,16}$/;
 /** Two that begin at the same time may both step back: so many times they try again. */
@@ -13,12 +13,13 @@ const PAUSE_MS = 40;
 const PATH_BYTES_MAX = 103;
 
 /**
- * Holds a folder for this process and this store alone. Returns what lets it go.
+ * Holds a folder for this process and this store alone. Returns what lets it go, and the path of the lock if that is a file.
  * @param {string} folder
- * @returns {Promise<() => void>}
+ * @returns {Promise<{ marker: string | null, letGo: () => void }>}
  */
 export async function holdFolder(folder) {
-  const { fs, net, path, sockets, end } = surroundings(folder);
+  if (process.platform === "win32") return holdByPipe(folder);
+  const { fs, net, path, sockets, end, leave } = surroundings(folder);
   try {
     for (let left = TRIES; ; left -= 1) {
       const { name, server } = await listen(net, fs, path, folder, sockets);
@@ -31,7 +32,10 @@ export async function holdFolder(folder) {
         letGo();
         throw error;
       });
-      if (other === null) return letGo;
+      if (other === null) {
+        leave();
+        return { marker: path.join(folder, name), letGo };
+      }
       fs.rmSync(path.join(folder, name), { force: true });
       server.close();
       if (left === 1) throw inUse(folder, other);
@@ -43,40 +47,51 @@ export async function holdFolder(folder) {
   }
 }
 
-/** @param {string} folder @param {string} other */
+/**
+ * Only one process can listen on a named pipe, and the system closes it when that process dies.
+ * @param {string} folder
+ */
+async function holdByPipe(folder) {
+  const [fs, net, { createHash }] = ["node:fs", "node:net", "node:crypto"].map((name) => process.getBuiltinModule(name));
+  const id = createHash("sha256").update(fs.realpathSync.native(folder).toLowerCase()).digest("hex").slice(0, 32);
+  const server = await listenAt(net, `\\\\.\\pipe\\kvorum-${id}`).catch((error) => {
+    throw error.code === "EADDRINUSE" ? inUse(folder, null) : error;
+  });
+  return { marker: null, letGo: () => void server.close() };
+}
+
+/** @param {string} folder @param {string | null} other the number of the holder's process, if it is known */
 function inUse(folder, other) {
-  const who = other === String(process.pid) ? "this process" : `another process (${other})`;
+  const who = other === null ? "this or another process" : other === String(process.pid) ? "this process" : `another process (${other})`;
   const message = `${who} has the store in ${folder} open: close it there first, or give this one a folder of its own`;
   return new KvorumError("STORAGE_BUSY", message, { retryable: true });
 }
 
-/** Modules of Node, and a way to the folder that is short enough for a socket. */
+/** Modules of Node, and a way to the folder that is short enough for a socket. `leave` is for when the lock is held, `end` for later. */
 function surroundings(folder) {
   const [fs, net, path] = ["node:fs", "node:net", "node:path"].map((name) => process.getBuiltinModule(name));
   const longest = path.join(folder, `new-lock-${process.pid}-${"0".repeat(16)}`);
-  if (new TextEncoder().encode(longest).length <= PATH_BYTES_MAX) return { fs, net, path, sockets: folder, end() {} };
+  if (new TextEncoder().encode(longest).length <= PATH_BYTES_MAX) return { fs, net, path, sockets: folder, end() {}, leave() {} };
   if (process.platform !== "linux") {
-    throw new KvorumError("STORAGE_UNAVAILABLE", `the path of the folder ${folder} is too long to lock it: use a shorter one`);
+    // A link in a private folder. The system's temporary folder is too long itself on macOS.
+    const short = fs.mkdtempSync("/tmp/kvorum-");
+    const end = () => fs.rmSync(short, { recursive: true, force: true });
+    fs.symlinkSync(folder, path.join(short, "to"));
+    return { fs, net, path, sockets: path.join(short, "to"), end, leave: end };
   }
   let opened = fs.openSync(folder, "r");
   const end = () => {
     if (opened !== null) fs.closeSync(opened);
     opened = null;
   };
-  return { fs, net, path, sockets: `/proc/self/fd/${opened}`, end };
+  return { fs, net, path, sockets: `/proc/self/fd/${opened}`, end, leave() {} };
 }
 
 /** Listens in the folder. The socket gets its name when it listens already: a name that refuses is dead for good. */
 async function listen(net, fs, path, folder, sockets) {
   const random = Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, "0")).join("");
   const name = `lock-${process.pid}-${random}`;
-  const server = net.createServer((knock) => knock.destroy());
-  server.unref();
-  await new Promise((done, fail) => {
-    server.once("error", fail);
-    // Alone: otherwise Node's cluster module would share it with other workers.
-    server.listen({ path: path.join(sockets, `new-${name}`), exclusive: true }, done);
-  });
+  const server = await listenAt(net, path.join(sockets, `new-${name}`));
   try {
     fs.renameSync(path.join(folder, `new-${name}`), path.join(folder, name));
   } catch (error) {
@@ -84,6 +99,17 @@ async function listen(net, fs, path, folder, sockets) {
     throw error;
   }
   return { name, server };
+}
+
+async function listenAt(net, path) {
+  const server = net.createServer((knock) => knock.destroy());
+  server.unref();
+  await new Promise((done, fail) => {
+    server.once("error", fail);
+    // Alone: otherwise Node's cluster module would share it with other workers.
+    server.listen({ path, exclusive: true }, done);
+  });
+  return server;
 }
 
 /** The process of another holder that lives, or `null`. Removes what dead ones have left. */

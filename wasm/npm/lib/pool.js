@@ -9,6 +9,8 @@ const MAGIC = 0x6b766f31;
 const FREE_COUNT = 16;
 /** More free ones than this are given back when a store is opened. */
 const FREE_COUNT_MAX = 64;
+/** The longest of the growing pauses while files are held: about 20 seconds in all. */
+const FREE_WAIT_MS_MAX = 8_000;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -23,13 +25,21 @@ const decoder = new TextDecoder();
  * two files of one name the one that was renamed later counts.
  */
 export class Pool {
+  syncsInBackground = false;
+  /** Called before each write. What it returns below 0 is the failure of that write. */
+  beforeWrite = () => 0;
+  /** Called before the module writes a batch that nobody has asked for. */
+  beforeOwnBatch = () => {};
   #folder;
+  /** Ends, and never fails, when the files that are being opened are open. */
+  #growing = Promise.resolve();
   /** `{ file, name, generation }` by number; no name: free. */
   #slots = [];
   #byName = new Map();
   /** Heads that were erased and are not durable yet. */
   #erased = new Set();
   #generation = 0;
+  #isEnded = false;
 
   /** @param {FileSystemDirectoryHandle} folder */
   static async open(folder) {
@@ -51,21 +61,46 @@ export class Pool {
       await folder.removeEntry(slot.id);
     }
     pool.#slots.forEach(({ name }, number) => name !== null && pool.#byName.set(name, number));
-    await pool.grow();
+    // At a full quota the files that are there may do. If not, the engine says what is missing.
+    await pool.grow().catch((error) => {
+      if (pool.#byName.has("CURRENT")) return;
+      pool.end();
+      throw error;
+    });
     return pool;
   }
   /** Opens files ahead, so that `count` are free. */
-  async grow(count = FREE_COUNT) {
+  grow(count = FREE_COUNT) {
+    const grown = this.#growing.then(() => this.#grow(count));
+    this.#growing = grown.catch(() => {});
+    return grown;
+  }
+  /** Whether `grow` has something to do. */
+  get isShort() {
+    return this.#slots.length - this.#byName.size < FREE_COUNT;
+  }
+  /** Whether the files are still there. A browser that clears a site's data lets open files take writes as before. */
+  async isThere() {
+    const slot = this.#slots[this.#byName.get("CURRENT")];
+    if (slot === undefined) return true; // It is closed.
+    return this.#folder.getFileHandle(slot.id).then(() => true, (error) => error?.name !== "NotFoundError");
+  }
+  async #grow(count) {
     const missing = count - this.#slots.filter(({ name }) => name === null).length;
-    if (missing <= 0) return;
+    if (missing <= 0 || this.#isEnded) return;
     const made = Array.from({ length: missing }, async () => {
       const id = crypto.randomUUID();
       const handle = await this.#folder.getFileHandle(id, { create: true });
-      this.#slots.push({ id, file: await handle.createSyncAccessHandle(), name: null, generation: 0 });
+      const file = await handle.createSyncAccessHandle();
+      // The next leader could not open it.
+      if (this.#isEnded) file.close();
+      else this.#slots.push({ id, file, name: null, generation: 0 });
     });
-    await Promise.all(made);
+    const failed = (await Promise.allSettled(made)).find(({ status }) => status === "rejected");
+    if (failed !== undefined) throw failed.reason;
   }
   end() {
+    this.#isEnded = true;
     for (const { file } of this.#slots) told(() => file.close());
     this.#slots = [];
     this.#byName.clear();
@@ -91,6 +126,8 @@ export class Pool {
     return told(() => this.#slots[number].file.read(buffer, { at: HEAD_BYTES + offset }));
   }
   write(number, offset, bytes) {
+    const before = this.beforeWrite();
+    if (before < 0) return before;
     return told(() => {
       const count = this.#slots[number].file.write(bytes, { at: HEAD_BYTES + offset });
       return count === bytes.length ? count : NO_SPACE;
@@ -169,7 +206,7 @@ function failure(name) {
 }
 
 /** FNV-1a. */
-function sumOf(bytes) {
+export function sumOf(bytes) {
   return bytes.reduce((sum, byte) => Math.imul(sum ^ byte, 0x0100_0193) >>> 0, 0x811c_9dc5);
 }
 
@@ -206,11 +243,44 @@ export async function privateFiles() {
 }
 
 /**
- * The folder of a store there.
+ * The folder of a store there. Without `create` it fails with a `NotFoundError` if there is none.
  * @param {string} name
+ * @param {boolean} create
  */
-export async function folderOf(name) {
-  const all = await (await privateFiles()).getDirectoryHandle("kvorum", { create: true });
-  // A name of the user's is text; file names exclude some.
-  return all.getDirectoryHandle(encodeURIComponent(name).replaceAll(".", "%2E"), { create: true });
+export async function folderOf(name, create) {
+  const all = await (await privateFiles()).getDirectoryHandle("kvorum", { create });
+  return all.getDirectoryHandle(folderName(name), { create });
+}
+
+/** @param {string} name */
+export async function removeFolder(name) {
+  try {
+    const all = await (await privateFiles()).getDirectoryHandle("kvorum");
+    await all.removeEntry(folderName(name), { recursive: true });
+  } catch (error) {
+    if (error?.name !== "NotFoundError") throw error;
+  }
+}
+
+/**
+ * Tries until the files are free: a worker that was ended just now may still have them for a moment.
+ * @template T
+ * @param {() => Promise<T>} use
+ * @returns {Promise<T>}
+ */
+export async function whenFree(use) {
+  for (let waitMs = 10; ; waitMs *= 1.5) {
+    try {
+      return await use();
+    } catch (error) {
+      const isHeld = error?.name === "NoModificationAllowedError" || error?.name === "InvalidStateError";
+      if (!isHeld || waitMs > FREE_WAIT_MS_MAX) throw error;
+      await new Promise((done) => setTimeout(done, waitMs));
+    }
+  }
+}
+
+/** A name of the user's is text; file names exclude some. */
+function folderName(name) {
+  return encodeURIComponent(name).replaceAll(".", "%2E");
 }

@@ -1,212 +1,207 @@
-import { KvorumError, invalid } from "./errors.js";
+import { KvorumError } from "./errors.js";
+import { Link } from "./link.js";
 import { whole } from "./load.js";
-import { own, ownOperation } from "./own.js";
 import { unpacked } from "./pages.js";
 import { privateFiles } from "./pool.js";
-import { aliveLock, channelOf, commonChannel, errorOf, lost, openLock, released } from "./topic.js";
+import { checkPlace, errorOf, lost, released } from "./topic.js";
 
-/** What may be asked again if nobody knows whether it was done. */
-const READS = new Set(["getMany", "has", "count", "begin", "snapshot", "stats", "flush"]);
 /** A packet ends when its values have so many bytes. */
 const PACKET_BYTES = 1 << 20;
-/** A folder's name has at most 255 bytes. */
-const NAME_LENGTH_MAX = 200;
+/** What a leader of the released version does not know. */
+const NEW_METHODS = new Set(["swap", "compact"]);
+
+/**
+ * @typedef {import("./engine.js").Bounds} Bounds
+ * @typedef {import("./engine.js").Operation} Operation
+ * @typedef {{ session: number, number: number }} Thing A cursor or a snapshot that the leader keeps for this tab.
+ * @typedef {object} Watcher
+ * @property {number} watch
+ * @property {Bounds} range
+ * @property {import("./engine.js").Listener} listener
+ * @property {Asked} asked the request that begins it at the present leader
+ * @typedef {object} Asked A request without an answer.
+ * @property {import("./leader.js").Request} request
+ * @property {number} bytes
+ * @property {number | undefined} serial its number among the writes of this tab, if it is one
+ * @property {boolean} isBound it names a thing, so no other leader can answer it
+ * @property {boolean} isSent to the present leader
+ * @property {boolean} mayBeDone it was sent to some leader
+ * @property {Promise<any>} promise
+ * @property {(result: unknown) => void} resolve
+ * @property {(error: unknown) => void} reject
+ */
 
 /**
  * A store in a browser's private file system, as one tab has it. It has the methods of `Engine`, and asks the worker that
- * leads: that of this tab or that of another one, which `worker.js` decides.
+ * leads: that of this tab or that of another one, which `link.js` finds.
  *
- * When a leader goes, the next one is asked again what only reads. What was to be written, and was not answered, may be
- * there or not: that is an error which says so. What was not sent yet waits for the next leader.
+ * When a leader goes, the next one is asked whatever has no answer yet. It does no write twice (`receipts.js`). Watches go on
+ * there after a `reset`; only cursors and snapshots are lost.
  */
 export class Remote {
   storage = "opfs";
-  #options;
-  #id = crypto.randomUUID();
-  #worker;
-  #workerId = "";
-  #common;
-  #inbox;
-  /** The worker that leads, and what sends a packet there: `null` while nobody does. */
-  #leader = null;
-  #send = null;
-  #outbox = null;
-  /** By the number of the request that began it. */
-  #watchers = new Map();
-  /** Requests without an answer, by number. */
+  #durability;
+  /** @type {Link} */
+  #link;
+  /** @type {Map<number, Asked>} By number, in order. */
   #asked = new Map();
+  /** @type {Asked[]} */
+  #unsent = [];
+  /** @type {Map<number, Watcher>} */
+  #watchers = new Map();
   #next = 1;
+  #nextSerial = 1;
   #isPosting = false;
-  /** Why this tab's worker cannot lead. */
+  /** @type {KvorumError | null} Why no call will succeed any more. */
   #problem = null;
-  #isClosed = false;
-  /** Cursors, snapshots and watches that are no more. */
+  /** Cursors and snapshots that are no more. */
   #released = new WeakSet();
-  /** Frees `openLock`. */
-  #letGo = () => {};
+  /** @type {Promise<void> | null} */
   #closed = null;
   #opened = withResolvers();
-  #forgotten = new FinalizationRegistry(({ leader, number }) => leader === this.#leader && !this.#isClosed && void this.#ask("release", number).catch(() => {}));
+  /** @type {FinalizationRegistry<Thing>} */
+  #forgotten = new FinalizationRegistry((thing) => this.#free(thing));
 
-  /** @param {{ name: string, durability: string, memtableBytes: number, wasm: unknown }} options */
+  /** @param {import("./link.js").Options & { durability: import("./engine.js").Durability }} options */
   static async open(options) {
-    if (typeof options.name !== "string" || options.name === "" || /\p{Surrogate}/u.test(options.name) || encodeURIComponent(options.name).length > NAME_LENGTH_MAX) {
-      throw invalid(`\`name\` must be text, not empty and of at most ${NAME_LENGTH_MAX} characters as part of an address`);
-    }
-    if (!hasPrivateFiles()) {
-      const message = 'this page has no private file system: it needs https (or localhost) and a browser of 2023 or later; storage "memory" works here, and keeps nothing';
-      throw new KvorumError("STORAGE_UNAVAILABLE", message);
-    }
+    checkPlace(options.name);
     await privateFiles();
-    const remote = new Remote();
-    await remote.#begin({ ...options, wasm: await sendable(options.wasm ?? whole.given) });
-    return remote;
-  }
-
-  async write(operations, durability = this.#options.durability) {
-    await this.#ask("write", { operations: operations.map(ownOperation), durability }, bytesOf(operations));
-  }
-  async getMany(keys, snapshot) {
-    return this.#ask("getMany", { keys: keys.map(own), snapshot: this.#number(snapshot) });
-  }
-  async has(key, snapshot) {
-    return this.#ask("has", { keys: own(key), snapshot: this.#number(snapshot) });
-  }
-  async begin({ from, to, reverse, limit, snapshot }) {
-    const range = { from: own(from), to: to && own(to), reverse, limit, snapshot: this.#number(snapshot) };
-    const { cursor, page } = await this.#ask("begin", range);
-    return { cursor: cursor && this.#thing(cursor), page: unpacked(page) };
-  }
-  async page(cursor) {
-    return unpacked(await this.#ask("page", this.#number(cursor)));
-  }
-  async count({ from, to, snapshot }) {
-    return this.#ask("count", { from: own(from), to: to && own(to), snapshot: this.#number(snapshot) });
-  }
-  async watch({ from, to }, listener) {
-    const watch = this.#next;
-    this.#watchers.set(watch, listener);
-    return this.#thing(await this.#ask("watch", { watch, range: { from: own(from), to: to && own(to) } }), watch);
-  }
-  async snapshot() {
-    return this.#thing(await this.#ask("snapshot"));
-  }
-  release(thing) {
-    this.#released.add(thing);
-    this.#watchers.delete(thing.watch);
-    this.#forgotten.unregister(thing);
-    if (thing.leader === this.#leader && !this.#isClosed) this.#ask("release", thing.number).catch(() => {});
-  }
-  async stats() {
-    return this.#ask("stats");
-  }
-  async flush() {
-    await this.#ask("flush");
-  }
-  async close() {
-    if (this.#isClosed) return this.#closed?.promise;
-    // What was asked before is answered before.
-    const open = [...this.#asked.values()].map(({ answer }) => answer.catch(() => {}));
-    this.#isClosed = true;
-    for (const listener of this.#watchers.values()) listener([], null);
-    await Promise.all(open);
-    if (this.#leader === this.#workerId) {
-      this.#closed = withResolvers();
-      this.#worker.postMessage({ close: true });
-      try {
-        await this.#closed.promise;
-      } finally {
-        this.#end();
-      }
-    } else {
-      this.#end();
-    }
-  }
-
-  async #begin(options) {
-    this.#options = options;
-    const { name } = options;
-    await new Promise((held, fail) => {
-      const hold = () => {
-        held(undefined);
-        return new Promise((done) => (this.#letGo = () => done(undefined)));
-      };
-      navigator.locks.request(openLock(name, this.#id), hold).catch(fail);
-    });
-    this.#inbox = channelOf(name, this.#id);
-    this.#inbox.onmessage = ({ data }) => this.#onAnswer(data);
-    this.#common = commonChannel(name);
-    this.#common.onmessage = ({ data }) => {
-      if (data.leader !== undefined) this.#follow(data.leader);
-      else if (data.pause !== undefined && data.pause === this.#leader) this.#pause();
-    };
-    this.#startWorker();
-    this.#common.postMessage({ ask: true });
+    const remote = new Remote({ ...options, wasm: await sendable(options.wasm ?? whole.given) });
     try {
-      await this.#opened.promise;
+      await remote.#link.start();
+      await remote.#opened.promise;
     } catch (error) {
-      this.#end();
+      remote.#link.end();
       throw error;
     }
+    return remote;
   }
-  #startWorker() {
-    const { name, memtableBytes, wasm } = this.#options;
-    const worker = new Worker(new URL("./worker.js", import.meta.url), { type: "module" });
-    const id = crypto.randomUUID();
-    [this.#worker, this.#workerId] = [worker, id];
-    worker.onmessage = ({ data }) => {
-      if (data.alive) this.#whenGone(id, () => this.#replaceWorker(id));
-      else if (data.failed !== undefined) this.#onFailed(errorOf(data.failed));
-      else if (data.closed !== undefined) data.closed === null ? this.#closed?.resolve() : this.#closed?.reject(errorOf(data.closed));
-      else this.#onAnswer(data);
-    };
-    worker.onerror = (event) => {
-      const why = event.message ?? "it could not be loaded";
-      this.#opened.reject(new KvorumError("LOAD_FAILED", `the worker of the store did not start: ${why}`));
-    };
-    worker.postMessage({ open: { name, tab: this.#id, id, memtableBytes, wasm } });
-  }
-  /** Nobody leads, and this tab cannot either. */
-  #onFailed(error) {
-    this.#problem = error;
-    this.#opened.reject(error);
-    for (const { reject } of this.#asked.values()) reject(error);
-    this.#asked.clear();
-  }
-  /** Calls back when a worker is gone, however it ended. */
-  #whenGone(id, then) {
-    void navigator.locks.request(aliveLock(this.#options.name, id), { mode: "shared" }, () => {
-      if (!this.#isClosed) then();
+  /** @param {Parameters<typeof Remote.open>[0]} options */
+  constructor(options) {
+    this.#durability = options.durability;
+    this.#link = new Link(options, {
+      onLeader: (hasReceipts) => this.#onLeader(hasReceipts),
+      onReady: () => this.#post(),
+      onAnswer: (message) => this.#onAnswer(message),
+      onTrouble: (error) => this.#failAll(error),
+      onEnded: (error) => this.#end(error),
+      isWaiting: () => this.#asked.size > 0 || this.#link.session === 0,
     });
   }
-  /** Starts another worker: a tab without one could not lead. */
-  #replaceWorker(id) {
-    if (id !== this.#workerId) return;
-    this.#worker.terminate();
-    this.#startWorker();
+
+  /** @param {Operation[]} operations */
+  async write(operations) {
+    const only = operations.length === 1 ? operations[0] : undefined;
+    await this.#write("write", only?.type === "put" ? [{ ...only, key: alone(only.key), value: alone(only.value) }] : operations, undefined);
+  }
+  /** @param {Operation} operation @param {Uint8Array | undefined} expected */
+  async swap(operation, expected) {
+    return this.#write("swap", [operation], expected);
+  }
+  /** @param {Uint8Array[]} keys @param {Thing} [snapshot] */
+  async getMany(keys, snapshot) {
+    return this.#read("getMany", { keys: keys.length === 1 ? keys.map(alone) : keys, snapshot });
+  }
+  /** @param {Uint8Array} key @param {Thing} [snapshot] */
+  async has(key, snapshot) {
+    return this.#read("has", { keys: key, snapshot });
+  }
+  /** @param {Bounds & { reverse: boolean, limit: number, snapshot?: Thing }} range */
+  async begin(range) {
+    const { cursor, page } = await this.#read("begin", range);
+    return { cursor: cursor && this.#thing(cursor), page: unpacked(page) };
+  }
+  /** @param {Thing} cursor */
+  async page(cursor) {
+    return unpacked(await this.#ask("page", this.#number(cursor), { isBound: true }).promise);
+  }
+  /** @param {Bounds & { snapshot?: Thing }} range */
+  async count(range) {
+    return this.#read("count", range);
+  }
+  /** @param {Bounds} range @param {import("./engine.js").Listener} listener */
+  async watch(range, listener) {
+    const watch = this.#next;
+    const watcher = { watch, range, listener, asked: this.#ask("watch", { watch, range }) };
+    this.#watchers.set(watch, watcher);
+    return watcher;
+  }
+  async snapshot() {
+    return this.#thing(await this.#ask("snapshot").promise);
+  }
+  /** @param {Thing | Watcher} what */
+  release(what) {
+    if ("watch" in what) {
+      this.#watchers.delete(what.watch);
+      what.asked.promise.then((thing) => this.#free(thing), () => {});
+      return;
+    }
+    this.#released.add(what);
+    this.#forgotten.unregister(what);
+    this.#free(what);
+  }
+  async stats() {
+    return this.#ask("stats").promise;
+  }
+  async flush() {
+    await this.#ask("flush").promise;
+  }
+  async compact() {
+    await this.#ask("compact").promise;
+  }
+  close() {
+    // Only the first call is told that something went wrong.
+    if (this.#closed !== null) return this.#closed.catch(() => {});
+    this.#closed = this.#close();
+    return this.#closed;
   }
 
-  /** Asks the leader. Requests of one turn of the event loop go out together. */
-  #ask(method, argument, bytes = 0) {
-    if (this.#isClosed) return Promise.reject(new KvorumError("CLOSED", "the store is closed"));
-    if (this.#problem !== null && this.#send === null) return Promise.reject(this.#problem);
+  async #close() {
+    this.#endWatches(null);
+    // What was asked before is answered before.
+    await Promise.allSettled([...this.#asked.values()].filter(({ request }) => request[1] !== "watch").map(({ promise }) => promise));
+    await this.#link.close();
+  }
+  /** @param {string} method @param {Operation[]} operations @param {Uint8Array | undefined} expected */
+  #write(method, operations, expected) {
+    const serial = this.#nextSerial++;
+    const bytes = operations.reduce((sum, operation) => sum + (operation.type === "put" ? operation.key.length + operation.value.length : 0), 0);
+    return this.#ask(method, { operations, expected, durability: this.#durability, serial }, { serial, bytes }).promise;
+  }
+  /** @template {{ snapshot?: Thing }} T @param {string} method @param {T} argument */
+  #read(method, argument) {
+    const { snapshot } = argument;
+    return this.#ask(method, { ...argument, snapshot: snapshot && this.#number(snapshot) }, { isBound: snapshot !== undefined }).promise;
+  }
+  /**
+   * Asks the leader. Requests of one turn of the event loop go out together.
+   * @param {string} method @param {unknown} [argument] @param {{ serial?: number, bytes?: number, isBound?: boolean }} [more]
+   */
+  #ask(method, argument, { serial, bytes = 0, isBound = false } = {}) {
+    if (this.#closed !== null) throw new KvorumError("CLOSED", "the store is closed");
+    if (this.#problem !== null) throw this.#problem;
     const number = this.#next++;
-    const { promise, resolve, reject } = withResolvers();
-    this.#asked.set(number, { request: [number, method, argument], bytes, isSent: false, answer: promise, resolve, reject });
+    /** @type {Asked} */
+    const asked = { request: [number, method, argument], bytes, serial, isBound, isSent: false, mayBeDone: false, ...withResolvers() };
+    this.#asked.set(number, asked);
+    this.#unsent.push(asked);
+    this.#link.expectAnswer();
     this.#post();
-    return promise;
+    return asked;
   }
   #post() {
-    if (this.#isPosting || this.#send === null) return;
+    if (this.#isPosting) return;
     this.#isPosting = true;
     queueMicrotask(() => {
       this.#isPosting = false;
-      if (this.#send === null) return;
-      let [packet, bytes] = [[], 0];
-      for (const asked of this.#asked.values()) {
-        if (asked.isSent) continue;
-        asked.isSent = true;
-        packet.push(asked.request);
+      if (!this.#link.isReady) return;
+      let [packet, bytes] = [/** @type {Asked[]} */ ([]), 0];
+      for (const asked of this.#unsent.splice(0)) {
+        if (this.#link.isLeaderOld && NEW_METHODS.has(asked.request[1])) {
+          this.#fail(asked, new KvorumError("NOT_DONE", "the tab that leads has an older version of kvorum: load it anew"));
+          continue;
+        }
+        packet.push(asked);
         bytes += asked.bytes;
         if (bytes >= PACKET_BYTES) {
           this.#send(packet);
@@ -216,108 +211,120 @@ export class Remote {
       if (packet.length > 0) this.#send(packet);
     });
   }
-  #onAnswer({ answers = [], refused = [], watch, operations, end }) {
-    // A leader that closes its store ends no watch but by going: see `#follow`.
-    if (watch !== undefined && end === undefined) this.#watchers.get(watch)?.(operations);
+  /** @param {Asked[]} packet */
+  #send(packet) {
+    try {
+      this.#link.send(packet.map(({ request }) => request), this.#firstOpenSerial());
+      for (const asked of packet) asked.isSent = asked.mayBeDone = true;
+    } catch (cause) {
+      for (const asked of packet) this.#fail(asked, new KvorumError("NOT_DONE", `the request could not be sent to the store's worker: ${cause}`, { cause }));
+    }
+  }
+  #firstOpenSerial() {
+    for (const { serial } of this.#asked.values()) if (serial !== undefined) return serial;
+    return this.#nextSerial;
+  }
+  /** @param {{ answers?: import("./leader.js").Answer[], watch?: number, operations?: Operation[] }} message */
+  #onAnswer({ answers = [], watch, operations = [] }) {
+    if (watch !== undefined) this.#watchers.get(watch)?.listener(operations);
     for (const [number, result, fault] of answers) {
       const asked = this.#asked.get(number);
+      if (asked === undefined) continue;
       this.#asked.delete(number);
-      if (fault === undefined) asked?.resolve(result);
-      else asked?.reject(errorOf(fault));
-    }
-    // The leader was closing: the next one is asked.
-    for (const number of refused) {
-      const asked = this.#asked.get(number);
-      if (asked !== undefined) asked.isSent = false;
+      const [, method, argument] = asked.request;
+      if (fault !== undefined) asked.reject(errorOf(fault));
+      else asked.resolve(method === "watch" ? { session: this.#link.session, number: result } : result);
+      if (fault !== undefined && method === "watch") this.#watchers.get(argument.watch)?.listener([], errorOf(fault));
     }
   }
-  /** The leader closes its store: what is asked from now on waits for the next one. */
-  #pause() {
-    this.#send = null;
-    this.#outbox?.postMessage({ from: this.#id, isPaused: true });
-  }
-  /** Another one leads from now on. */
-  #follow(leader) {
-    if (leader === this.#leader) return;
-    this.#leader = leader;
-    for (const [number, asked] of this.#asked) {
-      if (!asked.isSent) continue;
-      const [, method] = asked.request;
-      if (READS.has(method) && asked.request[2]?.snapshot === undefined) {
-        asked.isSent = false;
-        continue;
-      }
-      this.#asked.delete(number);
-      asked.reject(method === "write" ? inDoubt() : lost());
+  /** @param {boolean} hasReceipts */
+  #onLeader(hasReceipts) {
+    // Its successor would count its batches as this tab's, if they follow those in the receipts.
+    if (this.#link.isLeaderOld) this.#nextSerial += 2 ** 32;
+    const broken = [...this.#watchers.values()].filter(({ asked }) => asked.isSent);
+    for (const asked of this.#asked.values()) {
+      if (asked.isBound || (asked.isSent && asked.request[1] === "watch")) this.#fail(asked, lost());
+      else if (asked.mayBeDone && asked.serial !== undefined && !hasReceipts) this.#fail(asked, lost());
+      asked.isSent = false;
     }
-    for (const listener of this.#watchers.values()) listener([], missed());
+    const again = [...this.#asked.values()];
+    this.#unsent = [];
+    for (const watcher of broken) {
+      // It goes first, so it hears of the writes that are sent again, and of all that a read after the `reset` does not see.
+      watcher.asked = this.#ask("watch", { watch: watcher.watch, range: watcher.range });
+      watcher.listener([{ type: "reset" }]);
+    }
+    this.#unsent = this.#unsent.concat(again);
+    this.#opened.resolve(undefined);
+  }
+  /** Watches are kept: they go on when somebody leads again. @param {KvorumError} error */
+  #failAll(error) {
+    this.#opened.reject(error);
+    for (const asked of this.#asked.values()) if (asked.request[1] !== "watch") this.#fail(asked, error);
+    this.#unsent = this.#unsent.filter(({ request }) => this.#asked.has(request[0]));
+  }
+  /** @param {Asked} asked @param {KvorumError} error why it gets no answer */
+  #fail(asked, error) {
+    this.#asked.delete(asked.request[0]);
+    asked.reject(asked.mayBeDone && asked.serial !== undefined && error.code !== "STORAGE_REMOVED" ? inDoubt(error) : error);
+  }
+  /** @param {KvorumError} error */
+  #end(error) {
+    this.#problem = error;
+    this.#failAll(error);
+    this.#endWatches(error);
+    this.#link.end();
+  }
+  /** @param {KvorumError | null} end */
+  #endWatches(end) {
+    const watchers = [...this.#watchers.values()];
     this.#watchers.clear();
-    // What is asked from then on waits for the next one.
-    this.#whenGone(leader, () => {
-      if (leader !== this.#leader) return;
-      this.#send = null;
-      if (this.#problem !== null) this.#startWorker();
-      this.#problem = null;
-    });
-    this.#outbox?.close();
-    this.#outbox = null;
-    if (leader === this.#workerId) {
-      const worker = this.#worker;
-      this.#send = (packet) => worker.postMessage({ packet });
-    } else {
-      const outbox = channelOf(this.#options.name, `leader:${leader}`);
-      this.#outbox = outbox;
-      this.#send = (packet) => outbox.postMessage({ from: this.#id, packet });
-    }
-    this.#opened.resolve();
-    this.#post();
+    for (const { listener } of watchers) listener([], end);
   }
-  #end() {
-    this.#isClosed = true;
-    this.#worker.terminate();
-    for (const channel of [this.#common, this.#inbox, this.#outbox]) channel?.close();
-    this.#letGo();
-  }
-  /** What the leader keeps for this tab under a number. It is freed there when nobody here has it any more. */
-  #thing(number, watch) {
-    const thing = { leader: this.#leader, number, watch };
+  /** What the leader keeps for this tab under a number. It is freed there when nobody here has it any more. @param {number} number */
+  #thing(number) {
+    const thing = { session: this.#link.session, number };
     this.#forgotten.register(thing, { ...thing }, thing);
     return thing;
   }
+  /** @param {Thing} thing */
+  #free({ session, number }) {
+    if (session === this.#link.session && this.#closed === null && this.#problem === null) this.#ask("release", number, { isBound: true });
+  }
+  /** @param {Thing} thing */
   #number(thing) {
-    if (thing !== undefined && this.#released.has(thing)) throw released();
-    if (thing !== undefined && thing.leader !== this.#leader) throw lost();
-    return thing?.number;
+    if (this.#released.has(thing)) throw released();
+    if (thing.session !== this.#link.session) throw lost();
+    return thing.number;
   }
 }
 
-function hasPrivateFiles() {
-  return typeof globalThis.navigator?.storage?.getDirectory === "function" && navigator.locks !== undefined && typeof Worker === "function";
+/**
+ * Short texts share a buffer, which a message copies as a whole. That pays for a batch, and not for one key.
+ * @param {Uint8Array} bytes
+ */
+function alone(bytes) {
+  return bytes.length < bytes.buffer.byteLength ? bytes.slice() : bytes;
 }
 
-/** The module's source as another thread can have it. */
+/** The module's source as another thread can have it. @param {unknown} wasm @returns {Promise<any>} */
 async function sendable(wasm) {
   const source = await wasm;
   if (typeof Response === "function" && source instanceof Response) return source.arrayBuffer();
   return typeof source === "string" || source instanceof URL ? new URL(source, globalThis.location?.href).href : source;
 }
 
-function inDoubt() {
-  const message = "the tab that had the store open has gone before it answered: this was written or not; read to see";
-  return new KvorumError("IN_DOUBT", message);
-}
-
-function missed() {
-  const message = "the tab that had the store open has gone, and changes may have been missed: watch again, and read what there is";
-  return new KvorumError("NOT_DONE", message, { retryable: true });
-}
-
-function bytesOf(operations) {
-  return operations.reduce((sum, { key, value }) => sum + (key?.length ?? 0) + (value?.length ?? 0), 0);
+/** @param {KvorumError} cause */
+function inDoubt(cause) {
+  return new KvorumError("IN_DOUBT", `this write was sent and got no answer, so it was done or not; read to see (${cause.message})`, { cause });
 }
 
 function withResolvers() {
-  let [resolve, reject] = [() => {}, () => {}];
+  /** @type {(result: unknown) => void} */
+  let resolve = () => {};
+  /** @type {(error: unknown) => void} */
+  let reject = () => {};
+  /** @type {Promise<any>} */
   const promise = new Promise((done, fail) => ([resolve, reject] = [done, fail]));
   promise.catch(() => {}); // Whoever waits for it hears of it.
   return { promise, resolve, reject };

@@ -1,15 +1,16 @@
 import { choice, integer, optionsOf } from "./check.js";
+import { destroyShared } from "./destroy.js";
 import { keysIn, valuesIn } from "./encoding.js";
 import { Engine } from "./engine.js";
 import { KvorumError, invalid } from "./errors.js";
-import { hasFolders, openFolder } from "./folder.js";
+import { destroyFolder, hasFolders, openFolder } from "./folder.js";
 import { VIEW, encodingsOf } from "./reader.js";
 import { Remote } from "./remote.js";
 import { moduleOfStore } from "./small.js";
 import { Sublevel } from "./sublevel.js";
 
 const MEMTABLE_BYTES = 4 * 1024 * 1024;
-const OPTIONS = ["name", "storage", "durability", "keyEncoding", "valueEncoding", "memtableBytes", "wasm"];
+const OPTIONS = ["name", "storage", "durability", "keyEncoding", "valueEncoding", "memtableBytes", "wasm", "worker"];
 const STORAGES = ["memory", "file", "opfs", "auto"];
 /** Known to this file alone, so that only `open` makes stores. */
 const INSIDE = Symbol("inside");
@@ -35,6 +36,12 @@ export class Store extends Sublevel {
     return new Store(INSIDE, { engine, prefix: new Uint8Array(), keys: keysIn(keyEncoding), values: valuesIn(valueEncoding) });
   }
 
+  static async destroy(name, options) {
+    const { storage = "auto" } = optionsOf(options, "the options of `destroy`", ["storage"]);
+    choice(storage, "storage", ["file", "opfs", "auto"]);
+    await (isInFolder(storage) ? destroyFolder(name) : destroyShared(name));
+  }
+
   get storage() {
     return this[VIEW].engine.storage;
   }
@@ -44,6 +51,9 @@ export class Store extends Sublevel {
   async flush() {
     await this[VIEW].engine.flush();
   }
+  async compact() {
+    await this[VIEW].engine.compact();
+  }
   async close() {
     await this[VIEW].engine.close();
   }
@@ -52,31 +62,38 @@ export class Store extends Sublevel {
   }
 }
 
-function engineOn({ name, storage, durability, memtableBytes, wasm }) {
+function isInFolder(storage) {
+  return storage === "file" || (storage === "auto" && hasFolders());
+}
+
+function engineOn({ name, storage, durability, memtableBytes, wasm, worker }) {
+  if (worker !== undefined && typeof worker !== "string" && typeof worker?.href !== "string") {
+    throw invalid("`worker` must be the address of the package's lib/worker.js, as text or a URL");
+  }
   if (storage === "memory") {
     if (durability !== undefined && durability !== "memory") throw invalid(`\`durability\` "${durability}" needs a storage that keeps data`);
     return inMemory(memtableBytes, wasm);
   }
   if (name === undefined) throw invalid("a store that keeps its data needs a `name`");
   const options = { name, durability: durability ?? "always", memtableBytes, wasm };
-  if (storage === "file" || (storage === "auto" && hasFolders())) return inFiles(options);
-  return Remote.open(options);
+  return isInFolder(storage) ? inFiles(options) : Remote.open({ ...options, worker });
 }
 
 async function inMemory(memtableBytes, wasm) {
   const module = await moduleOfStore(wasm);
-  return new Engine(module, module.call(({ Store }) => Store.open(memtableBytes)), { storage: "memory" });
+  const host = { storage: "memory", tendBytes: Infinity, pause: () => new Promise((done) => setTimeout(done)), confirm() {}, end() {} };
+  return new Engine(module, module.call(({ Store }) => Store.open(memtableBytes)), host);
 }
 
 async function inFiles({ name, durability, memtableBytes, wasm }) {
   if (!hasFolders()) throw new KvorumError("STORAGE_UNAVAILABLE", 'there are no files here; browsers have storage "opfs"');
   const module = await moduleOfStore(wasm);
-  const { files, end } = await openFolder(name);
+  const { files, host } = await openFolder(name);
   try {
     const handle = module.call(({ Store }) => Store.openFiles(files, memtableBytes));
-    return new Engine(module, handle, { storage: "file", durability, end });
+    return new Engine(module, handle, host, durability);
   } catch (error) {
-    end();
+    host.end();
     throw error;
   }
 }

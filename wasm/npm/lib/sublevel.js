@@ -3,6 +3,7 @@ import { changesIn } from "./changes.js";
 import { invalid } from "./errors.js";
 import { BOUNDS } from "./range.js";
 import { Reader, VIEW, abortable, below, boundsIn, keyOf } from "./reader.js";
+import { update } from "./update.js";
 
 const BATCH_BYTES_MAX = 256 * 1024 * 1024;
 /** Ten thousand years. */
@@ -17,6 +18,12 @@ export class Sublevel extends Reader {
   async del(key, options) {
     const { signal } = optionsOf(options, "the options of `del`", ["signal"]);
     await write(this[VIEW], [{ type: "del", key: keyOf(this[VIEW], key) }], signal);
+  }
+  async update(key, change, options) {
+    const { ttlMs, signal } = optionsOf(options, "the options of `update`", ["ttlMs", "signal"]);
+    if (typeof change !== "function") throw invalid("`update` needs a function that makes the new value from the old one");
+    if (ttlMs !== undefined) integer(ttlMs, "ttlMs", 1, TTL_MS_MAX);
+    return update(this[VIEW], keyOf(this[VIEW], key), change, { ttlMs, signal });
   }
   async putMany(entries, options) {
     const { ttlMs, signal } = optionsOf(options, "the options of `putMany`", ["ttlMs", "signal"]);

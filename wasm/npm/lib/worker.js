@@ -1,85 +1,144 @@
-import { Engine } from "./engine.js";
-import { KvorumError } from "./errors.js";
-import { Leader } from "./leader.js";
-import { Pool, folderOf } from "./pool.js";
-import { moduleOfStore } from "./small.js";
-import { aliveLock, faultOf, leaderLock } from "./topic.js";
-
 /**
- * The worker of one tab's store. It waits until no other tab leads, then opens the store and serves all tabs. `remote.js` is
+ * The worker of one tab's store. It waits until no other tab leads, then opens the store and serves all tabs. `candidate.js` is
  * the other end.
  */
-/** @type {Leader | null} */
-let leader = null;
-let close = () => {};
-/** The tab that this worker belongs to. */
-let own = "";
+import { Engine } from "./engine.js";
+import { KvorumError, removed } from "./errors.js";
+import { Leader } from "./leader.js";
+import { Pool, folderOf, whenFree } from "./pool.js";
+import { Presence } from "./presence.js";
+import { Receipts } from "./receipts.js";
+import { moduleOfStore } from "./small.js";
+import { aliveLock, faultOf, hold, leaderLock, openLock } from "./topic.js";
 
-globalThis.onmessage = ({ data }) => {
-  if (data.open !== undefined) void begin(data.open);
-  else if (data.close) close();
-  else leader?.receive(own, data.packet);
+/** So much background work is done with a commit at most. */
+const TEND_BYTES = 4 << 20;
+
+/**
+ * @typedef {object} Options
+ * @property {string} name
+ * @property {string} tab the tab that this worker belongs to
+ * @property {string} id
+ * @property {number} memtableBytes
+ * @property {import("../index.js").LoadOptions["wasm"]} wasm
+ * @property {boolean} holdsOpenLock for its tab, whose own locks other tabs may not see
+ */
+
+/** @type {{ term: number, tab: string, leader: Leader } | null} */
+let leading = null;
+/** What the tab has said: the store was there before, a visible tab should lead, this tab closes its store. */
+const wishes = { exists: false, handOver: false, close: false };
+/** Called when a wish has changed, or may be met now. */
+let onWish = () => {};
+
+globalThis.onmessage = (/** @type {MessageEvent} */ { data }) => {
+  if (data.open !== undefined) {
+    run(data.open).catch((error) => postMessage({ failed: faultOf(error) }));
+  } else if (data.wishes !== undefined) {
+    Object.assign(wishes, data.wishes);
+    onWish();
+  } else if (leading !== null && data.term === leading.term) {
+    leading.leader.receive(leading.tab, data);
+  }
 };
 
-async function begin(options) {
-  const { name, id } = options;
-  own = options.tab;
+/** @param {Options} options */
+async function run(options) {
+  const { name, id, tab } = options;
   // Freed when this worker is gone, however it ends: then its page starts another one.
-  await new Promise((held) => void navigator.locks.request(aliveLock(name, id), () => (held(undefined), new Promise(() => {}))));
+  await hold(aliveLock(name, id));
+  if (options.holdsOpenLock) await hold(openLock(name, tab), { mode: "shared" });
   postMessage({ alive: true });
-  await navigator.locks.request(leaderLock(name), () => lead(options)).catch((error) => postMessage({ failed: faultOf(error) }));
+  while (!wishes.close) {
+    // The worker of a hidden tab goes to the end of the queue when a visible one is ready.
+    const waiting = new AbortController();
+    wishes.handOver = false;
+    onWish = () => void ((wishes.handOver || wishes.close) && waiting.abort());
+    const letGo = await hold(leaderLock(name), { signal: waiting.signal }).catch((error) => (waiting.signal.aborted ? null : Promise.reject(error)));
+    if (letGo === null) continue;
+    postMessage({ isLeading: true });
+    await lead(options).finally(letGo);
+    postMessage({ isLeading: false });
+  }
+  postMessage({ closed: true });
 }
 
-/** Serves until this tab closes its store. Other tabs wait for the lock meanwhile. */
-async function lead({ name, id, memtableBytes, wasm }) {
+/** Serves until this tab closes its store or hands over. Other tabs wait for the lock meanwhile. @param {Options} options */
+async function lead(options) {
+  const { name, tab } = options;
+  const id = crypto.randomUUID();
+  const letGo = await hold(aliveLock(name, id));
+  const parts = await openParts(options);
+  const own = { id, tab, post: (/** @type {object} */ message) => postMessage(message), onStopped: () => postMessage({ stopped: true }), onReleased: () => onWish() };
+  const leader = new Leader(name, own, parts);
+  leading = { term: parts.receipts.term, tab, leader };
+  wishes.exists = true;
+  await new Promise((done) => {
+    onWish = () => void ((wishes.close || (wishes.handOver && !leader.shouldStay)) && done(undefined));
+    onWish();
+  });
+  leading = null;
+  onWish = () => {};
+  try {
+    await leader.close({ isHurried: !wishes.close });
+  } catch (error) {
+    if (wishes.close) throw error; // Otherwise the next leader meets the same problem, and tells it.
+  } finally {
+    letGo();
+  }
+}
+
+/** @param {Options} options @returns {Promise<import("./leader.js").Parts>} */
+async function openParts({ name, memtableBytes, wasm }) {
   const module = await moduleOfStore(wasm);
   const pool = await openPool(name);
-  const engine = await openEngine(module, pool, memtableBytes);
-  const closed = new Promise((done) => {
-    close = () => done(undefined);
-  });
-  leader = new Leader(name, { id, tab: own }, engine, pool, (message) => postMessage(message), () => globalThis.close());
-  await closed;
   try {
-    await leader.close();
-    postMessage({ closed: null });
+    const presence = new Presence(pool);
+    const handle = await openHandle(module, pool, memtableBytes);
+    await pool.grow().catch(() => {}); // The receipts say if no file is left for them.
+    const receipts = new Receipts(pool, module.call(() => handle.ticket()));
+    return { engine: new Engine(module, handle, hostOf(pool, presence), "interval"), pool, receipts, presence };
   } catch (error) {
-    postMessage({ closed: faultOf(error) });
+    pool.end();
+    throw error;
   }
 }
 
+/** @param {string} name */
 async function openPool(name) {
-  const folder = await folderOf(name);
-  // A worker that was ended just now may still have its files for a moment.
-  for (let left = 50; ; left -= 1) {
-    try {
-      return await Pool.open(folder);
-    } catch (cause) {
-      const isHeld = cause?.name === "NoModificationAllowedError" || cause?.name === "InvalidStateError";
-      if (isHeld && left > 0) {
-        await new Promise((done) => setTimeout(done, 20));
-        continue;
-      }
-      if (cause?.name === "QuotaExceededError") {
-        throw new KvorumError("STORAGE_FULL", "this site has no space left in the browser's storage: free some and try again", { cause, retryable: true });
-      }
-      throw new KvorumError("STORAGE_UNAVAILABLE", `the store's files cannot be opened (${cause?.message ?? cause}): close other programs that use them, and load the page anew`, { cause });
-    }
+  try {
+    return await whenFree(async () => Pool.open(await folderOf(name, !wishes.exists)));
+  } catch (cause) {
+    if (!(cause instanceof DOMException) || cause.name === "QuotaExceededError") throw cause;
+    if (cause.name === "NotFoundError" && wishes.exists) throw removed();
+    throw new KvorumError("STORAGE_UNAVAILABLE", `the store's files cannot be opened (${cause.message}): close other programs that use them, and load the page anew`, { cause });
   }
 }
 
-async function openEngine(module, pool, memtableBytes) {
+/** @param {import("./load.js").Module<import("./engine.js").Bindings>} module @param {Pool} pool @param {number} memtableBytes */
+async function openHandle(module, pool, memtableBytes) {
   for (let free = 64; ; free *= 2) {
     try {
-      const handle = module.call(({ Store }) => Store.openFiles(pool, memtableBytes));
-      return new Engine(module, handle, { storage: "opfs", durability: "interval", end: () => pool.end(), slice: 4 << 20 });
+      return module.call(({ Store }) => Store.openFiles(pool, memtableBytes));
     } catch (error) {
       // A long log needs more files than are opened ahead.
-      if (!(error.code === "NOT_DONE" && error.retryable && free < 4_096)) {
-        pool.end();
-        throw error;
-      }
+      if (!(error instanceof KvorumError && error.code === "NOT_DONE" && error.retryable && free < 4_096)) throw error;
       await pool.grow(free);
     }
   }
+}
+
+/** @param {Pool} pool @param {Presence} presence @returns {import("./engine.js").Host} */
+function hostOf(pool, presence) {
+  const check = () => (presence.isRemoved ? Promise.reject(removed()) : undefined);
+  return {
+    storage: "opfs",
+    tendBytes: TEND_BYTES,
+    async pause() {
+      await new Promise((done) => setTimeout(done));
+      await pool.grow().catch(() => {}); // The engine says what is missing.
+    },
+    confirm: (isSynced) => (isSynced ? presence.look() : presence.lookForWrite())?.then(check) ?? check(),
+    end: () => pool.end(),
+  };
 }

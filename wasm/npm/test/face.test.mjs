@@ -6,7 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import { KvorumError, Store } from "kvorum";
+import { until } from "./until.mjs";
 
 const root = mkdtempSync(join(tmpdir(), "kvorum-face-"));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -141,8 +143,7 @@ for (const storage of ["memory", "file"]) {
     }
     for (let turn = 0; turn < 400; turn += 1) await store.put("busy", "b".repeat(1_000));
     await store.flush();
-    const { table_bytes } = await store.stats();
-    assert.ok(table_bytes.reduce((sum, bytes) => sum + bytes, 0) < 150_000, `${table_bytes} bytes are left`);
+    await until("the tables have shrunk", async () => (await store.stats()).table_bytes.reduce((sum, bytes) => sum + bytes, 0) < 150_000);
     await assert.rejects(store.put("k", "v", { ttlMs: 0 }), fails("INVALID_ARGUMENT", /`ttlMs` must be a whole number from 1/));
     await store.close();
   });
@@ -165,18 +166,70 @@ for (const storage of ["memory", "file"]) {
     stop.abort();
     await assert.rejects(waiting, { name: "AbortError" });
     assert.deepEqual(await stopped.next(), { done: true, value: undefined });
-    // One that nobody reads is ended rather than kept for ever.
+    // For one that nobody reads, the changes are not kept for ever.
     const slow = store.watch();
     for (let index = 0; index < 11; index += 1) await store.putMany(Array.from({ length: 1_000 }, (_, key) => [`${key}`, ""]));
-    let read = 0;
-    await assert.rejects(async () => {
-      for await (const _ of slow) read += 1;
-    }, fails("NOT_DONE", /watch again/));
-    assert.ok(read > 10_000);
+    await store.put("after", "1");
+    assert.deepEqual([(await slow.next()).value, (await slow.next()).value], [{ type: "reset" }, { type: "put", key: "after", value: "1" }]);
     const last = store.watch();
     await store.close();
     assert.deepEqual(await last.next(), { done: true, value: undefined });
   });
+
+  also("updates of one key lose nothing, and one that fails changes nothing", async () => {
+    const store = await open({ valueEncoding: "json" });
+    const added = await Promise.all(Array.from({ length: 30 }, () => store.update("n", (old = 0) => old + 1)));
+    assert.deepEqual(added, Array.from({ length: 30 }, (_, index) => index + 1));
+    const seen = [];
+    const doubled = await store.update("n", async (old) => {
+      if (seen.push(old) === 1) await store.put("n", 100);
+      return old * 2;
+    });
+    assert.deepEqual([doubled, seen], [200, [30, 100]]);
+    await assert.rejects(store.update("n", () => assert.fail("no")), /no/);
+    await assert.rejects(store.update("n", () => 1n), fails("INVALID_ARGUMENT", /JSON cannot/));
+    await assert.rejects(store.update("n", 1), fails("INVALID_ARGUMENT", /needs a function/));
+    await assert.rejects(store.update("n", () => 1, { signal: AbortSignal.abort() }), { name: "AbortError" });
+    assert.equal(await store.get("n"), 200);
+    assert.deepEqual([await store.update("n", () => undefined), await store.has("n")], [undefined, false]);
+    const raw = store.sublevel("raw", { valueEncoding: "bytes" });
+    await raw.update("b", () => new Uint8Array([1]), { ttlMs: 3_600_000 });
+    assert.match((await listOf(raw.export()))[0], /expires_at_ms/);
+    assert.deepEqual(await raw.update("b", (old) => old.fill(2)), new Uint8Array([2]));
+    await store.close();
+  });
+
+  const KINDS = {
+    "a Buffer": (text) => Buffer.from(text),
+    "an array of another realm": (text) => runInNewContext("Uint8Array").from(Buffer.from(text)),
+    "a view into a larger buffer": (text) => new TextEncoder().encode(`<<${text}>>`).subarray(2, -2),
+  };
+  for (const [kind, bytesOf] of Object.entries(KINDS)) {
+    also(`${kind} is not changed, and not read after the call`, async () => {
+      const store = await open({ keyEncoding: "bytes", valueEncoding: "bytes" });
+      const text = (bytes) => Buffer.from(bytes).toString();
+      /** Makes a call, and overwrites its arguments as soon as it has returned. */
+      const spoiling = (texts, call) => {
+        const given = texts.map(bytesOf);
+        const result = call(...given);
+        assert.deepEqual(given.map(text), texts);
+        for (const bytes of given) bytes.fill(0);
+        return result;
+      };
+      const changes = spoiling(["user:"], (prefix) => store.watch({ prefix }));
+      await spoiling(["user:1", "one"], (key, value) => store.put(key, value));
+      await spoiling(["user:2", "two", "user;"], (key, value, other) => store.putMany([[key, value], [other, value]]));
+      await spoiling(["user:2"], (key) => store.update(key, (old) => `${text(old)}!`));
+      const { key, value } = (await changes.next()).value;
+      assert.deepEqual([text(key), text(value)], ["user:1", "one"]);
+      assert.deepEqual((await listOf(spoiling(["user:"], (prefix) => store.values({ prefix })))).map(text), ["one", "two!"]);
+      assert.deepEqual((await listOf(spoiling(["user:2", "user;"], (gte, lt) => store.keys({ gte, lt })))).map(text), ["user:2"]);
+      assert.equal(await spoiling(["user:"], (prefix) => store.count({ prefix })), 2);
+      await spoiling(["user:"], (prefix) => store.clear({ prefix }));
+      assert.deepEqual((await listOf(store.keys())).map(text), ["user;"]);
+      await store.close();
+    });
+  }
 
   also("an aborted call fails with the signal's reason, and a write that had not begun is not done", async () => {
     const store = await open();

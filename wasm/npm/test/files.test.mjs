@@ -102,6 +102,71 @@ test("a folder with a path too long for a socket opens all the same", { skip: pr
   await (await open(name)).close();
 });
 
+for (const platform of ["darwin", "win32"]) {
+  test(`the lock for ${platform} admits one store at a time, also with a long path`, () => {
+    // On this system, with the other's name. A named pipe is then a socket in the working folder.
+    const code = `import { Store } from ${JSON.stringify(import.meta.resolve("kvorum"))};
+      Object.defineProperty(process, "platform", { value: process.argv[1] });
+      const open = () => Store.open({ name: "x".repeat(150), storage: "file", valueEncoding: "utf8" });
+      const first = await open();
+      await first.put("k", "v");
+      console.log((await open().catch((error) => error)).code);
+      await first.close();
+      const second = await open();
+      console.log(await second.get("k"));
+      await second.close();`;
+    const cwd = fs.mkdtempSync(join(root, platform));
+    const { stdout, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", code, platform], { cwd, encoding: "utf8" });
+    assert.equal(stdout, "STORAGE_BUSY\nv\n", stderr);
+  });
+}
+
+for (const durability of ["always", "interval", "memory"]) {
+  test(`a store whose folder was removed says so, and leaves a new one there alone, durability ${durability}`, async () => {
+    const name = `removed-${durability}`;
+    const old = await open(name, { durability, memtableBytes: 1_024 });
+    await old.put("k", "v".repeat(2_000));
+    const changes = old.watch({ prefix: "none" });
+    fs.rmSync(join(root, name), { recursive: true });
+    const fresh = await open(name);
+    await fresh.put("fresh", "1");
+    const isRemoved = fails("STORAGE_REMOVED", /were removed .* open it again/);
+    await assert.rejects(old.put("k", "w".repeat(2_000)), isRemoved);
+    for (const call of [() => old.get("k"), () => old.flush(), () => old.compact(), () => changes.next()]) await assert.rejects(call, isRemoved);
+    await old.close();
+    await fresh.close();
+    const again = await open(name);
+    assert.deepEqual(await entriesOf(again), [["fresh", "1"]]);
+    // Only the log this time.
+    for (const file of fs.readdirSync(join(root, name))) if (file.endsWith(".wal")) fs.rmSync(join(root, name, file));
+    await assert.rejects(again.put("k", "v"), isRemoved);
+    await again.close();
+  });
+}
+
+test("destroy removes a store that is closed, and nothing else", async () => {
+  const folder = join(root, "destroyed");
+  const store = await open("destroyed");
+  await store.put("k", "v");
+  await assert.rejects(Store.destroy(folder), fails("STORAGE_BUSY", /close it there first/, true));
+  await store.close();
+  fs.writeFileSync(join(folder, "notes.txt"), "mine");
+  await Store.destroy(folder);
+  assert.deepEqual(fs.readdirSync(folder), ["notes.txt"]);
+  fs.rmSync(join(folder, "notes.txt"));
+  const empty = await open("destroyed");
+  assert.equal(await empty.count(), 0);
+  await empty.close();
+  for (let turn = 0; turn < 2; turn += 1) await Store.destroy(folder, { storage: "file" });
+  assert.equal(fs.existsSync(folder), false);
+
+  fs.mkdirSync(folder);
+  fs.writeFileSync(join(folder, "CURRENT"), "MANIFEST-000002\n");
+  await assert.rejects(Store.destroy(folder), fails("STORAGE_UNAVAILABLE", /LevelDB/));
+  await assert.rejects(Store.destroy(), fails("INVALID_ARGUMENT", /`name` must be/));
+  assert.deepEqual(fs.readdirSync(folder), ["CURRENT"]);
+});
+
 test("a folder that cannot be used is named with what to do, and is left as it is", async () => {
   fs.writeFileSync(join(root, "file"), "mine");
   await assert.rejects(open("file"), fails("STORAGE_UNAVAILABLE", /there is a file of this name: choose another folder/));
@@ -149,7 +214,7 @@ test("a disk that refuses is told with what to do, and heals", async () => {
   const again = await open("full");
   assert.deepEqual((await again.getMany(["before", "after", "during 3"])).map(text), ["1", "2", undefined]);
   // A sync that fails is never tried again as if it could succeed.
-  const mend = refuse("EIO", -5, ["fdatasyncSync"]);
+  const mend = refuse("EIO", -5, ["fdatasync"]);
   await assert.rejects(again.put("lost", "?"), fails("IN_DOUBT", /it may be there or not; check the disk/));
   mend();
   await assert.rejects(again.put("later", "?"), fails("NOT_DONE", /close the store and open it again/));

@@ -12,6 +12,7 @@ import { after, afterEach } from "node:test";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import { PATIENCE_MS, QUIET, executable } from "./chromium.mjs";
+import { AS_EXPECTED } from "./filling.mjs";
 import { it, matrix } from "./matrix.mjs";
 import { randomOf } from "./random.mjs";
 import { serve } from "./serve.mjs";
@@ -21,6 +22,7 @@ const folder = process.argv[2] ?? fileURLToPath(new URL("..", import.meta.url));
 const PAGES = {
   "/": "<!doctype html><title>kvorum</title><script type=module src=/page.js></script>",
   "/ledger.js": await readFile(new URL("ledger.mjs", import.meta.url), "utf8"),
+  "/filling.js": await readFile(new URL("filling.mjs", import.meta.url), "utf8"),
   "/page.js": `
     import { batchOf, lastWhole } from "/ledger.js";
     // The workers that the package starts, so that a test can kill them.
@@ -159,7 +161,7 @@ it("sublevels, snapshots and watchers work through another tab's worker, and say
   await page.evaluate(() => users.get("b"));
   await leader.close({ runBeforeUnload: false });
   const [watched, read] = await page.evaluate(async () => [await missed, await told(past.count())]);
-  assert.deepEqual([watched.code, watched.retryable, read.code, read.retryable], ["NOT_DONE", true, "NOT_DONE", true]);
+  assert.deepEqual([watched.value, read.code, read.retryable], [{ type: "reset" }, "NOT_DONE", true]);
   assert.equal(await page.evaluate(() => users.count()), 2);
   await page.close();
 });
@@ -192,7 +194,7 @@ matrix(KILLS, (kills) => `${kills} kills of the tab or the worker that leads los
       for (const page of [writer, reader]) await page.evaluate(() => workers.at(-1).terminate());
       await writer.evaluate(() => void (isStopped = true));
       const end = await writing;
-      assert.ok(end.code === "IN_DOUBT" || end.code === null, JSON.stringify(end));
+      assert.equal(end.code, null, end.message);
       ({ acknowledged } = end);
     }
     last = await reader.evaluate((acknowledged) => last(store, acknowledged), acknowledged);
@@ -225,6 +227,19 @@ it("a full quota is told with what to do, and heals", async () => {
     await open("full");
   });
   assert.deepEqual(await page.evaluate(async () => [await get("before"), await get("after")]), ["1", "2"]);
+  await page.close();
+});
+
+it("at a full quota keys can be deleted, also after the store was opened again, and that makes room", async () => {
+  // A site of its own, so that the stores of other tests do not count.
+  const address = site.address.replace("127.0.0.1", "localhost");
+  const page = await tab(address);
+  await (await browser.newCDPSession(page)).send("Storage.overrideQuotaForOrigin", { origin: address, quotaSize: 24 << 20 });
+  const outcomes = await page.evaluate(async () => {
+    const { fillAndDelete } = await import("/filling.js");
+    return fillAndDelete(() => open("brim", { memtableBytes: 1 << 20, durability: "interval" }).then(() => store));
+  });
+  assert.deepEqual(outcomes, AS_EXPECTED);
   await page.close();
 });
 

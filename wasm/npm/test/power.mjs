@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import { join } from "node:path";
 
-const PATCHED = ["openSync", "closeSync", "writeSync", "ftruncateSync", "fdatasyncSync", "fsyncSync", "renameSync", "unlinkSync"];
+const PATCHED = ["openSync", "closeSync", "writeSync", "ftruncateSync", "fdatasyncSync", "fsyncSync", "fdatasync", "fsync", "renameSync", "unlinkSync"];
 
 /**
  * A disk under the files of one folder that loses, when its power is cut, every byte and every name that was not synced. It
@@ -16,6 +16,7 @@ export class PowerDisk {
   #names = new Map();
   #durableNames = new Map();
   #callsLeft = Infinity;
+  #syncCount = 0;
 
   /** @param {string} folder is emptied by each cut but for what is durable */
   constructor(folder) {
@@ -66,17 +67,18 @@ export class PowerDisk {
     return this.#real.ftruncateSync(file, ...more);
   }
   fdatasyncSync(file) {
-    const content = this.#open.get(file);
-    if (content === undefined) return this.#real.fdatasyncSync(file);
-    this.#change();
-    const bytes = Buffer.alloc(fs.fstatSync(file).size);
-    fs.readSync(file, bytes, 0, bytes.length, 0);
-    content.durable = bytes;
+    if (!this.#open.has(file)) return this.#real.fdatasyncSync(file);
+    this.#beginSync(file)();
   }
   fsyncSync(file) {
-    if (this.#open.get(file) !== null) return this.#real.fsyncSync(file);
-    this.#change();
-    this.#durableNames = new Map(this.#names);
+    if (!this.#open.has(file)) return this.#real.fsyncSync(file);
+    this.#beginSync(file)();
+  }
+  fdatasync(file, done) {
+    this.#syncLater(file, done);
+  }
+  fsync(file, done) {
+    this.#syncLater(file, done);
   }
   renameSync(from, to) {
     const [old, name] = [from, to].map((path) => String(path).slice(this.#folder.length + 1));
@@ -96,6 +98,28 @@ export class PowerDisk {
     this.#real.unlinkSync(path);
   }
 
+  /** A sync covers what was written before it began. Returns what ends it. */
+  #beginSync(file) {
+    const [content, names] = [this.#open.get(file), new Map(this.#names)];
+    const bytes = Buffer.alloc(content === null ? 0 : fs.fstatSync(file).size);
+    if (content !== null) fs.readSync(file, bytes, 0, bytes.length, 0);
+    return () => {
+      this.#change();
+      if (content === null) this.#durableNames = names;
+      else content.durable = bytes;
+    };
+  }
+  /** Syncs take different numbers of turns, so that later ones overtake earlier ones and writes come in between. */
+  async #syncLater(file, done) {
+    const end = this.#beginSync(file);
+    for (let turns = (this.#syncCount++ * 7) % 5; turns >= 0; turns -= 1) await new Promise((next) => setImmediate(next));
+    try {
+      end();
+    } catch (error) {
+      return done(error);
+    }
+    done(null);
+  }
   #files() {
     return fs.readdirSync(this.#folder).filter((name) => !name.startsWith("lock-"));
   }

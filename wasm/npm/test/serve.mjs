@@ -17,6 +17,7 @@ export async function serve(folder, pages) {
     const headers = { "content-type": TYPES[extname(path)] ?? "text/html", "content-security-policy": POLICY };
     // What Vite has made has a hash in its name. Each store would fetch the script of its worker again.
     if (path.startsWith("/kvorum/assets/")) headers["cache-control"] = "max-age=3600, immutable";
+    if (path === "/logout") headers["clear-site-data"] = '"storage"';
     try {
       const body = pages[path] ?? (await readFile(join(folder, path.replace(/^\/kvorum\//, ""))));
       response.writeHead(200, headers).end(body);

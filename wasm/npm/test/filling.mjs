@@ -1,0 +1,31 @@
+/** Fills a store until its storage is full, and makes room by deleting. For Node and for pages. */
+
+export const AS_EXPECTED = { first: "STORAGE_FULL", afterDel: "done", second: "STORAGE_FULL", missing: 0, afterClear: "done", left: 1 };
+
+/** @param {() => Promise<import("kvorum").KeyValueStore>} open */
+export async function fillAndDelete(open) {
+  let store = await open();
+  const keys = new Set();
+  let next = 0;
+  const put = () => {
+    // In no order, so that every table holds some of what is deleted.
+    const key = `${((next += 1) * 7_919) % 10_007}`;
+    return store.put(key, crypto.getRandomValues(new Uint8Array(50_000))).then(() => (keys.add(key), "done"), (error) => error.code);
+  };
+  const fill = async () => {
+    let outcome = "done";
+    while (outcome === "done" && next < 5_000) outcome = await put();
+    return outcome;
+  };
+
+  const first = await fill();
+  for (const key of [...keys].filter((_, index) => index % 4 !== 0)) await store.del(key).then(() => keys.delete(key));
+  const [afterDel, second] = [await put(), await fill()];
+  await store.close();
+  store = await open();
+  const missing = (await store.getMany([...keys])).filter((value) => value === undefined).length;
+  await store.clear();
+  const [afterClear, left] = [await put(), await store.count()];
+  await store.close();
+  return { first, afterDel, second, missing, afterClear, left };
+}
