@@ -174,10 +174,7 @@ impl Shard {
     /// Whether what this node holds of a partition that it does not own may be all that is left of some writes.
     fn may_be_needed(&self, partition: PartitionId) -> bool {
         self.view.as_ref().is_none_or(|view| {
-            self.is_void
-                || view.folder != Folder::Current
-                || view.extension.is_merging(partition)
-                || view.extension.is_at_risk(partition)
+            self.is_void || view.folder != Folder::Current || view.extension.is_merging(partition)
         })
     }
     /// Whether enough other owners of each of this shard's partitions are up, with whole data, to refill it.
