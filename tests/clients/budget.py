@@ -36,5 +36,7 @@ for connection in rude:
 assert client.mget(["large"] * 4) == [value] * 4
 pipeline = client.pipeline(transaction=False)
 for number in range(3):
-    pipeline.get("large").set(f"copy{number}", value).get(f"copy{number}")
+    pipeline.get("large")
+    pipeline.set(f"copy{number}", value)
+    pipeline.get(f"copy{number}")
 assert pipeline.execute() == [value, True, value] * 3
