@@ -107,6 +107,15 @@ fn wait_for_room(node: &Node, database: &str) {
     });
 }
 
+/// Repeats a deletion that outlasts the request time, as one may that waits for compaction. Other errors are returned.
+fn delete(client: &mut Client, command: &[&str]) -> Reply {
+    let attempt = || match client.ask(command).unwrap() {
+        Reply::Error(text) if text.starts_with("TRYAGAIN") || text.ends_with("answered in time") => Err(text),
+        reply => Ok(reply),
+    };
+    until(2 * PATIENCE, "a deletion is answered in time", attempt).0
+}
+
 /// Three full nodes restart, answer reads, take `FLUSHALL`, and then writes again.
 fn restart_and_empty(
     cluster: &mut Cluster,
@@ -130,8 +139,10 @@ fn restart_and_empty(
             );
         }
     }
-    assert_eq!(client.ask(&["DEL", &format!("k{}", acked[0])]).unwrap().integer(), Some(1));
-    assert_eq!(client.ask(&["FLUSHALL"]).unwrap(), Reply::ok());
+    let first = format!("k{}", acked[0]);
+    assert!(delete(&mut client, &["DEL", &first]).integer().is_some());
+    assert_eq!(client.ask(&["EXISTS", &first]).unwrap().integer(), Some(0));
+    assert_eq!(delete(&mut client, &["FLUSHALL"]), Reply::ok());
     cluster.nodes.iter().for_each(|node| wait_for_room(node, database));
 }
 
