@@ -80,7 +80,7 @@ bugs! {
     VoidDataKept = "void-data-kept",
     /// Copies of what was collected are taken in again.
     FenceSkipped = "fence-skipped",
-    /// A member gives dots to writes that are as old as what it has promised not to.
+    /// A member promises a time that its clock has not reached, and then gives dots to writes that are older.
     PromiseForgotten = "promise-forgotten",
     /// Members call their hints delivered while they keep some.
     HintsOverlooked = "hints-overlooked",
@@ -130,8 +130,8 @@ bugs! {
     OldFolderBelieved = "old-folder-believed",
     /// Strong keys are served although a majority of their owners has lost its data.
     LossNotNoticed = "loss-not-noticed",
-    /// The owners of a recovered cluster do not merge what the kept members hold.
-    RecoverSkipsMerge = "recover-skips-merge",
+    /// A recovered cluster keeps one owner's copy of each partition, and drops what the other survivors hold.
+    RecoverKeepsOneCopy = "recover-keeps-one-copy",
 }
 
 impl Bug {

@@ -132,12 +132,16 @@ impl Shard {
     /// What the slowest clock shows that this node knows of: its member would refuse a later time.
     fn slowest_ms(&self, view: &ClusterView) -> u64 {
         let own_ms = self.earliest_time().millis().min(self.wall_ms());
-        if self.config.sabotage.is(Bug::RoundTrustsOneClock) {
+        if self.ignores_slower_clocks() {
             return own_ms;
         }
         let clocks = view.clocks.iter().filter(|(member, _)| !view.topology.is_away(*member));
         let shown = clocks.map(|(_, offset_ms)| self.now.mono.as_millis().saturating_add_signed(*offset_ms));
         shown.filter(|shown_ms| shown_ms + BEHIND_MS_MIN < own_ms).min().unwrap_or(own_ms)
+    }
+    /// Two named bugs. A forgotten promise shows only at a member whose clock has not reached the promised time.
+    pub(super) fn ignores_slower_clocks(&self) -> bool {
+        self.config.sabotage.is(Bug::RoundTrustsOneClock) || self.config.sabotage.is(Bug::PromiseForgotten)
     }
     /// Whether this node's clock has reached the time of a round.
     fn has_reached(&self, purpose: Purpose) -> bool {

@@ -112,6 +112,13 @@ impl Shard {
             let merges = new.extension.is_merging(partition)
                 && state.owners.contains(&me)
                 && !new.topology.is_away(me);
+            if self.config.sabotage.is(Bug::RecoverKeepsOneCopy)
+                && merges
+                && state.owners.first() != Some(&me)
+                && !old.is_some_and(|old| old.extension.is_merging(partition))
+            {
+                let _ = self.store.drop_partition(partition);
+            }
             self.want(partition, state, me, (is_refilling, merges));
             self.drop_if_released(partition, state, me);
         }
@@ -287,7 +294,7 @@ impl Shard {
             let members =
                 view.topology.members.iter().filter(|member| member.id != view.me && member.has_copy());
             let all: Members = members.map(|member| member.id).collect();
-            let count = if self.config.sabotage.is(Bug::RecoverSkipsMerge) { 0 } else { all.len() };
+            let count = all.len();
             return (all, count);
         }
         let whole = |member: &&MemberId| {

@@ -37,7 +37,7 @@ impl Hazard {
             Bug::OldFolderBelieved => (Hazard::OldFolders, 8, 1),
             Bug::EmptiedWithoutSources => (Hazard::OldFolders, 8, 4),
             Bug::LossNotNoticed => (Hazard::LostDisks, 4, 1),
-            Bug::RecoverSkipsMerge => (Hazard::LostDisks, 4, 2),
+            Bug::RecoverKeepsOneCopy => (Hazard::LostDisks, 4, 2),
             _ => return None,
         })
     }

@@ -65,7 +65,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RoundTrustsOneClock
         | Bug::LoneNodeTrustsClock
         | Bug::EmptiedWithoutSources
-        | Bug::RecoverSkipsMerge
+        | Bug::RecoverKeepsOneCopy
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
         | Bug::CollectedWithoutProof
