@@ -467,8 +467,10 @@ impl Shard {
             let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { continue };
             proposal.proposer.reset();
             proposal.since = since(proposal.key.partition);
-            let is_merging = view.extension.is_merging(proposal.key.partition);
-            if view.owns(proposal.key.partition) && !is_merging && !self.is_refilling() {
+            let partition = proposal.key.partition;
+            // The new voters may lack the newest value, also for a request that began before that was known.
+            let is_refused = view.extension.is_merging(partition) || view.extension.is_at_risk(partition);
+            if view.owns(partition) && !is_refused && !self.is_refilling() {
                 self.vote_again(&cell_key);
                 continue;
             }
