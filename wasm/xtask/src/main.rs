@@ -14,7 +14,10 @@ const MODULES: &[(&str, &str, &str)] =
 const TARGET: &str = "wasm32-unknown-unknown";
 /// What wasm-opt does; the same as in `wasm/Cargo.toml` for wasm-pack. The first kibibyte of memory is the far end of the
 /// stack, where nothing lies that is pointed to.
-const PASSES: &[&str] = &["--low-memory-unused", "--flatten", "--rereloop", FEW_INLINE, "-Oz", "-Oz", "-Oz"];
+const PASSES: &[&str] =
+    &["--low-memory-unused", "--flatten", "--rereloop", FEW_INLINE, "-Oz", "-Oz", "-Oz", BY_NAME];
+/// Instances of one generic function then lie side by side, which packs better.
+const BY_NAME: &str = "--reorder-functions-by-name";
 /// Functions with one caller stay on their own too, unless they are tiny: the module is larger, but packs better by a twentieth.
 const FEW_INLINE: &str = "--one-caller-inline-max-function-size=10";
 const USAGE: &str = "usage: cargo run -p kvorum-xtask -- bindgen [--dev] [--no-opt] [--names] [MODULE…]
