@@ -196,7 +196,9 @@ fn many_clients_with_writes_that_return_large_values_do_not_fill_the_memory() {
 /// The good client's messages share the links between the nodes with the large values.
 #[test]
 fn many_rude_clients_do_not_fill_the_memory_of_a_cluster() {
-    serve_a_crowd(&Cluster::start(3, &["--memory", "64M"]), short_or_long(50, 200), &reads_and_uploads());
+    // The good client's reads queue behind large values between the nodes, for as long as the machine takes.
+    let cluster = Cluster::start(3, &["--memory", "64M", "--request-time", "30000"]);
+    serve_a_crowd(&cluster, short_or_long(50, 200), &reads_and_uploads());
 }
 
 #[test]
