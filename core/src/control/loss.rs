@@ -1,6 +1,8 @@
 //! What is at stake when an operator accepts the loss of data, as far as a node can tell by its view.
 
-use crate::base::{MemberId, PartitionId};
+use super::evolution::partitions;
+use super::safeguards::becomes_at_risk;
+use crate::base::MemberId;
 use crate::ring::{ClusterView, Folder, Liveness, Member};
 use alloc::{string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
@@ -26,22 +28,15 @@ impl Loss {
     /// What a node's view shows.
     pub fn of(view: &ClusterView) -> Loss {
         let (topology, extension) = (&*view.topology, &*view.extension);
-        let is_unnoted =
-            |id: MemberId| view.put_back.contains(&id) || (id == view.me && view.folder == Folder::PutBack);
-        let is_lost = |id: &&MemberId| {
-            let is_refilling = topology.member(**id).is_none_or(|member| member.refilling);
-            is_unnoted(**id) || (is_refilling && !extension.redundant.contains(id))
-        };
+        // Members on old copies of their folders that the topology does not show yet.
+        let mut unnoted = view.put_back.clone();
+        unnoted.extend((view.folder == Folder::PutBack).then_some(view.me));
+        let is_unnoted = |id: MemberId| unnoted.contains(&id);
         let (mut at_risk, mut owners) = (0, Vec::new());
-        for (id, state) in (0..).map(PartitionId).zip(&topology.partitions) {
-            // The topology shows it once the old copies are noted.
-            let will_be = state.owners.iter().any(|owner| is_unnoted(*owner))
-                && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2;
-            if extension.is_at_risk(id) || will_be {
+        for (id, state) in partitions(topology) {
+            if extension.is_at_risk(id) || becomes_at_risk(topology, extension, state, &unnoted) {
                 at_risk += 1;
-                owners.extend(
-                    state.owners.iter().copied().filter(|owner| !owners.contains(owner)).collect::<Vec<_>>(),
-                );
+                owners.extend_from_slice(&state.owners);
             }
         }
         let names = |is_named: &dyn Fn(&Member) -> bool| {

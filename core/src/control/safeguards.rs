@@ -24,7 +24,7 @@ impl Wishes<'_> {
     fn begins_extension(&self) -> bool {
         !self.extension.is_in_force() && self.all_speak_extension && self.joins.is_empty()
     }
-    /// Whether the next topology can say that a member's folder was put back. Somebody has to stay a voter.
+    /// Whether the next topology can say that a member's folder was put back. At least one voter must remain.
     fn can_note(&self, topology: &Topology, member: MemberId, start: u64) -> bool {
         self.extension.is_in_force()
             && !self.extension.knows_put_back(member, start)
@@ -131,16 +131,24 @@ fn note_put_back(
 
 /// Adds the partitions that are at risk now that these members have lost their data.
 fn note_risks(next: &Topology, extension: &mut Extension, lost: &[MemberId]) {
+    let found = partitions(next).filter(|(_, state)| becomes_at_risk(next, extension, state, lost));
+    let found: Vec<PartitionId> = found.map(|(id, _)| id).collect();
+    add(&mut extension.at_risk, &found);
+}
+
+/// Whether a partition is at risk once the members in `lost` have lost their data.
+pub(super) fn becomes_at_risk(
+    topology: &Topology,
+    extension: &Extension,
+    state: &PartitionState,
+    lost: &[MemberId],
+) -> bool {
     let is_lost = |id: &&MemberId| {
-        let is_refilling = next.member(**id).is_none_or(|member| member.refilling);
+        let is_refilling = topology.member(**id).is_none_or(|member| member.refilling);
         lost.contains(id) || (is_refilling && !extension.redundant.contains(id))
     };
-    let is_at_risk = |(_, state): &(PartitionId, &PartitionState)| {
-        state.owners.iter().any(|owner| lost.contains(owner))
-            && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2
-    };
-    let found: Vec<PartitionId> = partitions(next).filter(is_at_risk).map(|(id, _)| id).collect();
-    add(&mut extension.at_risk, &found);
+    state.owners.iter().any(|owner| lost.contains(owner))
+        && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2
 }
 
 /// No partition is at risk any more. Owners that still have an old copy of one keep their folders, and all owners merge it.
