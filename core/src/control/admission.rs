@@ -179,7 +179,7 @@ impl Admission {
             has_moved.then_some((member.id, request.peer.as_str()))
         })
     }
-    /// Members whose name a node with another folder asks for, while nobody with theirs answers. Sorted.
+    /// Members that seem to have lost their folders: they do not answer, and a new folder asks to join under their name. Sorted.
     pub fn emptied(&self, now: Micros, topology: &Topology) -> Vec<MemberId> {
         if self.pending.is_empty() {
             return Vec::new();

@@ -183,7 +183,7 @@ pub(super) fn loss_obstacle(
     ))
 }
 
-/// Nobody asks for this, so it must cost neither data nor the ability to decide.
+/// A member is marked away without an operator, so that must risk neither data nor the majority of voters.
 fn away_obstacle(
     topology: &Topology,
     member: &Member,

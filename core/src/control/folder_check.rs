@@ -33,7 +33,7 @@ pub(super) struct FolderCheck {
     sabotage: Sabotage,
     /// Answers to an earlier start do not count.
     nonce: u64,
-    /// The folder was empty at this start, so nobody knows anything of it.
+    /// The folder was empty at this start, so no member has a mark of it.
     is_new: bool,
     /// Whether marks are told and kept: all members speak protocol 4.
     is_in_force: bool,
@@ -136,7 +136,7 @@ impl FolderCheck {
     }
     /// A member speaks that has no newer topology than this node.
     pub fn on_level(&mut self, member: MemberId) {
-        // Nobody keeps marks yet, and this member may not understand the question.
+        // Marks are kept only once all members speak protocol 4, and this one may be older.
         if let Some(peer) = self.peers.get_mut(&member).filter(|_| !self.is_in_force) {
             peer.is_awaited = false;
         }

@@ -1,8 +1,8 @@
 //! Keyspaces and users that a kept member knows and the founder of a recovered cluster does not.
 //!
 //! `kvorum recover --keep` builds the new topology from one folder. Another survivor may know a later epoch, with a new
-//! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and lets
-//! nobody merge its data before they are decided.
+//! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and
+//! serves no data until they are decided.
 
 use crate::base::{Epoch, Reader};
 use crate::ring::{Extension, Keyspace, Topology};
