@@ -117,6 +117,48 @@ fn layers_import_downward_only_and_through_their_front_door() {
     fail(&problems);
 }
 
+/// The parts of `core/src/data`. Each may import only those before it.
+const DATA_PARTS: &str = "client kept io pending timers store context inspect gate available strong scan replica repair gc parts shard";
+
+#[test]
+fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle() {
+    let rank = |name: &str| DATA_PARTS.split(' ').position(|part| part == name);
+    let mut problems = Vec::new();
+    for file in core_files() {
+        let Some(inner) =
+            file.strip_prefix("core/src/data").ok().filter(|inner| *inner != Path::new("mod.rs"))
+        else {
+            continue;
+        };
+        let (path, text) = (inner.with_extension("").display().to_string(), read(&file));
+        let part = path.split('/').next().unwrap_or_default();
+        // The name for `data` in this file.
+        let data = "super::".repeat(path.trim_end_matches("/mod").split('/').count());
+        for (number, line) in code_lines(&text) {
+            let mut problem = |what: String| problems.push(format!("{}:{number}: {what}", file.display()));
+            for import in line.replace(&data, "crate::data::").split("crate::data::").skip(1) {
+                let target =
+                    import.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
+                if rank(target).is_none() || rank(target) > rank(part) {
+                    problem(format!(
+                        "`{part}` may import only parts before it in DATA_PARTS, each by its name"
+                    ));
+                }
+            }
+            if part != "shard" && line.contains("impl Shard ") {
+                problem("`impl Shard` stands in shard.rs only: give the state to a part".into());
+            }
+            if part != "store" && line.split(|c: char| !c.is_alphanumeric()).any(|word| word == "Db") {
+                problem("only `store` sees the engine".into());
+            }
+        }
+        if part == "shard" && text.lines().count() >= 400 {
+            problems.push("shard.rs has 400 lines or more: it only routes, and the parts decide".into());
+        }
+    }
+    fail(&problems);
+}
+
 #[test]
 fn core_uses_nothing_that_would_make_it_undecided() {
     let banned = [

@@ -2,11 +2,15 @@
 //! was not done or its outcome is unknown.
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
+use crate::message::OpId;
 use crate::value::{Outcome, Update, When};
 use crate::version::{ExpireWhen, Expiry, Stamp};
 use alloc::{boxed::Box, string::String, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
+
+/// A write takes a newer stamp at most this long after it began. Clients wait longer before they give up.
+pub(super) const RESTAMP_WITHIN: Micros = Micros::from_millis(500);
 
 /// Names a client's request on one node while it is in flight; chosen by the driver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -19,7 +23,7 @@ pub struct Request {
     pub keyspace: KeyspaceId,
     /// When the client gives up, on the monotonic clock. Unfinished by then: [`Refusal::InDoubt`], `NoQuorum` or `TryAgain`.
     pub deadline: Micros,
-    /// Set if it may have waited unread, because the node stood still: since when, on the wall clock. Its client may have given
+    /// Set if it may have waited unread, because the node was paused: since when, on the wall clock. Its client may have given
     /// up and written something newer through another node, so it must replace nothing that was written since.
     pub since: Option<Micros>,
     /// What to do.
@@ -33,6 +37,15 @@ pub(super) struct Client {
     pub keyspace: KeyspaceId,
     pub deadline: Micros,
     pub since: Option<Micros>,
+}
+
+/// Who waits for the end of an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Requester {
+    /// A client of this node.
+    Client(RequestId),
+    /// Another node, which waits under this operation.
+    Peer(MemberId, OpId),
 }
 
 /// What a client asks.

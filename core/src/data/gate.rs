@@ -1,127 +1,169 @@
-//! Keeps requests and messages away from a shard whose data cannot be trusted, and refuses what the topology forbids.
+//! Admission: refuses requests that a shard must not take, and keeps all input from a shard whose data cannot be trusted.
 //!
 //! After a start, requests and messages wait here for a moment, until the control plane has compared the data folder with
 //! what the other members know of it (`control/folder_check.rs`). A folder that is an old copy serves nothing.
 
-use super::shard::Shard;
-use super::{Op, Refusal, Request, RequestId};
-use crate::base::{MemberId, Now, PartitionId};
+use super::client::{Op, Refusal, Request, RequestId};
+use super::context::Context;
+use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, Folder, partition_of_key};
-use crate::version::APART;
+use crate::value::{Update, When};
+use crate::version::{APART, Expiry};
 use alloc::vec::Vec;
 
 /// Most requests, and most messages, that wait for the check of the folder.
 const WAITING_COUNT_MAX: usize = 4_096;
 
 const STARTING: Refusal = Refusal::TryAgain("the node is starting");
-const PUT_BACK: Refusal = Refusal::TryAgain(
-    "the data folder of this node is an old copy: ask another node, and see `kvorum status`",
-);
-const MERGING: Refusal = Refusal::TryAgain(
-    "the partition is being merged from all members that were kept, and each of them has to be up",
-);
 
-/// What waits for the check of the folder, and whether anything has to be looked at closely.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Gate {
+pub struct Gate {
     is_checking: bool,
     requests: Vec<(Now, RequestId, Request)>,
     messages: Vec<(MemberId, PartitionId, DataMessage)>,
     /// There are members that this shard does not talk to.
-    pub filters_peers: bool,
-    /// There are requests that it refuses.
-    pub filters_requests: bool,
+    filters_peers: bool,
+    /// There are partitions that it does not serve.
+    filters_requests: bool,
+    /// This node leaves its cluster and owns nothing any more: soon nobody will hear it.
+    is_parting: bool,
 }
 
-impl Shard {
+impl Gate {
     /// Follows a view. Returns whether the shard may act on it.
-    pub(super) fn set_gate(&mut self, view: &ClusterView) -> bool {
+    pub fn on_view(&mut self, view: &ClusterView) -> bool {
         let is_trusted = view.folder == Folder::Current;
-        self.gate.is_checking = view.folder == Folder::Unchecked;
-        self.gate.filters_peers = !is_trusted || !view.unchecked.is_empty();
-        self.gate.filters_requests =
+        self.is_checking = view.folder == Folder::Unchecked;
+        self.filters_peers = !is_trusted || !view.unchecked.is_empty();
+        self.filters_requests =
             !is_trusted || !view.extension.at_risk.is_empty() || !view.extension.merging.is_empty();
-        !self.gate.is_checking
+        if !self.is_checking {
+            let is_leaving = view.topology.member(view.me).is_some_and(|member| member.leaving);
+            self.is_parting =
+                is_leaving && !(0..view.topology.partition_count()).any(|p| view.owns(PartitionId(p)));
+        }
+        !self.is_checking
     }
-    /// The check is over: what has waited goes on.
-    pub(super) fn open_gate(&mut self) {
-        for (from, partition, message) in core::mem::take(&mut self.gate.messages) {
-            self.on_peer_message(from, partition, message);
-        }
-        for (arrived, id, mut request) in core::mem::take(&mut self.gate.requests) {
-            let waited = self.now.mono.since(arrived.mono);
-            if request.deadline <= self.now.mono {
-                self.refuse(id, STARTING);
-                continue;
-            }
-            if waited > APART {
-                // Its client may have given up and written something newer.
-                request.since.get_or_insert(self.time.own().wall - waited);
-            }
-            self.on_request(id, request);
-        }
+    /// The messages that have waited for the check.
+    pub fn take_messages(&mut self) -> Vec<(MemberId, PartitionId, DataMessage)> {
+        core::mem::take(&mut self.messages)
+    }
+    /// The requests that have waited for the check, each to be passed to [`resume`].
+    pub fn take_requests(&mut self) -> Vec<(Now, RequestId, Request)> {
+        core::mem::take(&mut self.requests)
     }
     /// Refuses waiting requests whose time is over.
-    pub(super) fn tend_gate(&mut self) {
-        let now = self.now.mono;
-        while let Some(at) = self.gate.requests.iter().position(|(_, _, request)| request.deadline <= now) {
-            let (_, id, _) = self.gate.requests.remove(at);
-            self.refuse(id, STARTING);
+    pub fn tick(&mut self, cx: &mut Context) {
+        let now = cx.now().mono;
+        for (_, id, _) in self.requests.extract_if(.., |(_, _, request)| request.deadline <= now) {
+            cx.refuse(id, STARTING);
         }
     }
-    /// Whether this shard exchanges messages with a member.
-    pub(super) fn talks_to(&self, member: MemberId) -> bool {
-        let view = self.view.as_ref();
-        view.is_some_and(|view| {
-            view.folder == Folder::Current && view.unchecked.binary_search(&member).is_err()
-        })
+    /// Whether the input has to wait. The caller hands it to [`Gate::hold_message`] or [`Gate::hold_request`] then.
+    #[inline]
+    pub fn holds_messages(&self) -> bool {
+        self.is_checking && self.messages.len() < WAITING_COUNT_MAX
     }
-    /// A message while `filters_peers` is set. Returns it if it is to be handled now.
+    #[inline]
+    pub fn holds_requests(&self) -> bool {
+        self.is_checking && self.requests.len() < WAITING_COUNT_MAX
+    }
     #[cold]
-    pub(super) fn filter_message(
-        &mut self,
-        from: MemberId,
-        partition: PartitionId,
-        message: DataMessage,
-    ) -> Option<DataMessage> {
-        if self.gate.is_checking && self.gate.messages.len() < WAITING_COUNT_MAX {
-            self.gate.messages.push((from, partition, message));
-            return None;
-        }
-        self.talks_to(from).then_some(message)
+    pub fn hold_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
+        self.messages.push((from, partition, message));
     }
-    /// A request while `filters_requests` is set. Returns it if it is to be handled now.
     #[cold]
-    pub(super) fn filter_request(&mut self, id: RequestId, request: Request) -> Option<Request> {
-        if self.gate.is_checking && self.gate.requests.len() < WAITING_COUNT_MAX {
-            self.gate.requests.push((self.now, id, request));
-            return None;
+    pub fn hold_request(&mut self, now: Now, id: RequestId, request: Request) {
+        self.requests.push((now, id, request));
+    }
+    #[inline]
+    pub fn admits_peer(&self, cx: &Context, from: MemberId) -> bool {
+        !self.filters_peers || cx.talks_to(from)
+    }
+    /// Whether a request can be taken at all. Nothing has happened when it cannot.
+    #[inline]
+    pub fn admit(&self, cx: &Context, request: &mut Request) -> Result<(), Refusal> {
+        if self.filters_requests {
+            check_partition(cx, request)?;
         }
-        let partition = match &request.op {
-            Op::Scan { partition, .. } | Op::Count { partition } => Some(*partition),
-            Op::Explain { .. } => None,
-            op => op.key().zip(self.partition_count()).map(|(key, count)| partition_of_key(key, count)),
+        if let Some(ahead_ms) = cx.wall_clock().error_ms() {
+            check_clock(cx, request, ahead_ms)?;
+        }
+        let Some(view) = cx.try_view() else { return Err(STARTING) };
+        if self.is_parting {
+            return Err(Refusal::TryAgain("the node leaves its cluster: ask another one"));
+        }
+        if view.topology.keyspace(request.keyspace).is_none() {
+            return Err(Refusal::NoKeyspace(request.keyspace));
+        }
+        let within = |what, bytes: usize, bytes_max: u32| {
+            let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
+            if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
         };
-        // Keys can still be listed and counted, so that an operator can see what is left.
-        let is_strong = self.is_strong(request.keyspace) && request.op.key().is_some();
-        match partition.and_then(|partition| self.restriction(partition, is_strong)) {
-            Some(refusal) => {
-                self.refuse(id, refusal);
-                None
-            }
-            None => Some(request),
+        if let Some(key) = request.op.key() {
+            within("key", key.len(), cx.config().key_bytes_max)?;
         }
+        within("value", request.op.value_bytes(), cx.config().value_bytes_max)?;
+        if let Op::Scan { partition, .. } | Op::Count { partition } = &request.op
+            && view.partition(*partition).is_none()
+        {
+            return Err(Refusal::Invalid("there is no such partition"));
+        }
+        Ok(())
     }
-    /// Why a partition serves no requests, or none for strong keys.
-    pub(super) fn restriction(&self, partition: PartitionId, is_strong: bool) -> Option<Refusal> {
-        let view = self.view.as_ref().filter(|_| self.gate.filters_requests)?;
-        let owners = view.partition(partition).map_or(&[][..], |state| &state.owners);
-        let is_put_back = |owner: &MemberId| view.extension.is_put_back(&view.topology, *owner);
-        match view.extension.is_at_risk(partition) {
-            _ if view.folder == Folder::PutBack => Some(PUT_BACK),
-            true if is_strong || owners.iter().any(is_put_back) => Some(Refusal::LossNotAccepted),
-            _ => view.extension.is_merging(partition).then_some(MERGING),
-        }
+}
+
+/// Lets a request go on that has waited since `arrived`, unless its time is over.
+pub fn resume(cx: &Context, arrived: Now, request: &mut Request) -> Result<(), Refusal> {
+    let waited = cx.now().mono.since(arrived.mono);
+    if waited > APART {
+        // Its client may have given up and written something newer.
+        request.since.get_or_insert(cx.wall_clock().own().wall - waited);
+    }
+    if request.deadline <= cx.now().mono { Err(STARTING) } else { Ok(()) }
+}
+
+#[cold]
+fn check_partition(cx: &Context, request: &Request) -> Result<(), Refusal> {
+    let partition = match &request.op {
+        Op::Scan { partition, .. } | Op::Count { partition } => Some(*partition),
+        Op::Explain { .. } => None,
+        op => op
+            .key()
+            .zip(cx.try_view())
+            .map(|(key, view)| partition_of_key(key, view.topology.partition_count())),
+    };
+    // Keys can still be listed and counted, so that an operator can see what is left.
+    let is_strong = cx.is_strong(request.keyspace) && request.op.key().is_some();
+    partition.and_then(|partition| cx.restriction(partition, is_strong)).map_or(Ok(()), Err)
+}
+
+/// This node's clock disagrees with the majority's.
+#[cold]
+fn check_clock(cx: &Context, request: &mut Request, ahead_ms: i64) -> Result<(), Refusal> {
+    if depends_on_time(&request.op) {
+        return Err(Refusal::WrongClock { ahead_ms });
+    }
+    // It was read off the own clock, before or after that was set.
+    let distance = |time: &Micros| time.0.abs_diff(cx.now().wall.0);
+    request.since =
+        request.since.map(|since| core::cmp::min_by_key(since, cx.wall_clock().corrected(since), distance));
+    Ok(())
+}
+
+/// Whether a write sets an expiry, or has a result that depends on whether a value has expired.
+fn depends_on_time(op: &Op) -> bool {
+    match op {
+        Op::Get { .. } | Op::Delete { .. } | Op::Scan { .. } | Op::Count { .. } | Op::Explain { .. } => false,
+        Op::Put { expiry, .. } => *expiry != Expiry::Never,
+        Op::Expire { .. } => true,
+        Op::Update { update, .. } => !matches!(
+            **update,
+            Update::Read
+                | Update::Set { expiry: Expiry::Never, when: When::Always, returns_old: false, .. }
+                | Update::Delete { when: When::Always, returns_old: false }
+        ),
+        Op::Together { when, ops, .. } => *when != When::Always || ops.iter().any(depends_on_time),
     }
 }

@@ -1,13 +1,14 @@
 //! Inputs and outputs of a shard: what its driver hands in, and what the driver has to perform. Also its configuration
 //! and its counters.
 
-use super::{DiskReport, KeptDone, KeptWrite, Reply, Request, RequestId};
+use super::client::{Op, Reply, Request, RequestId};
+use super::kept::{KeptDone, KeptWrite};
 use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex};
 use crate::lsm;
-use crate::message::DataMessage;
+use crate::message::{DataMessage, StrongMessage};
 use crate::ring::{ClusterView, Report};
 use crate::storage::{Space, Storage};
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 /// Who this shard is, and its limits.
@@ -92,6 +93,29 @@ pub enum Input {
     Wake,
 }
 
+/// A key that will be looked up, and whether it will be written.
+pub(super) type Wanted<'a> = (KeyspaceId, &'a [u8], bool);
+
+/// The key that a request is about.
+#[inline]
+pub fn wanted_by(request: &Request) -> Option<Wanted<'_>> {
+    Some((request.keyspace, request.op.key()?, !matches!(request.op, Op::Get { .. })))
+}
+
+/// The key that a message of another node is about.
+#[inline]
+pub fn wanted_by_input(input: &Input) -> Option<Wanted<'_>> {
+    let Input::Message { message, .. } = input else { return None };
+    match message {
+        DataMessage::Write(write) => Some((write.keyspace, &write.key, true)),
+        DataMessage::Read(read) => Some((read.keyspace, &read.key, false)),
+        DataMessage::Strong(StrongMessage::Vote(vote)) => Some((vote.keyspace, &vote.key, true)),
+        DataMessage::Strong(StrongMessage::Change(change)) => Some((change.keyspace, &change.key, true)),
+        DataMessage::Strong(StrongMessage::Look(look)) => Some((look.keyspace, &look.key, false)),
+        _ => None,
+    }
+}
+
 /// What is to be done. A driver hands in all inputs of a turn, then drains: a log write appears when nothing else
 /// waits, so that one covers the whole turn.
 #[derive(Debug, Clone)]
@@ -137,6 +161,36 @@ pub enum Output {
     },
     /// For this node's control.
     Control(ToControl),
+}
+
+/// The outputs that the driver has not taken yet.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Outbox {
+    outputs: VecDeque<Output>,
+    last_work: u64,
+}
+
+impl Outbox {
+    #[inline]
+    pub fn push(&mut self, output: Output) {
+        self.outputs.push_back(output);
+    }
+    /// Asks for work. Returns the id that comes back with its result.
+    pub fn start(&mut self, work: Work) -> u64 {
+        self.last_work += 1;
+        self.push(Output::Work { id: self.last_work, work });
+        self.last_work
+    }
+    #[inline]
+    pub fn pop(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+    /// See [`super::Shard::poll_in_place`].
+    #[inline]
+    pub fn drain_while(&mut self, mut perform: impl FnMut(&mut Output) -> bool) {
+        let count = self.outputs.iter_mut().position(|output| !perform(output));
+        self.outputs.drain(..count.unwrap_or(self.outputs.len()));
+    }
 }
 
 /// What a shard tells the control plane of its node.
@@ -265,6 +319,17 @@ pub struct Counters {
     pub old_vector_entries: u64,
     /// Puts that left a key with so many siblings that somebody should resolve them.
     pub crowded_puts: u64,
+}
+
+/// The disk of a shard, for status pages and metrics.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
+pub struct DiskReport {
+    /// Which writes it takes.
+    pub state: lsm::DiskState,
+    /// Its last measurement; `None` if it cannot be measured.
+    pub space: Option<Space>,
+    /// With fewer free bytes it takes no new data.
+    pub reserve_bytes: u64,
 }
 
 /// A picture for status pages and the visualizer.

@@ -1,102 +1,63 @@
 //! The data plane: each shard coordinates, replicates and repairs the partitions that it serves.
 //!
 //! `data` knows no sockets, no clock and no storage. It knows its cluster through the latest
-//! [`View`](crate::ring::View), and its disk through values that the driver performs. In reading order:
+//! [`View`](crate::ring::View), and its disk through values that the driver performs.
 //!
-//! - `client` and `io` are the values that go in and out, and `shard` is the centre that routes them;
-//! - `gate` keeps requests from data that cannot be trusted, and `wall_clock` from a clock that cannot;
-//! - `store` holds the engine, whose keys `key` lays out and whose values `stored` reads, and what is derived from its content: `trees` (each a `tree` with its `expiries`)
-//!   and the `ledger` of hints; `kept` has the files of the control plane, and `space` looks after a disk that fills up;
-//! - the coordinator of a request: `put`, `get`, `forward`, `direct`, `scan`, `expire`, `explain`, and `late` for
-//!   clients that have gone;
-//! - `strong` does the same for keyspaces whose keys are decided by vote;
-//! - the replica: `replica` answers reads and merges writes, `returned` holds back the answers of a node that was away;
-//! - repair sends cells to be merged elsewhere: `handoff`, `transfer`, `compare`, and read repair in `get`;
-//! - `rounds` and `agree` find out through which time all owners are `repaired`, and `collect` removes what was dead by then;
-//! - small parts that the others use: `access`, `actors`, `ahead`, `fetch`, `groups`, `ops`, `page`, `peers`, `timers`, `waits`;
-//! - views from outside: `audit`, `census`, `picture`, `told`;
-//! - for the server only: `backup` reads and merges stored copies, and `loader` fills a new shard with them.
+//! [`Shard`] owns the parts and routes to them. Each part has private state, and imports only those above it in this list:
+//!
+//! - `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
+//! - `store` has the engine and what is derived from its content;
+//! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
+//! - `inspect` shows a shard to the outside, and `gate` admits requests;
+//! - `available` and `strong` coordinate the requests for keys of their keyspaces, and `scan` lists keys;
+//! - `replica` answers the reads and merges the writes of other nodes;
+//! - `repair` delivers hints, transfers partitions and runs anti-entropy;
+//! - `gc` removes tombstones and expired values;
+//! - `parts` says which of them gets which request and message.
 
 mod client;
 mod io;
-mod shard;
+mod kept;
+mod pending;
+mod timers;
+
+mod store;
+
+mod context;
 
 mod gate;
-mod wall_clock;
+mod inspect;
 
-mod expiries;
-mod kept;
-mod key;
-mod key_map;
-mod ledger;
-mod space;
-mod store;
-mod stored;
-mod tree;
-mod trees;
-
-mod direct;
-mod expire;
-mod explain;
-mod forward;
-mod get;
-mod late;
-mod put;
+mod available;
 mod scan;
-
-mod replica;
-mod returned;
-
 mod strong;
 
-mod agree;
-mod collect;
-mod compare;
-mod groups;
-mod handoff;
-mod rebuild;
-mod repaired;
-mod rounds;
-mod transfer;
+mod replica;
 
-mod access;
-mod actors;
-mod ahead;
-mod fetch;
-mod ops;
-mod page;
-mod peers;
-mod timers;
-mod waits;
+mod repair;
 
-mod audit;
-mod census;
-mod inspect;
-mod picture;
-mod told;
+mod gc;
 
-#[cfg(feature = "std")]
-mod backup;
-#[cfg(feature = "std")]
-mod loader;
+mod parts;
+mod shard;
 
 pub use crate::version::{ExpireWhen, Expiry};
-pub use ahead::{wanted_by, wanted_by_input};
-pub use audit::Audit;
-#[cfg(feature = "std")]
-pub use backup::{BackupCopies, BackupKey, BackupRange};
 pub use client::{Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, WriteReply};
 pub use inspect::Inspected;
-pub use io::{Config, Counters, Input, KeyCount, Output, Snapshot, ToControl, Work, WorkDone};
-pub use kept::{KeptDone, KeptWrite};
 #[cfg(feature = "std")]
-pub use loader::Loader;
-pub use picture::{
+pub use inspect::backup::{BackupCopies, BackupKey, BackupRange};
+pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
+pub use io::{
+    Config, Counters, DiskReport, Input, KeyCount, Output, Snapshot, ToControl, Work, WorkDone, wanted_by,
+    wanted_by_input,
+};
+pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;
-pub use space::DiskReport;
-pub use stored::{read_cell, version_of};
+#[cfg(feature = "std")]
+pub use store::Loader;
+pub use store::{Audit, read_cell, version_of};
 pub use strong::{Draft, Found};
 
 #[cfg(test)]

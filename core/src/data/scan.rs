@@ -8,82 +8,54 @@
 //! holds a long stretch of them says that instead of listing them, so a scan goes past them in one step. Only if another
 //! owner lists a living key must it tell whether it knows of its end.
 
-use super::client::Client;
-use super::key::place_of;
-use super::page::{HashPage, ScanFor, Stretch};
-use super::shard::{Running, Shard};
-use super::stored::Stored;
+use super::client::{Client, Page, PageEntry, Refusal, Reply, RequestId};
+use super::context::{Context, Part};
+use super::pending::{Continuations, Ops, PartId, Token};
+use super::store::key::place_of;
+use super::store::{HashPage, HashRange, PageResult, Paging, Stored};
 use super::timers::Timer;
-use super::{Page, PageEntry, Refusal, Reply, RequestId};
-use crate::base::BTreeMap;
-use crate::base::{KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
-use crate::message::{DataMessage, Listing, OpId, Scan, ScannedKey};
+use crate::base::{BTreeMap, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
+use crate::message::{DataMessage, Listing, OpId, PAGE_COUNT_MAX, Scan, ScannedKey};
 use alloc::vec::Vec;
 use bytes::Bytes;
-use smallvec::SmallVec;
 
 /// Most keys of one page.
-const LIMIT_MAX: u32 = Shard::PAGE;
+const LIMIT_MAX: u32 = PAGE_COUNT_MAX as u32;
 /// Added to the limit of a page: the answer may be [`Listing::Dead`]. Earlier versions take it for a large limit.
 const OR_DEAD: u32 = 1 << 30;
 /// After this another owner is asked for one that is silent. A page may have to be read from a disk.
 const NEXT_AFTER: Micros = Micros::from_millis(200);
 
-/// Owners of a partition, of whom some are asked; another one where one of them does not answer.
+/// The scans and counts that this node coordinates, and the pages that it reads for others.
 #[derive(Debug, Clone)]
-struct Asked {
+pub struct Scans {
+    ops: Ops<ScanOp>,
+    pages: Continuations<(MemberId, PartitionId, OpId)>,
+}
+
+/// Asks some owners of a partition, and another one where one of them does not answer.
+#[derive(Debug, Clone)]
+struct ScanOp {
+    id: OpId,
+    request: RequestId,
     partition: PartitionId,
+    keyspace: KeyspaceId,
     /// Owners that were not asked yet, the best first.
     left: Members,
     /// Asked, and not heard of.
     awaiting: Members,
-    /// How many have answered.
     answered: u8,
-    /// How many have to.
     needed: u8,
+    /// `None` for a count.
+    page: Option<MergedPage>,
 }
 
-/// The earlier of two ends, where `None` is the end of the partition.
-fn earlier(end: Option<u32>, other: Option<u32>) -> Option<u32> {
-    end.into_iter().chain(other).min()
-}
-
-impl Asked {
-    /// Whom to ask so that enough may answer.
-    fn next(&mut self) -> Members {
-        let missing =
-            usize::from(self.needed.saturating_sub(self.answered)).saturating_sub(self.awaiting.len());
-        self.ask(missing)
-    }
-    fn ask(&mut self, count: usize) -> Members {
-        let now: Members = self.left.drain(..count.min(self.left.len())).collect();
-        self.awaiting.extend_from_slice(&now);
-        now
-    }
-    /// Notes an answer; `false` if it is of nobody who was asked.
-    fn take(&mut self, from: MemberId, is_refused: bool) -> bool {
-        let is_awaited = self.awaiting.contains(&from);
-        self.awaiting.retain(|member| *member != from);
-        self.answered += u8::from(is_awaited && !is_refused);
-        is_awaited
-    }
-    fn is_enough(&self) -> bool {
-        self.answered >= self.needed
-    }
-    /// Nobody is left who could still make it enough.
-    fn is_lost(&self) -> bool {
-        usize::from(self.answered) + self.awaiting.len() + self.left.len() < usize::from(self.needed)
-    }
-}
-
-#[derive(Debug, Clone)]
-pub(super) struct ScanOp {
-    request: RequestId,
-    asked: Asked,
-    keyspace: KeyspaceId,
+/// What the owners have listed so far.
+#[derive(Debug, Clone, Default)]
+struct MergedPage {
     from: u32,
     limit: u32,
-    /// The best word on each key so far.
+    /// The newest answer about each key.
     keys: BTreeMap<(u32, Bytes), ScannedKey>,
     /// Up to here, exclusive, all who listed their keys have told everything.
     end: Option<u32>,
@@ -95,235 +67,254 @@ pub(super) struct ScanOp {
     is_full: bool,
 }
 
-#[derive(Debug, Clone)]
-pub(super) struct CountOp {
-    request: RequestId,
-    keyspace: KeyspaceId,
-    asked: Asked,
+/// The earlier of two ends, where `None` is the end of the partition.
+fn earlier(end: Option<u32>, other: Option<u32>) -> Option<u32> {
+    end.into_iter().chain(other).min()
 }
 
-impl Shard {
-    pub(super) fn start_scan(&mut self, client: Client, partition: PartitionId, from: u32, limit: u32) {
-        let Client { id: request, keyspace, deadline, .. } = client;
-        let Some(r) = self.keyspace(keyspace).map(|keyspace| keyspace.r) else { return };
-        let Some(asked) = self.owners_to_ask(request, partition, r) else { return };
-        let limit = limit.clamp(1, LIMIT_MAX);
-        let (keys, end, dead) = (BTreeMap::new(), None, Members::new());
-        let op =
-            ScanOp { request, asked, keyspace, from, limit, keys, end, dead, dead_end: None, is_full: false };
-        self.begin_asking(Running::Scan(op), deadline);
-    }
-    /// An estimate, for which the word of one owner is enough.
-    pub(super) fn start_count(&mut self, client: Client, partition: PartitionId) {
-        let Client { id: request, keyspace, deadline, .. } = client;
-        let Some(mut asked) = self.owners_to_ask(request, partition, 1) else { return };
-        if asked.left.first() == Some(&self.me()) {
-            // A node that has just come back may have missed many writes.
-            let is_stale = asked.left.len() > 1 && (self.is_refilling() || self.is_behind(partition));
-            if let Some(count) = self.live_keys(partition, keyspace).filter(|_| !is_stale) {
-                return self.reply(request, Reply::Count(count));
-            }
-            asked.left.remove(0);
-            if asked.left.is_empty() {
-                return self
-                    .refuse(request, Refusal::TryAgain("the keys are still being counted after the start"));
-            }
-        }
-        self.begin_asking(Running::Count(CountOp { request, keyspace, asked }), deadline);
-    }
-    /// The owners that can be asked, this node first, slow ones last. Refuses the request if they are too few: who stands in
-    /// for an owner cannot list what it holds.
-    fn owners_to_ask(&mut self, request: RequestId, partition: PartitionId, needed: u8) -> Option<Asked> {
-        let view = self.view.as_ref()?;
-        let state = view.partition(partition)?;
-        let mut left: Members = state.owners.iter().copied().filter(|owner| view.is_usable(*owner)).collect();
-        left.order_by_key(|owner| (*owner != view.me, self.peers.is_slow(*owner, self.now.mono)));
+/// `None` while the partition's trees are being rebuilt.
+fn live_keys(cx: &Context, partition: PartitionId, keyspace: KeyspaceId) -> Option<u64> {
+    let live =
+        cx.store.trees().get(partition, keyspace).map_or(0, |tree| u64::from(tree.live_at(cx.wall_ms())));
+    cx.store.rebuild().is_complete(partition).then_some(live)
+}
+
+impl ScanOp {
+    /// With the owners that can be asked, this node first and slow ones last. A fallback cannot list what an owner holds.
+    fn new(cx: &Context, client: Client, partition: PartitionId, needed: u8) -> Result<ScanOp, Refusal> {
+        let owners = &cx.partition(partition).owners;
+        let mut left: Members = owners.iter().copied().filter(|owner| cx.view().is_usable(*owner)).collect();
+        left.order_by_key(|owner| (*owner != cx.me(), cx.peers.is_slow(*owner, cx.now().mono)));
         // With fewer members than N, the members there are decide.
-        let needed = needed.min(state.owners.len() as u8).max(1);
-        let reachable = left.len() as u8;
+        let (reachable, needed) = (left.len() as u8, needed.min(owners.len() as u8).max(1));
         if reachable < needed {
-            self.refuse(request, Refusal::ClusterDown { reachable, needed });
-            return None;
+            return Err(Refusal::ClusterDown { reachable, needed });
         }
-        Some(Asked { partition, left, awaiting: SmallVec::new(), answered: 0, needed })
+        let Client { id: request, keyspace, .. } = client;
+        Ok(ScanOp {
+            id: 0,
+            request,
+            partition,
+            keyspace,
+            left,
+            awaiting: Members::new(),
+            answered: 0,
+            needed,
+            page: None,
+        })
     }
-    fn begin_asking(&mut self, op: Running, deadline: Micros) {
-        let id = self.op_id();
-        self.ops.insert(id, op);
-        self.timers.set(deadline, Timer::Deadline(id));
-        self.timers.set(self.now.mono + NEXT_AFTER, Timer::Hedge(id));
-        self.ask_owners(id, false);
+    /// Asks as many owners as are missing.
+    fn ask_enough(&mut self, cx: &mut Context) {
+        self.ask_next(
+            cx,
+            usize::from(self.needed.saturating_sub(self.answered)).saturating_sub(self.awaiting.len()),
+        );
     }
-    fn asked_op(&mut self, id: OpId) -> Option<&mut Asked> {
-        match self.ops.get_mut(&id) {
-            Some(Running::Scan(op)) => Some(&mut op.asked),
-            Some(Running::Count(op)) => Some(&mut op.asked),
-            _ => None,
-        }
+    fn ask_next(&mut self, cx: &mut Context, count: usize) {
+        let owners: Members = self.left.drain(..count.min(self.left.len())).collect();
+        self.awaiting.extend_from_slice(&owners);
+        self.ask(cx, &owners);
     }
-    /// Asks as many owners as are missing; with `one_more` another one, for somebody is silent, or that one again: a message
-    /// or its answer may be lost.
-    fn ask_owners(&mut self, id: OpId, one_more: bool) {
-        let epoch = self.epoch();
-        let Some(asked) = self.asked_op(id) else { return };
-        let partition = asked.partition;
-        let to_ask = match one_more {
-            true if asked.left.is_empty() => asked.awaiting.clone(),
-            true => asked.ask(1),
-            false => asked.next(),
-        };
-        let message = match self.ops.get(&id) {
-            Some(Running::Scan(ScanOp { keyspace, from, limit, is_full, .. })) => {
-                let limit = if *is_full { *limit } else { *limit | OR_DEAD };
-                DataMessage::Scan(Scan { op: id, epoch, keyspace: *keyspace, from: *from, limit })
-            }
-            Some(Running::Count(CountOp { keyspace, .. })) => {
-                DataMessage::Count { op: id, keyspace: *keyspace }
-            }
-            _ => return,
-        };
-        for to in to_ask {
-            self.send(to, partition, message.clone());
-        }
+    fn ask(&self, cx: &mut Context, owners: &[MemberId]) {
+        let ScanOp { id: op, keyspace, .. } = *self;
+        let message = self.page.as_ref().map_or(DataMessage::Count { op, keyspace }, |page| {
+            let limit = if page.is_full { page.limit } else { page.limit | OR_DEAD };
+            DataMessage::Scan(Scan { op, epoch: cx.epoch(), keyspace, from: page.from, limit })
+        });
+        owners.iter().for_each(|to| cx.send(*to, self.partition, message.clone()));
     }
-    /// Somebody is silent: another owner is asked too.
-    pub(super) fn hedge_scan(&mut self, id: OpId) {
-        let now = self.now.mono;
-        let Some(asked) = self.asked_op(id) else { return };
-        for silent in asked.awaiting.clone() {
-            self.peers.missed(silent, now);
-        }
-        self.ask_owners(id, true);
-        self.timers.set(now + NEXT_AFTER, Timer::Hedge(id));
-    }
-    pub(super) fn on_scan_page(
+    /// Takes an owner's page. Returns the end of the scan, if this is it.
+    fn on_page(
         &mut self,
+        cx: &mut Context,
         from: MemberId,
-        id: OpId,
         keys: Vec<ScannedKey>,
         next: Option<u32>,
         listing: Listing,
-    ) {
-        let Some(Running::Scan(op)) = self.ops.get_mut(&id) else { return };
-        let is_late = listing == Listing::Dead && op.is_full;
-        if is_late || !op.asked.take(from, listing == Listing::Refused) {
-            return;
-        }
+    ) -> Option<Result<Page, Refusal>> {
+        let page = self.page.as_mut().filter(|page| !(listing == Listing::Dead && page.is_full))?;
+        self.awaiting.remove(self.awaiting.iter().position(|member| *member == from)?);
+        self.answered += u8::from(listing != Listing::Refused);
         if listing == Listing::Dead {
-            op.dead.push(from);
-            op.dead_end = earlier(op.dead_end, next);
+            page.dead.push(from);
+            page.dead_end = earlier(page.dead_end, next);
         } else if listing == Listing::Whole {
-            op.end = earlier(op.end, next);
+            page.end = earlier(page.end, next);
             for key in keys {
                 let place = (key.hash, key.key.clone());
-                let is_better = op.keys.get(&place).is_none_or(|known| known.stamp < key.stamp);
-                if is_better {
-                    op.keys.insert(place, key);
+                if page.keys.get(&place).is_none_or(|known| known.stamp < key.stamp) {
+                    page.keys.insert(place, key);
                 }
             }
         }
-        if op.asked.is_enough() {
-            self.finish_scan(id);
-        } else if op.asked.is_lost() {
-            let request = op.request;
-            self.ops.remove(&id);
-            self.refuse(request, Refusal::TryAgain("too few owners could list their keys"));
-        } else {
-            self.ask_owners(id, false);
+        if self.answered >= self.needed {
+            let end = earlier(page.end, page.dead_end);
+            let listed = page.keys.values().filter(|key| key.live && end.is_none_or(|end| key.hash < end));
+            let entries: Vec<PageEntry> =
+                listed.map(|key| PageEntry { hash: key.hash, key: key.key.clone() }).collect();
+            if page.dead.is_empty() || entries.is_empty() {
+                return Some(Ok(Page { entries, next_hash: end, looked_at: page.keys.len() as u32 }));
+            }
+            (page.is_full, page.dead_end) = (true, None);
+            self.answered -= page.dead.len() as u8;
+            self.left.insert_many(0, core::mem::take(&mut page.dead));
+        } else if usize::from(self.answered) + self.awaiting.len() + self.left.len()
+            < usize::from(self.needed)
+        {
+            return Some(Err(Refusal::TryAgain("too few owners could list their keys")));
         }
+        self.ask_enough(cx);
+        None
     }
-    fn finish_scan(&mut self, id: OpId) {
-        let Some(Running::Scan(op)) = self.ops.get_mut(&id) else { return };
-        let end = earlier(op.end, op.dead_end);
-        let is_listed = |key: &ScannedKey| key.live && end.is_none_or(|end| key.hash < end);
-        if !op.dead.is_empty() && op.keys.values().any(is_listed) {
-            (op.is_full, op.dead_end) = (true, None);
-            op.asked.answered -= op.dead.len() as u8;
-            let dead = core::mem::take(&mut op.dead);
-            op.asked.left.insert_many(0, dead);
-            return self.ask_owners(id, false);
-        }
-        let Some(Running::Scan(op)) = self.ops.remove(&id) else { return };
-        let looked_at = op.keys.len() as u32;
-        let live = op.keys.into_values().filter(is_listed);
-        let entries = live.map(|key| PageEntry { hash: key.hash, key: key.key }).collect();
-        self.reply(op.request, Reply::Page(Page { entries, next_hash: end, looked_at }));
-    }
-    /// Too few owners have answered. What the others would have said is not known, and a guess would be taken for it.
-    pub(super) fn expire_scan(&mut self, id: OpId) {
-        let (request, asked) = match self.ops.remove(&id) {
-            Some(Running::Scan(op)) => (op.request, op.asked),
-            Some(Running::Count(op)) => (op.request, op.asked),
-            _ => return,
-        };
-        self.refuse(request, Refusal::NoQuorum { answered: asked.answered, needed: asked.needed });
-    }
-    /// `None` while its trees are being made.
-    fn live_keys(&self, partition: PartitionId, keyspace: KeyspaceId) -> Option<u64> {
-        let now_ms = self.wall_ms();
-        let live =
-            self.store.trees.get(partition, keyspace).map_or(0, |tree| u64::from(tree.live_at(now_ms)));
-        self.store.rebuild.is_whole(partition).then_some(live)
-    }
-    pub(super) fn on_count_answer(&mut self, id: OpId, count: u64) {
-        if let Some(Running::Count(op)) = self.ops.get(&id) {
-            let request = op.request;
-            self.ops.remove(&id);
-            self.reply(request, Reply::Count(count));
-        }
-    }
+}
 
-    // --- at the owner ---
-
-    pub(super) fn on_count(
+impl Scans {
+    pub fn new() -> Scans {
+        Scans { ops: Ops::default(), pages: Continuations::new(PartId::Scan) }
+    }
+    pub fn op_count(&self) -> usize {
+        self.ops.len()
+    }
+    pub fn start_scan(
         &mut self,
-        from: MemberId,
+        cx: &mut Context,
+        client: Client,
         partition: PartitionId,
-        op: OpId,
-        keyspace: KeyspaceId,
+        from: u32,
+        limit: u32,
     ) {
-        // Without an answer another owner is asked.
-        if let Some(count) = self.live_keys(partition, keyspace) {
-            self.send(from, partition, DataMessage::CountAnswer { op, count });
+        let page = Some(MergedPage { from, limit: limit.clamp(1, LIMIT_MAX), ..MergedPage::default() });
+        match ScanOp::new(cx, client, partition, cx.keyspace(client.keyspace).r) {
+            Ok(op) => self.start(cx, ScanOp { page, ..op }, client.deadline),
+            Err(refusal) => cx.refuse(client.id, refusal),
         }
     }
-    pub(super) fn on_scan(&mut self, from: MemberId, partition: PartitionId, scan: &Scan) {
-        let Scan { op, epoch, keyspace, from: hash, limit } = *scan;
-        self.saw_epoch(from, epoch);
-        let is_owner = self.state_of(partition).is_some_and(|state| state.owners.contains(&self.me()));
-        if !is_owner || self.is_refilling() || self.is_behind(partition) {
-            return self.refuse_scan(from, partition, op);
-        }
-        let (may_skip, limit) = (limit & OR_DEAD != 0, (limit & !OR_DEAD).clamp(1, LIMIT_MAX));
-        if may_skip && self.store.rebuild.is_whole(partition) {
-            let answer = match self.store.trees.get(partition, keyspace).filter(|tree| !tree.is_empty()) {
-                Some(tree) => tree.dead_from(hash, self.wall_ms(), limit).map(|next| (next, Listing::Dead)),
-                None => Some((None, Listing::Whole)),
-            };
-            if let Some((next, listing)) = answer {
-                return self.send(
-                    from,
-                    partition,
-                    DataMessage::ScanPage { op, keys: Vec::new(), next, listing },
+    /// An estimate, for which the answer of one owner is enough.
+    pub fn start_count(&mut self, cx: &mut Context, client: Client, partition: PartitionId) {
+        let mut op = match ScanOp::new(cx, client, partition, 1) {
+            Ok(op) => op,
+            Err(refusal) => return cx.refuse(client.id, refusal),
+        };
+        if op.left.first() == Some(&cx.me()) {
+            // A node that has just come back may have missed many writes.
+            let is_stale = op.left.len() > 1 && (cx.is_refilling() || cx.status.is_behind(partition));
+            if let Some(count) = live_keys(cx, partition, client.keyspace).filter(|_| !is_stale) {
+                return cx.reply(client.id, Reply::Count(count));
+            }
+            op.left.remove(0);
+            if op.left.is_empty() {
+                return cx.refuse(
+                    client.id,
+                    Refusal::TryAgain("the keys are still being counted after the start"),
                 );
             }
         }
-        let range = self.page_of(Stretch { partition, keyspace, from: hash, to: u32::MAX }, limit);
-        self.read_page(range, ScanFor::Scan { to: from, partition, op });
+        self.start(cx, op, client.deadline);
     }
-    pub(super) fn refuse_scan(&mut self, to: MemberId, partition: PartitionId, op: OpId) {
-        let message = DataMessage::ScanPage { op, keys: Vec::new(), next: None, listing: Listing::Refused };
-        self.send(to, partition, message);
+    fn start(&mut self, cx: &mut Context, mut op: ScanOp, deadline: Micros) {
+        op.id = cx.op_id();
+        cx.timers.set(deadline, Timer::Deadline(op.id, PartId::Scan));
+        cx.arm_hedge(PartId::Scan, op.id, cx.now().mono + NEXT_AFTER);
+        op.ask_enough(cx);
+        self.ops.insert(op.id, op);
     }
-    pub(super) fn on_scan_read(&mut self, to: MemberId, partition: PartitionId, op: OpId, page: HashPage) {
-        let now_ms = self.wall_ms();
-        let keys = page.entries.iter().filter_map(|(engine_key, bytes)| {
-            let (place, held) = (place_of(engine_key)?, Stored::decode(bytes).ok()?);
+    pub fn on_message(
+        &mut self,
+        cx: &mut Context,
+        from: MemberId,
+        partition: PartitionId,
+        message: DataMessage,
+    ) {
+        match message {
+            DataMessage::Scan(scan) => self.on_scan(cx, from, partition, &scan),
+            DataMessage::ScanPage { op, keys, next, listing } => {
+                if let Some(end) =
+                    self.ops.get_mut(op).and_then(|op| op.on_page(cx, from, keys, next, listing))
+                {
+                    self.end(cx, op, end.map(Reply::Page));
+                }
+            }
+            // Without an answer another owner is asked.
+            DataMessage::Count { op, keyspace } => {
+                if let Some(count) = live_keys(cx, partition, keyspace) {
+                    cx.send(from, partition, DataMessage::CountAnswer { op, count });
+                }
+            }
+            DataMessage::CountAnswer { op, count } => self.end(cx, op, Ok(Reply::Count(count))),
+            _ => unreachable!("the shard hands other messages to other parts"),
+        }
+    }
+    fn end(&mut self, cx: &mut Context, id: OpId, end: Result<Reply, Refusal>) {
+        match (self.ops.remove(id), end) {
+            (Some(op), Ok(reply)) => cx.reply(op.request, reply),
+            (Some(op), Err(refusal)) => cx.refuse(op.request, refusal),
+            (None, _) => {} // Another owner was faster.
+        }
+    }
+    /// At an owner: a coordinator asks for a page.
+    fn on_scan(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, scan: &Scan) {
+        let Scan { op, epoch, keyspace, from: hash, limit } = *scan;
+        cx.saw_epoch(from, epoch);
+        let (may_skip, limit) = (limit & OR_DEAD != 0, (limit & !OR_DEAD).clamp(1, LIMIT_MAX));
+        let without_reading = if !cx.partition(partition).owners.contains(&cx.me())
+            || cx.is_refilling()
+            || cx.status.is_behind(partition)
+        {
+            Some((None, Listing::Refused))
+        } else if may_skip && cx.store.rebuild().is_complete(partition) {
+            match cx.store.trees().get(partition, keyspace).filter(|tree| !tree.is_empty()) {
+                Some(tree) => tree.dead_from(hash, cx.wall_ms(), limit).map(|next| (next, Listing::Dead)),
+                None => Some((None, Listing::Whole)),
+            }
+        } else {
+            None
+        };
+        if let Some((next, listing)) = without_reading {
+            return cx.send(from, partition, DataMessage::ScanPage { op, keys: Vec::new(), next, listing });
+        }
+        let range =
+            HashRange { partition, keyspace, from: hash, to: u32::MAX }.page(limit.min(cx.page_limit()));
+        cx.read_page(range, Paging::ByHash, self.pages.add((from, partition, op)));
+    }
+}
+
+impl Part for Scans {
+    fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
+        let (to, partition, op) = self.pages.take(token);
+        let Ok(page) = page.map(HashPage::from) else {
+            return cx.send(
+                to,
+                partition,
+                DataMessage::ScanPage { op, keys: Vec::new(), next: None, listing: Listing::Refused },
+            );
+        };
+        let keys = page.entries.iter().filter_map(|(cell_key, bytes)| {
+            let (place, held) = (place_of(cell_key)?, Stored::decode(bytes).ok()?);
             let stamp = held.stamp();
-            let live = held.into_cell().is_some_and(|cell| cell.winner(now_ms).is_some());
+            let live = held.into_cell().is_some_and(|cell| cell.winner(cx.wall_ms()).is_some());
             Some(ScannedKey { hash: place.hash, key: place.key, stamp, live })
         });
         let (keys, next) = (keys.collect(), page.next.map(|next| next.hash));
-        self.send(to, partition, DataMessage::ScanPage { op, keys, next, listing: Listing::Whole });
+        cx.send(to, partition, DataMessage::ScanPage { op, keys, next, listing: Listing::Whole });
+    }
+    fn has_op(&self, id: OpId) -> bool {
+        self.ops.contains(id)
+    }
+    /// Too few owners have answered. What the others would have said is not known, and a guess would be taken for it.
+    fn on_deadline(&mut self, cx: &mut Context, id: OpId) {
+        if let Some(op) = self.ops.remove(id) {
+            cx.refuse(op.request, Refusal::NoQuorum { answered: op.answered, needed: op.needed });
+        }
+    }
+    /// Somebody is silent: another owner is asked too, or that one again, for a message or its answer may be lost.
+    fn on_hedge(&mut self, cx: &mut Context, id: OpId) {
+        let (Some(op), now) = (self.ops.get_mut(id), cx.now().mono) else { return };
+        op.awaiting.iter().for_each(|silent| cx.peers.missed(*silent, now));
+        if op.left.is_empty() {
+            op.ask(cx, &op.awaiting)
+        } else {
+            op.ask_next(cx, 1)
+        }
+        cx.arm_hedge(PartId::Scan, id, now + NEXT_AFTER);
     }
 }

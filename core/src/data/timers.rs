@@ -1,43 +1,44 @@
 //! Times at which a shard has something to do: deadlines and hedges of requests, and its regular work.
 
-use crate::base::BTreeMap;
-use crate::base::Micros;
+use super::pending::PartId;
+use crate::base::{BTreeMap, Micros};
+use crate::message::OpId;
 use alloc::collections::{BinaryHeap, VecDeque};
 use bytes::Bytes;
 use core::cmp::Reverse;
 
-/// How much longer a large value is on its way, and on a disk: sent again too soon, it would be in its own way.
-pub(super) fn way_of(value: Option<&Bytes>) -> Micros {
+/// Extra timeout for a large value: 100 ms per MiB. A resend before that would only compete with the first copy.
+pub fn transfer_time(value: Option<&Bytes>) -> Micros {
     Micros::from_millis(value.map_or(0, |bytes| (bytes.len() >> 20) as u64 * 100))
 }
 
 /// What a shard wants to be woken for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Timer {
+pub enum Timer {
     /// An operation's deadline.
-    Deadline(u64),
-    /// An operation asks one more.
-    Hedge(u64),
+    Deadline(OpId, PartId),
+    /// An operation resends, or asks another peer.
+    Hedge(OpId, PartId),
     /// The log is to be synced (`interval`).
     SyncLog,
     /// Trees are to be compared with the next peer.
-    Compare,
-    /// Hints and transfers are looked after.
-    Tend,
+    AntiEntropy,
+    /// The regular work of all parts.
+    Tick,
     /// The next page of the census is due.
     Census,
-    /// The next page of cells is looked through for what can be collected.
-    Collection,
+    /// The next page of cells is swept for garbage.
+    Sweep,
     /// The next page of cells is put into their trees.
-    Trees,
+    Rebuild,
 }
 
 /// Times at which something is due. Two lanes take the many timers of requests, which come nearly in order, at the cost
 /// of a push. Those that come out of order lie in a heap.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Timers {
-    deadlines: VecDeque<(Micros, u64)>,
-    hedges: VecDeque<(Micros, u64)>,
+pub struct Timers {
+    deadlines: VecDeque<(Micros, OpId, PartId)>,
+    hedges: VecDeque<(Micros, OpId, PartId)>,
     unordered: BinaryHeap<Reverse<(Micros, Timer)>>,
     /// The shard's regular work.
     regular: BTreeMap<(Micros, Timer), ()>,
@@ -48,30 +49,31 @@ pub(super) struct Timers {
 impl Timers {
     pub fn set(&mut self, at: Micros, timer: Timer) {
         self.earliest = self.earliest.min(at);
-        let (lane, op) = match timer {
-            Timer::Deadline(op) => (&mut self.deadlines, op),
-            Timer::Hedge(op) => (&mut self.hedges, op),
+        let (lane, op, part) = match timer {
+            Timer::Deadline(op, part) => (&mut self.deadlines, op, part),
+            Timer::Hedge(op, part) => (&mut self.hedges, op, part),
             _ => {
                 self.regular.insert((at, timer), ());
                 return;
             }
         };
         if lane.back().is_none_or(|last| last.0 <= at) {
-            lane.push_back((at, op));
+            lane.push_back((at, op, part));
         } else {
             self.unordered.push(Reverse((at, timer)));
         }
     }
     /// Drops the first timers while their operations are over, so that nobody is woken for them.
     #[inline]
-    pub fn trim(&mut self, is_over: impl Fn(u64) -> bool) {
+    pub fn trim(&mut self, mut is_over: impl FnMut(OpId, PartId) -> bool) {
         for lane in [&mut self.deadlines, &mut self.hedges] {
-            while lane.front().is_some_and(|(_, op)| is_over(*op)) {
+            while lane.front().is_some_and(|(_, op, part)| is_over(*op, *part)) {
                 lane.pop_front();
             }
         }
-        while let Some(Reverse((_, Timer::Deadline(op) | Timer::Hedge(op)))) = self.unordered.peek()
-            && is_over(*op)
+        while let Some(Reverse((_, Timer::Deadline(op, part) | Timer::Hedge(op, part)))) =
+            self.unordered.peek()
+            && is_over(*op, *part)
         {
             self.unordered.pop();
         }
@@ -96,17 +98,17 @@ impl Timers {
     }
     /// Takes one that is due.
     pub fn take_due(&mut self, now: Micros) -> Option<Timer> {
-        if let Some((at, op)) = self.deadlines.front().copied()
+        if let Some((at, op, part)) = self.deadlines.front().copied()
             && at <= now
         {
             self.deadlines.pop_front();
-            return Some(Timer::Deadline(op));
+            return Some(Timer::Deadline(op, part));
         }
-        if let Some((at, op)) = self.hedges.front().copied()
+        if let Some((at, op, part)) = self.hedges.front().copied()
             && at <= now
         {
             self.hedges.pop_front();
-            return Some(Timer::Hedge(op));
+            return Some(Timer::Hedge(op, part));
         }
         let (at, timer) = self.first_other()?;
         if at > now {
@@ -127,14 +129,15 @@ mod tests {
 
     #[test]
     fn timers_come_due_whatever_the_order_they_were_set_in() {
+        let (deadline, hedge) = (|op| Timer::Deadline(op, PartId::Scan), |op| Timer::Hedge(op, PartId::Scan));
         let mut timers = Timers::default();
         for (at, timer) in [
-            (5, Timer::Deadline(1)),
-            (3, Timer::Deadline(2)),
-            (3, Timer::Deadline(2)),
-            (9, Timer::Deadline(3)),
-            (4, Timer::Hedge(1)),
-            (1, Timer::Tend),
+            (5, deadline(1)),
+            (3, deadline(2)),
+            (3, deadline(2)),
+            (9, deadline(3)),
+            (4, hedge(1)),
+            (1, Timer::Tick),
         ] {
             timers.set(Micros(at), timer);
         }
@@ -144,12 +147,12 @@ mod tests {
             due.push(timer);
         }
         due.sort();
-        assert_eq!(due, [Timer::Deadline(1), Timer::Deadline(2), Timer::Hedge(1), Timer::Tend]);
+        assert_eq!(due, [deadline(1), deadline(2), hedge(1), Timer::Tick]);
         assert!(timers.may_be_due(Micros(9)));
-        timers.set(Micros(7), Timer::Deadline(4));
-        timers.trim(|op| op == 3);
+        timers.set(Micros(7), deadline(4));
+        timers.trim(|op, _| op == 3);
         assert_eq!(timers.next_at(), Some(Micros(7)));
-        timers.trim(|op| op == 4);
+        timers.trim(|op, _| op == 4);
         assert_eq!(timers.next_at(), None);
     }
 }

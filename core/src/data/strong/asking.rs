@@ -6,19 +6,16 @@
 //! Clients of a busy key come back right after their answer. So after a large request the next one waits a moment for them:
 //! otherwise the first to come back would get a vote of its own, and the others would wait for its end.
 
-use super::StrongKey;
 use super::full::adds_data;
-use crate::base::trace::{Answered, Ended, Kind, Verb};
+use super::{PART, Running, Strong, StrongKey, nonce, strong_key};
+use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order, PartitionId};
-use crate::data::client::Client;
-use crate::data::key::Place;
-use crate::data::key_map::KeyMap;
-use crate::data::late::{MAY_BE_OLD, YOUNG};
-use crate::data::put::Asker;
-use crate::data::shard::{Running, Shard};
-use crate::data::stored::cell_of;
-use crate::data::timers::Timer;
-use crate::data::{ReadReply, Refusal, Reply, RequestId, WriteReply};
+use crate::data::client::{
+    Client, RESTAMP_WITHIN, ReadReply, Refusal, Reply, RequestId, Requester, WriteReply,
+};
+use crate::data::context::Context;
+use crate::data::store::key::Place;
+use crate::data::store::{KeyMap, cell_of};
 use crate::message::{Change, ChangeAnswer, DataMessage, OpId, RefusedWhy, StrongMessage};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
@@ -48,9 +45,12 @@ const WAITING_MAX: usize = 100_000;
 /// A proposer gives up so much earlier than its clients, so that they hear why.
 const WORD_TAKES: Micros = Micros::from_millis(40);
 
+/// What a client hears of a change that waited while the node was paused.
+const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
+
 /// How the outcome of an update is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::data) enum Worded {
+pub(super) enum Worded {
     /// By [`Reply::Written`]: whether a value was there.
     Written,
     /// By [`Reply::Written`]: whether anything was changed.
@@ -74,7 +74,7 @@ struct Asked {
 
 /// Updates that wait, for each key that has a request under way.
 #[derive(Debug, Clone)]
-pub(in crate::data) struct Asking {
+pub(super) struct Asking {
     waiting: KeyMap<Line>,
     count: usize,
 }
@@ -96,7 +96,7 @@ struct Line {
 
 /// A request under way.
 #[derive(Debug, Clone)]
-pub(in crate::data) struct AskOp {
+pub(super) struct AskOp {
     pub key: StrongKey,
     stamp: Hlc,
     updates: Vec<Update>,
@@ -110,56 +110,102 @@ pub(in crate::data) struct AskOp {
     next_at: Micros,
 }
 
-impl Shard {
+/// Whether a majority of a partition's owners can be reached.
+pub(super) fn is_within_reach(cx: &Context, partition: PartitionId) -> Result<Electorate, Refusal> {
+    let view = cx.view();
+    if let Some(refusal) = cx.restriction(partition, true) {
+        return Err(refusal);
+    }
+    let electorate = Electorate::of_partition(view, partition);
+    let electorate = electorate.ok_or(Refusal::Invalid("there is no such partition"))?;
+    let (reachable, needed) = electorate.within_reach(|member| view.is_usable(member));
+    if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(electorate) }
+}
+
+/// In whose name this node asks. Another one after each start: a stamp of its last moments may have been lost with the power, and
+/// given again it would make a new request look like an old one, which is not carried out twice.
+fn actor(cx: &Context, nonce: u64) -> Actor {
+    Actor::new(cx.me(), nonce)
+}
+
+/// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
+/// other's way. A silent owner is left out while another one answers: it may carry the request out and never say so.
+fn proposers(cx: &Context, partition: PartitionId) -> Members {
+    let (view, state) = (cx.view(), cx.partition(partition));
+    let new = state.next.iter().filter(|member| !state.owners.contains(member));
+    let usable = state.owners.iter().chain(new).copied().filter(|owner| view.is_usable(*owner));
+    let mut proposers: Members = usable.collect();
+    let is_heard = |member: &MemberId| *member == view.me || view.liveness_of(*member) == Liveness::Up;
+    if proposers.iter().any(is_heard) {
+        proposers.retain(|member| is_heard(member));
+    }
+    proposers.order_by_key(|member| cx.peers.is_slow(*member, cx.now().mono));
+    proposers
+}
+
+/// Has a vote about a key of which owners hold what they cannot repair.
+pub(super) fn settle_key(cx: &mut Context, place: &Place) {
+    let Place { partition, keyspace, ref key, .. } = *place;
+    let Some(to) = proposers(cx, partition).first().copied() else { return };
+    let change = Change {
+        op: 0,
+        since: cx.partition(partition).since,
+        keyspace,
+        key: key.clone(),
+        actor: actor(cx, nonce(cx)),
+        stamp: cx.next_hlc(),
+        lifetime_ms: SETTLED_WITHIN_MS,
+        updates: alloc::vec![Update::Read],
+    };
+    cx.send(to, partition, DataMessage::Strong(StrongMessage::Change(change)));
+}
+
+/// A majority of a partition's owners.
+pub(super) fn votes_needed(cx: &Context, partition: PartitionId) -> u8 {
+    cx.partition(partition).owners.len() as u8 / 2 + 1
+}
+
+impl Strong {
     /// A client changes a key, or reads it by a vote.
-    pub(super) fn start_change(&mut self, client: Client, key: Bytes, update: Update, worded: Worded) {
+    pub(super) fn start_change(
+        &mut self,
+        cx: &mut Context,
+        client: Client,
+        key: Bytes,
+        update: Update,
+        worded: Worded,
+    ) {
         let Client { id, keyspace, deadline, since } = client;
-        let key = self.strong_key(keyspace, key);
-        if since.is_some_and(|since| self.now.wall.since(since) > YOUNG) && update.changes() {
+        let key = strong_key(cx, keyspace, key);
+        if since.is_some_and(|since| cx.now().wall.since(since) > RESTAMP_WITHIN) && update.changes() {
             // Its client may have given up and written something newer through another node.
-            return self.refuse(id, MAY_BE_OLD);
+            return cx.refuse(id, MAY_BE_OLD);
         }
-        if let Err(refusal) = self.is_within_reach(key.partition) {
-            return self.refuse(id, refusal);
+        if let Err(refusal) = is_within_reach(cx, key.partition) {
+            return cx.refuse(id, refusal);
         }
         let asked = Asked { client: id, deadline, worded, update };
-        match self.strong.asking.waiting.get_mut(&key.cell_key) {
-            Some(line) if self.strong.asking.count < WAITING_MAX => {
+        match self.asking.waiting.get_mut(&key.cell_key) {
+            Some(line) if self.asking.count < WAITING_MAX => {
                 line.waiting.push(asked);
                 let (op, is_complete) =
                     (line.op, line.expected.is_some_and(|count| line.waiting.len() >= count));
-                self.strong.asking.count += 1;
-                if is_complete { self.end_gathering(op) } else { self.arm_deadline(op, deadline) }
+                self.asking.count += 1;
+                if is_complete { self.end_gathering(cx, op) } else { cx.arm_deadline(PART, op, deadline) }
             }
-            Some(_) => self.refuse(id, Refusal::TryAgain("too many requests are in flight")),
-            None => self.begin_ask(key, alloc::vec![asked]),
+            Some(_) => cx.refuse(id, Refusal::TryAgain("too many requests are in flight")),
+            None => self.begin_ask(cx, key, alloc::vec![asked]),
         }
     }
-    /// Whether a majority of a partition's owners can be reached.
-    pub(super) fn is_within_reach(&self, partition: PartitionId) -> Result<Electorate, Refusal> {
-        let view = self.view.as_ref().ok_or(Refusal::TryAgain("the node is starting"))?;
-        if let Some(refusal) = self.restriction(partition, true) {
-            return Err(refusal);
-        }
-        let electorate = Electorate::of_partition(view, partition);
-        let electorate = electorate.ok_or(Refusal::Invalid("there is no such partition"))?;
-        let (reachable, needed) = electorate.within_reach(|member| view.is_usable(member));
-        if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(electorate) }
-    }
-    /// In whose name this node asks. Another one after each start: a stamp of its last moments may have been lost with the power, and
-    /// given again it would make a new request look like an old one, which is not carried out twice.
-    fn actor(&self) -> Actor {
-        Actor::new(self.me(), self.strong.nonce)
-    }
-    fn begin_ask(&mut self, key: StrongKey, asked: Vec<Asked>) {
-        let stamp = self.store.clock.next(self.now.wall);
+    fn begin_ask(&mut self, cx: &mut Context, key: StrongKey, asked: Vec<Asked>) {
+        let stamp = cx.next_hlc();
         // The stamp is used elsewhere: the ceiling has no write of its own to ride on.
-        let _ = self.store.keep_ceiling();
-        let id = self.op_id();
-        let deadline = asked.iter().map(|asked| asked.deadline).min().unwrap_or(self.now.mono);
-        self.arm_deadline(id, deadline);
+        let _ = cx.store.keep_ceiling();
+        let id = cx.op_id();
+        let deadline = asked.iter().map(|asked| asked.deadline).min().unwrap_or(cx.now().mono);
+        cx.arm_deadline(PART, id, deadline);
         let line = || Line { op: id, waiting: Vec::new(), expected: None };
-        self.strong.asking.waiting.get_or_insert(&key.cell_key, line);
+        self.asking.waiting.get_or_insert(&key.cell_key, line);
         let parts = asked.into_iter().map(|asked| {
             let Asked { client, deadline, worded, update } = asked;
             (Some((client, deadline, worded)), update)
@@ -168,50 +214,50 @@ impl Shard {
         let (asked, may_be_done, next_at) = (SmallVec::new(), false, Micros(0));
         self.ops
             .insert(id, Running::Ask(AskOp { key, stamp, updates, clients, asked, may_be_done, next_at }));
-        self.trace_ask(id);
-        self.hedge_ask(id);
+        self.trace_ask(cx, id);
+        self.hedge_ask(cx, id);
     }
     /// Each of its clients has a request of its own.
-    fn trace_ask(&mut self, id: OpId) {
-        let Some(Running::Ask(op)) = self.ops.get(&id).filter(|_| self.trace.on()) else { return };
+    fn trace_ask(&mut self, cx: &mut Context, id: OpId) {
+        let Some(Running::Ask(op)) = self.ops.get(id).filter(|_| cx.trace.on()) else { return };
         let StrongKey { partition, key, .. } = op.key.clone();
         let clients: Vec<RequestId> = op.clients.iter().flatten().map(|(client, ..)| *client).collect();
         for client in clients {
-            self.trace_vote(id, Asker::Client(client), Verb::Forward, partition, &key);
+            cx.trace_vote(id, Requester::Client(client), Verb::Forward, partition, &key);
         }
     }
     /// The request is over: what has arrived meanwhile is the next one.
-    fn end_ask(&mut self, id: OpId) -> Option<AskOp> {
-        let Some(Running::Ask(op)) = self.ops.remove(&id) else { return None };
+    fn end_ask(&mut self, cx: &mut Context, id: OpId) -> Option<AskOp> {
+        let Some(Running::Ask(op)) = self.ops.remove(id).map(|op| *op) else { return None };
         let answered = op.clients.iter().flatten().count();
         if answered >= BUSY_COUNT {
-            self.gather(&op.key, answered);
+            self.gather(cx, &op.key, answered);
         } else {
-            self.ask_next(&op.key);
+            self.ask_next(cx, &op.key);
         }
         Some(op)
     }
     /// Pauses until most of the clients that were just answered have asked again.
-    fn gather(&mut self, key: &StrongKey, answered: usize) {
-        let id = self.op_id();
-        let Some(line) = self.strong.asking.waiting.get_mut(&key.cell_key) else { return };
+    fn gather(&mut self, cx: &mut Context, key: &StrongKey, answered: usize) {
+        let id = cx.op_id();
+        let Some(line) = self.asking.waiting.get_mut(&key.cell_key) else { return };
         let expected = (line.waiting.len() + answered - answered / 8).min(UPDATES_MAX);
         if line.waiting.len() >= expected {
-            return self.ask_next(key);
+            return self.ask_next(cx, key);
         }
         (line.op, line.expected) = (id, Some(expected));
         self.ops.insert(id, Running::Gathering(key.clone()));
-        self.timers.set(self.now.mono + GATHER_MAX, Timer::Hedge(id));
+        cx.arm_hedge(PART, id, cx.now().mono + GATHER_MAX);
     }
     /// The pause is over.
-    pub(in crate::data) fn end_gathering(&mut self, id: OpId) {
-        if let Some(Running::Gathering(key)) = self.ops.remove(&id) {
-            self.ask_next(&key);
+    pub(super) fn end_gathering(&mut self, cx: &mut Context, id: OpId) {
+        if let Some(Running::Gathering(key)) = self.ops.remove(id).map(|op| *op) {
+            self.ask_next(cx, &key);
         }
     }
     /// Makes the next request of the updates that wait, if there are any.
-    fn ask_next(&mut self, key: &StrongKey) {
-        let line = self.strong.asking.waiting.remove(&key.cell_key);
+    fn ask_next(&mut self, cx: &mut Context, key: &StrongKey) {
+        let line = self.asking.waiting.remove(&key.cell_key);
         let mut waiting = line.map(|line| line.waiting).unwrap_or_default();
         if !waiting.is_empty() {
             let mut bytes = 0;
@@ -221,51 +267,36 @@ impl Shard {
             };
             let count = waiting.iter().take(UPDATES_MAX).take_while(|asked| fits(asked)).count().max(1);
             let rest = waiting.split_off(count);
-            self.strong.asking.count -= count;
-            self.begin_ask(key.clone(), waiting);
-            self.queue_behind(key, rest);
+            self.asking.count -= count;
+            self.begin_ask(cx, key.clone(), waiting);
+            self.queue_behind(cx, key, rest);
         }
     }
     /// Lets updates wait for the request that has just begun.
-    fn queue_behind(&mut self, key: &StrongKey, rest: Vec<Asked>) {
-        if let Some(line) = self.strong.asking.waiting.get_mut(&key.cell_key) {
+    fn queue_behind(&mut self, cx: &mut Context, key: &StrongKey, rest: Vec<Asked>) {
+        if let Some(line) = self.asking.waiting.get_mut(&key.cell_key) {
             let (next, deadline) = (line.op, rest.iter().map(|asked| asked.deadline).min());
             line.waiting.extend(rest);
-            deadline.into_iter().for_each(|deadline| self.arm_deadline(next, deadline));
+            deadline.into_iter().for_each(|deadline| cx.arm_deadline(PART, next, deadline));
         }
     }
     fn ask_op(&mut self, id: OpId) -> Option<&mut AskOp> {
-        match self.ops.get_mut(&id) {
+        match self.ops.get_mut(id) {
             Some(Running::Ask(op)) => Some(op),
             _ => None,
         }
     }
-    /// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
-    /// other's way. A silent owner is left out while another one answers: it may carry the request out and never say so.
-    fn proposers(&self, partition: PartitionId) -> Members {
-        let Some(view) = &self.view else { return Members::new() };
-        let Some(state) = view.partition(partition) else { return Members::new() };
-        let new = state.next.iter().filter(|member| !state.owners.contains(member));
-        let usable = state.owners.iter().chain(new).copied().filter(|owner| view.is_usable(*owner));
-        let mut proposers: Members = usable.collect();
-        let is_heard = |member: &MemberId| *member == view.me || view.liveness_of(*member) == Liveness::Up;
-        if proposers.iter().any(is_heard) {
-            proposers.retain(|member| is_heard(member));
-        }
-        proposers.order_by_key(|member| self.peers.is_slow(*member, self.now.mono));
-        proposers
-    }
     /// Hands the request to the next proposer, or once more to the one that was asked longest ago.
-    pub(in crate::data) fn hedge_ask(&mut self, id: OpId) {
-        let now = self.now.mono;
-        let Some(Running::Ask(op)) = self.ops.get(&id) else { return };
+    pub(super) fn hedge_ask(&mut self, cx: &mut Context, id: OpId) {
+        let now = cx.now().mono;
+        let Some(Running::Ask(op)) = self.ops.get(id) else { return };
         if now < op.next_at {
             return;
         }
         let silent = op.asked.iter().rev().find(|(_, _, is_refused)| !is_refused).map(|(member, ..)| *member);
-        let proposers = self.proposers(op.key.partition);
+        let proposers = proposers(cx, op.key.partition);
         if let Some(member) = silent {
-            self.peers.missed(member, now);
+            cx.peers.missed(member, now);
         }
         let Some(op) = self.ask_op(id) else { return };
         let fresh =
@@ -279,42 +310,26 @@ impl Shard {
         let bytes: usize = op.updates.iter().map(Update::bytes).sum();
         op.next_at = now + NEXT_AFTER + Micros(bytes as u64 / BYTES_IN_MICRO);
         let next_at = op.next_at;
-        self.timers.set(next_at, Timer::Hedge(id));
+        cx.arm_hedge(PART, id, next_at);
         if let Some(to) = to {
-            self.hand_ask(id, to);
+            self.hand_ask(cx, id, to);
         }
     }
     /// Whoever was asked has gone: the next one is asked at once.
-    pub(in crate::data) fn revise_ask(&mut self, id: OpId) {
-        let Some(Running::Ask(op)) = self.ops.get(&id) else { return };
-        let proposers = self.proposers(op.key.partition);
+    pub fn revise_ask(&mut self, cx: &mut Context, id: OpId) {
+        let Some(Running::Ask(op)) = self.ops.get(id) else { return };
+        let proposers = proposers(cx, op.key.partition);
         if op.asked.iter().all(|(member, _, is_refused)| *is_refused || !proposers.contains(member)) {
             if let Some(op) = self.ask_op(id) {
                 op.next_at = Micros(0);
             }
-            self.hedge_ask(id);
+            self.hedge_ask(cx, id);
         }
     }
-    /// Has a vote about a key of which owners hold what they cannot repair.
-    pub(super) fn settle_key(&mut self, place: &Place) {
-        let Place { partition, keyspace, ref key, .. } = *place;
-        let Some(to) = self.proposers(partition).first().copied() else { return };
-        let change = Change {
-            op: 0,
-            since: self.since(partition),
-            keyspace,
-            key: key.clone(),
-            actor: self.actor(),
-            stamp: self.store.clock.next(self.now.wall),
-            lifetime_ms: SETTLED_WITHIN_MS,
-            updates: alloc::vec![Update::Read],
-        };
-        self.send(to, partition, DataMessage::Strong(StrongMessage::Change(change)));
-    }
-    fn hand_ask(&mut self, id: OpId, to: MemberId) {
-        let (now, me, actor, wall_ms) = (self.now.mono, self.me(), self.actor(), self.wall_ms());
-        let is_restamped = self.config.sabotage.is(Bug::RequestStampedAgain);
-        let stamp = if is_restamped { self.store.clock.next(self.now.wall) } else { Hlc(0) };
+    fn hand_ask(&mut self, cx: &mut Context, id: OpId, to: MemberId) {
+        let (now, me, actor, wall_ms) = (cx.now().mono, cx.me(), actor(cx, self.nonce), cx.wall_ms());
+        let is_restamped = cx.has_bug(Bug::RequestStampedAgain);
+        let stamp = if is_restamped { cx.next_hlc() } else { Hlc(0) };
         let Some(op) = self.ask_op(id) else { return };
         op.stamp = op.stamp.max(stamp);
         // Another node may have forgotten the first copy when it refuses the second.
@@ -329,7 +344,7 @@ impl Shard {
         let StrongKey { partition, keyspace, key, .. } = key;
         let change = Change {
             op: id,
-            since: self.since(partition),
+            since: cx.partition(partition).since,
             keyspace,
             key,
             actor,
@@ -337,11 +352,11 @@ impl Shard {
             lifetime_ms: lifetime_ms.min(u64::from(u32::MAX)) as u32,
             updates,
         };
-        self.trace_op(Kind::ReplicaAsked, id, &[u32::from(to.0), 0, 0]);
-        self.send(to, partition, DataMessage::Strong(StrongMessage::Change(change)));
+        cx.trace_asked(id, to, false, None);
+        cx.send(to, partition, DataMessage::Strong(StrongMessage::Change(change)));
     }
-    pub(super) fn on_changed(&mut self, from: MemberId, id: OpId, answer: ChangeAnswer) {
-        let now = self.now.mono;
+    pub(super) fn on_changed(&mut self, cx: &mut Context, from: MemberId, id: OpId, answer: ChangeAnswer) {
+        let now = cx.now().mono;
         let Some(op) = self.ask_op(id) else { return };
         let Some(asked) = op.asked.iter_mut().find(|(member, ..)| *member == from) else { return };
         let took = now.since(asked.1);
@@ -353,72 +368,76 @@ impl Shard {
         );
         asked.2 |= refused;
         let is_surely_not = !op.may_be_done && op.asked.iter().all(|(_, _, is_refused)| *is_refused);
-        self.peers.answered(from, took);
+        cx.peers.answered(from, took);
         let answered = match answer {
             ChangeAnswer::Done(_) => Answered::Ack,
             _ if refused => Answered::Refused,
             _ => Answered::InDoubt,
         };
-        self.trace_answered(id, from, answered);
+        cx.trace_answered(id, from, answered);
         match answer {
             ChangeAnswer::Done(outcomes) => {
-                let Some(op) = self.end_ask(id) else { return };
-                self.trace_ended(id, Ended::Done, self.votes_needed(op.key.partition), 0);
+                let Some(op) = self.end_ask(cx, id) else { return };
+                cx.trace_ended(id, Ended::Done, votes_needed(cx, op.key.partition), 0);
                 for (client, outcome) in op.clients.into_iter().zip(outcomes) {
                     if let Some((request, _, worded)) = client {
-                        let reply = self.word(worded, outcome, op.stamp, op.key.partition);
-                        self.reply(request, reply);
+                        let reply = self.word(cx, worded, outcome, op.stamp, op.key.partition);
+                        cx.reply(request, reply);
                     }
                 }
             }
-            ChangeAnswer::InDoubt => self.refuse_ask(id, |needed| Refusal::InDoubt { acks: 0, needed }),
+            ChangeAnswer::InDoubt => self.refuse_ask(cx, id, |needed| Refusal::InDoubt { acks: 0, needed }),
             ChangeAnswer::NoQuorum(answered) if is_surely_not => {
-                self.refuse_ask(id, |needed| Refusal::NoQuorum { answered, needed });
+                self.refuse_ask(cx, id, |needed| Refusal::NoQuorum { answered, needed });
             }
             ChangeAnswer::NoQuorum(_) => {}
             ChangeAnswer::DiskFull { full, .. } if is_surely_not => {
-                self.refuse_additions(id, self.disk_full(&full))
+                let refusal = cx.disk_full(&full);
+                self.refuse_additions(cx, id, refusal);
             }
             ChangeAnswer::DiskFull { full, .. } => {
                 let Some(partition) = self.ask_op(id).map(|op| op.key.partition) else { return };
-                let refusal = self.in_doubt(0, self.votes_needed(partition), &full);
-                self.refuse_ask(id, |_| refusal.clone());
+                let refusal = cx.in_doubt(0, votes_needed(cx, partition), &full);
+                self.refuse_ask(cx, id, |_| refusal.clone());
             }
             ChangeAnswer::Refused(why) => {
                 if let RefusedWhy::StaleEpoch(epoch) = why {
-                    self.saw_epoch(from, epoch);
+                    cx.saw_epoch(from, epoch);
                 }
                 // Views that differ agree soon.
                 if let Some(op) = self.ask_op(id) {
                     op.next_at = now + AGAIN_AFTER;
                 }
-                self.timers.set(now + AGAIN_AFTER, Timer::Hedge(id));
+                cx.arm_hedge(PART, id, now + AGAIN_AFTER);
             }
         }
     }
-    fn word(&self, worded: Worded, outcome: Outcome, stamp: Hlc, partition: PartitionId) -> Reply {
-        let acks = self.votes_needed(partition);
-        let stamp = Some(Stamp { hlc: stamp, member: self.me() });
+    fn word(
+        &self,
+        cx: &Context,
+        worded: Worded,
+        outcome: Outcome,
+        stamp: Hlc,
+        partition: PartitionId,
+    ) -> Reply {
+        let acks = votes_needed(cx, partition);
+        let stamp = Some(Stamp { hlc: stamp, member: cx.me() });
         word(worded, outcome, WriteReply { existed: false, acks, hinted: 0, stamp })
     }
-    /// A majority of a partition's owners.
-    pub(super) fn votes_needed(&self, partition: PartitionId) -> u8 {
-        self.state_of(partition).map_or(1, |state| state.owners.len() as u8 / 2 + 1)
-    }
     /// Tells all who wait for a request that it has failed.
-    fn refuse_ask(&mut self, id: OpId, why: impl Fn(u8) -> Refusal) {
-        let Some(op) = self.end_ask(id) else { return };
-        let needed = self.votes_needed(op.key.partition);
+    fn refuse_ask(&mut self, cx: &mut Context, id: OpId, why: impl Fn(u8) -> Refusal) {
+        let Some(op) = self.end_ask(cx, id) else { return };
+        let needed = votes_needed(cx, op.key.partition);
         let is_doubtful = why(needed).is_in_doubt();
-        self.trace_ended(id, if is_doubtful { Ended::Unknown } else { Ended::NotDone }, 0, 0);
+        cx.trace_ended(id, if is_doubtful { Ended::Unknown } else { Ended::NotDone }, 0, 0);
         for (client, update) in op.clients.into_iter().zip(&op.updates) {
             if let Some((request, ..)) = client {
-                self.refuse(request, about(update, why(needed)));
+                cx.refuse(request, about(update, why(needed)));
             }
         }
     }
     /// Nothing was done, for lack of space. Reads and deletions that were sent with updates that add data are asked for again.
-    fn refuse_additions(&mut self, id: OpId, refusal: Refusal) {
+    fn refuse_additions(&mut self, cx: &mut Context, id: OpId, refusal: Refusal) {
         let Some(op) = self.ask_op(id) else { return };
         let mut rest = Vec::new();
         if op.updates.iter().any(adds_data) {
@@ -431,18 +450,18 @@ impl Shard {
             }
         }
         if rest.is_empty() {
-            return self.refuse_ask(id, |_| refusal.clone());
+            return self.refuse_ask(cx, id, |_| refusal.clone());
         }
-        let Some(Running::Ask(op)) = self.ops.remove(&id) else { return };
-        self.trace_ended(id, Ended::NotDone, 0, 0);
-        op.clients.into_iter().flatten().for_each(|(request, ..)| self.refuse(request, refusal.clone()));
-        let line = self.strong.asking.waiting.remove(&op.key.cell_key);
-        self.begin_ask(op.key.clone(), rest);
-        self.queue_behind(&op.key, line.map(|line| line.waiting).unwrap_or_default());
+        let Some(Running::Ask(op)) = self.ops.remove(id).map(|op| *op) else { return };
+        cx.trace_ended(id, Ended::NotDone, 0, 0);
+        op.clients.into_iter().flatten().for_each(|(request, ..)| cx.refuse(request, refusal.clone()));
+        let line = self.asking.waiting.remove(&op.key.cell_key);
+        self.begin_ask(cx, op.key.clone(), rest);
+        self.queue_behind(cx, &op.key, line.map(|line| line.waiting).unwrap_or_default());
     }
     /// The time of some clients is over.
-    pub(in crate::data) fn expire_ask(&mut self, id: OpId) {
-        let now = self.now.mono;
+    pub(super) fn expire_ask(&mut self, cx: &mut Context, id: OpId) {
+        let now = cx.now().mono;
         let Some(op) = self.ask_op(id) else { return };
         let is_surely_not = !op.may_be_done && op.asked.iter().all(|(_, _, is_refused)| *is_refused);
         let mut over = Vec::new();
@@ -459,33 +478,33 @@ impl Shard {
         }
         let next = op.clients.iter().flatten().map(|(_, deadline, _)| *deadline).min();
         let (partition, cell_key) = (op.key.partition, op.key.cell_key.clone());
-        let needed = self.votes_needed(partition);
+        let needed = votes_needed(cx, partition);
         for (request, may_change) in over {
             let refusal = match (is_surely_not, may_change) {
                 (true, _) => Refusal::TryAgain("no owner took it in time"),
                 (false, true) => Refusal::InDoubt { acks: 0, needed },
                 (false, false) => Refusal::NoQuorum { answered: 0, needed },
             };
-            self.refuse(request, refusal);
+            cx.refuse(request, refusal);
         }
-        if let Some(line) = self.strong.asking.waiting.get_mut(&cell_key) {
+        if let Some(line) = self.asking.waiting.get_mut(&cell_key) {
             let waiting = core::mem::take(&mut line.waiting);
             let (over, waiting): (Vec<Asked>, Vec<Asked>) =
                 waiting.into_iter().partition(|asked| asked.deadline <= now);
             line.waiting = waiting;
-            self.strong.asking.count -= over.len();
+            self.asking.count -= over.len();
             for asked in over {
-                self.refuse(
+                cx.refuse(
                     asked.client,
                     Refusal::TryAgain("the requests for the key before it took too long"),
                 );
             }
         }
         match next {
-            Some(deadline) => self.arm_deadline(id, deadline),
+            Some(deadline) => cx.arm_deadline(PART, id, deadline),
             None => {
-                self.end_ask(id);
-                self.trace_ended(id, if is_surely_not { Ended::NotDone } else { Ended::Unknown }, 0, 0);
+                self.end_ask(cx, id);
+                cx.trace_ended(id, if is_surely_not { Ended::NotDone } else { Ended::Unknown }, 0, 0);
             }
         }
     }

@@ -4,9 +4,9 @@
 use super::asked_by;
 use super::asking::word;
 use crate::base::hash128;
-use crate::data::{Expiry, Op, Reply, WriteReply};
+use crate::data::client::{Op, Reply, WriteReply};
 use crate::value::{Content, Held, Version, When};
-use crate::version::Cell;
+use crate::version::{Cell, Expiry};
 use bytes::Bytes;
 
 /// A value and when it ends, in Unix milliseconds.

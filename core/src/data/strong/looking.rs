@@ -1,15 +1,14 @@
 //! Reads a key without a vote: if a majority of its owners holds the same content and has promised nothing newer, that is the
 //! value. Otherwise a vote decides, as for an update that changes nothing.
 
-use super::{StrongKey, Worded};
-use crate::base::trace::{Answered, Ended, Kind, Verb};
+use super::asking::{is_within_reach, votes_needed};
+use super::{PART, Running, Strong, StrongKey, Worded, strong_key};
+use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, Order};
-use crate::data::client::Client;
-use crate::data::put::Asker;
-use crate::data::shard::{Running, Shard};
-use crate::data::stored::cell_of;
-use crate::data::timers::{Timer, way_of};
-use crate::data::{ReadReply, Refusal, Reply};
+use crate::data::client::{Client, ReadReply, Refusal, Reply, Requester};
+use crate::data::context::Context;
+use crate::data::store::cell_of;
+use crate::data::timers::transfer_time;
 use crate::message::{Ballot, DataMessage, Look, Looked, OpId, RefusedWhy, StrongMessage};
 use crate::quorum::Electorate;
 use crate::value::{Content, Update};
@@ -23,7 +22,7 @@ const PATIENCE: Micros = Micros::from_millis(50);
 
 /// A read that waits for owners.
 #[derive(Debug, Clone)]
-pub(in crate::data) struct LookOp {
+pub(super) struct LookOp {
     client: Client,
     key: StrongKey,
     since: Epoch,
@@ -42,30 +41,30 @@ enum Found {
     Differ,
 }
 
-impl Shard {
-    pub(super) fn start_look(&mut self, client: Client, key: Bytes) {
-        self.counters.gets += 1;
-        let key = self.strong_key(client.keyspace, key);
-        let electorate = match self.is_within_reach(key.partition) {
+impl Strong {
+    pub(super) fn start_look(&mut self, cx: &mut Context, client: Client, key: Bytes) {
+        cx.counters.gets += 1;
+        let key = strong_key(cx, client.keyspace, key);
+        let electorate = match is_within_reach(cx, key.partition) {
             Ok(electorate) => electorate,
-            Err(refusal) => return self.refuse(client.id, refusal),
+            Err(refusal) => return cx.refuse(client.id, refusal),
         };
-        let id = self.op_id();
-        self.arm_deadline(id, client.deadline);
-        let since = self.since(key.partition);
+        let id = cx.op_id();
+        cx.arm_deadline(PART, id, client.deadline);
+        let since = cx.partition(key.partition).since;
         let (asked, seen) = (SmallVec::new(), SmallVec::new());
-        self.trace_vote(id, Asker::Client(client.id), Verb::Read, key.partition, &key.key);
+        cx.trace_vote(id, Requester::Client(client.id), Verb::Read, key.partition, &key.key);
         self.ops.insert(id, Running::Look(LookOp { client, key, since, electorate, asked, seen }));
-        self.look_at(id, false);
+        self.look_at(cx, id, false);
     }
     /// Asks a majority, this node first and slow owners last; or all that were not asked.
-    fn look_at(&mut self, id: OpId, is_all: bool) {
-        let (me, now) = (self.me(), self.now.mono);
-        let Some(view) = self.view.clone() else { return };
-        let Some(Running::Look(op)) = self.ops.get(&id) else { return };
+    fn look_at(&mut self, cx: &mut Context, id: OpId, is_all: bool) {
+        let (me, now) = (cx.me(), cx.now().mono);
+        let view = cx.view().clone();
+        let Some(Running::Look(op)) = self.ops.get(id) else { return };
         let mut owners: Vec<MemberId> = op.electorate.members().collect();
         owners.retain(|owner| view.is_usable(*owner) && !op.asked.contains(owner));
-        owners.order_by_key(|owner| (*owner != me, self.peers.is_slow(*owner, now)));
+        owners.order_by_key(|owner| (*owner != me, cx.peers.is_slow(*owner, now)));
         let mut asked = op.asked.clone();
         let mut to_ask: Members = SmallVec::new();
         for owner in owners {
@@ -79,83 +78,89 @@ impl Shard {
         let is_first = op.asked.is_empty();
         let StrongKey { partition, keyspace, key, .. } = op.key.clone();
         let since = op.since;
-        if let Some(Running::Look(op)) = self.ops.get_mut(&id) {
+        if let Some(Running::Look(op)) = self.ops.get_mut(id) {
             op.asked = asked;
         }
         for (index, owner) in to_ask.into_iter().enumerate() {
             let look = Look { op: id, since, keyspace, key: key.clone(), is_whole: index == 0 || !is_first };
-            self.trace_op(Kind::ReplicaAsked, id, &[u32::from(owner.0), u32::from(!is_first), 0]);
-            self.send(owner, partition, DataMessage::Strong(StrongMessage::Look(look)));
+            cx.trace_asked(id, owner, !is_first, None);
+            cx.send(owner, partition, DataMessage::Strong(StrongMessage::Look(look)));
         }
-        self.timers.set(now + PATIENCE, Timer::Hedge(id));
+        cx.arm_hedge(PART, id, now + PATIENCE);
     }
-    pub(super) fn on_seen(&mut self, from: MemberId, id: OpId, answer: Result<Looked, RefusedWhy>) {
-        let is_gullible = self.config.sabotage.is(Bug::ReadBelievesOneOwner);
-        let now_ms = self.wall_ms();
-        let Some(Running::Look(op)) = self.ops.get_mut(&id) else { return };
+    pub(super) fn on_seen(
+        &mut self,
+        cx: &mut Context,
+        from: MemberId,
+        id: OpId,
+        answer: Result<Looked, RefusedWhy>,
+    ) {
+        let is_gullible = cx.has_bug(Bug::ReadBelievesOneOwner);
+        let now_ms = cx.wall_ms();
+        let Some(Running::Look(op)) = self.ops.get_mut(id) else { return };
         match answer {
             Ok(looked) if op.seen.iter().all(|(seen, _)| *seen != from) => op.seen.push((from, looked)),
             Ok(_) => return,
             Err(RefusedWhy::StaleEpoch(epoch)) => {
-                self.saw_epoch(from, epoch);
-                return self.look_by_vote(id);
+                cx.saw_epoch(from, epoch);
+                return self.look_by_vote(cx, id);
             }
-            Err(_) => return self.look_by_vote(id),
+            Err(_) => return self.look_by_vote(cx, id),
         }
         let found = op.found(now_ms, is_gullible);
         let is_absent = op.seen.last().is_none_or(|(_, looked)| looked.accepted.is_none());
-        self.trace_answered(id, from, if is_absent { Answered::Absent } else { Answered::Cell });
+        cx.trace_answered(id, from, if is_absent { Answered::Absent } else { Answered::Cell });
         match found {
             Found::Value(content) => {
                 let content = content.map_or(Ok(Content::default()), |bytes| Content::decode(&bytes));
-                let Ok(content) = content else { return self.look_by_vote(id) };
-                let Some(Running::Look(op)) = self.ops.remove(&id) else { return };
-                self.trace_ended(id, Ended::Done, self.votes_needed(op.key.partition), 0);
-                self.reply(op.client.id, Reply::Read(ReadReply { cell: content.held().map(cell_of) }));
+                let Ok(content) = content else { return self.look_by_vote(cx, id) };
+                let Some(Running::Look(op)) = self.ops.remove(id).map(|op| *op) else { return };
+                cx.trace_ended(id, Ended::Done, votes_needed(cx, op.key.partition), 0);
+                cx.reply(op.client.id, Reply::Read(ReadReply { cell: content.held().map(cell_of) }));
             }
             Found::Open => {}
             Found::Differ => {
-                if self.has_unasked(id) {
-                    self.look_at(id, true)
+                if self.has_unasked(cx, id) {
+                    self.look_at(cx, id, true)
                 } else {
-                    self.look_by_vote(id)
+                    self.look_by_vote(cx, id)
                 }
             }
         }
     }
     /// Somebody is silent.
-    pub(in crate::data) fn hedge_look(&mut self, id: OpId) {
-        let Some(Running::Look(op)) = self.ops.get(&id) else { return };
+    pub(super) fn hedge_look(&mut self, cx: &mut Context, id: OpId) {
+        let Some(Running::Look(op)) = self.ops.get(id) else { return };
         let silent: Members =
             op.asked.iter().copied().filter(|asked| op.seen.iter().all(|(seen, _)| seen != asked)).collect();
         // A vote would write the value again, and make owners that are busy with it slower still.
-        let is_large = op.seen.iter().any(|(_, looked)| way_of(looked.content.as_ref()) > Micros(0));
+        let is_large = op.seen.iter().any(|(_, looked)| transfer_time(looked.content.as_ref()) > Micros(0));
         for member in silent {
-            self.peers.missed(member, self.now.mono);
+            cx.peers.missed(member, cx.now().mono);
         }
-        if self.has_unasked(id) {
-            self.look_at(id, true);
+        if self.has_unasked(cx, id) {
+            self.look_at(cx, id, true);
         } else if !is_large {
-            self.look_by_vote(id);
+            self.look_by_vote(cx, id);
         }
     }
     /// Whether an owner can be asked that was not.
-    fn has_unasked(&self, id: OpId) -> bool {
-        let (Some(Running::Look(op)), Some(view)) = (self.ops.get(&id), &self.view) else { return false };
-        op.electorate.members().any(|member| !op.asked.contains(&member) && view.is_usable(member))
+    fn has_unasked(&self, cx: &Context, id: OpId) -> bool {
+        let Some(Running::Look(op)) = self.ops.get(id) else { return false };
+        op.electorate.members().any(|member| !op.asked.contains(&member) && cx.view().is_usable(member))
     }
     /// The client's time is over.
-    pub(in crate::data) fn expire_look(&mut self, id: OpId) {
-        let Some(Running::Look(op)) = self.ops.remove(&id) else { return };
-        self.trace_ended(id, Ended::NotDone, 0, 0);
+    pub(super) fn expire_look(&mut self, cx: &mut Context, id: OpId) {
+        let Some(Running::Look(op)) = self.ops.remove(id).map(|op| *op) else { return };
+        cx.trace_ended(id, Ended::NotDone, 0, 0);
         let (answered, needed) =
             op.electorate.within_reach(|member| op.seen.iter().any(|(seen, _)| *seen == member));
-        self.refuse(op.client.id, Refusal::NoQuorum { answered, needed });
+        cx.refuse(op.client.id, Refusal::NoQuorum { answered, needed });
     }
     /// A vote decides what the value is.
-    fn look_by_vote(&mut self, id: OpId) {
-        let Some(Running::Look(op)) = self.ops.remove(&id) else { return };
-        self.start_change(op.client, op.key.key, Update::Read, Worded::Read);
+    fn look_by_vote(&mut self, cx: &mut Context, id: OpId) {
+        let Some(Running::Look(op)) = self.ops.remove(id).map(|op| *op) else { return };
+        self.start_change(cx, op.client, op.key.key, Update::Read, Worded::Read);
     }
 }
 

@@ -6,10 +6,11 @@
 //!  proposing   at an owner, usually the first: applies requests to the value decided last, has the next one decided, answers
 //!  voting      at each owner: promises, accepts, tells what it holds
 //!  looking     where the client is: reads a key without a vote if a majority of its owners holds the same
-//!  record      what an owner holds, as bytes
 //!  full        what a vote adds to the voters' disks
 //!  draft       a copy of a key on which a script works
 //! ```
+//!
+//! [`Strong`] owns the requests, proposals and reads in flight. Through the context it writes records (`store/record.rs`).
 //!
 //! The vote is that of a [`register`](crate::register). Four rules make it safe for keys:
 //!
@@ -18,7 +19,7 @@
 //! - **Nothing is answered before a majority has accepted it**, not even what a proposer finds done already.
 //! - **Messages name the epoch in which the owners last changed.** A voter that knows other owners does not answer, so what a
 //!   former owner promised or a former proposer sends is dead.
-//! - **What is as old as a promise of a collection is refused**, see `rounds.rs`. So a value that was deleted and collected
+//! - **What is as old as a promise to garbage collection is refused**, see `gc/rounds.rs`. So a value that was deleted and collected
 //!   cannot come back by a late message.
 //!
 //! Source: CASPaxos (arXiv 1802.07000). Differs: a proposer goes on under the promise that it holds; reads need no vote where
@@ -29,58 +30,83 @@ mod draft;
 mod full;
 mod looking;
 mod proposing;
-mod record;
 mod voting;
 
-pub(super) use asking::{AskOp, Asking, Worded};
 pub use draft::{Draft, Found};
-pub(super) use looking::LookOp;
-pub(super) use proposing::Proposing;
-pub(super) use record::Record;
-pub(super) use voting::Unsynced;
+pub use voting::merge_record;
 
-use super::client::Client;
-use super::shard::Shard;
-use super::{Op, Refusal};
+use super::client::{Client, Op, Refusal};
+use super::context::{Context, Part};
+use super::pending::{Continuations, Ops, PartId, SeenRequests, Token};
+use super::store::ReadResult;
 use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Random};
-use crate::message::StrongMessage;
-use crate::ring::Mode;
+use crate::message::{DataMessage, OpId, Question, RefusedWhy, StrongMessage};
 use crate::value::{Update, When};
 use crate::version::Hlc;
 use alloc::vec::Vec;
+use asking::{AskOp, Asking, Worded};
 use bytes::Bytes;
+use looking::LookOp;
+use proposing::Proposing;
+use voting::tell_unseen;
 
-/// What a shard knows of strong keyspaces beside its store.
+const PART: PartId = PartId::Strong;
+
+/// An operation that waits for peers.
 #[derive(Debug, Clone)]
-pub(super) struct Strong {
-    pub asking: Asking,
-    pub proposing: Proposing,
-    pub unsynced: Unsynced,
-    /// In the ballots of this life.
-    pub nonce: u64,
-    /// Promises for ballots up to here count no more: owners have changed since, or this node failed to vote.
-    pub forgotten: Hlc,
-    /// By when the large content that another proposer last sent here is stored, by engine key.
-    pub heard: BTreeMap<Bytes, Micros>,
+enum Running {
+    Ask(AskOp),
+    /// The pause between two requests for a busy key.
+    Gathering(StrongKey),
+    Look(LookOp),
+    /// Of the key under this engine key.
+    Proposing(Bytes),
 }
 
-impl Strong {
-    /// Of a life that begins. `entropy` is another one in each.
-    pub fn new(entropy: u64, hash_seed: u64) -> Strong {
-        Strong {
-            asking: Asking::new(hash_seed),
-            proposing: Proposing::new(hash_seed),
-            unsynced: Unsynced::default(),
-            nonce: Random::named(entropy, "ballots").next_u64(),
-            forgotten: Hlc(0),
-            heard: BTreeMap::new(),
-        }
-    }
+/// What is done with the record of a key.
+#[derive(Debug, Clone)]
+enum AfterRead {
+    /// Vote on its register, if its owners are still those since that epoch.
+    Vote {
+        to: MemberId,
+        partition: PartitionId,
+        op: OpId,
+        since: Epoch,
+        question: Question<Bytes>,
+        adds: Option<u32>,
+    },
+    /// Propose what waits for the key, under the promises that its register shows this node to have.
+    Propose,
+    /// Tell a reader what is held.
+    Look { to: MemberId, partition: PartitionId, op: OpId, is_whole: bool },
+}
+
+#[derive(Debug, Clone)]
+pub struct Strong {
+    ops: Ops<Running>,
+    reads: Continuations<AfterRead>,
+    /// Answers that wait for the log.
+    syncs: Continuations<(MemberId, PartitionId, StrongMessage)>,
+    asking: Asking,
+    proposing: Proposing,
+    /// Changes that were refused for good.
+    taken: SeenRequests,
+    /// In the ballots of this incarnation.
+    nonce: u64,
+    /// Promises for ballots up to here count no more: owners have changed since, or this node failed to vote.
+    forgotten: Hlc,
+    /// By when the large content that another proposer last sent here is stored, by engine key.
+    heard: BTreeMap<Bytes, Micros>,
+}
+
+/// Another one after each start.
+fn nonce(cx: &Context) -> u64 {
+    Random::named(cx.config().entropy, "ballots").next_u64()
 }
 
 /// A key as messages name it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct StrongKey {
+struct StrongKey {
     pub partition: PartitionId,
     pub keyspace: KeyspaceId,
     pub key: Bytes,
@@ -88,44 +114,117 @@ pub(super) struct StrongKey {
     pub cell_key: Bytes,
 }
 
-impl Shard {
-    pub(super) fn is_strong(&self, keyspace: KeyspaceId) -> bool {
-        self.keyspace(keyspace).is_some_and(|keyspace| keyspace.mode == Mode::Strong)
+fn strong_key(cx: &mut Context, keyspace: KeyspaceId, key: Bytes) -> StrongKey {
+    let (partition, cell_key) = cx.take_cell_key(keyspace, &key);
+    StrongKey { partition, keyspace, key, cell_key }
+}
+
+impl Strong {
+    pub fn new(cx: &Context) -> Strong {
+        Strong {
+            ops: Ops::default(),
+            reads: Continuations::new(PART),
+            syncs: Continuations::new(PART),
+            asking: Asking::new(cx.config().engine.hash_seed),
+            proposing: Proposing::new(cx.config().engine.hash_seed),
+            taken: SeenRequests::default(),
+            nonce: nonce(cx),
+            forgotten: Hlc(0),
+            heard: BTreeMap::new(),
+        }
     }
-    pub(super) fn strong_key(&mut self, keyspace: KeyspaceId, key: Bytes) -> StrongKey {
-        let (partition, cell_key) = self.take_cell_key(keyspace, &key);
-        StrongKey { partition, keyspace, key, cell_key }
+    #[inline]
+    pub fn op_count(&self) -> usize {
+        self.ops.len()
     }
-    /// Since when a partition has its owners.
-    fn since(&self, partition: PartitionId) -> Epoch {
-        self.state_of(partition).map_or(Epoch(0), |state| state.since)
+    pub fn op_ids(&self) -> impl Iterator<Item = OpId> {
+        self.ops.ids()
     }
     /// A client reads or changes one key of a strong keyspace.
-    pub(super) fn start_strong(&mut self, client: Client, op: Op) {
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         let Some(key) = op.key().cloned() else { return };
         if matches!(op, Op::Get { .. }) {
-            return self.start_look(client, key);
+            return self.start_look(cx, client, key);
         }
         let (update, worded) = match asked_by(op) {
             Ok(asked) => asked,
-            Err(refusal) => return self.refuse(client.id, refusal),
+            Err(refusal) => return cx.refuse(client.id, refusal),
         };
-        self.counters.puts += 1;
-        self.start_change(client, key, update, worded);
+        cx.counters.puts += 1;
+        self.start_change(cx, client, key, update, worded);
     }
-    pub(super) fn on_strong_message(
+    pub fn on_message(
         &mut self,
+        cx: &mut Context,
         from: MemberId,
         partition: PartitionId,
         message: StrongMessage,
     ) {
         match message {
-            StrongMessage::Vote(vote) => self.on_vote(from, partition, vote),
-            StrongMessage::Voted { op, answer, through } => self.on_voted(from, op, answer, through),
-            StrongMessage::Look(look) => self.on_look(from, partition, look),
-            StrongMessage::Seen { op, answer } => self.on_seen(from, op, answer),
-            StrongMessage::Change(change) => self.on_change(from, partition, change),
-            StrongMessage::Changed { op, answer } => self.on_changed(from, op, answer),
+            StrongMessage::Vote(vote) => self.on_vote(cx, from, partition, vote),
+            StrongMessage::Voted { op, answer, through } => self.on_voted(cx, from, op, answer, through),
+            StrongMessage::Look(look) => self.on_look(cx, from, partition, look),
+            StrongMessage::Seen { op, answer } => self.on_seen(cx, from, op, answer),
+            StrongMessage::Change(change) => self.on_change(cx, from, partition, change),
+            StrongMessage::Changed { op, answer } => self.on_changed(cx, from, op, answer),
+        }
+    }
+    fn read(&mut self, cx: &mut Context, cell_key: &Bytes, after: AfterRead) {
+        match cx.read(cell_key) {
+            Ok(value) => self.resume(cx, cell_key, Ok(value), after),
+            Err(miss) => cx.read_later(cell_key, miss, self.reads.add(after)),
+        }
+    }
+    fn resume(&mut self, cx: &mut Context, cell_key: &Bytes, value: ReadResult, after: AfterRead) {
+        match (after, value) {
+            (AfterRead::Propose, value) => self.resume_proposing(cx, cell_key, value.ok().flatten()),
+            (AfterRead::Vote { to, partition, op, since, question, adds }, Ok(value)) => {
+                self.vote(cx, cell_key, value, (to, partition, op, since), (question, adds));
+            }
+            (AfterRead::Vote { to, partition, op, .. }, Err(_)) => {
+                self.tell_vote(cx, to, partition, op, Err(RefusedWhy::Storage))
+            }
+            (AfterRead::Look { to, partition, op, is_whole }, Ok(value)) => {
+                self.show(cx, cell_key, value, (to, partition, op), is_whole)
+            }
+            (AfterRead::Look { to, partition, op, .. }, Err(_)) => {
+                tell_unseen(cx, to, partition, op, RefusedWhy::Storage)
+            }
+        }
+    }
+}
+
+impl Part for Strong {
+    fn on_read(&mut self, cx: &mut Context, token: Token, cell_key: &Bytes, value: ReadResult) {
+        let after = self.reads.take(token);
+        self.resume(cx, cell_key, value, after);
+    }
+    fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
+        match self.syncs.take(token) {
+            (to, partition, message) if is_durable => cx.send(to, partition, DataMessage::Strong(message)),
+            (to, partition, StrongMessage::Voted { op, .. }) => {
+                self.tell_vote(cx, to, partition, op, Err(RefusedWhy::Storage))
+            }
+            (to, partition, message) => tell_unseen(cx, to, partition, message.op(), RefusedWhy::Storage),
+        }
+    }
+    fn has_op(&self, id: OpId) -> bool {
+        self.ops.contains(id)
+    }
+    fn on_deadline(&mut self, cx: &mut Context, id: OpId) {
+        match self.ops.get(id) {
+            Some(Running::Ask(_)) => self.expire_ask(cx, id),
+            Some(Running::Look(_)) => self.expire_look(cx, id),
+            Some(Running::Gathering(_) | Running::Proposing(_)) | None => {}
+        }
+    }
+    fn on_hedge(&mut self, cx: &mut Context, id: OpId) {
+        match self.ops.get(id) {
+            Some(Running::Ask(_)) => self.hedge_ask(cx, id),
+            Some(Running::Gathering(_)) => self.end_gathering(cx, id),
+            Some(Running::Look(_)) => self.hedge_look(cx, id),
+            Some(Running::Proposing(_)) => self.tend_proposal(cx, id),
+            None => {}
         }
     }
 }

@@ -4,15 +4,16 @@
 //! Any owner may propose. Requests that arrive during a vote wait for its end and are then decided together, so a busy key
 //! costs one vote for many of them.
 
+use super::asking::votes_needed;
 use super::full::{added_by, adds_data};
-use super::{Record, StrongKey};
-use crate::base::trace::{Answered, Ended, Kind, Verb};
+use super::voting::past;
+use super::{AfterRead, PART, Running, Strong, StrongKey, strong_key};
+use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
-use crate::data::access::Then;
-use crate::data::key_map::KeyMap;
-use crate::data::put::Asker;
-use crate::data::shard::{Running, Shard};
-use crate::data::timers::{Timer, way_of};
+use crate::data::client::Requester;
+use crate::data::context::Context;
+use crate::data::store::{KeyMap, Record};
+use crate::data::timers::transfer_time;
 use crate::message::{
     Answer, Ballot, Change, ChangeAnswer, DataMessage, OpId, Question, RefusedWhy, StrongMessage, Vote,
 };
@@ -37,7 +38,7 @@ type Questions = SmallVec<[(MemberId, Question<Bytes>); 3]>;
 
 /// Keys for which this node proposes, by engine key.
 #[derive(Debug, Clone)]
-pub(in crate::data) struct Proposing(KeyMap<Box<Proposal>>);
+pub(super) struct Proposing(KeyMap<Box<Proposal>>);
 
 impl Proposing {
     pub fn new(hash_seed: u64) -> Proposing {
@@ -101,48 +102,56 @@ impl Asked {
     }
 }
 
-impl Shard {
-    pub(super) fn on_change(&mut self, from: MemberId, partition: PartitionId, change: Change) {
+fn tell_change(cx: &mut Context, to: MemberId, partition: PartitionId, op: OpId, answer: ChangeAnswer) {
+    cx.send(to, partition, DataMessage::Strong(StrongMessage::Changed { op, answer }));
+}
+
+impl Strong {
+    pub(super) fn on_change(
+        &mut self,
+        cx: &mut Context,
+        from: MemberId,
+        partition: PartitionId,
+        change: Change,
+    ) {
         let Change { op, since, keyspace, key, actor, stamp, lifetime_ms, updates } = change;
-        let refuse =
-            |shard: &mut Shard, why| shard.tell_change(from, partition, op, ChangeAnswer::Refused(why));
-        let known = self.since(partition);
+        let refuse = |cx: &mut Context, why| tell_change(cx, from, partition, op, ChangeAnswer::Refused(why));
+        let known = cx.partition(partition).since;
         if since != known {
-            self.saw_epoch(from, since);
-            let why =
-                if since < known { RefusedWhy::StaleEpoch(self.epoch()) } else { RefusedWhy::Overloaded };
-            return refuse(self, why);
+            cx.saw_epoch(from, since);
+            let why = if since < known { RefusedWhy::StaleEpoch(cx.epoch()) } else { RefusedWhy::Overloaded };
+            return refuse(cx, why);
         }
-        let is_owner = self.view.as_ref().is_some_and(|view| view.owns(partition));
-        let key = self.strong_key(keyspace, key);
-        if !is_owner || key.partition != partition || !self.is_strong(keyspace) || self.is_refilling() {
-            return refuse(self, RefusedWhy::NotOwner);
+        let is_owner = cx.owns(partition);
+        let key = strong_key(cx, keyspace, key);
+        if !is_owner || key.partition != partition || !cx.is_strong(keyspace) || cx.is_refilling() {
+            return refuse(cx, RefusedWhy::NotOwner);
         }
         // A wrong clock would end values at the wrong time. A vote that only repairs a key has no operation. Even that has to
         // wait for the end of a merge: a majority that lacks the newest value would decide an older one.
-        let is_merging = self.view.as_ref().is_some_and(|view| view.extension.is_merging(partition));
-        if self.time.error_ms().is_some()
+        let is_merging = cx.view().extension.is_merging(partition);
+        if cx.wall_clock().error_ms().is_some()
             || is_merging
-            || (op != 0 && self.restriction(partition, true).is_some())
+            || (op != 0 && cx.restriction(partition, true).is_some())
         {
-            return refuse(self, RefusedWhy::NotOwner);
+            return refuse(cx, RefusedWhy::NotOwner);
         }
         // A copy that sat in a paused process's socket must not come back as news.
-        let over_ms = self.wall_ms().saturating_sub(stamp.millis());
-        let is_ahead = self.ahead_ms(from, stamp).is_some();
+        let over_ms = cx.wall_ms().saturating_sub(stamp.millis());
+        let is_ahead = cx.ahead_ms(from, stamp).is_some();
         if over_ms > u64::from(lifetime_ms) + LATE_MS_MAX || is_ahead {
-            return refuse(self, RefusedWhy::Past);
+            return refuse(cx, RefusedWhy::Past);
         }
         if self.taken.contains(from, op, Stamp { hlc: stamp, member: from }) {
             return; // A second copy of what was refused for lack of space: its client was told that it is not done.
         }
-        self.store.clock.observe(stamp);
+        cx.observe(stamp);
         let lifetime = Micros::from_millis(u64::from(lifetime_ms).saturating_sub(over_ms.min(LATE_MS_MAX)));
-        let deadline = self.now.mono + lifetime;
+        let deadline = cx.now().mono + lifetime;
         let asked = Asked { from, op, actor, stamp, updates, deadline, may_be_done: false };
         let cell_key = key.cell_key.clone();
-        let proposal = self.strong.proposing.0.get_or_insert(&cell_key, || {
-            let proposer = Proposer::new(self.random.fork("proposer"), PAUSE).with_nonce(self.strong.nonce);
+        let proposal = self.proposing.0.get_or_insert(&cell_key, || {
+            let proposer = Proposer::new(cx.random.fork("proposer"), PAUSE).with_nonce(self.nonce);
             Box::new(Proposal {
                 key,
                 since,
@@ -163,17 +172,14 @@ impl Shard {
             return; // A second copy: the first one is answered.
         }
         proposal.waiting.push(asked);
-        self.propose(&cell_key);
-    }
-    fn tell_change(&mut self, to: MemberId, partition: PartitionId, op: OpId, answer: ChangeAnswer) {
-        self.send(to, partition, DataMessage::Strong(StrongMessage::Changed { op, answer }));
+        self.propose(cx, &cell_key);
     }
     /// Begins the next vote on a key, if anything waits for it.
-    fn propose(&mut self, cell_key: &Bytes) {
-        let (now, me) = (self.now.mono, self.me());
-        let op = self.op_id();
-        let Some(view) = self.view.clone() else { return };
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    fn propose(&mut self, cx: &mut Context, cell_key: &Bytes) {
+        let (now, me) = (cx.now().mono, cx.me());
+        let op = cx.op_id();
+        let view = cx.view().clone();
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         if proposal.proposer.is_busy() || proposal.waiting.is_empty() {
             return;
         }
@@ -183,19 +189,19 @@ impl Shard {
         }
         let op = proposal.op;
         if now < proposal.proposer.not_before() {
-            return self.timers.set(proposal.proposer.not_before(), Timer::Hedge(op));
+            return cx.arm_hedge(PART, op, proposal.proposer.not_before());
         }
         if !proposal.proposer.holds_promise()
-            && let Some(until) = self.strong.heard.get(cell_key).map(|at| *at + COURTESY)
+            && let Some(until) = self.heard.get(cell_key).map(|at| *at + COURTESY)
             && now < until
         {
             // Two that propose large contents in turn would never end.
-            return self.timers.set(until, Timer::Hedge(op));
+            return cx.arm_hedge(PART, op, until);
         }
         match proposal.own {
             Own::Unseen => {
                 proposal.own = Own::Awaited;
-                return self.access(cell_key.clone(), Then::Propose);
+                return self.read(cx, cell_key, AfterRead::Propose);
             }
             Own::Awaited => return,
             Own::Seen => {}
@@ -209,42 +215,42 @@ impl Shard {
         let holds_promise = proposal.proposer.holds_promise();
         // So are voters that may have no space: they can refuse a promise without leaving anybody in doubt.
         let is_adding = holds_promise && adds != Some(0);
-        let may_go_on = holds_promise && !(is_adding && self.lacks_space_for(adds.map_or(0, u64::from)));
-        let has_space = |member| !is_adding || !self.is_known_full(member);
+        let may_go_on = holds_promise && !(is_adding && cx.store.lacks_space_for(adds.map_or(0, u64::from)));
+        let has_space = |member| !is_adding || !cx.peers.is_full(member, now);
         let answers = |member| member == me || view.liveness_of(member) == Liveness::Up;
         let is_heard = Electorate::of_partition(&view, partition).is_some_and(|voters| {
             let (heard, needed) = voters.within_reach(|member| answers(member) && has_space(member));
             heard >= needed
         });
         let questions: Questions = if may_go_on && is_heard {
-            let content = self.apply(cell_key);
-            let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+            let content = self.apply(cx, cell_key);
+            let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
             proposal.proposer.go_on(now, content).collect()
         } else {
             let Some(mut electorate) = Electorate::of_partition(&view, partition) else { return };
-            if self.config.sabotage.is(Bug::MoveDecidedByOldOwners) {
+            if cx.has_bug(Bug::MoveDecidedByOldOwners) {
                 let owners = view.partition(partition).map(|state| state.owners.clone());
                 electorate = Electorate::new(owners.unwrap_or_default());
             }
-            let round = self.store.clock.next(self.now.wall);
-            let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+            let round = cx.next_hlc();
+            let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
             proposal.through = Hlc(0);
             proposal.proposer.on_round(round.0);
             let questions: Questions = proposal.proposer.start(now, me, electorate).collect();
             if let Some((_, Question::Prepare(ballot))) = questions.first() {
-                self.store.clock.observe(Hlc(ballot.round));
+                cx.observe(Hlc(ballot.round));
             }
-            let _ = self.store.keep_ceiling();
+            let _ = cx.store.keep_ceiling();
             questions
         };
-        self.ask_voters(cell_key, questions);
+        self.ask_voters(cx, cell_key, questions);
     }
     /// The own record of the key is known. If the last ballot in it is one of this life's, and nothing newer was promised, the
     /// promises for it still hold: one round is enough.
-    pub(in crate::data) fn resume_proposing(&mut self, cell_key: &Bytes, value: Option<Bytes>) {
-        let way = way_of(value.as_ref());
-        let found = self.own_promise(cell_key, value);
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    pub(super) fn resume_proposing(&mut self, cx: &mut Context, cell_key: &Bytes, value: Option<Bytes>) {
+        let way = transfer_time(value.as_ref());
+        let found = self.own_promise(cx, cell_key, value);
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         if core::mem::replace(&mut proposal.own, Own::Seen) != Own::Awaited {
             return; // Read for a proposal that has been given up.
         }
@@ -253,135 +259,137 @@ impl Shard {
             proposal.content = content;
             proposal.proposer.resume(ballot, step, voters);
         }
-        self.propose(cell_key);
+        self.propose(cx, cell_key);
     }
     fn own_promise(
         &self,
+        cx: &Context,
         cell_key: &Bytes,
         value: Option<Bytes>,
     ) -> Option<(Ballot, u32, Content, Electorate)> {
         let record = Record::decode(&value?).ok()?;
         let (ballot, step) = record.accepted()?;
-        let partition = self.strong.proposing.0.get(cell_key)?.key.partition;
-        let is_own = ballot.member == self.me().0 && ballot.nonce == self.strong.nonce;
-        let is_held = record.0.promised() == ballot && Hlc(ballot.round) > self.strong.forgotten;
-        if !is_own || !is_held || step == u32::MAX || self.past(partition, ballot).is_some() {
+        let partition = self.proposing.0.get(cell_key)?.key.partition;
+        let is_own = ballot.member == cx.me().0 && ballot.nonce == self.nonce;
+        let is_held = record.0.promised() == ballot && Hlc(ballot.round) > self.forgotten;
+        if !is_own || !is_held || step == u32::MAX || past(cx, partition, ballot).is_some() {
             return None;
         }
-        let voters = Electorate::of_partition(self.view.as_ref()?, partition)?;
+        let voters = Electorate::of_partition(cx.view(), partition)?;
         Some((ballot, step, record.content().ok()?, voters))
     }
     /// Owners have changed, or this node could not vote as it should have: its own records do not show any more what it has
     /// proposed.
-    pub(in crate::data) fn forget_promises(&mut self) {
-        self.strong.forgotten = self.store.clock.last();
+    pub fn forget_promises(&mut self, cx: &Context) {
+        self.forgotten = cx.store.clock().last();
     }
     /// Applies all that waits to the content decided last. Returns the next one.
-    fn apply(&mut self, cell_key: &Bytes) -> Bytes {
-        let (wall_ms, bytes_max) = (self.wall_ms(), self.config.value_bytes_max);
-        self.trace_proposal(cell_key);
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return Bytes::new() };
+    fn apply(&mut self, cx: &mut Context, cell_key: &Bytes) -> Bytes {
+        let (wall_ms, bytes_max) = (cx.wall_ms(), cx.config().value_bytes_max);
+        self.trace_proposal(cx, cell_key);
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return Bytes::new() };
         for asked in core::mem::take(&mut proposal.waiting) {
             if proposal.adds == Some(0) && asked.adds_data() {
                 proposal.waiting.push(asked); // It came after the voters were told that nothing is added.
                 continue;
             }
             let Asked { actor, mut stamp, ref updates, .. } = asked;
-            if self.config.sabotage.is(Bug::RequestNotRemembered) {
-                stamp = self.store.clock.next(self.now.wall);
+            if cx.has_bug(Bug::RequestNotRemembered) {
+                stamp = cx.next_hlc();
             }
             let outcomes = proposal.content.apply(Request { actor, stamp, updates }, wall_ms, bytes_max);
             proposal.proposed.push((asked, outcomes));
         }
         let content = proposal.content.to_bytes();
-        proposal.proposer.allow_for(way_of(Some(&content)));
+        proposal.proposer.allow_for(transfer_time(Some(&content)));
         content
     }
     /// All that waits begins to be voted on.
-    fn trace_proposal(&mut self, cell_key: &Bytes) {
-        let Some(proposal) = self.strong.proposing.0.get(cell_key).filter(|_| self.trace.on()) else {
+    fn trace_proposal(&mut self, cx: &mut Context, cell_key: &Bytes) {
+        let Some(proposal) = self.proposing.0.get(cell_key).filter(|_| cx.trace.on()) else {
             return;
         };
         let (op, StrongKey { partition, key, .. }) = (proposal.op, proposal.key.clone());
-        let askers: Vec<Asker> =
-            proposal.waiting.iter().map(|asked| Asker::Peer(asked.from, asked.op)).collect();
+        let askers: Vec<Requester> =
+            proposal.waiting.iter().map(|asked| Requester::Peer(asked.from, asked.op)).collect();
         for asker in askers {
-            self.trace_vote(op, asker, Verb::Write, partition, &key);
+            cx.trace_vote(op, asker, Verb::Write, partition, &key);
         }
     }
-    fn ask_voters(&mut self, cell_key: &Bytes, questions: Questions) {
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    fn ask_voters(&mut self, cx: &mut Context, cell_key: &Bytes, questions: Questions) {
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         let StrongKey { partition, keyspace, key, .. } = proposal.key.clone();
         let (op, since, adds) = (proposal.op, proposal.since, proposal.adds);
         if let Some(at) = proposal.proposer.wake_at().filter(|at| *at != proposal.armed) {
             proposal.armed = at;
-            self.timers.set(at, Timer::Hedge(op));
+            cx.arm_hedge(PART, op, at);
         }
         if let Some((_, Question::Accept(proposed))) = questions.first() {
-            self.trace_balloted(op, proposed.ballot, proposed.step);
+            cx.trace_balloted(op, proposed.ballot, proposed.step);
         }
         for (voter, question) in questions {
             if matches!(question, Question::Accept(_)) {
-                self.trace_op(Kind::ReplicaAsked, op, &[u32::from(voter.0), 0, 0]);
+                cx.trace_asked(op, voter, false, None);
             }
             let vote = Vote { op, since, keyspace, key: key.clone(), question, adds };
-            self.send(voter, partition, DataMessage::Strong(StrongMessage::Vote(vote)));
+            cx.send(voter, partition, DataMessage::Strong(StrongMessage::Vote(vote)));
         }
     }
     pub(super) fn on_voted(
         &mut self,
+        cx: &mut Context,
         from: MemberId,
         op: OpId,
         answer: Result<Answer<Bytes>, RefusedWhy>,
         through: Hlc,
     ) {
-        let now = self.now.mono;
-        let Some(Running::Proposing(cell_key)) = self.ops.get(&op) else { return };
+        let now = cx.now().mono;
+        let Some(Running::Proposing(cell_key)) = self.ops.get(op) else { return };
         let cell_key = cell_key.clone();
         let answer = match answer {
             Ok(answer) => answer,
-            Err(RefusedWhy::StaleEpoch(epoch)) => return self.saw_epoch(from, epoch),
-            Err(RefusedWhy::DiskFull) => return self.on_voter_full(&cell_key, from),
+            Err(RefusedWhy::StaleEpoch(epoch)) => return cx.saw_epoch(from, epoch),
+            Err(RefusedWhy::DiskFull) => return self.on_voter_full(cx, &cell_key, from),
             Err(_) => return, // It is asked again.
         };
         match &answer {
             Answer::Promise { .. } => {}
-            Answer::Accepted { .. } => self.trace_answered(op, from, Answered::Ack),
+            Answer::Accepted { .. } => cx.trace_answered(op, from, Answered::Ack),
             Answer::Reject { promised, .. } => {
-                self.trace_answered(op, from, Answered::Refused);
-                self.store.clock.observe(Hlc(promised.round));
+                cx.trace_answered(op, from, Answered::Refused);
+                cx.observe(Hlc(promised.round));
             }
         }
-        let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { return };
+        let Some(proposal) = self.proposing.0.get_mut(&cell_key) else { return };
         proposal.through = proposal.through.max(through);
         match proposal.proposer.on_answer(now, from, answer) {
             Step::Open if proposal.proposer.is_busy() => {}
-            Step::Open => self.vote_again(&cell_key),
+            Step::Open => self.vote_again(cx, &cell_key),
             Step::Promised(found) => {
-                let is_forgetful = self.config.sabotage.is(Bug::RemovedRequestsForgotten);
+                let is_forgetful = cx.has_bug(Bug::RemovedRequestsForgotten);
                 let through = if is_forgetful { Hlc(0) } else { proposal.through };
                 let content = found.map_or(Ok(Content::absent(through)), |found| Content::decode(&found));
                 let Ok(content) = content else { return };
                 proposal.content = content;
-                let content = self.apply(&cell_key);
-                let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { return };
+                let content = self.apply(cx, &cell_key);
+                let Some(proposal) = self.proposing.0.get_mut(&cell_key) else { return };
                 let questions = proposal.proposer.propose(now, Some(content)).collect();
-                self.ask_voters(&cell_key, questions);
-                if self.config.sabotage.is(Bug::AnsweredBeforeDecision) {
-                    self.tell_outcomes(&cell_key);
+                self.ask_voters(cx, &cell_key, questions);
+                if cx.has_bug(Bug::AnsweredBeforeDecision) {
+                    self.tell_outcomes(cx, &cell_key);
                 }
             }
             Step::Decided(_) => {
-                self.tell_outcomes(&cell_key);
-                self.go_on_proposing(&cell_key);
+                self.tell_outcomes(cx, &cell_key);
+                self.go_on_proposing(cx, &cell_key);
             }
         }
     }
     /// A voter has no space. If the others are no majority, the requests that add data are refused, and the rest is voted on alone.
-    fn on_voter_full(&mut self, cell_key: &Bytes, voter: MemberId) {
-        self.note_full(voter);
-        let Some(view) = self.view.clone() else { return };
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    fn on_voter_full(&mut self, cx: &mut Context, cell_key: &Bytes, voter: MemberId) {
+        cx.peers.note_full(voter, cx.now().mono);
+        let view = cx.view().clone();
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         let partition = proposal.key.partition;
         if !proposal.full.contains(&voter) {
             proposal.full.push(voter);
@@ -392,7 +400,7 @@ impl Shard {
         }
         proposal.proposer.reset();
         // The next vote gets another number, so that late refusals of this one are ignored.
-        self.ops.remove(&core::mem::take(&mut proposal.op));
+        self.ops.remove(core::mem::take(&mut proposal.op));
         let proposed = core::mem::take(&mut proposal.proposed).into_iter();
         let proposed = proposed.map(|(asked, _)| Asked { may_be_done: true, ..asked });
         let all = proposed.chain(core::mem::take(&mut proposal.waiting));
@@ -402,46 +410,46 @@ impl Shard {
         let full = proposal.full.clone();
         for Asked { from, op, stamp, may_be_done, .. } in refused {
             self.taken.add(from, op, Stamp { hlc: stamp, member: from });
-            self.tell_change(from, partition, op, ChangeAnswer::DiskFull { may_be_done, full: full.clone() });
+            tell_change(cx, from, partition, op, ChangeAnswer::DiskFull { may_be_done, full: full.clone() });
         }
-        self.go_on_proposing(cell_key);
+        self.go_on_proposing(cx, cell_key);
     }
     /// Answers the requests of the last proposal.
-    fn tell_outcomes(&mut self, cell_key: &Bytes) {
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    fn tell_outcomes(&mut self, cx: &mut Context, cell_key: &Bytes) {
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         let (partition, op) = (proposal.key.partition, proposal.op);
         let proposed = core::mem::take(&mut proposal.proposed);
         if !proposed.is_empty() {
-            self.trace_ended(op, Ended::Done, self.votes_needed(partition), 0);
+            cx.trace_ended(op, Ended::Done, votes_needed(cx, partition), 0);
         }
         for (asked, outcomes) in proposed {
             let answer = outcomes.map_or(ChangeAnswer::InDoubt, ChangeAnswer::Done);
-            self.tell_change(asked.from, partition, asked.op, answer);
+            tell_change(cx, asked.from, partition, asked.op, answer);
         }
     }
     /// The vote has failed, or its end will never be known: what was in it is proposed again.
-    fn vote_again(&mut self, cell_key: &Bytes) {
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    fn vote_again(&mut self, cx: &mut Context, cell_key: &Bytes) {
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         let proposed = core::mem::take(&mut proposal.proposed).into_iter();
         proposal.waiting.extend(proposed.map(|(asked, _)| Asked { may_be_done: true, ..asked }));
-        self.go_on_proposing(cell_key);
+        self.go_on_proposing(cx, cell_key);
     }
     /// Begins the next vote, or rests.
-    fn go_on_proposing(&mut self, cell_key: &Bytes) {
-        let Some(proposal) = self.strong.proposing.0.get_mut(cell_key) else { return };
+    fn go_on_proposing(&mut self, cx: &mut Context, cell_key: &Bytes) {
+        let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         if proposal.waiting.is_empty() && !proposal.proposer.is_busy() {
-            self.ops.remove(&proposal.op);
-            self.strong.proposing.0.remove(cell_key);
+            self.ops.remove(proposal.op);
+            self.proposing.0.remove(cell_key);
             return;
         }
-        self.propose(cell_key);
+        self.propose(cx, cell_key);
     }
     /// Time passes for a key.
-    pub(in crate::data) fn tend_proposal(&mut self, op: OpId) {
-        let now = self.now.mono;
-        let Some(Running::Proposing(cell_key)) = self.ops.get(&op) else { return };
+    pub(super) fn tend_proposal(&mut self, cx: &mut Context, op: OpId) {
+        let now = cx.now().mono;
+        let Some(Running::Proposing(cell_key)) = self.ops.get(op) else { return };
         let cell_key = cell_key.clone();
-        let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { return };
+        let Some(proposal) = self.proposing.0.get_mut(&cell_key) else { return };
         let partition = proposal.key.partition;
         let waiting = core::mem::take(&mut proposal.waiting);
         let (over, waiting): (Vec<Asked>, Vec<Asked>) =
@@ -455,36 +463,34 @@ impl Shard {
         let is_busy = proposal.proposer.is_busy();
         for asked in over {
             let answer = if asked.may_be_done { ChangeAnswer::InDoubt } else { ChangeAnswer::NoQuorum(0) };
-            self.tell_change(asked.from, partition, asked.op, answer);
+            tell_change(cx, asked.from, partition, asked.op, answer);
         }
-        if is_busy { self.ask_voters(&cell_key, questions) } else { self.vote_again(&cell_key) }
+        if is_busy { self.ask_voters(cx, &cell_key, questions) } else { self.vote_again(cx, &cell_key) }
     }
     /// Owners have changed: votes of the former ones are void, and so are the promises that are held.
-    pub(in crate::data) fn revise_proposing(&mut self) {
-        let Some(view) = self.view.clone() else { return };
+    pub fn revise_proposing(&mut self, cx: &mut Context) {
+        let view = cx.view().clone();
         let since = |partition| view.partition(partition).map_or(Epoch(0), |state| state.since);
-        for cell_key in self.strong.proposing.0.keys_where(|_, it| since(it.key.partition) != it.since) {
-            let Some(proposal) = self.strong.proposing.0.get_mut(&cell_key) else { continue };
+        for cell_key in self.proposing.0.keys_where(|_, it| since(it.key.partition) != it.since) {
+            let Some(proposal) = self.proposing.0.get_mut(&cell_key) else { continue };
             proposal.proposer.reset();
             proposal.since = since(proposal.key.partition);
             let partition = proposal.key.partition;
             // The new voters may lack the newest value, also for a request that began before that was known.
             let is_refused = view.extension.is_merging(partition) || view.extension.is_at_risk(partition);
-            if view.owns(partition) && !is_refused && !self.is_refilling() {
-                self.vote_again(&cell_key);
+            if view.owns(partition) && !is_refused && !cx.is_refilling() {
+                self.vote_again(cx, &cell_key);
                 continue;
             }
             // Whoever asked hands it to somebody else.
-            if let Some(proposal) = self.strong.proposing.0.remove(&cell_key) {
-                self.ops.remove(&proposal.op);
+            if let Some(proposal) = self.proposing.0.remove(&cell_key) {
+                self.ops.remove(proposal.op);
             }
         }
     }
     /// Forgets what is of no use any more.
-    pub(in crate::data) fn tend_strong(&mut self) {
-        let now = self.now.mono;
-        let durable = self.store.db().synced();
-        self.strong.unsynced.trim(durable);
-        self.strong.heard.retain(|_, at| now < *at + COURTESY);
+    pub fn tick(&mut self, cx: &Context) {
+        let now = cx.now().mono;
+        self.heard.retain(|_, at| now < *at + COURTESY);
     }
 }

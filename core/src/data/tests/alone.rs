@@ -83,6 +83,10 @@ impl Alone {
         alone.come_home(0);
         alone
     }
+    /// The partition of a key, and its hash.
+    pub fn place(&self, key: &[u8]) -> (PartitionId, u32) {
+        crate::data::store::key::place(key, self.view.topology.partition_count())
+    }
     /// It starts again. Trees are made behind running traffic, a few cells at a time.
     pub fn restart(&mut self, page_cells_max: u32) {
         self.starts += 1;
@@ -151,14 +155,14 @@ impl Alone {
     }
     /// Member 1 sends a cell to be held here; returns what it is told.
     pub fn hold(&mut self, reason: Reason, key: &Bytes, cell: &Bytes) -> Option<WriteAnswer> {
-        let (partition, _) = self.shard.place(key);
+        let (partition, _) = self.place(key);
         let (op, epoch, keyspace) = (7, self.peers_epoch, KeyspaceId(0));
         let write = Write { op, epoch, keyspace, reason, key: key.clone(), cell: cell.clone() };
         self.hear(1, partition, DataMessage::Write(write)).into_iter().find_map(written)
     }
     /// Member 1 asks what is held here, of the node's own or for `target`; returns what it is told.
     pub fn holds(&mut self, target: Option<u16>, key: &Bytes) -> Option<ReadAnswer> {
-        let (partition, _) = self.shard.place(key);
+        let (partition, _) = self.place(key);
         let (op, epoch, keyspace) = (7, self.peers_epoch, KeyspaceId(0));
         let target = target.map(MemberId);
         let read = Read { op, epoch, keyspace, target, key: key.clone() };
@@ -203,7 +207,7 @@ impl Alone {
     }
     /// A key of a partition, whose owners are the member of its number and the two behind that one.
     pub fn key_of(&self, partition: PartitionId) -> Bytes {
-        let is_there = |key: &Bytes| self.shard.place(key).0 == partition;
+        let is_there = |key: &Bytes| self.place(key).0 == partition;
         (0..).map(|number| Bytes::from(alloc::format!("k{number}"))).find(is_there).unwrap()
     }
     /// How many hints it keeps for others.
@@ -212,7 +216,7 @@ impl Alone {
     }
 }
 
-pub(super) fn cell(value: Option<&'static [u8]>) -> Bytes {
+pub fn cell(value: Option<&'static [u8]>) -> Bytes {
     cell_at(7, value)
 }
 

@@ -4,18 +4,19 @@
 mod alone;
 mod world;
 
-mod ahead;
+pub(super) use alone::cell;
+
 mod get;
+mod prefetch;
 mod put;
 mod scan;
 mod strong;
 
+mod catch_up;
 mod replica;
-mod returned;
 
-mod collect;
-mod compare;
+mod anti_entropy;
+mod gc;
 mod handoff;
 mod rebuild;
-mod store;
 mod transfer;

@@ -4,7 +4,6 @@ use super::alone::{Alone, outrun, set, write};
 use super::world::{World, is_done};
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Input, Op, Refusal, Reply, WriteReply};
-use crate::lsm::Lookup;
 use crate::message::{DataMessage, Forward, ForwardAnswer, ReadAnswer, RefusedWhy, WriteAnswer};
 use crate::version::{Cell, Hlc, Stamp};
 use alloc::vec;
@@ -56,7 +55,7 @@ fn a_put_is_stamped_again_for_a_client_that_waits() {
 
 /// A key that members 1, 2 and 3 own.
 fn key_of_others(node: &Alone) -> Bytes {
-    let is_of_second = |key: &Bytes| node.shard.place(key).0 == PartitionId(1);
+    let is_of_second = |key: &Bytes| node.place(key).0 == PartitionId(1);
     (0..).map(|number| Bytes::from(alloc::format!("k{number}"))).find(is_of_second).unwrap()
 }
 
@@ -178,8 +177,10 @@ fn restarts_of_the_only_member_leave_no_trace_in_a_key() {
             alone.restart(100);
             alone.ask(set(milk.clone(), b"1", None));
         }
-        let (_, cell_key) = alone.shard.cell_key(KeyspaceId(0), &milk);
-        let Lookup::Found(held) = alone.shard.store.get(&cell_key) else { panic!("it was just written") };
+        let (_, cell_key) = alone.shard.context().cell_key(KeyspaceId(0), &milk);
+        let Ok(Some(held)) = alone.shard.context().store.peek(&cell_key) else {
+            panic!("it was just written")
+        };
         Cell::decode(&held).unwrap().context().len()
     };
     assert_eq!(actors(1), 1);

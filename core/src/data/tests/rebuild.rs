@@ -2,7 +2,7 @@
 
 use super::alone::{Alone, cell, cell_at};
 use crate::base::{MemberId, Micros, PartitionId, Random};
-use crate::data::audit::Audit;
+use crate::data::Audit;
 use crate::data::{Op, Reply};
 use crate::lsm::{Batch, Options};
 use crate::message::{DataMessage, Reason};
@@ -81,15 +81,15 @@ fn a_cell_that_cannot_be_read_is_named_and_its_partition_is_not_compared() {
     let mut alone = Alone::new(3, &[]);
     let milk = alone.key();
     alone.hold(Reason::Repair, &milk, &cell(Some(b"1")));
-    let (partition, cell_key) = alone.shard.cell_key(Default::default(), &milk);
+    let (partition, cell_key) = alone.shard.context().cell_key(Default::default(), &milk);
     let mut batch = Batch::new();
     batch.put(&cell_key, b"no cell", false);
-    alone.shard.store.db_mut().write(&batch).unwrap();
+    alone.shard.context().store.db().write(&batch).unwrap();
     alone.wait(Micros::from_secs(2));
     alone.restart(100);
     alone.wait(Micros::from_millis(10));
     assert!(!alone.shard.is_reading_cells());
     assert_eq!(alone.unreadable.len(), 1);
     assert!(alone.unreadable[0].to_string().contains("k"), "{}", alone.unreadable[0]);
-    assert!(!alone.shard.is_settled_in(partition, alone.shard.epoch()));
+    assert_eq!(alone.shard.tree_sums(partition, None), None, "it is not compared");
 }

@@ -89,7 +89,7 @@ fn asked_to_list_a_key() -> (Alone, RequestId, Bytes, u32) {
     let key = node.key();
     node.hold(Reason::Client, &key, &cell(Some(b"v")));
     let id = node.ask(Op::Scan { partition: PartitionId(0), from_hash: 0, limit: 10 });
-    let hash = node.shard.place(&key).1;
+    let hash = node.place(&key).1;
     (node, id, key, hash)
 }
 

@@ -145,7 +145,7 @@ impl World {
     }
     /// How many timers a member has set.
     pub fn timers(&mut self, member: u16) -> usize {
-        self.shard(MemberId(member)).timers.len()
+        self.shard(MemberId(member)).context().timers.len()
     }
     fn is_away(&self, member: MemberId) -> bool {
         self.view.liveness_of(member) == Liveness::Down

@@ -1,0 +1,81 @@
+//! `EXPIRE`: changes when a key's value expires. It begins as a get (`get.rs`), because the value that is found decides
+//! whether its expiry is changed.
+
+use super::Available;
+use super::abandoned::{is_overtaken, stamp_until};
+use super::get::{GetOp, ReadFor};
+use super::put::{OVERTAKEN, PutSpec};
+use crate::base::Micros;
+use crate::data::client::{Client, Reply, Requester, WriteReply};
+use crate::data::context::Context;
+use crate::message::Before;
+use crate::version::{Cell, ExpireWhen, Expiry, ExpiryMark};
+use bytes::Bytes;
+
+/// The expiry that a value is to get.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NewExpiry {
+    expiry: Expiry,
+    when: ExpireWhen,
+    w: u8,
+    /// `Request::since`.
+    since: Option<Micros>,
+    /// As in [`PutSpec`].
+    stamp_until: Micros,
+}
+
+impl Available {
+    pub(super) fn start_expire(
+        &mut self,
+        cx: &mut Context,
+        client: Client,
+        key: Bytes,
+        expiry: Expiry,
+        when: ExpireWhen,
+    ) {
+        cx.counters.puts += 1;
+        let (w, since) = (cx.keyspace(client.keyspace).w, client.since);
+        let new = NewExpiry { expiry, when, w, since, stamp_until: stamp_until(cx, since) };
+        self.begin_get(cx, client, ReadFor::Expire(new), key, None);
+    }
+    /// The value that was read gets its new expiry, if the condition holds.
+    pub(super) fn change_expiry(&mut self, cx: &mut Context, op: &GetOp, cell: Option<Cell>, new: NewExpiry) {
+        let NewExpiry { expiry, when, w, since, stamp_until } = new;
+        let winner =
+            cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms())).map(|it| (it.dot, it.expires_at_ms()));
+        let winner = winner.filter(|(_, old_ms)| when.allows(*old_ms, expiry.at_ms(*old_ms)));
+        let Some((mut cell, (dot, old_ms))) = cell.zip(winner) else {
+            return cx.reply(
+                op.request,
+                Reply::Written(WriteReply { existed: false, acks: 0, hinted: 0, stamp: None }),
+            );
+        };
+        let is_late = match since {
+            // The client meant the value that the key had before the pause.
+            Some(since) => is_overtaken(cx, &cell, since),
+            None => !self.hang_ups.may_stamp(cx, Requester::Client(op.request), stamp_until),
+        };
+        if is_late {
+            return cx.refuse(op.request, OVERTAKEN);
+        }
+        let stamp = self.hang_ups.first_stamp(cx, op.request, since);
+        cell.set_expiry(dot, ExpiryMark { stamp, at_ms: expiry.at_ms(old_ms) });
+        let spec = PutSpec {
+            partition: op.partition,
+            keyspace: op.keyspace,
+            key: op.key.clone(),
+            cell_key: op.cell_key.clone(),
+            stamp,
+            value: None,
+            context: None,
+            expiry,
+            w,
+            is_final: true,
+            may_be_done: false,
+            before: Some(Before { stamp, was_there: true }),
+            stamp_until,
+            deadline: op.deadline,
+        };
+        self.write_cell(cx, op.request, spec, cell.to_bytes());
+    }
+}

@@ -1,0 +1,209 @@
+//! What every part of a shard needs: the time, the view of the cluster, the store, and the way out.
+//!
+//! A part gets the [`Context`] with each call. It holds no operation and calls no part. So besides its own fields, a part can
+//! change only the store, the timers, the counters, the trace and what is known of the peers, and it can put out messages
+//! and replies.
+
+mod cluster;
+mod garbage;
+mod merging;
+mod peers;
+mod status;
+mod trace;
+mod upkeep;
+mod wall_clock;
+
+pub use merging::{Ack, Origin, refusal_of};
+
+use super::client::{Refusal, Reply, RequestId};
+use super::io::{Config, Counters, Outbox, Output, ToControl};
+use super::pending::{PartId, Token};
+use super::store::{Miss, PageRange, PageResult, Paging, ReadResult, Store};
+use super::timers::{Timer, Timers};
+use crate::base::trace::Trace;
+use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
+use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX};
+use crate::ring::ClusterView;
+use crate::version::{Hlc, Stamp};
+use alloc::{collections::VecDeque, sync::Arc};
+use bytes::Bytes;
+use peers::Peers;
+use status::PartitionStatus;
+use wall_clock::WallClock;
+
+/// How the shard hands a part what it has waited for. A part implements only those for which it waits.
+pub trait Part {
+    /// A read from [`Context::read_later`] has ended.
+    fn on_read(&mut self, _: &mut Context, _: Token, _: &Bytes, _: ReadResult) {
+        unreachable!("this part reads no keys");
+    }
+    /// A read from [`Context::read_page`] has ended.
+    fn on_page(&mut self, _: &mut Context, _: Token, _: PageResult) {
+        unreachable!("this part reads no pages");
+    }
+    /// A wait from [`Store::wait`] has ended. Without `is_durable` the write has failed, or its deadline has passed.
+    fn on_sync(&mut self, _: &mut Context, _: Token, _is_durable: bool) {
+        unreachable!("this part does not wait for the log");
+    }
+    /// Whether an operation is still in flight. Timers are not cancelled, so they may outlive it.
+    fn has_op(&self, _: OpId) -> bool {
+        unreachable!("this part has no operations");
+    }
+    fn on_deadline(&mut self, _: &mut Context, _: OpId) {
+        unreachable!("this part sets no deadlines");
+    }
+    fn on_hedge(&mut self, _: &mut Context, _: OpId) {
+        unreachable!("this part does not hedge");
+    }
+}
+
+#[derive(Debug, Clone)]
+pub struct Context {
+    pub store: Store,
+    pub timers: Timers,
+    pub counters: Counters,
+    pub trace: Trace,
+    pub random: Random,
+    pub peers: Peers,
+    /// Only `repair` changes it.
+    pub status: PartitionStatus,
+    /// For the store and the shard. Parts send and reply.
+    pub out: Outbox,
+    config: Config,
+    /// Its wall time is the majority's if the node's own clock is wrong.
+    now: Now,
+    wall_clock: WallClock,
+    view: Option<Arc<ClusterView>>,
+    me: MemberId,
+    /// Counts from another number at each start, so that an answer to an earlier incarnation meets no operation.
+    last_op: OpId,
+    /// Messages of this shard to itself.
+    loopback: VecDeque<(PartitionId, DataMessage)>,
+}
+
+impl Context {
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+    /// Whether this named bug is built in.
+    #[inline]
+    pub fn has_bug(&self, bug: Bug) -> bool {
+        self.config.sabotage.is(bug)
+    }
+    /// Follows a view. Returns the one before it.
+    pub fn set_view(&mut self, view: Arc<ClusterView>) -> Option<Arc<ClusterView>> {
+        self.now = self.wall_clock.compare(Some(&*view).filter(|_| !self.has_bug(Bug::RoundTrustsOneClock)));
+        if self.view.is_none() {
+            self.store.start_actors(view.me, self.config.shard, self.config.entropy, self.config.sabotage);
+            self.trace.set_node(u32::from(view.me.0));
+        }
+        self.me = view.me;
+        self.view.replace(view)
+    }
+
+    // --- time ---
+
+    #[inline]
+    pub fn now(&self) -> Now {
+        self.now
+    }
+    pub fn wall_ms(&self) -> u64 {
+        self.now.wall.as_millis()
+    }
+    pub fn wall_clock(&self) -> &WallClock {
+        &self.wall_clock
+    }
+    /// Takes the driver's time. Returns the time before it.
+    pub fn advance(&mut self, now: Now) -> Now {
+        let view = self.view.as_deref().filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock));
+        core::mem::replace(&mut self.now, self.wall_clock.advance(now, view))
+    }
+    /// A new time of the hybrid clock, above all that this shard has seen.
+    pub fn next_hlc(&mut self) -> Hlc {
+        self.store.clock_mut().next(self.now.wall)
+    }
+    pub fn observe(&mut self, hlc: Hlc) {
+        self.store.clock_mut().observe(hlc);
+    }
+    pub fn stamp(&mut self) -> Stamp {
+        Stamp { hlc: self.next_hlc(), member: self.me }
+    }
+
+    // --- operations ---
+
+    pub fn op_id(&mut self) -> OpId {
+        self.last_op += 1;
+        self.last_op
+    }
+    /// Sets the deadline of an operation for which a client waits.
+    pub fn arm_deadline(&mut self, part: PartId, op: OpId, deadline: Micros) {
+        if !self.has_bug(Bug::DeadlineNeverArmed) {
+            self.timers.set(deadline, Timer::Deadline(op, part));
+        }
+    }
+    /// Sets the deadline of background work.
+    pub fn arm_timeout(&mut self, part: PartId, op: OpId, timeout: Micros) {
+        self.timers.set(self.now.mono + timeout, Timer::Deadline(op, part));
+    }
+    pub fn arm_hedge(&mut self, part: PartId, op: OpId, at: Micros) {
+        self.timers.set(at, Timer::Hedge(op, part));
+    }
+
+    // --- the disk ---
+
+    /// The value under `engine_key`, if memory knows it and nobody waits for it.
+    #[inline]
+    pub fn read(&mut self, engine_key: &[u8]) -> Result<Option<Bytes>, Miss> {
+        self.store.read(engine_key).inspect(|_| self.trace_memory_read())
+    }
+    /// Has [`Part::on_read`] called with the value.
+    pub fn read_later(&mut self, engine_key: &Bytes, miss: Miss, token: Token) {
+        self.store.read_later(&mut self.out, engine_key, miss, token);
+    }
+    /// Has [`Part::on_page`] called with the page.
+    pub fn read_page(&mut self, range: PageRange, paging: Paging, token: Token) {
+        self.store.read_page(&mut self.out, range, paging, token);
+    }
+    /// Most cells of a page that fits a message.
+    pub fn page_limit(&self) -> u32 {
+        self.config.page_cells_max.min(PAGE_COUNT_MAX as u32)
+    }
+
+    // --- outputs ---
+
+    #[inline]
+    pub fn send(&mut self, to: MemberId, partition: PartitionId, message: DataMessage) {
+        if to == self.me {
+            self.loopback.push_back((partition, message));
+        } else if self.talks_to(to) {
+            self.out.push(Output::Send { to, partition, message });
+        }
+    }
+    #[inline]
+    pub fn has_loopback(&self) -> bool {
+        !self.loopback.is_empty()
+    }
+    pub fn take_loopback(&mut self) -> Option<(PartitionId, DataMessage)> {
+        self.loopback.pop_front()
+    }
+    #[inline]
+    pub fn reply(&mut self, id: RequestId, reply: Reply) {
+        self.out.push(Output::Reply { id, reply });
+    }
+    pub fn refuse(&mut self, id: RequestId, refusal: Refusal) {
+        match refusal.is_in_doubt() {
+            true => self.counters.in_doubt += 1,
+            false => self.counters.refused += 1,
+        }
+        self.reply(id, Reply::Refused(refusal));
+    }
+    pub fn tell_control(&mut self, news: ToControl) {
+        self.out.push(Output::Control(news));
+    }
+    /// Tells control if a peer knows a newer topology.
+    pub fn saw_epoch(&mut self, from: MemberId, epoch: Epoch) {
+        if epoch > self.epoch() {
+            self.tell_control(ToControl::SawEpoch { from, epoch });
+        }
+    }
+}

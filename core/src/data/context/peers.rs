@@ -1,0 +1,110 @@
+//! What a shard has learned of its peers: how fast each answers, so that slow ones are asked last, and whose disk is full.
+
+use super::Context;
+use crate::base::{BTreeMap, MemberId, Micros, Order};
+use crate::data::client::Refusal;
+use alloc::{format, string::String, vec::Vec};
+
+/// How fast each peer has answered lately: whom to ask first, and how long to wait before asking another too.
+///
+/// Only ever decides an order and a delay, never whether somebody counts as failed.
+#[derive(Debug, Clone, Default)]
+pub struct Peers {
+    known: BTreeMap<MemberId, Peer>,
+    /// Members that have refused a write for lack of space, and until when that counts.
+    full: Vec<(MemberId, Micros)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Peer {
+    /// Smoothed time of an answer.
+    usual: Micros,
+    /// Until when it ranks last, for it missed its hedge.
+    slow_until: Micros,
+}
+
+/// The delay before a second peer is asked, while nothing is known of the first.
+const HEDGE_FIRST: Micros = Micros::from_millis(20);
+const HEDGE_MIN: Micros = Micros::from_millis(3);
+const HEDGE_MAX: Micros = Micros::from_millis(50);
+/// How long a peer that missed its hedge ranks last.
+const SLOW_FOR: Micros = Micros::from_millis(500);
+/// How long a member's refusal is taken to say that its disk is still full.
+const FULL_FOR: Micros = Micros::from_secs(5);
+
+impl Peers {
+    /// A peer answered after `took`.
+    pub fn answered(&mut self, peer: MemberId, took: Micros) {
+        let known = self.known.entry(peer).or_insert(Peer { usual: took, slow_until: Micros(0) });
+        known.usual = Micros((known.usual.0 * 7 + took.0) / 8);
+        known.slow_until = Micros(0);
+    }
+    /// A peer was waited for in vain.
+    pub fn missed(&mut self, peer: MemberId, now: Micros) {
+        let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: now });
+        known.slow_until = now + SLOW_FOR;
+    }
+    /// Whether it ranks last.
+    pub fn is_slow(&self, peer: MemberId, now: Micros) -> bool {
+        self.known.get(&peer).is_some_and(|known| known.slow_until > now)
+    }
+    /// How long to wait for it before another is asked too.
+    pub fn hedge_after(&self, peer: MemberId) -> Micros {
+        let learned = self.known.get(&peer).map(|known| Micros(known.usual.0 * 4));
+        learned.map_or(HEDGE_FIRST, |delay| delay.clamp(HEDGE_MIN, HEDGE_MAX))
+    }
+    /// A member has refused a write for lack of space.
+    pub fn note_full(&mut self, member: MemberId, now: Micros) {
+        self.full.retain(|(known, until)| *known != member && now < *until);
+        self.full.push((member, now + FULL_FOR));
+    }
+    /// Whether it has done so lately.
+    pub fn is_full(&self, member: MemberId, now: Micros) -> bool {
+        self.full.iter().any(|(known, until)| *known == member && now < *until)
+    }
+}
+
+impl Context {
+    /// Not done, because of the disks of these members.
+    pub fn disk_full(&self, full: &[MemberId]) -> Refusal {
+        Refusal::DiskFull(self.names_of(full))
+    }
+    /// Outcome unknown. `full` are the members that have refused for lack of space, if any have.
+    pub fn in_doubt(&self, acks: u8, needed: u8, full: &[MemberId]) -> Refusal {
+        match full {
+            [] => Refusal::InDoubt { acks, needed },
+            _ => Refusal::PartlyStored { needed, full: self.names_of(full) },
+        }
+    }
+    fn names_of(&self, members: &[MemberId]) -> String {
+        let name = |id: &MemberId| {
+            let member = self.view().topology.member(*id);
+            member.map_or_else(|| format!("member {}", id.0), |member| member.name.clone())
+        };
+        let mut names: Vec<String> = members.iter().map(name).collect();
+        names.order();
+        names.dedup();
+        let last = names.pop().unwrap_or_default();
+        if names.is_empty() { last } else { format!("{} and {last}", names.join(", ")) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_that_missed_its_hedge_ranks_last_for_a_while() {
+        let mut peers = Peers::default();
+        let (peer, now) = (MemberId(1), Micros::from_secs(1));
+        assert_eq!(peers.hedge_after(peer), HEDGE_FIRST);
+        peers.answered(peer, Micros(200));
+        assert_eq!(peers.hedge_after(peer), HEDGE_MIN);
+        peers.missed(peer, now);
+        assert!(peers.is_slow(peer, now));
+        assert!(!peers.is_slow(peer, now + SLOW_FOR));
+        peers.missed(peer, now);
+        peers.answered(peer, Micros(200));
+        assert!(!peers.is_slow(peer, now));
+    }
+}

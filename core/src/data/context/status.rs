@@ -1,0 +1,40 @@
+//! What `repair` publishes for the other parts: of which partitions this node's data is not to be trusted yet.
+
+use super::Context;
+use crate::base::{BTreeSet, PartitionId};
+use crate::data::store::group_of;
+use crate::version::Hlc;
+
+#[derive(Debug, Clone, Default)]
+pub struct PartitionStatus {
+    /// A bit for each group of which hints for this node may still be elsewhere.
+    pub behind_groups: u16,
+    /// Partitions that are being transferred here.
+    pub filling: BTreeSet<PartitionId>,
+    /// A bit for each group of which an owner has said how far it is repaired.
+    pub heard_groups: u16,
+    /// The topology says that this store's data is void. It takes no writes until the data is deleted.
+    pub is_void: bool,
+}
+
+impl PartitionStatus {
+    /// Whether this node may have missed writes of a partition, so that its answer counts in no read.
+    #[inline]
+    pub fn is_behind(&self, partition: PartitionId) -> bool {
+        self.behind_groups & 1 << group_of(partition) != 0
+    }
+    #[inline]
+    pub fn is_filling(&self, partition: PartitionId) -> bool {
+        !self.filling.is_empty() && self.filling.contains(&partition)
+    }
+}
+
+impl Context {
+    /// Whether this node, new to a partition, cannot tell yet which writes are too old for it.
+    pub fn is_new_to(&self, partition: PartitionId) -> bool {
+        self.config.collect_after.is_some()
+            && self.status.is_filling(partition)
+            && self.status.heard_groups & 1 << group_of(partition) == 0
+            && self.store.repaired().through(partition) == Hlc(0)
+    }
+}

@@ -1,0 +1,124 @@
+//! What a backup needs from the data plane: reads the copies that one shard stores, and merges the copies of a key from
+//! several members into one. It changes nothing, and knows neither the network nor the files of a backup.
+
+use crate::base::{DecodeError, KeyspaceId, MemberId, PartitionId, Reader, Sabotage};
+use crate::data::context::Context;
+use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range, place_of};
+use crate::data::store::{Record, Stored};
+use crate::lsm::Scan;
+use crate::register::{Acceptor, Proposal};
+use crate::ring::{Keyspace, Mode};
+use crate::value::Content;
+use crate::version::{Cell, Collected, Hlc};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// Most records of one scan. The shard's thread copies up to this many from its memtable.
+const SCAN_COUNT_MAX: u32 = 2_048;
+/// A scan ends with the record that reaches this size.
+const SCAN_BYTES_MAX: u32 = 1 << 20;
+
+/// The records that a shard stores for one partition: its own copies, or its hints for one member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BackupRange {
+    /// Which partition.
+    pub partition: PartitionId,
+    /// The target of the hints; `None` for the shard's own copies.
+    pub hints_for: Option<MemberId>,
+}
+
+/// A key within its partition. The order is that of the engine, on every member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BackupKey {
+    /// Its keyspace.
+    pub keyspace: KeyspaceId,
+    /// The upper half of [`crate::base::hash_key`].
+    pub hash: u32,
+    /// The key as clients know it.
+    pub key: Bytes,
+}
+
+impl BackupKey {
+    /// Reads the engine key of a cell or of a hint; `None` for other bytes.
+    pub fn decode(engine_key: &Bytes) -> Option<BackupKey> {
+        let hinted = cell_of_hint(engine_key).map(|(_, cell_key)| cell_key);
+        let place = place_of(hinted.as_ref().unwrap_or(engine_key))?;
+        Some(BackupKey { keyspace: place.keyspace, hash: place.hash, key: place.key })
+    }
+}
+
+pub fn hinted_ranges(cx: &Context) -> Vec<BackupRange> {
+    let counts = cx.store.hints().counts();
+    counts.map(|(target, partition, _)| BackupRange { partition, hints_for: Some(target) }).collect()
+}
+
+pub fn scan(cx: &mut Context, range: BackupRange, from: &BackupKey) -> (Scan, Hlc) {
+    let mut first = cell_key(range.partition, from.keyspace, from.hash, &from.key);
+    let (_, mut end) = partition_range(range.partition);
+    if let Some(target) = range.hints_for {
+        (first, end) = (hint_key(target, &first), hint_key(target, &end));
+    }
+    let scan = cx.store.scan(first, end, SCAN_COUNT_MAX, SCAN_BYTES_MAX);
+    (scan, cx.store.repaired().through(range.partition))
+}
+
+/// The stored copies of one key.
+#[derive(Debug, Clone, Default)]
+pub struct BackupCopies {
+    /// From its owners.
+    pub owned: Vec<Bytes>,
+    /// From fallbacks.
+    pub hinted: Vec<Bytes>,
+}
+
+impl BackupCopies {
+    /// What an owner would store after it has seen all of them; `None` if the key is deleted, or has expired by `now_ms`.
+    /// The partition must have been repaired `through` that time before the owners' copies were read.
+    pub fn merged(
+        &self,
+        keyspace: &Keyspace,
+        through: Hlc,
+        now_ms: u64,
+    ) -> Result<Option<Bytes>, DecodeError> {
+        if keyspace.mode == Mode::Strong {
+            return self.last_accepted(now_ms);
+        }
+        let merge = |known: Option<Cell>, cell: Cell| match known {
+            Some(known) if known != cell => known.merge(&cell, keyspace.resolve, Sabotage::NONE).cell,
+            _ => cell,
+        };
+        let mut known = None;
+        for bytes in &self.owned {
+            known = Some(merge(known, Cell::decode(bytes)?));
+        }
+        for bytes in &self.hinted {
+            let hint = Cell::decode(bytes)?;
+            // An old hint must not bring back a value whose tombstone the owners have already removed.
+            known = match hint.admitted(through, known.as_ref(), false) {
+                Collected::Whole => Some(merge(known, hint)),
+                Collected::Part(part) => Some(merge(known, part)),
+                Collected::Nothing => known,
+            };
+        }
+        Ok(known.filter(|cell| cell.winner(now_ms).is_some()).map(|cell| cell.to_bytes()))
+    }
+    /// The value that the next proposer would choose. Promises and remembered requests mean nothing in another cluster.
+    fn last_accepted(&self, now_ms: u64) -> Result<Option<Bytes>, DecodeError> {
+        let mut last = Record::blank();
+        for bytes in &self.owned {
+            last = core::cmp::max_by_key(last, Record::decode(bytes)?, Record::accepted);
+        }
+        let content = last.content()?;
+        Ok(last.accepted().zip(content.live(now_ms)).map(|((ballot, step), held)| {
+            let value = Content::holding(Some(held.clone())).to_bytes();
+            Record(Acceptor::new(ballot, Some(Proposal { ballot, step, value }))).to_bytes()
+        }))
+    }
+    /// Checks that a keyspace can store `bytes`, which may be anything.
+    pub fn check(keyspace: &Keyspace, bytes: &Bytes) -> Result<(), DecodeError> {
+        match (Stored::decode(bytes)?, keyspace.mode) {
+            (Stored::Cell(_), Mode::Available) | (Stored::Record(_), Mode::Strong) => Ok(()),
+            _ => Err(Reader::new(bytes).error("a value that fits the mode of its keyspace")),
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Reads all that a stopped shard holds, and names what is damaged. `kvorum check` does that; a start reads only a part.
+
+use crate::data::store::Store;
+use crate::lsm::{self, BlockCache};
+use crate::storage::Storage;
+use alloc::vec::Vec;
+
+/// Bytes of blocks kept while it reads.
+const CACHE_BYTES: u64 = 8 << 20;
+
+/// What a shard holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Inspected {
+    /// Files of sorted records.
+    pub tables: u32,
+    /// Keys, expired ones among them.
+    pub keys: u64,
+    /// Keys of which only their deletion is left.
+    pub deleted: u64,
+    /// Writes kept for other members.
+    pub hints: u64,
+    /// Each place that cannot be read.
+    pub damage: Vec<lsm::Error>,
+}
+
+impl Inspected {
+    /// Opens what is in `storage` as a start does, and reads all of it. `Err` says why it does not open.
+    pub fn read(storage: &mut dyn Storage, options: lsm::Options) -> Result<Inspected, lsm::Error> {
+        let mut cache = BlockCache::new(CACHE_BYTES);
+        let (mut store, ..) = Store::open(storage, &mut cache, options, 0)?;
+        let damage = store.rebuild_all(storage, &mut cache)?;
+        let mut found = Inspected { damage, hints: store.hints().count(), ..Inspected::default() };
+        found.tables = store.stats().tables.iter().sum();
+        for (_, _, tree) in store.trees().all() {
+            found.keys += u64::from(tree.live);
+            found.deleted += u64::from(tree.dead);
+        }
+        Ok(found)
+    }
+}

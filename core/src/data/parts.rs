@@ -1,0 +1,132 @@
+//! The parts of a shard that wait for something, and which of them gets a request, a message or a result.
+
+use super::available::Available;
+use super::client::{Client, Op};
+use super::context::{Context, Part};
+use super::gc::Gc;
+use super::pending::PartId;
+use super::repair::Repair;
+use super::replica::Replica;
+use super::scan::Scans;
+use super::strong::Strong;
+use crate::base::{MemberId, Order, PartitionId};
+use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
+use crate::ring::ClusterView;
+use alloc::vec::Vec;
+
+/// Most operations in flight, and most reads that wait for the disk. Beyond it clients are told to try again.
+pub const IN_FLIGHT_MAX: usize = 100_000;
+
+#[derive(Debug, Clone)]
+pub struct Parts {
+    pub available: Available,
+    pub strong: Strong,
+    pub scans: Scans,
+    pub replica: Replica,
+    pub repair: Repair,
+    pub gc: Gc,
+}
+
+impl Parts {
+    pub fn new(cx: &Context) -> Parts {
+        let (available, strong, scans) = (Available::new(), Strong::new(cx), Scans::new());
+        Parts { available, strong, scans, replica: Replica::new(), repair: Repair::new(), gc: Gc::new(cx) }
+    }
+    #[inline]
+    pub fn get(&mut self, id: PartId) -> &mut dyn Part {
+        match id {
+            PartId::Available => &mut self.available,
+            PartId::Strong => &mut self.strong,
+            PartId::Scan => &mut self.scans,
+            PartId::Replica => &mut self.replica,
+            PartId::Handoff | PartId::Transfer | PartId::Compare | PartId::AntiEntropy => {
+                self.repair.part(id)
+            }
+            PartId::Gc | PartId::Census => self.gc.part(id),
+        }
+    }
+    #[inline]
+    pub fn op_count(&self) -> usize {
+        self.available.op_count() + self.strong.op_count() + self.scans.op_count() + self.repair.op_count()
+    }
+    #[inline]
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
+        match op {
+            Op::Scan { partition, from_hash, limit } => {
+                self.scans.start_scan(cx, client, partition, from_hash, limit)
+            }
+            Op::Count { partition } => self.scans.start_count(cx, client, partition),
+            _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
+                self.strong.on_request(cx, client, op)
+            }
+            _ => self.available.on_request(cx, client, op),
+        }
+    }
+    pub fn on_message(
+        &mut self,
+        cx: &mut Context,
+        from: MemberId,
+        partition: PartitionId,
+        message: DataMessage,
+    ) {
+        use DataMessage::*;
+        // Before the first view nothing is known, not even who this node is: peers ask again.
+        if cx.try_view().is_none_or(|view| view.partition(partition).is_none()) {
+            return;
+        }
+        match message {
+            Write(write) => self.replica.on_peer_write(cx, from, partition, write),
+            Read(read) => self.replica.on_peer_read(cx, from, partition, &read),
+            WriteAnswer { op, answer } => self.on_write_answer(cx, from, op, answer),
+            ReadAnswer { op, answer } => self.available.on_read_answer(cx, from, op, answer),
+            // It would begin another operation. Its sender asks again.
+            Forward(_) if self.op_count() >= IN_FLIGHT_MAX => {}
+            Forward(put) => self.available.on_forward(cx, from, partition, put),
+            ForwardAnswer { op, answer } => self.available.on_forward_answer(cx, from, op, answer),
+            Strong(message) => self.strong.on_message(cx, from, partition, message),
+            Scan(_) | ScanPage { .. } | Count { .. } | CountAnswer { .. } => {
+                self.scans.on_message(cx, from, partition, message)
+            }
+            Round { .. } | RepairRound { .. } | RoundDone { .. } => {
+                self.gc.on_message(cx, &mut self.repair, from, partition, message)
+            }
+            _ => self.repair.on_message(cx, from, partition, message),
+        }
+    }
+    fn on_write_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: WriteAnswer) {
+        if let WriteAnswer::Refused(RefusedWhy::StaleEpoch(epoch)) = answer {
+            cx.saw_epoch(from, epoch);
+        }
+        if let Some(answer) = self.available.on_write_answer(cx, from, op, answer) {
+            self.repair.on_write_answer(cx, from, op, &answer);
+        }
+    }
+    /// The context has a new view in place of `old`.
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+        if old.is_none_or(|old| old.topology.epoch != cx.epoch()) {
+            self.gc.advance_trusted_time(cx);
+            self.repair.on_topology(cx, old);
+            self.strong.forget_promises(cx);
+        }
+        self.repair.on_view(cx, old);
+        self.strong.revise_proposing(cx);
+        let Some(old) = old else { return };
+        // Requests follow the view, oldest first. Other operations time out and begin again.
+        let mut ops: Vec<OpId> = self.available.op_ids().chain(self.strong.op_ids()).collect();
+        ops.order();
+        for op in ops {
+            self.available.revise(cx, op, old);
+            self.strong.revise_ask(cx, op);
+        }
+    }
+    /// Regular work.
+    pub fn tick(&mut self, cx: &mut Context) {
+        if cx.try_view().is_none() {
+            return;
+        }
+        self.gc.advance_trusted_time(cx);
+        self.repair.tick(cx);
+        self.gc.tick(cx);
+        self.strong.tick(cx);
+    }
+}

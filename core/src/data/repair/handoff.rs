@@ -1,0 +1,228 @@
+//! Hinted handoff: delivers the hints that this node keeps for other owners when they are back.
+//!
+//! A delivery changes [`Handoff`]'s progress for its target, and deletes the hint from the store, which counts it out of its
+//! ledger and remembers its stamp. The receiver merges the cell like any other write (`replica.rs`).
+//!
+//! Source: Dynamo (SOSP 2007), §4.6. Differs:
+//!
+//! - a hint counts as a vote once it is as durable as its keyspace asks (`always`: synced);
+//! - hints never expire, and one is deleted after delivery only if it is still what was sent;
+//! - a hint whose target no longer owns the partition, or is waited for no more, goes to all owners, and while the partition
+//!   moves every hint goes to the new owners too.
+
+use crate::base::trace::Kind;
+use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, checksum};
+use crate::data::context::{Context, Part};
+use crate::data::pending::{Continuations, Ops, PartId, Token};
+use crate::data::store::key::{cell_of_hint, hints_range, place_of};
+use crate::data::store::{PageRange, PageResult, Paging, ReadResult, group_of};
+use crate::message::{DataMessage, OpId, Reason, RefusedWhy, Write, WriteAnswer};
+use bytes::Bytes;
+
+/// Hints in flight to one target at a time.
+const IN_FLIGHT_MAX: u32 = 256;
+/// A hint without an answer by then is sent again in its turn.
+const DELIVERY_TIMEOUT: Micros = Micros::from_millis(1_000);
+
+#[derive(Debug, Clone)]
+pub struct Handoff {
+    targets: BTreeMap<MemberId, Progress>,
+    deliveries: Ops<Delivery>,
+    reads: Continuations<AfterRead>,
+    /// The target whose hints a page holds.
+    pages: Continuations<MemberId>,
+}
+
+/// Where delivery to one target stands.
+#[derive(Debug, Clone, Default)]
+struct Progress {
+    /// A page is being read.
+    is_reading: bool,
+    in_flight: u32,
+    /// Where the next page starts; from the beginning if `None`.
+    next: Option<Bytes>,
+}
+
+/// A hint in flight.
+#[derive(Debug, Clone)]
+struct Delivery {
+    target: MemberId,
+    hint_key: Bytes,
+    /// The checksum of the hint.
+    sent: u64,
+    awaiting: Members,
+}
+
+#[derive(Debug, Clone)]
+enum AfterRead {
+    /// Send this node's own cell to the target of an empty hint.
+    Deliver { hint_key: Bytes, target: MemberId },
+    /// Drop a delivered hint, if it still has this checksum.
+    Drop { sent: u64 },
+}
+
+impl Handoff {
+    pub fn new() -> Handoff {
+        let (reads, pages) = (Continuations::new(PartId::Handoff), Continuations::new(PartId::Handoff));
+        Handoff { targets: BTreeMap::new(), deliveries: Ops::default(), reads, pages }
+    }
+    pub fn op_count(&self) -> usize {
+        self.deliveries.len()
+    }
+    /// Goes on delivering to every target that can be reached.
+    pub fn tick(&mut self, cx: &mut Context) {
+        for target in cx.store.hints().targets().collect::<Members>() {
+            if cx.view().is_usable(target)
+                || cx.view().topology.member(target).is_none_or(|member| member.away)
+            {
+                self.read_hints(cx, target);
+            }
+        }
+    }
+    /// A member that is back asks how many hints of a group this node keeps for it (`catch_up.rs`).
+    pub fn on_hints_asked(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, op: OpId) {
+        let counts = cx
+            .store
+            .hints()
+            .counts()
+            .filter(|(target, of, _)| *target == from && group_of(*of) == group_of(partition));
+        let (kept, is_usable): (u64, _) = (counts.map(|(.., count)| count).sum(), cx.view().is_usable(from));
+        if kept > 0 && is_usable {
+            self.read_hints(cx, from);
+        }
+        // Whoever takes it for gone hands out hints for it even now.
+        let count = if is_usable { kept } else { kept.max(1) };
+        cx.send(from, partition, DataMessage::HintsKept { op, count });
+    }
+    fn read_hints(&mut self, cx: &mut Context, target: MemberId) {
+        let progress = self.targets.entry(target).or_default();
+        if progress.is_reading || progress.in_flight > 0 {
+            return;
+        }
+        progress.is_reading = true;
+        let (first, to) = hints_range(Some(target));
+        let range = PageRange {
+            from: progress.next.take().unwrap_or(first),
+            to,
+            limit: IN_FLIGHT_MAX,
+            bytes_max: 1 << 20,
+        };
+        cx.read_page(range, Paging::Plain, self.pages.add(target));
+    }
+    fn read(&mut self, cx: &mut Context, engine_key: &Bytes, after: AfterRead) {
+        match cx.read(engine_key) {
+            Ok(value) => self.resume(cx, engine_key, value, after),
+            Err(miss) => cx.read_later(engine_key, miss, self.reads.add(after)),
+        }
+    }
+    fn resume(&mut self, cx: &mut Context, engine_key: &Bytes, value: Option<Bytes>, after: AfterRead) {
+        match (after, value) {
+            (AfterRead::Deliver { hint_key, target }, Some(cell)) => {
+                self.deliver(cx, target, hint_key, engine_key, cell, checksum(&[]))
+            }
+            (AfterRead::Deliver { hint_key, .. }, None) => {
+                self.read(cx, &hint_key, AfterRead::Drop { sent: checksum(&[]) })
+            }
+            (AfterRead::Drop { sent }, Some(hint)) if checksum(&hint) == sent => {
+                drop_hint(cx, engine_key, &hint)
+            }
+            (AfterRead::Drop { .. }, _) => {} // It has changed, and is sent again in its turn.
+        }
+    }
+    fn deliver(
+        &mut self,
+        cx: &mut Context,
+        target: MemberId,
+        hint_key: Bytes,
+        cell_key: &Bytes,
+        cell: Bytes,
+        sent: u64,
+    ) {
+        let Some(place) = place_of(cell_key) else { return };
+        let Some(state) = cx.view().partition(place.partition) else { return };
+        let is_away = |id: &MemberId| cx.view().topology.is_away(*id);
+        let is_owner = (state.owners.contains(&target) || state.next.contains(&target)) && !is_away(&target);
+        let mut awaiting =
+            Members::from_slice(if is_owner { core::slice::from_ref(&target) } else { &state.owners });
+        // Who gains the partition may have been filled from the target before this.
+        awaiting.extend_from_slice(&state.next);
+        awaiting.retain(|owner| !is_away(owner));
+        awaiting.order();
+        awaiting.dedup();
+        let (op, epoch) = (cx.op_id(), cx.epoch());
+        for to in &awaiting {
+            let (keyspace, key, cell) = (place.keyspace, place.key.clone(), cell.clone());
+            cx.send(
+                *to,
+                place.partition,
+                DataMessage::Write(Write { op, epoch, keyspace, reason: Reason::Handoff, key, cell }),
+            );
+        }
+        self.targets.entry(target).or_default().in_flight += 1;
+        self.deliveries.insert(op, Delivery { target, hint_key, sent, awaiting });
+        cx.arm_timeout(PartId::Handoff, op, DELIVERY_TIMEOUT);
+    }
+    pub fn on_answer(&mut self, cx: &mut Context, from: MemberId, id: OpId, answer: &WriteAnswer) {
+        let Some(mut delivery) = self.deliveries.remove(id) else { return };
+        // A hint that its target refuses as too old is not needed any more.
+        let is_refused = matches!(answer, WriteAnswer::Refused(why) if *why != RefusedWhy::Past);
+        delivery.awaiting.retain(|member| *member != from);
+        if !is_refused && !delivery.awaiting.is_empty() {
+            return self.deliveries.insert(id, delivery);
+        }
+        let progress = self.targets.entry(delivery.target).or_default();
+        progress.in_flight -= 1;
+        let has_next_page = progress.next.is_some();
+        if !is_refused {
+            self.read(cx, &delivery.hint_key, AfterRead::Drop { sent: delivery.sent });
+            // The next page at once: until all are delivered, their target's answers count in no read.
+            if has_next_page {
+                self.read_hints(cx, delivery.target);
+            }
+        }
+    }
+}
+
+impl Part for Handoff {
+    // A hint that cannot be read is tried again in its turn.
+    fn on_read(&mut self, cx: &mut Context, token: Token, engine_key: &Bytes, value: ReadResult) {
+        if let (after, Ok(value)) = (self.reads.take(token), value) {
+            self.resume(cx, engine_key, value, after);
+        }
+    }
+    fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
+        let target = self.pages.take(token);
+        let progress = self.targets.entry(target).or_default();
+        progress.is_reading = false;
+        let Ok(page) = page else { return };
+        progress.next = page.next;
+        for (hint_key, hint) in page.entries {
+            let Some((_, cell_key)) = cell_of_hint(&hint_key) else { continue };
+            if hint.is_empty() {
+                self.read(cx, &cell_key, AfterRead::Deliver { hint_key, target });
+            } else {
+                let sent = checksum(&hint);
+                self.deliver(cx, target, hint_key, &cell_key, hint, sent);
+            }
+        }
+    }
+    fn has_op(&self, id: OpId) -> bool {
+        self.deliveries.contains(id)
+    }
+    fn on_deadline(&mut self, _: &mut Context, id: OpId) {
+        if let Some(delivery) = self.deliveries.remove(id) {
+            self.targets.entry(delivery.target).or_default().in_flight -= 1;
+        }
+    }
+}
+
+/// If the disk refuses that, the hint is sent again in its turn.
+fn drop_hint(cx: &mut Context, hint_key: &Bytes, hint: &Bytes) {
+    if cx.store.drop_hint(hint_key, hint).is_ok()
+        && let Some((target, cell_key)) = cell_of_hint(hint_key)
+        && let Some(place) = place_of(&cell_key)
+    {
+        cx.counters.hints_delivered += 1;
+        cx.trace_key(Kind::HintDelivered, &[u32::from(target.0), u32::from(place.partition.0)], &place.key);
+    }
+}

@@ -1,0 +1,129 @@
+//! Repair: brings each write to all owners of its key, by sending cells to be merged there.
+//!
+//! - `handoff` delivers hints, and `catch_up` waits for those that others keep for this node.
+//! - `transfer` fetches the partitions that this node gains or has lost, and `release` deletes what it must not keep.
+//! - `anti_entropy` compares Merkle trees with the other owners. Read repair is part of a get.
+//!
+//! Each has its own state. Only repair changes [`Context::status`], by which the other parts know what this node lacks.
+
+mod anti_entropy;
+mod catch_up;
+mod compare;
+mod handoff;
+mod release;
+mod transfer;
+
+use super::context::{Context, Part};
+use super::pending::PartId;
+use crate::base::{MemberId, Now, PartitionId};
+use crate::message::{DataMessage, OpId, WriteAnswer};
+use crate::ring::ClusterView;
+use alloc::vec::Vec;
+use anti_entropy::AntiEntropy;
+use catch_up::CatchUp;
+use compare::Compare;
+use handoff::Handoff;
+use transfer::Transfer;
+
+#[derive(Debug, Clone)]
+pub struct Repair {
+    handoff: Handoff,
+    catch_up: CatchUp,
+    transfer: Transfer,
+    anti_entropy: AntiEntropy,
+    compare: Compare,
+}
+
+impl Repair {
+    pub fn new() -> Repair {
+        Repair {
+            handoff: Handoff::new(),
+            catch_up: CatchUp::default(),
+            transfer: Transfer::new(),
+            anti_entropy: AntiEntropy::new(),
+            compare: Compare::new(),
+        }
+    }
+    pub fn part(&mut self, id: PartId) -> &mut dyn Part {
+        match id {
+            PartId::Handoff => &mut self.handoff,
+            PartId::Transfer => &mut self.transfer,
+            PartId::Compare => &mut self.compare,
+            PartId::AntiEntropy => &mut self.anti_entropy,
+            _ => unreachable!("the shard asks only for parts of repair"),
+        }
+    }
+    #[inline]
+    pub fn op_count(&self) -> usize {
+        self.handoff.op_count() + self.transfer.op_count() + self.anti_entropy.op_count()
+    }
+    pub fn on_message(
+        &mut self,
+        cx: &mut Context,
+        from: MemberId,
+        partition: PartitionId,
+        message: DataMessage,
+    ) {
+        match message {
+            DataMessage::HintsAsked { op } => self.handoff.on_hints_asked(cx, from, partition, op),
+            DataMessage::HintsKept { op, count } => {
+                self.catch_up.on_hints_kept(cx, from, partition, op, count)
+            }
+            DataMessage::Pull(pull) => self.transfer.on_pull(cx, from, partition, pull, Vec::new()),
+            DataMessage::PullRest(pull, held) => self.transfer.on_pull(cx, from, partition, pull, held),
+            DataMessage::PullPage { op, page, through } => {
+                self.transfer.on_pull_page(cx, from, op, page, through)
+            }
+            DataMessage::SumsAsked { op, epoch, of } => {
+                self.anti_entropy.on_sums_asked(cx, from, partition, op, epoch, of)
+            }
+            DataMessage::SumsTold { op, sums } => self.anti_entropy.on_sums_told(cx, from, op, sums),
+            tree => self.compare.on_message(cx, from, partition, tree),
+        }
+    }
+    pub fn on_write_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: &WriteAnswer) {
+        self.handoff.on_answer(cx, from, op, answer);
+        self.anti_entropy.on_cell_answer(cx, op, answer);
+    }
+    /// The topology has changed from that of `old`.
+    pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+        release::empty_if_void(cx);
+        self.transfer.on_topology(cx, old);
+    }
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+        self.catch_up.on_view(cx, old);
+    }
+    /// Time has passed since `last`.
+    #[inline]
+    pub fn on_time(&mut self, cx: &mut Context, last: Now) {
+        self.catch_up.notice_pause(cx, last);
+    }
+    pub fn tick(&mut self, cx: &mut Context) {
+        self.catch_up.tick(cx);
+        self.handoff.tick(cx);
+        if cx.status.is_void {
+            release::empty_if_void(cx);
+        }
+        // Nothing may be merged with void data.
+        if !cx.status.is_void {
+            self.transfer.tick(cx);
+        }
+    }
+    /// Starts anti-entropy with the next peer.
+    pub fn compare_next(&mut self, cx: &mut Context) {
+        if cx.try_view().is_some() {
+            self.compare.compare_next(cx);
+        }
+    }
+    /// See [`AntiEntropy::agrees`].
+    pub fn agrees(
+        &mut self,
+        cx: &mut Context,
+        leader: MemberId,
+        group: u8,
+        round: OpId,
+        without: Option<MemberId>,
+    ) -> bool {
+        self.anti_entropy.agrees(cx, leader, group, round, without)
+    }
+}

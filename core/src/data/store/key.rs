@@ -1,0 +1,248 @@
+//! Engine keys: how cells, hints and system records are laid out in the one `Db` of a shard.
+//!
+//! ```text
+//!  cells:  0x01 ‖ partition u16 ‖ keyspace u8 ‖ hash u32 ‖ user key        all big-endian, so that a partition is a range
+//!  hints:  0x03 ‖ target u16 ‖ (a cell's key from `partition` on)
+//!  system: 0x05 ‖ what u8
+//! ```
+//!
+//! On disk: add columns, never change one.
+
+use crate::base::{KeyspaceId, MemberId, PartitionId, hash_key};
+use crate::message::Position;
+use crate::ring::partition_of_key;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+const CELLS: u8 = 1;
+const HINTS: u8 = 3;
+const SYSTEM: u8 = 5;
+
+/// Bytes before the user key in a cell's engine key.
+const CELL_PREFIX_BYTES: usize = 8;
+/// Bytes before the user key in a hint's engine key.
+const HINT_PREFIX_BYTES: usize = CELL_PREFIX_BYTES + 2;
+
+/// What stands in the system column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SystemKey {
+    /// The clock's ceiling.
+    Ceiling,
+    /// The epoch of which the store was last emptied.
+    Emptied,
+    /// Up to when a node alone removes expired values.
+    TrustedTime,
+    /// How many of control's slots have files of their own (`kept.rs`).
+    KeptInFiles,
+    /// One of control's slots, before it has.
+    Kept(u8),
+    /// How far a group of partitions is repaired.
+    Repaired(u8),
+}
+
+pub fn system_key(what: SystemKey) -> [u8; 2] {
+    match what {
+        SystemKey::Ceiling => [SYSTEM, 0],
+        SystemKey::Emptied => [SYSTEM, 1],
+        SystemKey::TrustedTime => [SYSTEM, 8],
+        SystemKey::KeptInFiles => [SYSTEM, 2],
+        SystemKey::Kept(slot) => [SYSTEM, 16 + slot],
+        SystemKey::Repaired(group) => [SYSTEM, 128 + group],
+    }
+}
+
+/// The partition of a user key, and the hash by which it is ordered there.
+#[inline]
+pub fn place(key: &[u8], partition_count: u16) -> (PartitionId, u32) {
+    (partition_of_key(key, partition_count), (hash_key(key) >> 32) as u32)
+}
+
+/// The engine key of a cell.
+pub fn cell_key(partition: PartitionId, keyspace: KeyspaceId, hash: u32, key: &[u8]) -> Bytes {
+    let mut bytes = Vec::with_capacity(CELL_PREFIX_BYTES + key.len());
+    push_cell_key(&mut bytes, partition, keyspace, hash, key);
+    Bytes::from(bytes)
+}
+/// The same, appended.
+#[inline]
+pub fn push_cell_key(
+    bytes: &mut Vec<u8>,
+    partition: PartitionId,
+    keyspace: KeyspaceId,
+    hash: u32,
+    key: &[u8],
+) {
+    push_place(bytes, CELLS, partition, keyspace, hash);
+    bytes.extend_from_slice(key);
+}
+
+#[inline]
+fn push_place(bytes: &mut Vec<u8>, column: u8, partition: PartitionId, keyspace: KeyspaceId, hash: u32) {
+    let ([p0, p1], [h0, h1, h2, h3]) = (partition.0.to_be_bytes(), hash.to_be_bytes());
+    bytes.extend_from_slice(&[column, p0, p1, keyspace.0, h0, h1, h2, h3]);
+}
+
+/// The engine key of the hint for `target` about the cell of that engine key.
+pub fn hint_key(target: MemberId, cell_key: &[u8]) -> Bytes {
+    let mut bytes = Vec::with_capacity(cell_key.len() + 2);
+    bytes.push(HINTS);
+    bytes.extend_from_slice(&target.0.to_be_bytes());
+    bytes.extend_from_slice(&cell_key[1..]);
+    Bytes::from(bytes)
+}
+
+/// The engine key of the cell that a hint is about; `None` for bytes that are no hint's key.
+pub fn cell_of_hint(hint_key: &[u8]) -> Option<(MemberId, Bytes)> {
+    if hint_key.len() < HINT_PREFIX_BYTES || hint_key[0] != HINTS {
+        return None;
+    }
+    let target = MemberId(u16::from_be_bytes([hint_key[1], hint_key[2]]));
+    let mut bytes = Vec::with_capacity(hint_key.len() - 2);
+    bytes.push(CELLS);
+    bytes.extend_from_slice(&hint_key[3..]);
+    Some((target, Bytes::from(bytes)))
+}
+
+/// Where a cell lies, read back from its engine key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Place<Key = Bytes> {
+    pub partition: PartitionId,
+    pub keyspace: KeyspaceId,
+    pub hash: u32,
+    pub key: Key,
+}
+
+/// Reads a cell's engine key back; `None` for any other bytes.
+pub fn place_of(cell_key: &Bytes) -> Option<Place> {
+    let Place { partition, keyspace, hash, .. } = place_in(cell_key)?;
+    Some(Place { partition, keyspace, hash, key: cell_key.slice(CELL_PREFIX_BYTES..) })
+}
+
+/// The same without a hold on the bytes.
+#[inline]
+pub fn place_in(cell_key: &[u8]) -> Option<Place<&[u8]>> {
+    let (head, key) = cell_key.split_first_chunk::<CELL_PREFIX_BYTES>()?;
+    let [CELLS, p0, p1, keyspace, h0, h1, h2, h3] = *head else { return None };
+    let partition = PartitionId(u16::from_be_bytes([p0, p1]));
+    let hash = u32::from_be_bytes([h0, h1, h2, h3]);
+    Some(Place { partition, keyspace: KeyspaceId(keyspace), hash, key })
+}
+
+/// Where a bound of engine keys lies. A bound may end after any byte of a key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Bound {
+    /// Before all cells.
+    BeforeCells,
+    /// Among the cells of a partition, at this hash.
+    Cells(PartitionId, u32),
+    /// Behind all cells.
+    BehindCells,
+}
+
+/// Reads a bound; bytes that it lacks count as zero.
+pub fn bound_of(bytes: &[u8]) -> Bound {
+    let mut head = [0; CELL_PREFIX_BYTES];
+    head.iter_mut().zip(bytes).for_each(|(to, byte)| *to = *byte);
+    let [column, p0, p1, _, h0, h1, h2, h3] = head;
+    match column {
+        ..CELLS => Bound::BeforeCells,
+        CELLS => {
+            Bound::Cells(PartitionId(u16::from_be_bytes([p0, p1])), u32::from_be_bytes([h0, h1, h2, h3]))
+        }
+        _ => Bound::BehindCells,
+    }
+}
+
+/// The partition that a bound names if it ends behind that and before a cell's place does.
+pub fn partition_of_bound(bytes: &[u8]) -> Option<PartitionId> {
+    match bytes {
+        [CELLS, p0, p1, ..] if bytes.len() < CELL_PREFIX_BYTES => {
+            Some(PartitionId(u16::from_be_bytes([*p0, *p1])))
+        }
+        _ => None,
+    }
+}
+
+/// A range of engine keys, `to` exclusive.
+pub type KeyRange = (Bytes, Bytes);
+
+fn end_of_partition(column: u8, partition: PartitionId) -> Bytes {
+    match partition.0.checked_add(1) {
+        Some(next) => Bytes::from([&[column], &next.to_be_bytes()[..]].concat()),
+        None => Bytes::from(alloc::vec![column + 1]),
+    }
+}
+
+/// All cells of a partition.
+pub fn partition_range(partition: PartitionId) -> KeyRange {
+    let from = Bytes::from([&[CELLS], &partition.0.to_be_bytes()[..]].concat());
+    (from, end_of_partition(CELLS, partition))
+}
+
+/// Cells of one keyspace of a partition whose hash lies in `from..=to`.
+pub fn hash_range(partition: PartitionId, keyspace: KeyspaceId, from: u32, to: u32) -> KeyRange {
+    let mut first = Vec::with_capacity(CELL_PREFIX_BYTES);
+    push_place(&mut first, CELLS, partition, keyspace, from);
+    let mut last = Vec::with_capacity(CELL_PREFIX_BYTES);
+    match (to.checked_add(1), keyspace.0.checked_add(1)) {
+        (Some(end), _) => push_place(&mut last, CELLS, partition, keyspace, end),
+        (None, Some(next)) => push_place(&mut last, CELLS, partition, KeyspaceId(next), 0),
+        (None, None) => return (Bytes::from(first), end_of_partition(CELLS, partition)),
+    }
+    (Bytes::from(first), Bytes::from(last))
+}
+
+/// All cells of a partition from a position on.
+pub fn range_from(partition: PartitionId, from: Position) -> KeyRange {
+    (hash_range(partition, from.keyspace, from.hash, from.hash).0, end_of_partition(CELLS, partition))
+}
+
+/// All cells.
+pub fn cells_range() -> KeyRange {
+    (Bytes::from_static(&[CELLS]), Bytes::from_static(&[CELLS + 1]))
+}
+
+/// All that a store holds.
+pub fn whole_range() -> KeyRange {
+    (Bytes::from_static(&[CELLS]), Bytes::from_static(&[u8::MAX]))
+}
+
+/// All hints, or those for one target.
+pub fn hints_range(target: Option<MemberId>) -> KeyRange {
+    match target {
+        Some(target) => {
+            let from = Bytes::from([&[HINTS], &target.0.to_be_bytes()[..]].concat());
+            (from, end_of_partition(HINTS, PartitionId(target.0)))
+        }
+        None => (Bytes::from_static(&[HINTS]), Bytes::from_static(&[HINTS + 1])),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_read_back_and_lie_in_their_ranges() {
+        for (partition, keyspace, hash) in [(0, 0, 0), (7, 1, 9), (u16::MAX, u8::MAX, u32::MAX)] {
+            let (partition, keyspace) = (PartitionId(partition), KeyspaceId(keyspace));
+            let cell = cell_key(partition, keyspace, hash, b"user");
+            let place = Place { partition, keyspace, hash, key: Bytes::from_static(b"user") };
+            assert_eq!(place_of(&cell), Some(place));
+            for (from, to) in [
+                partition_range(partition),
+                hash_range(partition, keyspace, hash, hash),
+                range_from(partition, Position { keyspace, hash }),
+                cells_range(),
+            ] {
+                assert!(from <= cell && cell < to);
+            }
+            let hint = hint_key(MemberId(3), &cell);
+            assert_eq!(cell_of_hint(&hint), Some((MemberId(3), cell)));
+            let (from, to) = hints_range(Some(MemberId(3)));
+            assert!(from <= hint && hint < to);
+        }
+        assert_eq!(place_of(&Bytes::from_static(b"x")), None);
+        assert_eq!(cell_of_hint(b"x"), None);
+    }
+}

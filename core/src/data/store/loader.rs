@@ -1,0 +1,78 @@
+//! Fills the engine of a new shard with the keys of a backup, before any node runs on it.
+
+use super::key::{SystemKey, cell_key, system_key};
+use super::stored::Stored;
+use crate::base::{Kept, KeyspaceId, PartitionId, hash_key};
+use crate::lsm::{Batch, BlockCache, Db, Error, Options};
+use crate::storage::Storage;
+use crate::version::{Clock, Hlc};
+use bytes::Bytes;
+
+/// Records are written once they add up to this size.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// Writes to an empty storage. Nothing is durable before [`Loader::finish`].
+#[derive(Debug)]
+pub struct Loader<S> {
+    storage: S,
+    cache: BlockCache,
+    db: Db,
+    batch: Batch,
+    batch_bytes: usize,
+    /// Ahead of every stamp that was loaded, so that new writes win even if the new machine's clock is behind.
+    clock: Clock,
+}
+
+impl<S: Storage> Loader<S> {
+    /// Creates the engine.
+    pub fn open(mut storage: S, options: Options) -> Result<Loader<S>, Error> {
+        let mut cache = BlockCache::new(0);
+        let (db, _) = Db::open(&mut storage, &mut cache, options)?;
+        Ok(Loader { storage, cache, db, batch: Batch::new(), batch_bytes: 0, clock: Clock::restored(Hlc(0)) })
+    }
+    /// Adds a key with what [`crate::data::BackupCopies::merged`] returned for it.
+    pub fn put(
+        &mut self,
+        partition: PartitionId,
+        keyspace: KeyspaceId,
+        key: &Bytes,
+        stored: &Bytes,
+    ) -> Result<(), Error> {
+        let unreadable = |why| Error::Unreadable { table: None, key: key.clone(), why };
+        Stored::decode(stored).map_err(unreadable)?.observe(&mut self.clock);
+        self.batch.put(&cell_key(partition, keyspace, (hash_key(key) >> 32) as u32, key), stored, false);
+        self.batch_bytes += key.len() + stored.len();
+        if self.batch_bytes >= BATCH_BYTES { self.write(false) } else { Ok(()) }
+    }
+    /// Adds the state of the control plane, and makes everything durable.
+    pub fn finish(mut self, kept: &Kept) -> Result<(), Error> {
+        for (slot, bytes) in (0..).zip(kept) {
+            if let Some(bytes) = bytes {
+                self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
+            }
+        }
+        self.batch.put(&system_key(SystemKey::Ceiling), &self.clock.last().0.to_le_bytes(), false);
+        self.write(true)?;
+        match self.db.close(&mut self.storage, &mut self.cache) {
+            true => Ok(()),
+            false => Err(self.failure().unwrap_or(Error::Poisoned)),
+        }
+    }
+    /// Writes the batch, and does all work that it makes due.
+    fn write(&mut self, sync: bool) -> Result<(), Error> {
+        self.db.write(&core::mem::take(&mut self.batch))?;
+        self.batch_bytes = 0;
+        loop {
+            if let Some(write) = self.db.log_write(sync) {
+                self.db.on_log(write.run(&mut self.storage));
+            } else if let Some(job) = self.db.job() {
+                self.db.on_job(job.run(&mut self.storage, &mut self.cache));
+            } else {
+                return self.failure().map_or(Ok(()), Err);
+            }
+        }
+    }
+    fn failure(&self) -> Option<Error> {
+        self.db.failure().cloned().or_else(|| self.db.refusing())
+    }
+}

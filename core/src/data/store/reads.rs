@@ -1,0 +1,119 @@
+//! Point reads: answers from memory at once, and queues those who have to wait for the disk.
+//!
+//! While a key is being read from the disk, everybody else who wants it waits too. All of them go on in the order in which
+//! they came, so each sees what the one before it wrote.
+
+use super::key_map::KeyMap;
+use super::{Store, key};
+use crate::base::{BTreeMap, PartitionId};
+use crate::data::io::{Outbox, Output, Work};
+use crate::data::pending::Token;
+use crate::lsm::{self, Lookup};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// Memory cannot answer a read. It is to be handed to [`Store::read_later`].
+#[must_use]
+pub struct Miss(Option<lsm::TableRead>);
+
+/// The disk could not be read.
+#[derive(Debug, Clone, Copy)]
+pub struct Unreadable;
+
+/// What lies under an engine key.
+pub type ReadResult = Result<Option<Bytes>, Unreadable>;
+
+/// A disk read that has ended, and who has waited for it.
+pub struct FinishedRead {
+    pub engine_key: Bytes,
+    pub waiters: Vec<Token>,
+    value: ReadResult,
+}
+
+/// Reads that wait for the disk.
+#[derive(Debug, Clone)]
+pub struct Reads {
+    /// By engine key, in the order in which they came. None is empty.
+    waiting: KeyMap<Vec<Token>>,
+    count: usize,
+    /// Which engine key is being read, by the id of the work.
+    running: BTreeMap<u64, Bytes>,
+}
+
+impl Reads {
+    pub fn new(hash_seed: u64) -> Reads {
+        Reads { waiting: KeyMap::new(hash_seed), count: 0, running: BTreeMap::new() }
+    }
+}
+
+impl Store {
+    /// The value under `engine_key`, if memory knows it and nobody waits for it.
+    #[inline]
+    pub fn read(&mut self, engine_key: &[u8]) -> Result<Option<Bytes>, Miss> {
+        if self.reads.waiting.contains_key(engine_key) {
+            return Err(Miss(None));
+        }
+        self.peek(engine_key)
+    }
+    /// The same, even if others wait for it.
+    #[inline]
+    pub fn peek(&mut self, engine_key: &[u8]) -> Result<Option<Bytes>, Miss> {
+        match self.db.get(engine_key) {
+            Lookup::Found(bytes) => Ok(Some(bytes)),
+            Lookup::Absent => Ok(None),
+            Lookup::OnDisk(read) => Err(Miss(Some(read))),
+        }
+    }
+    /// [`Store::read`] for those who will not wait: it does not prepare a disk read.
+    #[inline]
+    pub fn read_in_memory(&mut self, engine_key: &[u8]) -> Option<Option<Bytes>> {
+        if self.reads.waiting.contains_key(engine_key) { None } else { self.db.get_in_memory(engine_key) }
+    }
+    /// Whether only the tables know a key, and nobody is reading it there.
+    pub fn is_only_on_disk(&mut self, engine_key: &[u8]) -> bool {
+        matches!(self.read(engine_key), Err(Miss(Some(_))))
+    }
+    /// Queues `token` behind all who wait for the key, and starts the disk read if it is the first.
+    pub fn read_later(&mut self, out: &mut Outbox, engine_key: &Bytes, miss: Miss, token: Token) {
+        self.reads.waiting.get_or_insert(engine_key, || Vec::with_capacity(1)).push(token);
+        self.reads.count += 1;
+        if let Miss(Some(read)) = miss {
+            self.reads.running.insert(out.start(Work::Read(read)), engine_key.clone());
+        }
+    }
+    /// Takes the result of a disk read. `None` if the tables have changed meanwhile, and it is read again.
+    pub fn on_read(&mut self, out: &mut Outbox, id: u64, done: lsm::ReadDone) -> Option<FinishedRead> {
+        let engine_key = self.reads.running.remove(&id)?;
+        if !self.db.is_current(&done)
+            && let Lookup::OnDisk(read) = self.db.get(&engine_key)
+        {
+            self.reads.running.insert(out.start(Work::Read(read)), engine_key);
+            return None;
+        }
+        let value = done.result.map_err(|error| {
+            out.push(Output::Unreadable { engine_key: None, error });
+            Unreadable
+        });
+        if let Ok(Some(value)) = &value
+            && self.db.get_in_memory(&engine_key).is_none()
+        {
+            self.db.remember(&engine_key, value);
+        }
+        let waiters = self.reads.waiting.remove(&engine_key).unwrap_or_default();
+        self.reads.count -= waiters.len();
+        Some(FinishedRead { engine_key, waiters, value })
+    }
+    /// The value for the next waiter of a read. If the one before it has written the key, memory knows better than the disk.
+    pub fn value_of(&mut self, read: &FinishedRead) -> ReadResult {
+        self.db.get_in_memory(&read.engine_key).map_or_else(|| read.value.clone(), Ok)
+    }
+    /// Whether anybody waits for a cell of `partition`.
+    pub fn is_reading_in(&self, partition: PartitionId) -> bool {
+        let (from, to) = key::partition_range(partition);
+        !self.reads.waiting.keys_where(|key, _| (&from..&to).contains(&key)).is_empty()
+    }
+    /// How many wait for the disk.
+    pub fn read_count(&self) -> usize {
+        self.reads.count
+    }
+}

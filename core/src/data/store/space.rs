@@ -1,0 +1,155 @@
+//! A disk that fills up: has it measured, says what each write is for, and starts the compactions that free deleted data.
+//!
+//! The engine decides which writes fit (`lsm/reserve.rs`).
+
+use super::{Record, Store, group_of};
+use crate::base::{Micros, PartitionId};
+use crate::data::io::{DiskReport, Outbox, Work};
+use crate::lsm::{self, Purpose};
+use crate::storage::Space;
+use crate::version::{Cell, Sibling};
+
+/// On a low disk, deletions are compacted when none has come for so long,
+const QUIET: Micros = Micros::from_millis(300);
+/// and at the latest after this.
+const COMPACT_AFTER: Micros = Micros::from_secs(5);
+/// On a disk with room, all levels are compacted when deletions hide this part of the data, and as much of the free space.
+const HIDDEN_PART: u64 = 4;
+/// With more free space, they have to hide so many bytes,
+const HIDDEN_BYTES_MIN: u64 = 4 << 20;
+/// and nothing may have been flushed for so long. While writes flow, the usual compactions come by themselves.
+const IDLE: Micros = Micros::from_secs(10);
+/// Removals are flushed once none has come for so long: what they remove is on the disk until then.
+const FLUSH_AFTER: Micros = Micros::from_secs(15);
+/// A group that gets no repair for so long lets another one use the reserve.
+const REPAIR_TURN: Micros = Micros::from_secs(3);
+
+/// What a shard knows of its disk.
+#[derive(Debug, Clone, Default)]
+pub struct Disk {
+    /// How many shards share it.
+    shard_count: u8,
+    space: Option<Space>,
+    is_measuring: bool,
+    /// The engine's uncompacted bytes when they were last looked at, and since when it is so many.
+    removals: (u64, Micros),
+    /// When there were last none.
+    compacted_at: Micros,
+    /// The engine's count of flushes, and since when it is so many.
+    flushes: (u64, Micros),
+    /// How many removals wait for a flush, and since when it is so many.
+    unflushed: (u64, Micros),
+    /// The group whose repairs may use the reserve, and until when.
+    repairing: (u8, Micros),
+}
+
+/// What it is for to write `new` in place of `held`.
+pub fn purpose_of_cell(held: Option<&Cell>, new: &Cell) -> Purpose {
+    let known = held.map_or(&[][..], |held| held.siblings());
+    let is_new = |sibling: &Sibling| known.iter().all(|known| known.stamp != sibling.stamp);
+    let mut added = new.siblings().iter().filter(|sibling| is_new(sibling));
+    if added.clone().any(|sibling| sibling.value().is_some()) {
+        // A deletion or an `EXPIRE` travels as a whole cell, with the values that this replica has missed.
+        let has_later_end = |sibling: &Sibling| sibling.expiry.is_some_and(|mark| mark.stamp > sibling.stamp);
+        let is_removing =
+            added.any(|sibling| sibling.value().is_none()) || new.siblings().iter().any(has_later_end);
+        if is_removing { Purpose::WriteBack } else { Purpose::Adding }
+    } else if known.iter().any(|known| known.value().is_some()) {
+        Purpose::Removal
+    } else {
+        Purpose::Tombstone
+    }
+}
+
+/// The same for a key of a strong keyspace.
+pub fn purpose_of_record(held: Option<&Record>, new: &Record) -> Purpose {
+    let value = |record: &Record| record.held().ok().flatten().map(|held| held.bytes);
+    match (held.and_then(value), value(new)) {
+        (None, None) => Purpose::Tombstone,
+        (old, Some(new)) if old.as_ref() != Some(&new) => Purpose::Adding,
+        _ => Purpose::Removal,
+    }
+}
+
+impl Store {
+    pub fn disk(&self) -> DiskReport {
+        let Disk { space, shard_count, .. } = self.disk;
+        let reserve_bytes = space.map_or(0, |space| lsm::reserve_bytes(space.total_bytes, shard_count));
+        DiskReport { state: self.db.disk_state(), space, reserve_bytes }
+    }
+    /// Starts to watch a disk that `shard_count` shards share.
+    pub fn watch_disk(&mut self, now: Micros, space: Option<Space>, shard_count: u8) {
+        self.disk = Disk { shard_count, flushes: (0, now), compacted_at: now, ..Disk::default() };
+        self.on_measured(space);
+    }
+    /// Asks for a measurement, unless one is under way or the disk cannot be measured. Says whether it did.
+    pub(super) fn measure(&mut self, out: &mut Outbox) -> bool {
+        let starts = self.disk.space.is_some() && !core::mem::replace(&mut self.disk.is_measuring, true);
+        if starts {
+            out.start(Work::Measure);
+        }
+        starts
+    }
+    /// A measurement that has failed leaves the one before it in force.
+    pub fn on_measured(&mut self, space: Option<Space>) {
+        self.disk.is_measuring = false;
+        self.disk.space = space.or(self.disk.space);
+        if let Some(space) = self.disk.space {
+            self.db.set_space(space, self.disk.shard_count);
+        }
+    }
+    /// Has the disk measured, and compacts all levels if that frees enough.
+    pub(super) fn tend_space(&mut self, out: &mut Outbox, now: Micros) {
+        self.measure(out);
+        if let Some(bytes) = self.unexplained_bytes.take_if(|_| !self.rebuild.is_under_way()) {
+            self.hidden_bytes += bytes.saturating_sub(self.hints.bytes());
+        }
+        let (db, disk, hidden) = (&self.db, &mut self.disk, self.hidden_bytes);
+        let removed = db.uncompacted_bytes();
+        for (known, count) in [(&mut disk.removals, removed), (&mut disk.flushes, db.flushes())] {
+            if known.0 != count {
+                *known = (count, now);
+            }
+        }
+        if removed == 0 {
+            disk.compacted_at = now;
+        }
+        let is_needed = removed > 0
+            && (now.since(disk.removals.1) >= QUIET || now.since(disk.compacted_at) >= COMPACT_AFTER);
+        let is_idle = hidden >= HIDDEN_BYTES_MIN && now.since(disk.flushes.1) >= IDLE;
+        let free_bytes = disk.space.map_or(u64::MAX, |space| space.free_bytes / u64::from(disk.shard_count));
+        let is_worth_it =
+            (is_idle || hidden > free_bytes / HIDDEN_PART) && hidden >= db.stored_bytes() / HIDDEN_PART;
+        if (is_needed || is_worth_it) && !db.is_compacting() {
+            self.hidden_bytes = 0;
+            self.db.compact();
+        }
+    }
+    pub(super) fn flush_removals(&mut self, now: Micros) {
+        let ((known, since), count) = (self.disk.unflushed, self.db.unflushed_removals());
+        if known != count {
+            self.disk.unflushed = (count, now);
+        } else if count > 0 && now.since(since) >= FLUSH_AFTER {
+            self.db.freeze_in_steps();
+        }
+    }
+    /// Whether a repair of `partition` may use the reserve.
+    ///
+    /// Nothing that is dead is collected before all owners hold the same, so a low disk has to take what it has missed. It does so
+    /// only while a round of garbage collection waits, and for one group at a time: the lowest, on which all members agree. What that round
+    /// frees is room for the next group.
+    pub fn may_repair(&mut self, partition: PartitionId, now: Micros) -> bool {
+        let (group, repaired) = (group_of(partition), &self.repaired);
+        let (other, until) = self.disk.repairing;
+        let is_other_open = repaired.is_open(PartitionId(u16::from(other))) && now < until;
+        if !repaired.is_open(partition) || (other < group && is_other_open) {
+            return false;
+        }
+        self.disk.repairing = (group, now + REPAIR_TURN);
+        true
+    }
+    /// Whether the disk is too full for so many bytes of new data.
+    pub fn lacks_space_for(&mut self, bytes: u64) -> bool {
+        self.db.has_space_for(Purpose::Adding, bytes) == Err(lsm::Error::NoSpace)
+    }
+}
