@@ -5,7 +5,8 @@
 
 use super::checkers::bounds::HEALED_GRACE;
 use super::nemesis::{FAULTS_AT, usual_script};
-use super::script::{Action, NodeIndex, Script};
+use super::network::LATE_MAX;
+use super::script::{Action, NetworkRates, NodeIndex, Script};
 use super::swarm::{FaultLevels, Level, Options};
 use crate::base::{Bug, Micros, Random};
 use crate::ring::Mode;
@@ -188,6 +189,10 @@ impl Draft<'_> {
             self.script.push(fails, Action::Start(stale));
             return self.script.push(back, Action::Start(whole));
         }
+        // Old copies that reach only each other pass unnoticed, so no late message may hold up a link when they start.
+        let calm_at = self.healed_at() - LATE_MAX;
+        self.script.lines.retain(|line| line.at < calm_at || !matches!(line.action, Action::Network(_)));
+        self.script.push(calm_at, Action::Network(NetworkRates::default()));
         self.call_operator();
     }
     /// One owner misses writes, and two others lose their disks.

@@ -10,7 +10,7 @@ const DELAY_MIN: Micros = Micros(100);
 /// Usually slowest.
 const DELAY_MAX: Micros = Micros(900);
 /// How long a late message may be held back.
-const LATE_MAX: Micros = Micros::from_millis(1_000);
+pub(super) const LATE_MAX: Micros = Micros::from_millis(1_000);
 
 /// What becomes of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
