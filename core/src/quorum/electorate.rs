@@ -42,6 +42,10 @@ impl Electorate {
     pub fn contains(&self, member: MemberId) -> bool {
         self.sets.iter().any(|set| set.contains(&member))
     }
+    /// Whether its answers count.
+    pub fn counts(&self, member: MemberId) -> bool {
+        !self.mute.contains(&member)
+    }
     /// Whether those who agree decide.
     pub fn is_decided(&self, agrees: impl Fn(MemberId) -> bool) -> bool {
         self.votes(agrees).all(|(votes, needed)| votes >= needed)
@@ -53,7 +57,7 @@ impl Electorate {
     }
     fn votes(&self, agrees: impl Fn(MemberId) -> bool) -> impl Iterator<Item = (u8, u8)> {
         self.sets.iter().map(move |set| {
-            let counts = |member: &&MemberId| !self.mute.contains(member) && agrees(**member);
+            let counts = |member: &&MemberId| self.counts(**member) && agrees(**member);
             (set.iter().filter(counts).count() as u8, set.len() as u8 / 2 + 1)
         })
     }

@@ -192,7 +192,9 @@ impl<V: Clone> Proposer<V> {
         if !attempt.voters.is_decided(|voter| attempt.has_promised(voter)) {
             return Step::Open;
         }
-        let found = attempt.promises.iter().filter_map(|(_, accepted)| accepted.as_ref());
+        // A voter whose data is given up may hold a value whose deletion the others have removed as garbage.
+        let counted = attempt.promises.iter().filter(|(voter, _)| attempt.voters.counts(*voter));
+        let found = counted.filter_map(|(_, accepted)| accepted.as_ref());
         let latest = found.max_by_key(|proposal| (proposal.ballot, proposal.step));
         Step::Promised(latest.map(|proposal| proposal.value.clone()))
     }

@@ -184,7 +184,8 @@ impl Strong {
             return;
         }
         if proposal.op == 0 {
-            proposal.op = op;
+            // A timer of the operation before it wakes nobody.
+            (proposal.op, proposal.armed) = (op, Micros(0));
             self.ops.insert(op, Running::Proposing(cell_key.clone()));
         }
         let op = proposal.op;

@@ -45,6 +45,9 @@ fn judged(
     if cx.is_new_to(partition) || cx.status.is_void {
         return Err(RefusedWhy::Overloaded); // It cannot tell yet what is too old.
     }
+    if cx.view().topology.is_away(cx.me()) {
+        return Err(RefusedWhy::Overloaded); // It may hold values whose deletion the others have removed as garbage.
+    }
     Ok(cell_key)
 }
 

@@ -4,7 +4,7 @@ use crate::base::{Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Sabotag
 use crate::data::{Config, Expiry, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work};
 use crate::lsm::{self, BlockCache, Options};
 use crate::message::{DataMessage, Read, ReadAnswer, Reason, Write, WriteAnswer};
-use crate::ring::{Liveness, PartitionState, Report, View, fixture};
+use crate::ring::{Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
 use crate::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
 use alloc::sync::Arc;
@@ -103,6 +103,11 @@ impl Alone {
                 _ => None,
             });
         }
+    }
+    /// Changes the topology without a new epoch.
+    pub fn arrange(&mut self, change: impl Fn(&mut Topology)) {
+        change(Arc::make_mut(&mut self.view.topology));
+        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
     }
     /// The topology changes: its epoch is the next one, and so is that of the partition that `change` returns.
     pub fn decide(&mut self, partition: PartitionId, change: impl Fn(&mut PartitionState)) {

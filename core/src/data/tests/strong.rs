@@ -1,10 +1,13 @@
 //! Stories of strong keyspaces: locks whose owners do not agree on the time, and reads of a key that changes.
 
+use super::alone::Alone;
 use super::world::{PATIENCE, World};
-use crate::base::Micros;
+use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Op, Refusal, Reply};
-use crate::message::{DataMessage, Question, StrongMessage, Vote};
+use crate::message::{Ballot, Change, DataMessage, Question, RefusedWhy, StrongMessage, Vote};
+use crate::ring::Keyspace;
 use crate::value::{Outcome, Update, When};
+use crate::version::{Actor, Hlc};
 use alloc::format;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -231,5 +234,54 @@ fn a_client_of_a_busy_key_waits_a_millisecond_for_others_that_do_not_come_back()
         let request = count_up(&mut world, at);
         world.run(if pause == 0 { 3 } else { 2 });
         assert_eq!(world.reply(request), Some(&Reply::Updated(Outcome::Number(22))));
+    }
+}
+
+fn strong_alone() -> (Alone, Bytes) {
+    let mut node = Alone::new(3, &[]);
+    node.arrange(|topology| topology.keyspaces[0] = Keyspace { id: KeyspaceId(0), ..Keyspace::strong(3) });
+    let key = node.key();
+    (node, key)
+}
+
+#[test]
+fn a_vote_that_follows_a_refusal_for_lack_of_space_is_repeated_if_it_gets_no_answer() {
+    let (mut node, key) = strong_alone();
+    node.ask(Op::Update { key: key.clone(), update: Update::Add(1).into() });
+    let questions = core::mem::take(&mut node.sent);
+    let (actor, stamp) = (Actor::new(MemberId(1), 1), Hlc::from_millis(node.now.wall.as_millis()));
+    let (keyspace, updates) = (KeyspaceId(0), alloc::vec![Update::Read]);
+    let read = Change { op: 7, since: Epoch(1), keyspace, key, actor, stamp, lifetime_ms: 900, updates };
+    node.hear(1, PartitionId(0), DataMessage::Strong(StrongMessage::Change(read)));
+    node.sent = questions;
+    node.answer(|_, message| {
+        let DataMessage::Strong(StrongMessage::Vote(Vote { op, .. })) = *message else { return None };
+        Some(DataMessage::Strong(StrongMessage::Voted {
+            op,
+            answer: Err(RefusedWhy::DiskFull),
+            through: Hlc(0),
+        }))
+    });
+    let is_for_read = |sent: &(_, _, _)| {
+        matches!(sent.2, DataMessage::Strong(StrongMessage::Vote(Vote { adds: Some(0), .. })))
+    };
+    assert!(core::mem::take(&mut node.sent).iter().any(is_for_read));
+    node.wait(Micros::from_millis(300));
+    assert!(node.sent.iter().any(is_for_read));
+}
+
+#[test]
+fn a_member_that_is_away_shows_no_proposer_what_it_holds() {
+    let (mut node, key) = strong_alone();
+    for (round, is_away) in [(1, false), (2, true)] {
+        node.arrange(|topology| topology.members[0].away = is_away);
+        let question = Question::Prepare(Ballot { round, member: 1, nonce: 1 });
+        let vote =
+            Vote { op: 7, since: Epoch(1), keyspace: KeyspaceId(0), key: key.clone(), question, adds: None };
+        let heard = node.hear(1, PartitionId(0), DataMessage::Strong(StrongMessage::Vote(vote)));
+        let [DataMessage::Strong(StrongMessage::Voted { answer, .. })] = &heard[..] else {
+            panic!("{heard:?}")
+        };
+        assert_eq!(answer.is_err(), is_away);
     }
 }
