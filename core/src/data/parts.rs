@@ -39,9 +39,7 @@ impl Parts {
             PartId::Strong => &mut self.strong,
             PartId::Scan => &mut self.scans,
             PartId::Replica => &mut self.replica,
-            PartId::Handoff | PartId::Transfer | PartId::Compare | PartId::AntiEntropy => {
-                self.repair.part(id)
-            }
+            PartId::Handoff | PartId::Transfer | PartId::AntiEntropy => self.repair.part(id),
             PartId::Gc | PartId::Census => self.gc.part(id),
         }
     }

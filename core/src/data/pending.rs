@@ -22,7 +22,6 @@ pub enum PartId {
     Replica,
     Handoff,
     Transfer,
-    Compare,
     AntiEntropy,
     Gc,
     Census,

@@ -322,6 +322,9 @@ pub enum SumsOf {
     Leaves(KeyspaceId, u8),
     /// The cells of one of these: 64 bits for the key, then 64 for the cell. Not all, if there are many.
     Cells(KeyspaceId, u8, u8),
+    /// The same for a page of the cells from one hash to another, both inclusive. One more number ends the answer: the last hash
+    /// that it covers.
+    Range(KeyspaceId, u32, u32),
 }
 
 /// One message between two data planes.
@@ -340,6 +343,7 @@ pub enum DataMessage {
     Forward(Forward),
     /// To [`DataMessage::Forward`].
     ForwardAnswer { op: OpId, answer: ForwardAnswer },
+    /// This and the next five are how protocols 2 and 3 compare trees. They are ignored, and only `TreeKeys` is sent.
     /// A digest over the roots of all partitions of one group that both nodes own.
     TreeDigest { epoch: Epoch, group: u8, digest: u128 },
     /// The digests differ: my roots of that group.
@@ -375,7 +379,7 @@ pub enum DataMessage {
     HintsAsked { op: OpId },
     /// To [`DataMessage::HintsAsked`]: so many, or at least one while the speaker stands in for the asker.
     HintsKept { op: OpId, count: u64 },
-    /// Do this step of a round of collection, for the partitions of this one's group: see `data/rounds.rs`. Asked again
+    /// Do this step of a round of garbage collection, for the partitions of this one's group: see `data/gc/rounds.rs`. Asked again
     /// until [`DataMessage::RoundDone`] comes.
     Round { op: OpId, epoch: Epoch, step: RoundStep, through: Hlc },
     /// The same for a round that collects nothing, and has the steps `Home` and `Agree` only. It leaves out a member that is

@@ -32,13 +32,13 @@ fn wait_logged(node: &Node, words: &str) {
     until(PATIENCE, words, || if node.log().contains(words) { Ok(()) } else { Err(node.log()) });
 }
 
-fn lose_disk(node: &mut Node) {
+pub fn lose_disk(node: &mut Node) {
     node.kill();
     std::fs::remove_dir_all(&node.data).unwrap();
 }
 
 /// Stops a node, copies its folder, and starts it again.
-fn take_copy(cluster: &mut Cluster, index: usize) {
+pub fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     let data = cluster[index].data.clone();
     assert!(
@@ -48,7 +48,7 @@ fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster.wait_whole();
 }
 
-fn put_back(node: &mut Node) {
+pub fn put_back(node: &mut Node) {
     lose_disk(node);
     std::fs::rename(node.data.with_extension("copy"), &node.data).unwrap();
 }

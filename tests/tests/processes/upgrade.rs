@@ -1,16 +1,18 @@
 //! A cluster is upgraded node by node while clients go on.
 
+use crate::last_copies::{lose_disk, put_back, take_copy};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::{Load, Plan};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::say;
+use kvorum_tests::wait::until_true;
 use std::net::SocketAddr;
 
-/// The build before this one: the binary that `KVORUM_FORMER_BIN` names, else this one, speaking only what that one spoke.
-fn downgrade(node: &mut Node) {
+/// An older build: the binary that `KVORUM_FORMER_BIN` names, else this one, speaking only that protocol.
+fn downgrade(node: &mut Node, protocol: &str) {
     match std::env::var_os("KVORUM_FORMER_BIN") {
         Some(former) => node.binary = former.into(),
-        None => node.flags.extend(["--peer-protocol", "1"].map(String::from)),
+        None => node.flags.extend(["--peer-protocol", protocol].map(String::from)),
     }
 }
 
@@ -23,7 +25,7 @@ fn upgrade(node: &mut Node) {
 fn a_cluster_is_upgraded_node_by_node_under_load_and_nothing_is_lost() {
     let mut cluster = Cluster::empty();
     for index in 0..3 {
-        downgrade(cluster.add(&[]));
+        downgrade(cluster.add(&[]), "1");
         match index {
             0 => cluster[0].spawn(&["--bootstrap"]),
             _ => cluster.spawn(index),
@@ -42,7 +44,7 @@ fn a_cluster_is_upgraded_node_by_node_under_load_and_nothing_is_lost() {
         cluster.wait_whole();
         if index == 0 {
             // The first of the new build takes in a node of the old one, which is filled by all.
-            downgrade(cluster.add(&[]));
+            downgrade(cluster.add(&[]), "1");
             cluster.spawn(3);
             cluster.wait_whole();
         }
@@ -57,4 +59,37 @@ fn a_cluster_is_upgraded_node_by_node_under_load_and_nothing_is_lost() {
     for node in &cluster.nodes {
         outcome.assert_kept(node.listen);
     }
+}
+
+#[test]
+fn this_build_and_the_one_before_it_repair_each_other() {
+    let mut cluster = Cluster::empty();
+    downgrade(cluster.add(&[]), "3");
+    cluster[0].spawn(&["--bootstrap"]);
+    cluster[0].wait_ready();
+    cluster.add(&[]);
+    cluster.spawn(1);
+    cluster.wait_whole();
+    for index in 0..2 {
+        // Such a cluster does not notice an old folder, and no hint tells what that lacks: only anti-entropy finds it.
+        take_copy(&mut cluster, index);
+        cluster[1 - index].client().set_keys(500 << index, &index.to_string()).unwrap();
+        put_back(&mut cluster[index]);
+        assert_repaired(&mut cluster, index, 500 << index);
+    }
+    // A majority of the voters must remain to admit a node that lost its disk.
+    cluster.add(&[]);
+    cluster.spawn(2);
+    cluster.wait_whole();
+    for index in 0..2 {
+        lose_disk(&mut cluster[index]);
+        assert_repaired(&mut cluster, index, 1_000);
+    }
+}
+
+fn assert_repaired(cluster: &mut Cluster, index: usize, keys: u32) {
+    cluster.spawn(index);
+    cluster.wait_whole();
+    cluster.wait_agreed(PATIENCE);
+    until_true(PATIENCE, "it has all keys", || cluster[index].metric("kvorum_keys") == f64::from(keys));
 }

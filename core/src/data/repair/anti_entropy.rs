@@ -1,126 +1,109 @@
-//! A step of a round of collection: this node makes sure that each other owner holds all that it holds itself.
+//! Anti-entropy: this node makes sure that another owner holds all that it holds itself.
 //!
-//! It asks for the sums of the other owner's trees, from the roots down to single cells, wherever they are not its own. What
-//! the other one lacks or holds otherwise is sent, and must be acknowledged. Writes go on meanwhile: what counts is what
-//! was held here when the step began, and nothing of that is ever taken back.
+//! A *descent* asks for the sums of the other owner's trees, from the roots of a group down to single cells, wherever they are
+//! not its own. What the other one lacks or holds differently is sent, and acknowledged. Writes go on meanwhile: what counts is
+//! what was held here when the descent began, and nothing of that is ever taken back.
 //!
-//! Other than the comparisons that go on all the time (`compare.rs`), this one has an end.
+//! A timer begins a descent with one peer after the other, which leaves out what it cannot compare or send. A round of garbage
+//! collection begins one with all other owners, which has to succeed everywhere.
+//!
+//! Source: Dynamo (SOSP 2007), §4.7. Differs: trees are kept up to date by every write instead of built for a comparison.
 
-use super::compare::{differing, digest_of};
-use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Micros, Order, PartitionId};
+use crate::base::trace::Kind;
+use crate::base::{
+    BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId, checksum_seeded,
+};
 use crate::data::context::{Context, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::place_of;
 use crate::data::store::{
-    FANOUT, HashPage, HashRange, PageResult, Paging, group_of, leaves_range, partitions_of,
+    HashPage, HashRange, PageResult, Paging, Stored, group_of, leaves_range, partitions_of,
 };
 use crate::data::timers::transfer_time;
-use crate::message::{DataMessage, KeyDigest, OpId, Reason, RoundStep, SumsOf, TreeSums, Write, WriteAnswer};
+use crate::message::{
+    DataMessage, KeyDigest, OpId, Reason, RefusedWhy, RoundStep, SumsOf, Write, WriteAnswer,
+};
 use alloc::vec::Vec;
-
-/// How long an answer is waited for.
-const PATIENCE: Micros = Micros::from_millis(1_000);
-/// Questions on their way at once.
-const ASKED_MAX: usize = 8;
+use bytes::Bytes;
 
 const PART: PartId = PartId::AntiEntropy;
 
+const ANSWER_TIMEOUT: Micros = Micros::from_millis(1_000);
+/// Most questions of a descent in flight. After as many timeouts in a row it is given up.
+const ASKED_MAX: usize = 8;
+/// Told in place of the root of a tree that is being rebuilt, or that lacks damaged cells.
+const UNKNOWN_ROOT: u128 = u128::MAX;
+
 #[derive(Debug, Clone)]
 pub struct AntiEntropy {
-    /// Agreements under way or reached, by group.
-    agreements: BTreeMap<u8, Agreement>,
-    ops: Ops<Agreeing>,
+    /// Picks the next peer.
+    turn: u64,
+    /// For each group at most one of the timer, and one of a round. That one stays when it has ended.
+    descents: BTreeMap<OpId, Descent>,
+    /// Questions and cells in flight, each with its descent.
+    ops: Ops<(OpId, Option<Question>)>,
     pages: Continuations<AfterScan>,
 }
 
 #[derive(Debug, Clone)]
-enum AfterScan {
-    /// A peer asks for the sums of these cells.
-    Sums { to: MemberId, partition: PartitionId, op: OpId },
-    /// Another owner holds some of these, and is sent the rest.
-    Lacking(Lacking),
-}
-
-#[derive(Debug, Clone)]
-struct Agreement {
-    /// The round, and who leads it.
-    round: OpId,
-    leader: MemberId,
-    /// Answers to an earlier try of the same round mean nothing.
-    attempt: OpId,
-    todo: Vec<Comparison>,
-    /// Questions and cells on their way, and pages being read.
+struct Descent {
+    group: u8,
+    /// The round that waits for it, and its leader.
+    round: Option<(OpId, MemberId)>,
+    todo: Vec<Question>,
+    /// Questions and cells in flight, and pages being read.
     awaited: usize,
+    timeouts: usize,
 }
 
-/// What of another owner's trees is compared.
 #[derive(Debug, Clone, Copy)]
-struct Comparison {
+struct Question {
     peer: MemberId,
     partition: PartitionId,
     of: SumsOf,
 }
 
-/// What an answer is for.
-#[derive(Debug, Clone, Copy)]
-enum Agreeing {
-    /// Sums.
-    Sums { attempt: OpId, comparison: Comparison },
-    /// A cell that was sent.
-    Cell { attempt: OpId, group: u8 },
-}
-
-/// Cells of a leaf that another owner holds, and the rest of the leaf here.
 #[derive(Debug, Clone)]
-struct Lacking {
-    attempt: OpId,
-    peer: MemberId,
-    stretch: HashRange,
-    theirs: Vec<u128>,
-}
-
-impl Part for AntiEntropy {
-    fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
-        let (after, Ok(page)) = (self.pages.take(token), page.map(HashPage::from)) else { return };
-        match after {
-            AfterScan::Sums { to, partition, op } => self.tell_cells(cx, to, partition, op, &page),
-            AfterScan::Lacking(lacking) => self.send_lacking(cx, lacking, page),
-        }
-    }
-    fn has_op(&self, id: OpId) -> bool {
-        self.ops.contains(id)
-    }
-    fn on_deadline(&mut self, _: &mut Context, id: OpId) {
-        self.give_up_agreeing(id);
-    }
-}
-
-/// As whom this node sends cells of a partition that it owns.
-pub fn as_owner(cx: &Context, partition: PartitionId) -> Reason {
-    match cx.store.repaired().through(partition) {
-        through if through.0 == 0 => Reason::Repair,
-        through => Reason::Owner { through },
-    }
-}
-
-/// Whether `epoch` is this node's too, and `partition` is here and does not move: what may be compared.
-pub fn is_settled_in(cx: &Context, partition: PartitionId, epoch: Epoch) -> bool {
-    epoch == cx.epoch()
-        && !cx.is_refilling()
-        && cx.store.rebuild().is_complete(partition)
-        && cx.partition(partition).next.is_empty()
-        && cx.owns(partition)
+enum AfterScan {
+    /// Tell a peer the sums of these cells. For [`SumsOf::Range`], also up to which hash they go, if not to its `end`.
+    Tell { to: MemberId, partition: PartitionId, op: OpId, end: Option<u32> },
+    /// Send a peer those whose sums are not among `theirs`, which are sorted.
+    Send { descent: OpId, peer: MemberId, range: HashRange, theirs: Vec<u128> },
 }
 
 impl AntiEntropy {
     pub fn new() -> AntiEntropy {
-        AntiEntropy { agreements: BTreeMap::new(), ops: Ops::default(), pages: Continuations::new(PART) }
+        AntiEntropy {
+            turn: 0,
+            descents: BTreeMap::new(),
+            ops: Ops::default(),
+            pages: Continuations::new(PART),
+        }
     }
     pub fn op_count(&self) -> usize {
         self.ops.len()
     }
-    /// Whether this node has agreed with all other owners since `round` asked for it. Begins with that if it has not. The round
-    /// may leave out a member.
+    /// Begins a descent with the next peer, for each group that has none.
+    pub fn on_timer(&mut self, cx: &mut Context) {
+        let members = cx.view().topology.members.iter().map(|member| member.id);
+        let others: Vec<MemberId> = members.filter(|id| *id != cx.me() && cx.view().is_usable(*id)).collect();
+        if others.is_empty() || cx.is_refilling() {
+            return;
+        }
+        self.turn += 1;
+        if cx.has_bug(Bug::ProcessDependentOrder) {
+            self.turn += crate::base::sabotage::process_count();
+        }
+        let peer = others[(self.turn % others.len() as u64) as usize];
+        for group in cx.groups() {
+            let is_running = self.descents.values().any(|it| it.group == group && it.round.is_none());
+            if !is_running && shared(cx, peer, group).next().is_some() {
+                self.begin(cx, group, None, &[peer]);
+            }
+        }
+    }
+    /// Whether all other owners have what this node had when `round` first asked. Begins a descent if need be, which reports to
+    /// the leader when it ends. The round may leave out a member.
     pub fn agrees(
         &mut self,
         cx: &mut Context,
@@ -129,175 +112,136 @@ impl AntiEntropy {
         round: OpId,
         without: Option<MemberId>,
     ) -> bool {
-        if let Some(agreement) = self.agreements.get(&group).filter(|found| found.round == round) {
-            return agreement.awaited == 0 && agreement.todo.is_empty();
+        let wanted = Some((round, leader));
+        if let Some(descent) = self.descents.values().find(|it| it.group == group && it.round == wanted) {
+            return descent.awaited == 0;
         }
-        let view = cx.view().clone();
-        let mut peers: Vec<MemberId> = partitions_of(&view.topology, group)
-            .map(|(_, state)| state)
-            .filter(|state| state.owners.contains(&view.me))
-            .flat_map(|state| state.owners.iter().copied())
+        self.descents.retain(|_, it| it.group != group || it.round.is_none());
+        let view = cx.view();
+        let mut peers: Members = partitions_of(&view.topology, group)
+            .filter(|(_, state)| state.owners.contains(&view.me))
+            .flat_map(|(_, state)| state.owners.iter().copied())
             .filter(|owner| *owner != view.me && Some(*owner) != without && !view.topology.is_away(*owner))
             .filter(|owner| !cx.has_bug(Bug::AbsentMemberSkipped) || view.is_usable(*owner))
             .collect();
         peers.order();
         peers.dedup();
-        let partition = PartitionId(u16::from(group));
-        let todo: Vec<Comparison> =
-            peers.into_iter().map(|peer| Comparison { peer, partition, of: SumsOf::Roots }).collect();
-        let is_agreed = todo.is_empty();
-        let attempt = cx.op_id();
-        self.agreements.insert(group, Agreement { round, leader, attempt, todo, awaited: 0 });
-        self.go_on_agreeing(cx, group, attempt);
-        is_agreed
+        self.begin(cx, group, wanted, &peers);
+        peers.is_empty()
     }
-    fn agreement(&mut self, group: u8, attempt: OpId) -> Option<&mut Agreement> {
-        self.agreements.get_mut(&group).filter(|found| found.attempt == attempt)
+    fn begin(&mut self, cx: &mut Context, group: u8, round: Option<(OpId, MemberId)>, peers: &[MemberId]) {
+        let (id, partition) = (cx.op_id(), PartitionId(u16::from(group)));
+        let todo = peers.iter().map(|peer| Question { peer: *peer, partition, of: SumsOf::Roots }).collect();
+        self.descents.insert(id, Descent { group, round, todo, awaited: 1, timeouts: 0 });
+        self.end_step(cx, id, true);
     }
-    /// Asks what is next; tells the leader when nothing is left.
-    fn go_on_agreeing(&mut self, cx: &mut Context, group: u8, attempt: OpId) {
-        let epoch = cx.epoch();
-        while let Some(agreement) = self.agreement(group, attempt) {
-            if agreement.awaited >= ASKED_MAX {
-                return;
-            }
-            let Some(comparison) = agreement.todo.pop() else { break };
-            agreement.awaited += 1;
-            let op = cx.op_id();
-            self.ops.insert(op, Agreeing::Sums { attempt, comparison });
-            cx.arm_timeout(PART, op, PATIENCE);
-            let Comparison { peer, partition, of } = comparison;
-            cx.send(peer, partition, DataMessage::SumsAsked { op, epoch, of });
+    /// Something that a descent has awaited is over: asks what is next, or ends it.
+    fn end_step(&mut self, cx: &mut Context, id: OpId, has_succeeded: bool) {
+        let Some(descent) = self.descents.get_mut(&id) else { return };
+        if !has_succeeded && descent.round.is_some() || descent.timeouts >= ASKED_MAX {
+            // The leader asks again, and the timer comes again.
+            return drop(self.descents.remove(&id));
         }
-        if let Some(Agreement { leader, round, awaited: 0, .. }) = self.agreement(group, attempt) {
-            let (leader, round, partition) = (*leader, *round, PartitionId(u16::from(group)));
-            cx.send(
-                leader,
-                partition,
-                DataMessage::RoundDone { op: round, step: RoundStep::Agree, life: cx.config().entropy },
+        descent.awaited -= 1;
+        while descent.awaited < ASKED_MAX
+            && let Some(question) = descent.todo.pop()
+        {
+            descent.awaited += 1;
+            let (op, Question { peer, partition, of }) = (cx.op_id(), question);
+            self.ops.insert(op, (id, Some(question)));
+            cx.arm_timeout(PART, op, ANSWER_TIMEOUT);
+            cx.send(peer, partition, DataMessage::SumsAsked { op, epoch: cx.epoch(), of });
+        }
+        match descent.round {
+            _ if descent.awaited > 0 => {}
+            Some((op, leader)) => {
+                let done = DataMessage::RoundDone { op, step: RoundStep::Agree, life: cx.config().entropy };
+                cx.send(leader, PartitionId(u16::from(descent.group)), done);
+            }
+            None => drop(self.descents.remove(&id)),
+        }
+    }
+    pub fn on_sums_told(&mut self, cx: &mut Context, from: MemberId, op: OpId, sums: Option<Vec<u128>>) {
+        let Some((id, Some(question))) = self.ops.remove(op).map(|op| *op) else { return };
+        let Some(descent) = self.descents.get_mut(&id) else { return };
+        let Some(mut sums) = sums.filter(|_| from == question.peer) else {
+            return self.end_step(cx, id, false);
+        };
+        descent.timeouts = 0;
+        let Some(mut range) = cells_of(question.partition, question.of) else {
+            let has_succeeded = descent.descend(cx, question, &sums);
+            return self.end_step(cx, id, has_succeeded);
+        };
+        if let SumsOf::Range(keyspace, first, end) = question.of {
+            let last = sums
+                .pop()
+                .and_then(|last| u32::try_from(last).ok())
+                .filter(|last| (first..=end).contains(last));
+            let Some(last) = last else { return self.end_step(cx, id, false) };
+            descent.todo.extend(
+                (last < end).then(|| Question { of: SumsOf::Range(keyspace, last + 1, end), ..question }),
             );
+            range.to = last;
         }
+        sums.order();
+        self.read(cx, range, AfterScan::Send { descent: id, peer: from, range, theirs: sums });
     }
-    /// One of those that were awaited is done.
-    fn one_agreed(&mut self, cx: &mut Context, group: u8, attempt: OpId) {
-        if let Some(agreement) = self.agreement(group, attempt) {
-            agreement.awaited -= 1;
-            self.go_on_agreeing(cx, group, attempt);
-        }
+    fn read(&mut self, cx: &mut Context, range: HashRange, after: AfterScan) {
+        cx.read_page(range.page(cx.page_limit()), Paging::ByHash, self.pages.add(after));
     }
-    /// Gives up this attempt. The leader asks again, and that starts another one.
-    pub fn give_up_agreeing(&mut self, id: OpId) {
-        let (group, attempt) = match self.ops.remove(id).map(|op| *op) {
-            Some(Agreeing::Sums { attempt, comparison }) => (group_of(comparison.partition), attempt),
-            Some(Agreeing::Cell { attempt, group }) => (group, attempt),
-            _ => return,
-        };
-        self.forget_agreement(group, attempt);
-    }
-    fn forget_agreement(&mut self, group: u8, attempt: OpId) {
-        if self.agreement(group, attempt).is_some() {
-            self.agreements.remove(&group);
-        }
-    }
-    pub fn on_sums_told(&mut self, cx: &mut Context, from: MemberId, id: OpId, sums: Option<Vec<u128>>) {
-        let Some(Agreeing::Sums { attempt, comparison }) = self.ops.get(id) else {
-            return;
-        };
-        let (attempt, comparison) = (*attempt, *comparison);
-        let (Some(sums), true) = (sums, comparison.peer == from) else { return self.give_up_agreeing(id) };
-        self.ops.remove(id);
-        let Comparison { peer, partition, of } = comparison;
-        let group = group_of(partition);
-        let mut todo = Vec::new();
-        let mut compare = |partition, of| todo.push(Comparison { peer, partition, of });
-        let as_sums = || TreeSums::try_from(&sums[..]).ok();
-        let is_understood = match of {
-            SumsOf::Roots => match self.shared_roots(cx, peer, group) {
-                Some(own) if own.len() == sums.len() => {
-                    let differ = own.iter().zip(&sums).filter(|((.., own), theirs)| own != *theirs);
-                    differ.for_each(|((partition, keyspace, _), _)| {
-                        compare(*partition, SumsOf::Branches(*keyspace));
-                    });
-                    true
-                }
-                _ => false,
-            },
-            SumsOf::Branches(keyspace) => as_sums().is_some_and(|theirs| {
-                let own = cx.store.trees().sums(partition, keyspace, None);
-                differing(&own, &theirs).for_each(|at| compare(partition, SumsOf::Leaves(keyspace, at)));
-                true
-            }),
-            SumsOf::Leaves(keyspace, branch) => as_sums().is_some_and(|theirs| {
-                let own = cx.store.trees().sums(partition, keyspace, Some(branch));
-                let differ = differing(&own, &theirs);
-                differ.for_each(|at| compare(partition, SumsOf::Cells(keyspace, branch, at)));
-                true
-            }),
-            SumsOf::Cells(keyspace, branch, leaf) => {
-                let stretch = stretch(partition, keyspace, branch, leaf);
-                // Still awaited, until the page is read.
-                return self.read_lacking(cx, Lacking { attempt, peer, stretch, theirs: sums });
+    /// Sends the peer each cell of a page that it lacks or holds differently.
+    fn send_cells(
+        &mut self,
+        cx: &mut Context,
+        id: OpId,
+        peer: MemberId,
+        range: HashRange,
+        theirs: Vec<u128>,
+        page: HashPage,
+    ) {
+        let Some(descent) = self.descents.get_mut(&id) else { return };
+        let (HashRange { partition, keyspace, from, to }, epoch) = (range, cx.epoch());
+        let through = cx.store.repaired().through(partition);
+        let reason = if through.0 == 0 { Reason::Repair } else { Reason::Owner { through } };
+        let mut keys = Vec::new();
+        for (cell_key, cell) in &page.entries {
+            let Some((key, digest)) = digest_of(cell_key, cell) else { continue };
+            if theirs.binary_search(&sum_of(&digest)).is_err() {
+                let op = cx.op_id();
+                descent.awaited += 1;
+                self.ops.insert(op, (id, None));
+                cx.arm_timeout(PART, op, ANSWER_TIMEOUT + transfer_time(Some(cell)));
+                cx.send(
+                    peer,
+                    partition,
+                    DataMessage::Write(Write { op, epoch, keyspace, reason, key, cell: cell.clone() }),
+                );
             }
-        };
-        if !is_understood {
-            return self.forget_agreement(group, attempt);
+            keys.push(digest);
         }
-        if let Some(agreement) = self.agreement(group, attempt) {
-            agreement.todo.append(&mut todo);
-        }
-        self.one_agreed(cx, group, attempt);
-    }
-    fn read_lacking(&mut self, cx: &mut Context, lacking: Lacking) {
-        cx.read_page(
-            lacking.stretch.page(cx.page_limit()),
-            Paging::ByHash,
-            self.pages.add(AfterScan::Lacking(lacking)),
-        );
-    }
-    /// Sends the other owner each cell of this page that it lacks or holds differently.
-    fn send_lacking(&mut self, cx: &mut Context, lacking: Lacking, page: HashPage) {
-        let Lacking { attempt, peer, stretch, ref theirs } = lacking;
-        let group = group_of(stretch.partition);
-        for (cell_key, cell) in page.entries {
-            let is_there = digest_of(&cell_key, &cell).is_some_and(|own| theirs.contains(&as_sum(&own)));
-            let Some(place) = place_of(&cell_key).filter(|_| !is_there) else { continue };
-            let Some(agreement) = self.agreement(group, attempt) else { return };
-            agreement.awaited += 1;
-            let (op, epoch, reason) = (cx.op_id(), cx.epoch(), as_owner(cx, stretch.partition));
-            self.ops.insert(op, Agreeing::Cell { attempt, group });
-            cx.arm_timeout(PART, op, PATIENCE + transfer_time(Some(&cell)));
-            let write = Write { op, epoch, keyspace: place.keyspace, reason, key: place.key, cell };
-            cx.send(peer, stretch.partition, DataMessage::Write(write));
+        if descent.round.is_none() && may_be_old(cx) {
+            let last = page.last(to);
+            cx.send(
+                peer,
+                partition,
+                DataMessage::TreeKeys { epoch, keyspace, from, to: last, end: last, keys },
+            );
         }
         match page.next {
             Some(next) => {
-                self.read_lacking(
-                    cx,
-                    Lacking { stretch: HashRange { from: next.hash, ..stretch }, ..lacking },
-                );
+                let range = HashRange { from: next.hash, ..range };
+                self.read(cx, range, AfterScan::Send { descent: id, peer, range, theirs });
             }
-            None => self.one_agreed(cx, group, attempt),
+            None => self.end_step(cx, id, true),
         }
     }
-    pub fn on_cell_answer(&mut self, cx: &mut Context, id: OpId, answer: &WriteAnswer) {
-        if !matches!(self.ops.get(id), Some(Agreeing::Cell { .. })) {
-            return;
-        }
-        let is_held = match answer {
-            WriteAnswer::Held | WriteAnswer::HeldAfter(..) | WriteAnswer::Outrun(_) => true,
-            // It is behind the fence there: collected, or never acknowledged.
-            WriteAnswer::Refused(why) => *why == crate::message::RefusedWhy::Past,
-        };
-        if !is_held {
-            return self.give_up_agreeing(id);
-        }
-        if let Some(Agreeing::Cell { attempt, group }) = self.ops.remove(id).map(|op| *op) {
-            self.one_agreed(cx, group, attempt);
+    pub fn on_cell_answer(&mut self, cx: &mut Context, op: OpId, answer: &WriteAnswer) {
+        if let Some(op) = self.ops.remove(op) {
+            // What is refused as too old lies behind the fence there: it was garbage, or never acknowledged.
+            self.end_step(cx, op.0, !matches!(answer, WriteAnswer::Refused(why) if *why != RefusedWhy::Past));
         }
     }
-
-    // --- the other owner ---
-
+    /// At the other owner.
     pub fn on_sums_asked(
         &mut self,
         cx: &mut Context,
@@ -308,69 +252,165 @@ impl AntiEntropy {
         of: SumsOf,
     ) {
         cx.saw_epoch(from, epoch);
-        let sums = match of {
-            SumsOf::Roots if epoch == cx.epoch() && !cx.is_refilling() => self
-                .shared_roots(cx, from, group_of(partition))
-                .map(|roots| roots.into_iter().map(|(.., root)| root).collect()),
-            _ if !is_settled_in(cx, partition, epoch) => None,
-            SumsOf::Roots => None,
-            SumsOf::Branches(keyspace) => Some(cx.store.trees().sums(partition, keyspace, None).to_vec()),
-            SumsOf::Leaves(keyspace, branch) => {
-                Some(cx.store.trees().sums(partition, keyspace, Some(branch)).to_vec())
-            }
-            SumsOf::Cells(keyspace, branch, leaf) => {
-                let range = stretch(partition, keyspace, branch, leaf).page(cx.page_limit());
-                return cx.read_page(
-                    range,
-                    Paging::ByHash,
-                    self.pages.add(AfterScan::Sums { to: from, partition, op }),
-                );
+        let is_level = epoch == cx.epoch() && !cx.is_refilling();
+        let sums = match cells_of(partition, of) {
+            _ if !is_level || of != SumsOf::Roots && !is_comparable(cx, partition) => None,
+            None => Some(
+                own_sums(cx, Question { peer: from, partition, of })
+                    .into_iter()
+                    .map(|(sum, _)| sum)
+                    .collect(),
+            ),
+            Some(range) => {
+                let end = matches!(of, SumsOf::Range(..)).then_some(range.to);
+                return self.read(cx, range, AfterScan::Tell { to: from, partition, op, end });
             }
         };
         cx.send(from, partition, DataMessage::SumsTold { op, sums });
     }
-    pub fn tell_cells(
-        &mut self,
-        cx: &mut Context,
-        to: MemberId,
-        partition: PartitionId,
-        op: OpId,
-        page: &HashPage,
-    ) {
-        let digests = page.entries.iter().filter_map(|(cell_key, cell)| digest_of(cell_key, cell));
-        let sums = Some(digests.map(|digest| as_sum(&digest)).collect());
-        cx.send(to, partition, DataMessage::SumsTold { op, sums });
+}
+
+impl Part for AntiEntropy {
+    fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
+        match (self.pages.take(token), page.map(HashPage::from)) {
+            (AfterScan::Send { descent, peer, range, theirs }, Ok(page)) => {
+                self.send_cells(cx, descent, peer, range, theirs, page)
+            }
+            (AfterScan::Send { descent, .. }, Err(_)) => self.end_step(cx, descent, false),
+            (AfterScan::Tell { to, partition, op, end }, page) => {
+                let sums = page.ok().map(|page| {
+                    let digests =
+                        page.entries.iter().filter_map(|(cell_key, cell)| digest_of(cell_key, cell));
+                    digests
+                        .map(|(_, digest)| sum_of(&digest))
+                        .chain(end.map(|end| u128::from(page.last(end))))
+                        .collect()
+                });
+                cx.send(to, partition, DataMessage::SumsTold { op, sums });
+            }
+        }
     }
-    /// The roots of all trees of a group that both nodes own; `None` if one of them is not whole.
-    fn shared_roots(
-        &self,
-        cx: &Context,
-        peer: MemberId,
-        group: u8,
-    ) -> Option<Vec<(PartitionId, KeyspaceId, u128)>> {
-        let view = cx.view();
-        let mut roots = Vec::new();
-        for (partition, state) in partitions_of(&view.topology, group) {
-            if !state.owners.contains(&view.me) || !state.owners.contains(&peer) {
+    fn has_op(&self, op: OpId) -> bool {
+        self.ops.contains(op)
+    }
+    fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
+        if let Some(op) = self.ops.remove(op) {
+            self.descents.get_mut(&op.0).into_iter().for_each(|descent| descent.timeouts += 1);
+            self.end_step(cx, op.0, false);
+        }
+    }
+}
+
+impl Descent {
+    /// Compares roots, branches or leaves, and plans the questions below those that differ. `false` if they cannot be compared.
+    fn descend(&mut self, cx: &mut Context, question: Question, theirs: &[u128]) -> bool {
+        let own = own_sums(cx, question);
+        if own.len() != theirs.len()
+            || self.round.is_some() && own.iter().any(|(sum, _)| *sum == UNKNOWN_ROOT)
+        {
+            return false;
+        }
+        let (peer, mut leaves) = (u32::from(question.peer.0), 0);
+        for ((sum, mut below), theirs) in own.into_iter().zip(theirs) {
+            if sum == *theirs || sum == 0 && !may_be_old(cx) {
                 continue;
             }
-            if !cx.store.rebuild().is_complete(partition) {
-                return None;
+            match below.of {
+                SumsOf::Branches(keyspace) if self.round.is_none() => {
+                    // Garbage that the peer has removed already would be a difference.
+                    let is_due = is_comparable(cx, below.partition)
+                        && !cx.has_garbage(below.partition)
+                        && (keyspace == KeyspaceId(0) || !cx.has_bug(Bug::OnlyFirstKeyspaceCompared))
+                        && cx.store.begin_comparison(below.partition, keyspace, cx.now().mono);
+                    if !is_due {
+                        continue;
+                    }
+                    cx.trace_event(Kind::TreeCompared, &[peer, u32::from(below.partition.0), 0, 1]);
+                }
+                SumsOf::Cells(keyspace, branch, leaf) if !may_be_old(cx) => {
+                    let (mut first, last) = leaves_range(branch, leaf, leaf);
+                    // Adjacent leaves are asked for at once.
+                    if let Some(Question { of: SumsOf::Range(_, from, to), .. }) =
+                        self.todo.last().filter(|_| leaves > 0)
+                        && to + 1 == first
+                    {
+                        first = *from;
+                        self.todo.pop();
+                    }
+                    below.of = SumsOf::Range(keyspace, first, last);
+                }
+                _ => {}
             }
-            roots.extend(view.topology.keyspaces.iter().map(|keyspace| {
-                let root = cx.store.trees().get(partition, keyspace.id).map_or(0, |tree| tree.root());
-                (partition, keyspace.id, root)
-            }));
+            leaves += u32::from(matches!(question.of, SumsOf::Leaves(..)));
+            self.todo.push(below);
         }
-        Some(roots)
+        if leaves > 0 && self.round.is_none() {
+            cx.counters.tree_differences += u64::from(leaves);
+            cx.trace_event(Kind::TreeCompared, &[peer, u32::from(question.partition.0), 2, leaves]);
+        }
+        true
     }
 }
 
-fn stretch(partition: PartitionId, keyspace: KeyspaceId, branch: u8, leaf: u8) -> HashRange {
-    let (from, to) = leaves_range(branch % FANOUT as u8, leaf, leaf);
-    HashRange { partition, keyspace, from, to }
+/// Whether a peer may speak a protocol before 4. It knows no [`SumsOf::Range`], and begins no descent by a timer. So it is told
+/// this node's keys where the two differ, and then sends what this node lacks.
+fn may_be_old(cx: &Context) -> bool {
+    !cx.view().extension.is_in_force()
 }
 
-fn as_sum(digest: &KeyDigest) -> u128 {
+/// Whether this node has all of a partition in its trees, and the partition does not move.
+fn is_comparable(cx: &Context, partition: PartitionId) -> bool {
+    cx.owns(partition) && cx.partition(partition).next.is_empty() && cx.store.rebuild().is_complete(partition)
+}
+
+/// The partitions of a group that both nodes own.
+fn shared(cx: &Context, peer: MemberId, group: u8) -> impl Iterator<Item = PartitionId> {
+    let partitions = partitions_of(&cx.view().topology, group);
+    partitions
+        .filter(move |(_, state)| state.owners.contains(&cx.me()) && state.owners.contains(&peer))
+        .map(|it| it.0)
+}
+
+/// This node's roots, branches or leaves, each with the question for what lies below it.
+fn own_sums(cx: &mut Context, question: Question) -> Vec<(u128, Question)> {
+    let below = |partition, of| Question { partition, of, ..question };
+    let (keyspace, branch) = match question.of {
+        SumsOf::Branches(keyspace) => (keyspace, None),
+        SumsOf::Leaves(keyspace, branch) => (keyspace, Some(branch)),
+        _ => {
+            let (view, mut roots) = (cx.view().clone(), Vec::new());
+            for partition in shared(cx, question.peer, group_of(question.partition)).collect::<Vec<_>>() {
+                for keyspace in &view.topology.keyspaces {
+                    let root = cx.store.root(partition, keyspace.id).unwrap_or(UNKNOWN_ROOT);
+                    roots.push((root, below(partition, SumsOf::Branches(keyspace.id))));
+                }
+            }
+            return roots;
+        }
+    };
+    let of = |at| branch.map_or(SumsOf::Leaves(keyspace, at), |branch| SumsOf::Cells(keyspace, branch, at));
+    let sums = cx.store.trees().sums(question.partition, keyspace, branch);
+    sums.into_iter().zip(0..).map(|(sum, at)| (sum, below(question.partition, of(at)))).collect()
+}
+
+/// The cells that a question is about, if it is about single ones.
+fn cells_of(partition: PartitionId, of: SumsOf) -> Option<HashRange> {
+    let (keyspace, (from, to)) = match of {
+        SumsOf::Cells(keyspace, branch, leaf) => (keyspace, leaves_range(branch, leaf, leaf)),
+        SumsOf::Range(keyspace, from, to) => (keyspace, (from, to)),
+        SumsOf::Roots | SumsOf::Branches(_) | SumsOf::Leaves(..) => return None,
+    };
+    Some(HashRange { partition, keyspace, from, to })
+}
+
+/// The key of a cell, and the cell as it is compared. `None` for damaged bytes, and for a record that holds only a promise.
+fn digest_of(cell_key: &Bytes, cell: &Bytes) -> Option<(Bytes, KeyDigest)> {
+    let place = place_of(cell_key)?;
+    let key = checksum_seeded(&place.key, u64::from(place.keyspace.0));
+    let cell = Stored::decode(cell).ok()?.weight(place.keyspace, &place.key).sum;
+    (cell != 0).then_some((place.key, KeyDigest { hash: place.hash, key, cell }))
+}
+
+fn sum_of(digest: &KeyDigest) -> u128 {
     u128::from(digest.key) << 64 | u128::from(digest.cell)
 }

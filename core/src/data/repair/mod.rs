@@ -8,7 +8,6 @@
 
 mod anti_entropy;
 mod catch_up;
-mod compare;
 mod handoff;
 mod release;
 mod transfer;
@@ -21,7 +20,6 @@ use crate::ring::ClusterView;
 use alloc::vec::Vec;
 use anti_entropy::AntiEntropy;
 use catch_up::CatchUp;
-use compare::Compare;
 use handoff::Handoff;
 use transfer::Transfer;
 
@@ -31,7 +29,6 @@ pub struct Repair {
     catch_up: CatchUp,
     transfer: Transfer,
     anti_entropy: AntiEntropy,
-    compare: Compare,
 }
 
 impl Repair {
@@ -41,14 +38,12 @@ impl Repair {
             catch_up: CatchUp::default(),
             transfer: Transfer::new(),
             anti_entropy: AntiEntropy::new(),
-            compare: Compare::new(),
         }
     }
     pub fn part(&mut self, id: PartId) -> &mut dyn Part {
         match id {
             PartId::Handoff => &mut self.handoff,
             PartId::Transfer => &mut self.transfer,
-            PartId::Compare => &mut self.compare,
             PartId::AntiEntropy => &mut self.anti_entropy,
             _ => unreachable!("the shard asks only for parts of repair"),
         }
@@ -78,7 +73,7 @@ impl Repair {
                 self.anti_entropy.on_sums_asked(cx, from, partition, op, epoch, of)
             }
             DataMessage::SumsTold { op, sums } => self.anti_entropy.on_sums_told(cx, from, op, sums),
-            tree => self.compare.on_message(cx, from, partition, tree),
+            _ => {} // Comparisons of protocol 3: the descents of this node do their work.
         }
     }
     pub fn on_write_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: &WriteAnswer) {
@@ -112,7 +107,7 @@ impl Repair {
     /// Starts anti-entropy with the next peer.
     pub fn compare_next(&mut self, cx: &mut Context) {
         if cx.try_view().is_some() {
-            self.compare.compare_next(cx);
+            self.anti_entropy.on_timer(cx);
         }
     }
     /// See [`AntiEntropy::agrees`].

@@ -48,7 +48,7 @@ pub use page::{HashPage, HashRange, PageRange, PageResult, Paging};
 pub use reads::{Miss, ReadResult, Unreadable};
 pub use record::Record;
 pub use stored::{Stored, StoredCell, cell_of, read_cell, version_of};
-pub use tree::{FANOUT, branch_of, leaves_range};
+pub use tree::{branch_of, leaves_range};
 
 use super::kept::KeptFiles;
 use super::timers::transfer_time;
@@ -338,6 +338,12 @@ impl Store {
     }
     pub fn set_alone_through(&mut self, through: Option<Hlc>) {
         self.alone_through = through;
+    }
+    /// The root of a tree; `None` unless it holds all cells of its partition.
+    pub fn root(&mut self, partition: PartitionId, keyspace: KeyspaceId) -> Option<u128> {
+        let has_tree = self.trees.get(partition, keyspace).is_some();
+        let tree = has_tree.then(|| self.trees.get_mut(partition, keyspace));
+        self.rebuild.is_complete(partition).then(|| tree.map_or(0, tree::Tree::settled_root))
     }
     /// Whether anti-entropy compares this tree now: see [`tree::Tree::begin_comparison`].
     pub fn begin_comparison(&mut self, partition: PartitionId, keyspace: KeyspaceId, now: Micros) -> bool {

@@ -11,7 +11,7 @@ use crate::version::Hlc;
 use alloc::boxed::Box;
 
 /// Branches of a tree, and leaves of a branch.
-pub const FANOUT: usize = 32;
+const FANOUT: usize = 32;
 
 /// What binds the hash by which a key counts in its leaf to that key and its keyspace.
 pub fn sum_seed(keyspace: KeyspaceId, key: &[u8]) -> u64 {
@@ -166,7 +166,7 @@ impl Tree {
         self.unsettled |= 1 << branch;
         self.changed = now;
     }
-    /// Whether anti-entropy compares it now. Settles its sums if so.
+    /// Whether anti-entropy compares it now.
     pub fn begin_comparison(&mut self, now: Micros) -> bool {
         let is_quiet = now.since(self.changed) >= QUIET_AFTER || self.changed == Micros(0);
         if !is_quiet {
@@ -175,7 +175,6 @@ impl Tree {
             }
             self.compared = now;
         }
-        self.settle();
         true
     }
     /// From `time` on, something at this hash can be collected.
@@ -285,9 +284,10 @@ impl Tree {
         let sum = self.leaves[branch].as_ref().map_or(0, |sums| sums[leaf].get() as u64);
         sum ^ self.changed.0
     }
-    /// Stores the sums, so that they need not be added up again until something changes.
-    pub fn settle(&mut self) {
+    /// The root. Stores the sums, so that they need not be added up again until something changes.
+    pub fn settled_root(&mut self) -> u128 {
         (self.sums, self.unsettled) = (self.branch_sums(), 0);
+        total(&self.sums)
     }
     pub fn leaf_sums(&self, branch: u8) -> TreeSums {
         self.leaves[usize::from(branch) % FANOUT].as_ref().map_or([0; FANOUT], |sums| sums.map(LeafSum::get))
@@ -318,7 +318,7 @@ mod tests {
         a.change(Micros(6), 5, weight(9), None, Sabotage::NONE);
         a.change(Micros(6), u32::MAX, weight(11), None, Sabotage::NONE);
         assert!(a.is_empty() && a.root() == 0);
-        b.settle();
+        b.settled_root();
         b.change(Micros(7), 6, None, weight(1), Sabotage::NONE);
         assert_eq!((b.root(), b.branch_sums()[0], b.branch_sums()[31]), (21, 10, 11));
     }

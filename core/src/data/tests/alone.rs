@@ -23,10 +23,10 @@ pub(super) struct Alone {
     pub sent: Vec<(MemberId, PartitionId, DataMessage)>,
     /// What it told its control plane about partitions.
     pub reports: Vec<Report>,
-    view: View,
-    /// While it is set, nothing reaches the disk.
+    pub view: View,
     /// The epoch in which member 1 speaks; it does not hear of changes by itself.
     pub peers_epoch: Epoch,
+    /// While it is set, nothing reaches the disk.
     pub is_disk_busy: bool,
     /// While it is set, no page of cells is read to its end.
     pub reads_slowly: bool,

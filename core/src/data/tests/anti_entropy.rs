@@ -1,15 +1,16 @@
 //! Anti-entropy: owners that differ agree in the end, though no client reads the keys.
 
+use super::alone::Alone;
 use super::world::{Sent, World, fill, is_done, neighbours};
-use crate::base::MemberId;
-use crate::message::DataMessage;
+use crate::base::{MemberId, Micros};
+use crate::message::{DataMessage, Reason, SumsOf};
 
 /// Enough for the slowest comparison: a partition that just changed is left alone for a while, and peers take turns.
 const A_WHILE: u64 = 12_000;
 
 /// Whether a message is a client's write on its way to a replica, rather than repair.
 fn is_of_client(sent: &Sent) -> bool {
-    matches!(&sent.message, DataMessage::Write(write) if write.op != 0)
+    matches!(&sent.message, DataMessage::Write(write) if write.reason == Reason::Client)
 }
 
 #[test]
@@ -44,8 +45,29 @@ fn owners_that_agree_do_not_go_into_their_trees() {
     let mut world = World::new(3, 3);
     assert!(is_done(&world.put(0, 0, "milk")) && is_done(&world.put(1, 0, "eggs")));
     world.holds_back = |sent| {
-        assert!(!matches!(sent.message, DataMessage::TreeBranches { .. }), "nothing differs");
+        assert!(
+            !matches!(sent.message, DataMessage::SumsAsked { of: SumsOf::Branches(_), .. }),
+            "nothing differs"
+        );
         false
     };
     world.run(A_WHILE);
+}
+
+#[test]
+fn a_peer_of_protocol_3_is_told_which_keys_are_here_so_that_it_sends_the_others() {
+    let mut node = Alone::new(2, &[]);
+    node.wait(Micros::from_millis(700));
+    // The peer holds something in the first leaf of the first tree of each group, and this node nothing.
+    let roots = node.view.topology.partitions.len() / 16 * node.view.topology.keyspaces.len();
+    for _ in 0..4 {
+        node.answer(|_, message| {
+            let DataMessage::SumsAsked { op, of, .. } = *message else { return None };
+            assert!(!matches!(of, SumsOf::Range(..)), "it would not understand that");
+            let count = if of == SumsOf::Roots { roots } else { 32 };
+            Some(DataMessage::SumsTold { op, sums: Some((0..count).map(|at| u128::from(at == 0)).collect()) })
+        });
+    }
+    let is_told = |sent: &(_, _, _)| matches!(&sent.2, DataMessage::TreeKeys { from: 0, end: 0x3f_ffff, keys, .. } if keys.is_empty());
+    assert!(node.sent.iter().any(is_told));
 }

@@ -7,6 +7,7 @@ use crate::data::{
 };
 use crate::lsm::{BlockCache, Options};
 use crate::message::DataMessage;
+use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
@@ -155,7 +156,10 @@ impl World {
         for (index, member) in self.members.iter_mut().enumerate() {
             let view = View { me: MemberId(index as u16), ..self.view.clone() };
             let now = Now { wall: clocks.wall + member.ahead, ..clocks };
-            member.shard.handle(now, Input::View(Arc::new(crate::ring::ClusterView::plain(view))));
+            let extension = Arc::new(Extension { protocol: EXTENSION_PROTOCOL, ..Extension::default() });
+            member
+                .shard
+                .handle(now, Input::View(Arc::new(ClusterView { extension, ..ClusterView::plain(view) })));
         }
     }
     /// Lets so many milliseconds go by.

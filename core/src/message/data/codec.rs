@@ -63,7 +63,7 @@ impl DataMessage {
     /// The least peer protocol that knows it: it is not sent to a peer that speaks an older one.
     pub fn protocol(&self) -> u16 {
         match self {
-            DataMessage::RepairRound { .. } => 4,
+            DataMessage::RepairRound { .. } | DataMessage::SumsAsked { of: SumsOf::Range(..), .. } => 4,
             _ if self.tells_of_space() => 4,
             DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
             DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => 3,
@@ -287,7 +287,12 @@ impl DataMessage {
                     SumsOf::Branches(keyspace) => [1, keyspace.0, 0, 0],
                     SumsOf::Leaves(keyspace, branch) => [2, keyspace.0, branch, 0],
                     SumsOf::Cells(keyspace, branch, leaf) => [3, keyspace.0, branch, leaf],
+                    SumsOf::Range(keyspace, ..) => [4, keyspace.0, 0, 0],
                 });
+                if let SumsOf::Range(_, from, to) = *of {
+                    w.u32(from);
+                    w.u32(to);
+                }
             }
             DataMessage::SumsTold { op, sums } => {
                 w.u64(*op);
@@ -489,6 +494,10 @@ impl DataMessage {
                     (1, ..) => SumsOf::Branches(keyspace),
                     (2, 0..32, _) => SumsOf::Leaves(keyspace, branch),
                     (3, 0..32, 0..32) => SumsOf::Cells(keyspace, branch, leaf),
+                    (4, ..) => match (r.u32()?, r.u32()?) {
+                        (from, to) if from <= to => SumsOf::Range(keyspace, from, to),
+                        _ => return Err(r.error("a range of hashes")),
+                    },
                     _ => return Err(r.error("a known part of a tree")),
                 };
                 DataMessage::SumsAsked { op, epoch, of }
