@@ -143,7 +143,7 @@ web/dist/index.html: wasm/npm/dist/kvorum.wasm $(PAGE_INPUTS) | web-packages
 fmt:
 	$(STEP) '$(CARGO) fmt --all --check'
 tidy:
-	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-tidy'
+	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-tidy && tests/peers/summary.py --check'
 clippy: rust-tools
 	$(BUILD) '$(CARGO) clippy --workspace --all-targets --locked -- -D warnings'
 lint: lint-tools store-module npm-packages ## ruff, mypy, shellcheck, eslint and tsc on the files that are not exempt
@@ -222,7 +222,7 @@ page-test-long: page $(SERVER) test-tools
 # ---- Measuring and publishing
 
 .PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check clean
-bench: build ## Figures of the optimized server against peers, short; ALL=1 for all peers; writes docs/bench.md
+bench: build ## Figures of the optimized server against peers, short; ALL=1 for all peers; writes tests/peers/RESULTS.md and docs/bench.md
 	$(NEED) redis-server redis-cli etcd rocksdb
 	tests/peers/bench.sh
 wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server

@@ -10,7 +10,7 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           description: Check that the node runs, that its certificate is valid, and the scraper's password.
 
-      # The rules on kvorum_problems follow the list that `kvorum status` prints: see docs/operations.md#problems.
+      # The rules on kvorum_problems follow the list that `kvorum status` prints: see docs/monitoring.md#problems.
       - alert: KvorumNoQuorum
         expr: kvorum_problems{code=~"no-quorum|majority-lost"} > 0
         for: 1m

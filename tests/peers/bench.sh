@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs both harnesses and writes docs/bench.md. ALL=1 takes every installed peer, every stage and all keys.
+# Runs both harnesses and writes RESULTS.md and its summaries. ALL=1 takes every installed peer, every stage and all keys.
 #
 # It needs a built server (`make build`), Redis, etcd and RocksDB; `make bench` takes care of them. Run nothing else
 # meanwhile. The figures show how much of the machine other processes used, but latencies are then worth little.
@@ -39,4 +39,5 @@ if [ "${ONLY:-}" != servers ]; then
   # One round: bytes written do not depend on the load of the machine.
   run_engines written --engines rocksdb,kvorum --groups fill --keys 10000000
 fi
-python3 report.py ../../docs/bench.md
+python3 report.py RESULTS.md
+python3 summary.py

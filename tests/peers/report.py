@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Writes docs/bench.md from the results of the two harnesses. The text below its marker is written by hand and is kept."""
+"""Writes RESULTS.md from the results of the two harnesses, and prints which targets they miss.
+
+The text below the file's marker is written by hand and is kept. summary.py then makes the summary of it.
+"""
 import os
 import platform
 import re
@@ -88,47 +91,15 @@ def engine_targets(rows, written):
         yield "Engine against fjall, ops/s: fillsync, 16 threads", "≥ 1 ×", f"{ratio:.2f} × ({own['ops/s']:,.0f} and {peer['ops/s']:,.0f})", ratio >= 1
 
 
-def spread(ratios):
-    return f"{min(ratios):.2f} to {max(ratios):.2f}"
-
-
-def conclusion(rows):
-    """What the figures say, in a sentence for each kind of peer that was measured."""
-    ratios = {match.name: [peers.ratio_of(row)[0] for row in result["rows"] if row["at_least"]] for match, result in peers.results()}
-    redis = ratios.get("one-interval", []) + ratios.get("one-always", [])
-    if redis:
-        yield f"For each CPU-second, one node serves {spread(redis)} times as many requests as Redis with the same durability."
-    three = []
-    if "three-always" in ratios:
-        three.append(f"{spread(ratios['three-always'])} times as many requests as etcd")
-    if "three-interval" in ratios:
-        three.append(f"{spread(ratios['three-interval'])} times as many as Redis Cluster, which keeps two copies of a key where Kvorum keeps three")
-    if three:
-        yield f"Three nodes serve, for each CPU-second, {', and '.join(three)}."
-    stages = [stage for stage, engine in rows if engine == "kvorum"]
-    if stages:
-        rocksdb, fjall = (sum(rows[stage, "kvorum"]["CPU us/op"] < rows[stage, peer]["CPU us/op"] for stage in stages if "CPU us/op" in rows[stage, peer])
-                          for peer in ("rocksdb", "fjall"))
-        yield f"The storage engine takes less CPU time than RocksDB in {rocksdb} of {len(stages)} workloads, and less than fjall in {fjall}."
-
-
 def main(path):
     (command, table), (_, written) = engine_run("table"), engine_run("written")
     rows = engine_rows(table)
     targets = [*peers.targets(), *engine_targets(rows, engine_rows(written))]
-    missed = [what for what, _, _, is_met in targets if not is_met]
-    why = " [Why the others are missed](#why-targets-are-missed)" if missed else ""
+    missed = [f"{what}: {measured}, target {target}" for what, target, measured, is_met in targets if not is_met]
     out = [
-        "# Benchmarks", "",
-        *conclusion(rows), "",
-        "`make bench` writes this page, and `ALL=1 make bench` includes every peer and stage. All ratios come from one run on one machine. They show where Kvorum "
-        "stands, and are too few to rank the stores.", "",
+        "# Benchmark results", "",
+        "The full tables behind [the summary](../../docs/bench.md), which also has the method. `make bench` writes this file.", "",
         environment(), "",
-        "## Targets", "",
-        f"{len(targets) - len(missed)} of {len(targets)} targets are met.{why}", "",
-        "Server figures are Kvorum's operations per CPU-second of its processes, divided by the peer's, with values of 100 bytes and 50 connections.", "",
-        "| what | target | measured | |", "|---|--:|--:|---|",
-        *(f"| {what} | {target} | {measured} | {'met' if is_met else '**not met**'} |" for what, target, measured, is_met in targets), "",
         "## Servers", "",
         "The peer and Kvorum take turns, round by round. The servers run on all cores but the last, the client on the last one. Compare operations per server "
         "CPU-second first. Operations per second and latencies also depend on whatever else the machine does (`foreign`, in cores).", "",
@@ -139,8 +110,9 @@ def main(path):
         out += ["## Storage engines in one process", "",
                 f"`{command}` in `tests/peers/lsm-peers`. Its README says what is equal and what cannot be. Figures are medians of the rounds. Compare CPU µs/op first.", "",
                 table.strip(), ""]
-    out += ["## Run it again", "", "```sh", "make bench                        # the short list", "ALL=1 make bench                  # every peer that is installed",
-            "ONLY=servers tests/peers/bench.sh # or ONLY=engines", "```", ""]
+    if written:
+        own, peer = (engine_rows(written)["fillrandom + settle", engine]["write amp"] for engine in ("kvorum", "rocksdb"))
+        out += [f"With 10 million keys, Kvorum writes {own:.2f} bytes for each byte put, and RocksDB {peer:.2f}.", ""]
     kept = ""
     if os.path.exists(path):
         kept = open(path).read().partition(MARKER)[2]

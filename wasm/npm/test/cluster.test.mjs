@@ -157,7 +157,7 @@ test("the last writer wins where the keyspace says so", async () => {
   });
 });
 
-test("a strong cluster has one value of each key, and its smaller side answers that it cannot", async () => {
+test("a strong cluster has one value of each key, and a side without a majority of its owners refuses it", async () => {
   await calm({ mode: "strong", nodes: 5 }, async (cluster) => {
     for (const [node, value] of [[0, "one"], [1, "two"], [2, "one"]]) {
       await cluster.client(node).put("k", value);
