@@ -62,10 +62,10 @@ pub struct ServerOptions {
     /// Replicas of each key (fixed with --bootstrap)
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub n: u8,
-    /// Answers that a read waits for (fixed with --bootstrap)
+    /// Answers that a read waits for (set with --bootstrap; `kvorum keyspace alter` changes it)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub r: u8,
-    /// Acknowledgements that a write waits for (fixed with --bootstrap)
+    /// Acknowledgements that a write waits for (set with --bootstrap; `kvorum keyspace alter` changes it)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub w: u8,
     /// Partitions of the ring, a power of two from 64 to 16384 (fixed with --bootstrap)
@@ -77,7 +77,7 @@ pub struct ServerOptions {
     /// What database 0 promises; database 1 is always strong (fixed with --bootstrap)
     #[arg(long, default_value = "available")]
     pub mode: ModeFlag,
-    /// When a replica acknowledges a write (fixed with --bootstrap)
+    /// When a replica acknowledges a write (set with --bootstrap; `kvorum keyspace alter` changes it)
     #[arg(long, default_value = "always")]
     pub durability: DurabilityFlag,
     /// Shards of this node, each with a data thread: a power of two up to 16 (fixed when the data folder is created)
