@@ -246,21 +246,41 @@ fn nothing_names_the_machine_it_was_written_on() {
     fail(&problems);
 }
 
+/// Whether a heading of a Markdown text has this anchor, as GitHub makes them.
+fn has_anchor(text: &str, anchor: &str) -> bool {
+    text.lines().filter(|line| line.starts_with('#')).any(|line| {
+        let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).eq(anchor.chars())
+    })
+}
+
 #[test]
 fn links_in_documents_lead_somewhere() {
     let mut problems = Vec::new();
     for file in files().into_iter().filter(|file| file.extension().is_some_and(|e| e == "md")) {
-        let folder = root().join(&file).parent().expect("a file lies in a folder").to_path_buf();
         for link in read(&file).split("](").skip(1) {
-            let Some(target) = link.split([')', '#', ' ']).next().filter(|target| !target.is_empty()) else {
-                continue;
-            };
-            let is_elsewhere = target.contains("://") || target.starts_with("mailto:");
-            if !is_elsewhere && !folder.join(target).exists() {
-                problems.push(format!("{}: dead link `{target}`", file.display()));
+            let link = link.split([')', ' ']).next().unwrap_or_default();
+            let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if path.is_empty() { file.clone() } else { file.with_file_name(path) };
+            let is_elsewhere = link.contains("://") || link.starts_with("mailto:");
+            let exists =
+                root().join(&target).exists() && (anchor.is_empty() || has_anchor(&read(&target), anchor));
+            if !is_elsewhere && !exists {
+                problems.push(format!("{}: dead link `{link}`", file.display()));
             }
         }
     }
+    fail(&problems);
+}
+
+#[test]
+fn no_page_of_the_manual_is_too_long() {
+    let is_page = |file: &PathBuf| file.starts_with("docs") && file.extension().is_some_and(|e| e == "md");
+    let problems: Vec<_> = files()
+        .into_iter()
+        .filter(|file| is_page(file) && !file.ends_with("commands.md") && read(file).len() >= 16_000)
+        .map(|file| format!("{}: 16,000 bytes or more: give a topic a page of its own", file.display()))
+        .collect();
     fail(&problems);
 }
 
