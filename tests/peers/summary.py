@@ -57,7 +57,8 @@ def table_after(words: str, results: str) -> list[Row]:
 
 def ratios(results: str, match: str, commands: tuple[str, ...]) -> list[float]:
     rows = table_after(f"peers.py run {match}`", results)
-    return [number(row["\N{MULTIPLICATION SIGN} per server CPU-s (spread)"]) for row in rows if row["workload"].startswith(commands)]
+    column = "\N{MULTIPLICATION SIGN} per server CPU-s (spread)"
+    return [number(row[column]) for row in rows if row["workload"].startswith(commands)]
 
 
 def spread(values: list[float]) -> str:
