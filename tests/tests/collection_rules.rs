@@ -10,7 +10,7 @@ use std::collections::HashSet;
 /// It keeps hints for the owners, and takes the place of the one that is removed.
 const SPARE: usize = 2;
 const REMOVED: usize = 1;
-/// Steps of a round, as in `data/rounds.rs`. A member begins one when all members have done those before it.
+/// Steps of a round, as in `data/gc/rounds.rs`. A member begins one when all members have done those before it.
 const PROMISE: u8 = 0;
 const HOME: u8 = 1;
 const AGREE: u8 = 2;

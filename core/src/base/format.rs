@@ -10,7 +10,7 @@
 //! | 2 | 2 | 4 | 1 | 1 | 1 to 6 | not released yet |
 //! | n | n | n + 2 | n + 1 | n + 1 | | |
 //!
-//! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/strong/record.rs`), and what a
+//! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/store/record.rs`), and what a
 //! topology says of members that leave, zones and keyspaces (`ring/topology`). Format 2 brings the extension of a
 //! topology (`ring/extension.rs`) and the record of a folder's starts (`control/starts.rs`). What has not changed keeps its number.
 //!

@@ -2,7 +2,7 @@
 //!
 //! An acknowledged write may be on that member and on one other owner only. Once the member's copy is given up, one more
 //! lost disk would lose the write. So the shards first have all other members deliver their hints and compare their data
-//! (`data/rounds.rs`). The result counts while the topology stays the same and the member stays down.
+//! (`data/gc/rounds.rs`). The result counts while the topology stays the same and the member stays down.
 
 use crate::base::{Epoch, MemberId, ShardIndex};
 use crate::ring::Comparison;
