@@ -769,7 +769,7 @@ fn conditions_of_expire_go_together_as_in_redis() {
         ("EXPIRE k 60 XX GT LT", "-ERR GT and LT options at the same time are not compatible"),
         (
             "SETBIT k 0 1",
-            "-ERR unsupported command 'SETBIT': a value is read and written whole: GET it, work on it, and SET it",
+            "-ERR unsupported command 'SETBIT': a value is read and written whole: GET it, change it, and SET it",
         ),
     ] {
         assert_eq!(client.ask(line), said, "{line}");

@@ -1,12 +1,11 @@
-//! What `COMMAND` tells of each command: where its keys are, its categories and its subcommands. It is kept in
-//! `described.txt`, and is the same as in Redis for the commands that Redis has.
+//! Parses the table of commands, `described.txt`, for `COMMAND` and for ACL checks: where the keys of each command are,
+//! its categories, its subcommands, and its summary or the reason why it is refused.
 //!
-//! Cluster clients use them to find the node for a command. Commands that Kvorum refuses are described too, because
-//! otherwise such a client could not send them, and its user would never see the refusal. What Kvorum says of the
-//! commands that it has is in [`super::table`].
+//! Cluster clients use this to find the node for a command. Commands that Kvorum refuses are described too, because
+//! otherwise such a client could not send them, and its user would never see the refusal.
 
 use super::arguments::{integer, is};
-use super::{Spec, specs};
+use super::table::{Spec, TABLE, specs};
 use crate::resp::Args;
 use std::sync::OnceLock;
 
@@ -29,6 +28,10 @@ pub struct Description {
     pub tips: Vec<&'static str>,
     /// Where its keys are.
     pub specs: Vec<KeySpec>,
+    /// What a supported command does, and how it differs from Redis. Subcommands have none.
+    pub summary: Option<&'static str>,
+    /// Why Kvorum refuses the command, or the one that it is a subcommand of.
+    pub refusal: Option<&'static str>,
 }
 
 /// Where some of the keys of a command are.
@@ -78,12 +81,36 @@ pub enum End {
     Unknown,
 }
 
-/// In order of their names.
-pub fn all() -> &'static [Description] {
-    static ALL: OnceLock<Vec<Description>> = OnceLock::new();
-    ALL.get_or_init(|| {
-        let lines = include_str!("described.txt").lines().filter(|line| !line.starts_with('#'));
-        lines.filter_map(read).collect()
+/// Commands and subcommands, in the order of the table.
+fn table() -> &'static [Description] {
+    static PARSED: OnceLock<Vec<Description>> = OnceLock::new();
+    PARSED.get_or_init(|| {
+        let (mut table, mut refusal) = (Vec::<Description>::new(), None);
+        for line in TABLE.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+            if let Some(reason) = line.strip_prefix("refused: ") {
+                refusal = Some(reason);
+            } else if let (Some(summary), Some(command)) = (line.strip_prefix("    "), table.last_mut()) {
+                command.summary = Some(summary);
+            } else {
+                table.push(read(line, refusal).expect("the tests parse the whole table"));
+            }
+        }
+        table
+    })
+}
+
+/// The supported commands, then the refused ones, without subcommands.
+pub fn commands() -> impl Iterator<Item = &'static Description> {
+    table().iter().filter(|command| !command.name.contains('|'))
+}
+
+/// Commands and subcommands, in order of their names.
+pub fn all() -> &'static [&'static Description] {
+    static SORTED: OnceLock<Vec<&Description>> = OnceLock::new();
+    SORTED.get_or_init(|| {
+        let mut sorted: Vec<_> = table().iter().collect();
+        sorted.sort_by_key(|command| command.name);
+        sorted
     })
 }
 
@@ -96,7 +123,7 @@ fn numbers<const COUNT: usize>(text: &str) -> Option<[i32; COUNT]> {
     numbers.try_into().ok()
 }
 
-fn read(line: &'static str) -> Option<Description> {
+fn read(line: &'static str, refusal: Option<&'static str>) -> Option<Description> {
     let mut fields = line.split(' ');
     let mut field = || fields.next();
     Some(Description {
@@ -108,6 +135,8 @@ fn read(line: &'static str) -> Option<Description> {
         categories: words(field()?),
         tips: words(field()?),
         specs: field()?.split(';').filter(|spec| *spec != "-").map(read_spec).collect::<Option<_>>()?,
+        summary: None,
+        refusal,
     })
 }
 
@@ -130,14 +159,19 @@ fn read_spec(text: &'static str) -> Option<KeySpec> {
 pub fn description_of(name: &[u8]) -> Option<&'static Description> {
     let name = name.to_ascii_lowercase();
     let at = all().binary_search_by(|known| known.name.as_bytes().cmp(&name)).ok()?;
-    all().get(at)
+    Some(all()[at])
+}
+
+/// Why a command of Redis is not supported; `None` for names that Redis does not know either.
+pub fn refusal_of(name: &[u8]) -> Option<&'static str> {
+    commands().find(|command| is(name, command.name))?.refusal
 }
 
 /// What is known of its subcommands.
 pub fn subcommands_of(name: &'static str) -> impl Iterator<Item = &'static Description> {
     let first = all().partition_point(|known| known.name < name);
     let begun = all()[first..].iter().map_while(move |known| Some((known, known.name.strip_prefix(name)?)));
-    begun.filter(|(_, rest)| rest.starts_with('|')).map(|(known, _)| known)
+    begun.filter(|(_, rest)| rest.starts_with('|')).map(|(known, _)| *known)
 }
 
 /// What is known of the command or subcommand that these arguments begin with.
@@ -150,8 +184,7 @@ pub fn description_in(args: Args<'_>) -> Option<&'static Description> {
 pub fn description_for(spec: &Spec, args: Args<'_>) -> &'static Description {
     static BY_VERB: OnceLock<Vec<(&Description, Vec<&Description>)>> = OnceLock::new();
     let describe = |spec: &Spec| {
-        let command =
-            description_of(spec.name.as_bytes()).expect("a test shows that each command is described");
+        let command = description_of(spec.name.as_bytes()).expect("specs come from the same table");
         (command, subcommands_of(spec.name).collect())
     };
     let (command, subcommands) =
@@ -221,18 +254,31 @@ impl KeySpec {
 
 #[cfg(test)]
 mod tests {
-    use super::super::table::refused;
     use super::*;
     use crate::resp::{Limits, Parser, Step};
 
     #[test]
-    fn every_line_is_read_and_every_command_described() {
-        let lines = include_str!("described.txt").lines().filter(|line| !line.starts_with('#'));
-        assert_eq!(all().len(), lines.count());
+    fn the_document_tells_of_every_command_what_the_table_says() {
+        let text =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/commands.md")).unwrap();
+        for command in commands() {
+            let name = format!("`{}`", command.name.to_ascii_uppercase());
+            let cell =
+                command.summary.xor(command.refusal).expect(&name).replace("Differs from Redis:", "Here:");
+            let is_its_row = |row: &&str| row.split('|').nth(1).is_some_and(|names| names.contains(&name));
+            let row = text.lines().find(is_its_row).expect(&name);
+            assert!(row.ends_with(&format!("| {cell} |")), "docs/commands.md should say of {name}: {cell}");
+            let differs = row.contains("| differs |") || row.contains("| strong |");
+            assert_eq!(differs, cell.contains("Here:"), "{row}");
+        }
+    }
+
+    #[test]
+    fn each_name_is_described_once_and_found() {
         assert!(all().is_sorted_by(|one, other| one.name < other.name));
-        let known = specs().iter().map(|spec| spec.name).chain(refused().map(|(name, _)| name));
-        let silent: Vec<_> = known.filter(|name| description_of(name.as_bytes()).is_none()).collect();
-        assert!(silent.is_empty(), "described.txt says nothing of {silent:?}");
+        assert!(refusal_of(b"LPUSH").is_some_and(|reason| reason.contains("strings only")));
+        assert!(refusal_of(b"SetBit").is_some_and(|reason| reason.contains("GET it")));
+        assert_eq!([refusal_of(b"get"), refusal_of(b"nosuch"), refusal_of(b"function|list")], [None; 3]);
         let names = |name| subcommands_of(name).map(|known| known.name).collect::<Vec<_>>();
         assert_eq!(names("memory").len(), 6);
         assert!(names("object").contains(&"object|encoding") && names("get").is_empty());

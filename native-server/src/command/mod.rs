@@ -1,6 +1,6 @@
 //! The commands of Redis clients: from arguments to typed requests, and from replies back to RESP.
 //!
-//! Read `table` first, the list of all commands, then `plan`, which decides what a command means. It is answered in one
+//! Read `described.txt` first, the table of commands, then `plan`, which decides what a command means. It is answered in one
 //! of three ways. [`local`] answers from what the thread knows. A command for one shard becomes an
 //! [`Op`](kvorum_core::data::Op) with an [`Answer`] that says how to encode the reply. A command that takes several
 //! requests becomes a [`Task`]. Logins and changes of users may wait for an [`Errand`]. [`rights`] is asked before all that.
@@ -42,6 +42,6 @@ pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::{Plan, plan, plan_plain};
 pub use session::{ClientInfo, ReplyMode, Session};
 pub use slow_log::{SlowCommand, SlowLog, Summary};
-pub use table::{Spec, Support, Verb, find, specs};
+pub use table::{Spec, Verb, find, specs};
 pub use task::{Task, TaskKind};
 pub use walk::{ScanWalk, cursor_of, place_of};

@@ -5,7 +5,7 @@ use super::answer::{Part, SiblingsOf};
 use super::arguments::{
     Deadline, Wrong, arity_of, integer, is, quoted_beginning, syntax, ttl, unknown_subcommand, wrong,
 };
-use super::table::refusal_of;
+use super::description::refusal_of;
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
 use super::{Answer, NodeFacts, Session, Spec, Task, TaskKind, Verb, find, local};

@@ -285,7 +285,7 @@ fn name_of(words: &[Vec<u8>]) -> Vec<u8> {
 }
 
 fn is_write(words: &[Vec<u8>]) -> bool {
-    words.first().and_then(|name| find(name)).is_some_and(|spec| spec.flags.starts_with("write"))
+    words.first().and_then(|name| find(name)).is_some_and(|spec| spec.has_flag("write"))
 }
 
 /// A command of a script.

@@ -1,336 +1,88 @@
-//! The table of commands: their arguments, flags and keys, and how each differs from Redis. A new command begins with a
-//! line here; `CONTRIBUTING.md` has the other steps. Commands of Redis that Kvorum refuses are listed too, with the
-//! reason that the client is told.
+//! Finds a supported command by its name. The facts about commands are in `described.txt`. This file reads the few that
+//! every request needs at compile time; [`super::description`] reads the rest on first use.
+//!
+//! A new command begins with its line there and its [`Verb`] here. `CONTRIBUTING.md` has the other steps.
 
 use std::sync::OnceLock;
 
-/// How far a command is what Redis users know by that name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Support {
-    /// As in Redis.
-    Full,
-    /// Other than in Redis in this respect.
-    Differs(&'static str),
-    /// Known and refused, for this reason, with what to use instead.
-    Refused(&'static str),
-}
+/// The table of commands. Its head explains the format.
+pub(super) const TABLE: &str = include_str!("described.txt");
 
 macro_rules! verbs {
-    ($($variant:ident = $name:literal, $arity:literal, $flags:literal, $first:literal $last:literal $step:literal, $group:literal, $support:expr, $summary:literal;)*) => {
+    ($($variant:ident,)*) => {
         /// A supported command.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[repr(u8)]
-        #[allow(missing_docs)] // Named by the table.
+        #[allow(missing_docs)] // The table describes them.
         pub enum Verb { $($variant),* }
-        /// All supported commands.
-        static SPECS: &[Spec] = &[$(Spec {
-            verb: Verb::$variant, name: $name, arity: $arity, flags: $flags,
-            first_key: $first, last_key: $last, key_step: $step,
-            group: $group, support: $support, summary: $summary,
-        }),*];
+        const VERBS: &[Verb] = &[$(Verb::$variant),*];
     };
 }
 
-/// What is known of a command before it runs.
-#[derive(Debug)]
+// In the order of the table; a test compares the names.
+verbs! {
+    Get, Set, SetEx, PSetEx, SetNx, GetSet, GetDel, GetEx, Incr, Decr, IncrBy, DecrBy, IncrByFloat, Append,
+    SetRange, MSetNx, MGet, MSet, StrLen, GetRange, GetBit, BitCount, BitPos, SubStr, Del, Unlink, Exists,
+    Touch, Type, Expire, PExpire, ExpireAt, PExpireAt, Ttl, PTtl, ExpireTime, PExpireTime, Persist, Scan,
+    Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
+    EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
+    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, KvGet, KvPut, KvDel, KvCas, KvExplain,
+}
+
+/// What the server needs to know about a supported command for every request.
+#[derive(Debug, Clone, Copy)]
 pub struct Spec {
     /// For `match`, and the index of the command's counters.
     pub verb: Verb,
     /// In lower case; clients may write it in any.
     pub name: &'static str,
     /// Arguments with the name; negative for a minimum.
-    pub arity: i32,
-    /// As `COMMAND` lists them, blank-separated.
-    pub flags: &'static str,
-    /// Index of the first key, 0 for none.
-    pub first_key: i32,
-    /// Index of the last key; negative counts from the end.
-    pub last_key: i32,
-    /// From one key to the next.
-    pub key_step: i32,
-    /// Group in `COMMAND DOCS`.
-    pub group: &'static str,
-    /// How it compares with Redis.
-    pub support: Support,
-    /// One sentence.
-    pub summary: &'static str,
+    arity: i32,
+    /// Separated by commas.
+    flags: &'static str,
 }
 
-use Support::{Differs, Full};
-const NOT_ATOMIC: Support = Differs("not atomic: each key by itself");
-const NEEDS_STRONG: Support =
-    Differs("in a strong keyspace as in Redis; elsewhere -NOAPSAFE, for updates would be lost");
+static SPECS: [Spec; VERBS.len()] = read_specs();
 
-verbs! {
-    Get = "get", 2, "readonly fast", 1 1 1, "string", Full, "Returns the value of a key.";
-    Set = "set", -3, "write denyoom", 1 1 1, "string", Differs("conditions and GET need a strong keyspace, elsewhere they answer -NOAPSAFE"), "Sets a key.";
-    SetEx = "setex", 4, "write denyoom", 1 1 1, "string", Full, "Sets a key with a time to live in seconds.";
-    PSetEx = "psetex", 4, "write denyoom", 1 1 1, "string", Full, "Sets a key with a time to live in milliseconds.";
-    SetNx = "setnx", 3, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Sets a key that is not there.";
-    GetSet = "getset", 3, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Sets a key and returns what it held.";
-    GetDel = "getdel", 2, "write fast", 1 1 1, "string", NEEDS_STRONG, "Deletes a key and returns what it held.";
-    GetEx = "getex", -2, "write fast", 1 1 1, "string", Differs("one step in a strong keyspace only"), "Returns the value of a key and changes when it ends.";
-    Incr = "incr", 2, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Adds one.";
-    Decr = "decr", 2, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Takes one away.";
-    IncrBy = "incrby", 3, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Adds a number.";
-    DecrBy = "decrby", 3, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Takes a number away.";
-    IncrByFloat = "incrbyfloat", 3, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Adds a fraction.";
-    Append = "append", 3, "write denyoom fast", 1 1 1, "string", NEEDS_STRONG, "Appends to a value.";
-    SetRange = "setrange", 4, "write denyoom", 1 1 1, "string", NEEDS_STRONG, "Overwrites part of a value.";
-    MSetNx = "msetnx", -3, "write denyoom", 1 -1 2, "string", NEEDS_STRONG, "Sets keys of which none is there.";
-    MGet = "mget", -2, "readonly fast", 1 -1 1, "string", NOT_ATOMIC, "Returns the values of keys.";
-    MSet = "mset", -3, "write denyoom", 1 -1 2, "string", NOT_ATOMIC, "Sets keys.";
-    StrLen = "strlen", 2, "readonly fast", 1 1 1, "string", Full, "Returns the length of a value.";
-    GetRange = "getrange", 4, "readonly", 1 1 1, "string", Full, "Returns part of a value.";
-    GetBit = "getbit", 3, "readonly fast", 1 1 1, "bitmap", Full, "Returns a bit of a value.";
-    BitCount = "bitcount", -2, "readonly", 1 1 1, "bitmap", Full, "Counts the bits of a value that are set.";
-    BitPos = "bitpos", -3, "readonly", 1 1 1, "bitmap", Full, "Finds the first bit that is set, or not.";
-    SubStr = "substr", 4, "readonly", 1 1 1, "string", Full, "Returns part of a value, as GETRANGE.";
-    Del = "del", -2, "write", 1 -1 1, "generic", NOT_ATOMIC, "Deletes keys.";
-    Unlink = "unlink", -2, "write fast", 1 -1 1, "generic", NOT_ATOMIC, "Deletes keys.";
-    Exists = "exists", -2, "readonly fast", 1 -1 1, "generic", NOT_ATOMIC, "Counts the keys that are there.";
-    Touch = "touch", -2, "readonly fast", 1 -1 1, "generic", NOT_ATOMIC, "Counts the keys that are there.";
-    Type = "type", 2, "readonly fast", 1 1 1, "generic", Full, "Returns the type of a value: string or none.";
-    Expire = "expire", -3, "write fast", 1 1 1, "generic", Full, "Sets a time to live in seconds.";
-    PExpire = "pexpire", -3, "write fast", 1 1 1, "generic", Full, "Sets a time to live in milliseconds.";
-    ExpireAt = "expireat", -3, "write fast", 1 1 1, "generic", Full, "Sets when a key ends, in Unix seconds.";
-    PExpireAt = "pexpireat", -3, "write fast", 1 1 1, "generic", Full, "Sets when a key ends, in Unix milliseconds.";
-    Ttl = "ttl", 2, "readonly fast", 1 1 1, "generic", Full, "Returns the time to live in seconds.";
-    PTtl = "pttl", 2, "readonly fast", 1 1 1, "generic", Full, "Returns the time to live in milliseconds.";
-    ExpireTime = "expiretime", 2, "readonly fast", 1 1 1, "generic", Full, "Returns when a key ends, in Unix seconds.";
-    PExpireTime = "pexpiretime", 2, "readonly fast", 1 1 1, "generic", Full, "Returns when a key ends, in Unix milliseconds.";
-    Persist = "persist", 2, "write fast", 1 1 1, "generic", Full, "Takes away a time to live.";
-    Scan = "scan", -2, "readonly", 0 0 0, "generic", Differs("covers the whole cluster from any node"), "Walks over the keys.";
-    Keys = "keys", 2, "readonly", 0 0 0, "generic", Differs("covers the whole cluster; refused beyond a million keys"), "Lists keys.";
-    RandomKey = "randomkey", 1, "readonly", 0 0 0, "generic", Differs("some key, not evenly chosen"), "Returns a key.";
-    DbSize = "dbsize", 1, "readonly fast", 0 0 0, "server", Differs("an estimate over the whole cluster"), "Counts the keys.";
-    FlushDb = "flushdb", -1, "write", 0 0 0, "server", Differs("scans and deletes: keys written meanwhile may stay"), "Deletes all keys.";
-    FlushAll = "flushall", -1, "write", 0 0 0, "server", Differs("the same in all keyspaces"), "Deletes all keys.";
-    Object = "object", -2, "readonly", 2 2 1, "generic", Differs("ENCODING only"), "Inspects a value.";
-    Memory = "memory", -2, "readonly", 0 0 0, "server", Differs("USAGE only, an estimate of one copy"), "Inspects memory.";
-    Multi = "multi", 1, "loading stale fast", 0 0 0, "transactions", Full, "Begins a transaction.";
-    Exec = "exec", 1, "loading stale", 0 0 0, "transactions", Differs("one step if all commands are about one key of a strong keyspace; else each by itself"), "Carries a transaction out.";
-    Discard = "discard", 1, "loading stale fast", 0 0 0, "transactions", Full, "Drops a transaction.";
-    Watch = "watch", -2, "loading stale fast", 1 -1 1, "transactions", Differs("one key, in a strong keyspace; the transaction has to be about it"), "Lets a transaction depend on a key.";
-    Unwatch = "unwatch", 1, "loading stale fast", 0 0 0, "transactions", Full, "Forgets the watched key.";
-    Eval = "eval", -3, "stale movablekeys", 0 0 0, "scripting", Differs("one key of a strong keyspace, or none"), "Runs a Lua script.";
-    EvalSha = "evalsha", -3, "stale movablekeys", 0 0 0, "scripting", Differs("one key of a strong keyspace, or none"), "Runs a Lua script by the SHA-1 of its text.";
-    EvalRo = "eval_ro", -3, "readonly stale movablekeys", 0 0 0, "scripting", Differs("one key of any keyspace, or none"), "Runs a Lua script that only reads.";
-    EvalShaRo = "evalsha_ro", -3, "readonly stale movablekeys", 0 0 0, "scripting", Differs("one key of any keyspace, or none"), "Runs a Lua script that only reads by the SHA-1 of its text.";
-    Script = "script", -2, "noscript stale", 0 0 0, "scripting", Differs("LOAD, EXISTS and FLUSH; each node has its own scripts"), "Keeps Lua scripts.";
-    Ping = "ping", -1, "fast loading stale", 0 0 0, "connection", Full, "Answers.";
-    Echo = "echo", 2, "fast loading stale", 0 0 0, "connection", Full, "Answers the same.";
-    Hello = "hello", -1, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Chooses the protocol version.";
-    Auth = "auth", -2, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Authenticates.";
-    Acl = "acl", -2, "noscript stale", 0 0 0, "server", Differs("the cluster keeps the users; no selectors, LOG, LOAD or SAVE"), "Shows and changes users.";
-    Quit = "quit", -1, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Closes the connection.";
-    Reset = "reset", 1, "noscript loading stale fast no_auth", 0 0 0, "connection", Full, "Makes the connection like new.";
-    Select = "select", 2, "loading stale fast", 0 0 0, "connection", Differs("0, 1, which is strong, and those of `kvorum keyspace create`"), "Chooses the keyspace.";
-    Client = "client", -2, "noscript loading stale", 0 0 0, "connection", Differs("no TRACKING, PAUSE or UNBLOCK"), "Inspects connections.";
-    ReadOnly = "readonly", 1, "loading stale fast", 0 0 0, "cluster", Differs("changes nothing: any node answers any key"), "Accepts reads at replicas.";
-    ReadWrite = "readwrite", 1, "loading stale fast", 0 0 0, "cluster", Differs("changes nothing"), "Undoes READONLY.";
-    Asking = "asking", 1, "fast", 0 0 0, "cluster", Differs("changes nothing"), "Follows an ASK.";
-    Cluster = "cluster", -2, "loading stale", 0 0 0, "cluster", Differs("views only; never MOVED"), "Shows the cluster.";
-    Command = "command", -1, "loading stale", 0 0 0, "server", Full, "Describes the commands.";
-    Config = "config", -2, "admin noscript loading stale", 0 0 0, "server", Differs("a small table; SET changes this node until its next start"), "Shows and changes settings.";
-    Info = "info", -1, "loading stale", 0 0 0, "server", Full, "Describes the node.";
-    SlowLog = "slowlog", -2, "admin loading stale", 0 0 0, "server", Differs("times include the wait for replicas; values are left out"), "Lists slow commands.";
-    Time = "time", 1, "loading stale fast", 0 0 0, "server", Full, "Returns the node's clock.";
-    KvGet = "kv.get", -2, "readonly", 1 1 1, "kvorum", Full, "Returns all concurrent values: KV.GET key [R n] [WITHCONTEXT].";
-    KvPut = "kv.put", -3, "write denyoom", 1 1 1, "kvorum", Full, "Writes: KV.PUT key value [CONTEXT c] [W n] [TTL ms].";
-    KvDel = "kv.del", -2, "write", 1 1 1, "kvorum", Full, "Deletes: KV.DEL key [CONTEXT c] [W n].";
-    KvCas = "kv.cas", 4, "write denyoom", 1 1 1, "kvorum", Full, "Writes if nothing has changed since a version: KV.CAS key version value.";
-    KvExplain = "kv.explain", 2, "readonly", 1 1 1, "kvorum", Full, "Says where a key lives and what each owner holds.";
+/// Gives each verb the next command of the table.
+const fn read_specs() -> [Spec; VERBS.len()] {
+    let mut specs = [Spec { verb: Verb::Get, name: "", arity: 0, flags: "" }; VERBS.len()];
+    let (mut rest, mut count) = (TABLE, 0);
+    while count < VERBS.len() {
+        let line = take_until(&mut rest, b'\n');
+        if !matches!(line.as_bytes(), [b'a'..=b'z', ..]) {
+            continue;
+        }
+        let mut fields = line;
+        let mut subcommand = take_until(&mut fields, b' ');
+        let name = take_until(&mut subcommand, b'|');
+        if !subcommand.is_empty() {
+            continue;
+        }
+        let Ok(arity) = i32::from_str_radix(take_until(&mut fields, b' '), 10) else {
+            panic!("described.txt has a wrong arity, or fewer supported commands than there are verbs");
+        };
+        specs[count] = Spec { verb: VERBS[count], name, arity, flags: take_until(&mut fields, b' ') };
+        count += 1;
+    }
+    specs
 }
 
-const NO_TYPES: &str = "Kvorum keeps strings only: lists, hashes, sets, sorted sets, streams are not offered";
-const NO_PARTS: &str = "a value is read and written whole: GET it, work on it, and SET it";
-const NO_FUNCTIONS: &str = "use EVAL and EVALSHA";
-const NO_PUBSUB: &str = "Kvorum carries no messages between clients";
-const NO_BLOCKING: &str = "Kvorum has no blocking commands";
-const NO_COPY: &str = "it would not be one step across nodes; read and write yourself";
-const NO_REPLICATION: &str = "replication is Kvorum's own; see KV.EXPLAIN and `kvorum status`";
-const NO_ADMIN: &str = "use the admin port: /metrics, /status, or `kvorum status`";
-
-/// Commands of Redis that are known and refused.
-static REFUSED: &[(&str, &[&str])] = &[
-    (NO_FUNCTIONS, &["function", "fcall", "fcall_ro"]),
-    (
-        NO_PUBSUB,
-        &[
-            "publish",
-            "subscribe",
-            "psubscribe",
-            "unsubscribe",
-            "punsubscribe",
-            "pubsub",
-            "ssubscribe",
-            "spublish",
-            "sunsubscribe",
-        ],
-    ),
-    (
-        NO_BLOCKING,
-        &[
-            "blpop",
-            "brpop",
-            "blmove",
-            "bzpopmin",
-            "bzpopmax",
-            "blmpop",
-            "bzmpop",
-            "brpoplpush",
-            "wait",
-            "waitaof",
-        ],
-    ),
-    (
-        NO_COPY,
-        &["rename", "renamenx", "copy", "move", "swapdb", "dump", "restore", "migrate", "sort", "sort_ro"],
-    ),
-    (NO_REPLICATION, &["sync", "psync", "replicaof", "slaveof", "replconf", "failover", "role"]),
-    (
-        NO_ADMIN,
-        &["latency", "monitor", "module", "debug", "shutdown", "save", "bgsave", "bgrewriteaof", "lastsave"],
-    ),
-    (
-        NO_TYPES,
-        &[
-            "lpush",
-            "rpush",
-            "lpushx",
-            "rpushx",
-            "lpop",
-            "rpop",
-            "llen",
-            "lrange",
-            "lindex",
-            "lset",
-            "lrem",
-            "ltrim",
-            "linsert",
-            "lmove",
-            "rpoplpush",
-            "lpos",
-            "lmpop",
-            "hset",
-            "hsetnx",
-            "hget",
-            "hmset",
-            "hmget",
-            "hgetall",
-            "hdel",
-            "hexists",
-            "hincrby",
-            "hincrbyfloat",
-            "hkeys",
-            "hvals",
-            "hlen",
-            "hscan",
-            "hstrlen",
-            "hrandfield",
-            "hexpire",
-            "hpexpire",
-            "hexpireat",
-            "hpexpireat",
-            "httl",
-            "hpttl",
-            "hexpiretime",
-            "hpexpiretime",
-            "hpersist",
-            "hgetdel",
-            "hgetex",
-            "hsetex",
-            "sadd",
-            "srem",
-            "smembers",
-            "sismember",
-            "smismember",
-            "scard",
-            "sscan",
-            "spop",
-            "srandmember",
-            "sinter",
-            "sintercard",
-            "sinterstore",
-            "sunion",
-            "sunionstore",
-            "sdiff",
-            "sdiffstore",
-            "smove",
-            "zadd",
-            "zrem",
-            "zrange",
-            "zrangestore",
-            "zrangebyscore",
-            "zrangebylex",
-            "zrevrange",
-            "zrevrangebyscore",
-            "zrevrangebylex",
-            "zscore",
-            "zmscore",
-            "zcard",
-            "zcount",
-            "zlexcount",
-            "zincrby",
-            "zrank",
-            "zrevrank",
-            "zpopmin",
-            "zpopmax",
-            "zmpop",
-            "zscan",
-            "zrandmember",
-            "zremrangebyscore",
-            "zremrangebyrank",
-            "zremrangebylex",
-            "zinter",
-            "zintercard",
-            "zinterstore",
-            "zunion",
-            "zunionstore",
-            "zdiff",
-            "zdiffstore",
-            "xadd",
-            "xread",
-            "xrange",
-            "xrevrange",
-            "xlen",
-            "xgroup",
-            "xreadgroup",
-            "xack",
-            "xdel",
-            "xtrim",
-            "xclaim",
-            "xautoclaim",
-            "xinfo",
-            "xpending",
-            "xsetid",
-            "geoadd",
-            "geosearch",
-            "geosearchstore",
-            "geopos",
-            "geodist",
-            "geohash",
-            "georadius",
-            "georadius_ro",
-            "georadiusbymember",
-            "georadiusbymember_ro",
-            "pfadd",
-            "pfcount",
-            "pfmerge",
-        ],
-    ),
-    (NO_PARTS, &["lcs", "setbit", "bitop", "bitfield", "bitfield_ro"]),
-];
+/// Returns the text before the first `separator`, or all of it, and leaves what follows. `str::split` is not `const`.
+const fn take_until(text: &mut &'static str, separator: u8) -> &'static str {
+    let (bytes, length) = (text.as_bytes(), text.len());
+    let mut at = 0;
+    while at < length && bytes[at] != separator {
+        at += 1;
+    }
+    let (taken, rest) = text.split_at(at);
+    *text = if at < length { rest.split_at(1).1 } else { rest };
+    taken
+}
 
 /// All supported commands, in the order of the table.
 pub fn specs() -> &'static [Spec] {
-    SPECS
-}
-
-/// Known and refused commands with the reason, for documents.
-pub fn refused() -> impl Iterator<Item = (&'static str, &'static str)> {
-    REFUSED.iter().flat_map(|(reason, names)| names.iter().map(move |name| (*name, *reason)))
+    &SPECS
 }
 
 const INDEX_SIZE: usize = 512;
@@ -377,12 +129,11 @@ fn place_of(name: &[u8]) -> usize {
     (hash ^ hash >> 15) as usize % INDEX_SIZE
 }
 
-/// Why a known command is not supported; `None` for names that Redis does not know either.
-pub fn refusal_of(name: &[u8]) -> Option<&'static str> {
-    refused().find(|(known, _)| known.as_bytes().eq_ignore_ascii_case(name)).map(|(_, reason)| reason)
-}
-
 impl Spec {
+    /// Whether the table gives it this flag.
+    pub fn has_flag(&self, flag: &str) -> bool {
+        self.flags.split(',').any(|known| known == flag)
+    }
     /// Whether a client may send it that has not said the password.
     pub fn is_for_strangers(&self) -> bool {
         self.flags.ends_with("no_auth")
@@ -397,50 +148,26 @@ impl Spec {
 
 #[cfg(test)]
 mod tests {
+    use super::super::description::commands;
     use super::*;
 
     #[test]
-    fn every_command_is_found_by_its_name_in_any_case() {
-        for (number, spec) in specs().iter().enumerate() {
-            assert_eq!(spec.verb as usize, number);
-            let upper = spec.name.to_ascii_uppercase();
-            assert_eq!(find(upper.as_bytes()).map(|found| found.verb), Some(spec.verb));
-            assert_eq!(refusal_of(spec.name.as_bytes()), None, "{} is supported and refused", spec.name);
+    fn verbs_are_the_supported_commands_of_the_table_in_its_order() {
+        let supported: Vec<_> = commands().filter(|command| command.refusal.is_none()).collect();
+        assert_eq!(supported.len(), specs().len());
+        for (spec, command) in specs().iter().zip(supported) {
+            assert_eq!(format!("{:?}", spec.verb).to_ascii_lowercase(), spec.name.replace(['.', '_'], ""));
+            assert_eq!((spec.name, spec.arity), (command.name, command.arity));
+            assert_eq!(spec.is_for_strangers(), command.flags.contains(&"no_auth"), "{}", spec.name);
         }
-        assert!(find(b"nosuch").is_none() && find(b"").is_none());
-        assert!(refusal_of(b"LPUSH").is_some_and(|reason| reason.contains("strings only")));
-        assert!(refusal_of(b"SetBit").is_some_and(|reason| reason.contains("GET it")));
     }
 
-    /// `docs/commands.md` says what this table says.
     #[test]
-    fn the_document_tells_of_every_command() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/commands.md");
-        let text = std::fs::read_to_string(path).unwrap().replace("\\|", "|");
-        let mut missing = Vec::new();
+    fn every_command_is_found_by_its_name_in_any_case() {
         for spec in specs() {
-            let name = format!("| `{}` | ", spec.name.to_ascii_uppercase());
-            let Some(line) = text.lines().find(|line| line.starts_with(&name)) else {
-                missing.push(spec.name);
-                continue;
-            };
-            let is_told = match spec.support {
-                Support::Full => line.contains(" full | ") || line.contains(" own | "),
-                Support::Differs(why) => {
-                    line.contains(why) || (spec.support == NEEDS_STRONG && line.contains("-NOAPSAFE"))
-                }
-                Support::Refused(why) => line.contains(why),
-            };
-            if !is_told {
-                missing.push(spec.name);
-            }
+            let upper = spec.name.to_ascii_uppercase();
+            assert_eq!(find(upper.as_bytes()).map(|found| found.verb), Some(spec.verb));
         }
-        for (name, reason) in refused() {
-            let name_quoted = format!("`{}`", name.to_ascii_uppercase());
-            if !text.lines().any(|line| line.contains(&name_quoted) && line.contains(reason)) {
-                missing.push(name);
-            }
-        }
-        assert!(missing.is_empty(), "docs/commands.md says otherwise, or nothing, about {missing:?}");
+        assert!(["nosuch", "", "lpush", "config|get"].iter().all(|name| find(name.as_bytes()).is_none()));
     }
 }

@@ -110,7 +110,7 @@ pub fn gather(
     let mut said = Vec::new();
     let refused = match spec {
         // They change the connection, for the commands behind them as well.
-        Some(spec) if spec.verb == Verb::Select || spec.flags.contains("noscript") => {
+        Some(spec) if spec.verb == Verb::Select || spec.has_flag("noscript") => {
             Err(wrong(format!("'{}' is not allowed in a transaction", spec.name)))
         }
         _ => match plan_queued(args, session, node, now_ms, &mut said) {

@@ -249,7 +249,7 @@ fn answer(args: Args<'_>, session: &mut Session, facts: &Early, out: &mut Vec<u8
     let known = find(args.get(0));
     let needs_data = |spec: &crate::command::Spec| {
         // Whoever pings wants to know whether it can be used.
-        spec.verb == Verb::Ping || !spec.flags.split(' ').any(|flag| flag == "loading")
+        spec.verb == Verb::Ping || !spec.has_flag("loading")
     };
     let planned = match known {
         Some(spec) if session.login().is_some() && needs_data(spec) => {

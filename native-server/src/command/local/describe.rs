@@ -1,50 +1,25 @@
 //! `COMMAND` and its subcommands, which describe all commands to clients, also those that Kvorum refuses. Cluster
 //! clients find the keys of a command this way.
 
+use crate::command::Spec;
 use crate::command::arguments::{Wrong, arity_of, is, syntax, unknown_subcommand, wrong};
 use crate::command::description::{
-    Begin, Description, End, KeySpec, description_in, description_of, subcommands_of,
+    Begin, Description, End, KeySpec, commands, description_in, description_of, subcommands_of,
 };
-use crate::command::table::{Spec, Support, find, refusal_of, refused, specs};
 use crate::glob;
 use crate::resp::{Args, Replies};
 
 /// The mark of what is known and not done.
 const REFUSED: &str = "refused";
 
-/// A command or subcommand as `COMMAND` shows it: from the table what Kvorum has, from Redis' descriptions the rest.
-#[derive(Clone, Copy)]
-struct Entry {
-    own: Option<&'static Spec>,
-    known: &'static Description,
+/// The commands of these names, or all.
+fn named(args: Args<'_>) -> Vec<Option<&'static Description>> {
+    if args.is_empty() { commands().map(Some).collect() } else { args.iter().map(description_of).collect() }
 }
 
-impl Entry {
-    fn of(name: &[u8]) -> Option<Entry> {
-        let known = description_of(name)?;
-        Some(Entry { own: find(name), known })
-    }
-    /// All commands, those in front that Kvorum has.
-    fn all() -> impl Iterator<Item = Entry> {
-        let names = specs().iter().map(|spec| spec.name).chain(refused().map(|(name, _)| name));
-        names.filter_map(|name| Entry::of(name.as_bytes()))
-    }
-    fn subcommands(self) -> impl Iterator<Item = Entry> {
-        subcommands_of(self.known.name).map(|known| Entry { own: None, known })
-    }
-    /// Those of these names, or all.
-    fn named(args: Args<'_>) -> Vec<Option<Entry>> {
-        if args.is_empty() { Entry::all().map(Some).collect() } else { args.iter().map(Entry::of).collect() }
-    }
-    /// Why it is refused, if it is.
-    fn refusal(self) -> Option<&'static str> {
-        let command = self.known.name.split('|').next().unwrap_or_default();
-        let of_subcommand = self.known.tips.contains(&REFUSED).then_some("not offered");
-        refusal_of(command.as_bytes()).or(of_subcommand)
-    }
-    fn has_category(self, category: &[u8]) -> bool {
-        self.known.categories.iter().any(|known| is(category, known))
-    }
+/// Why a command or subcommand is refused, if it is.
+fn refusal(entry: &Description) -> Option<&'static str> {
+    entry.refusal.or(entry.tips.contains(&REFUSED).then_some("not supported"))
 }
 
 /// `COMMAND` and its kin: the table as Redis describes its own.
@@ -52,12 +27,12 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
     let word = args.get(1).to_ascii_lowercase();
     match (word.as_slice(), args.len()) {
         (_, 1) => {
-            out.array(Entry::all().count());
-            Entry::all().for_each(|entry| describe(entry, out));
+            out.array(commands().count());
+            commands().for_each(|entry| describe(entry, out));
         }
-        (b"count", 2) => out.integer(Entry::all().count() as i64),
+        (b"count", 2) => out.integer(commands().count() as i64),
         (b"info", _) => {
-            let found = Entry::named(args.from(2));
+            let found = named(args.from(2));
             out.array(found.len());
             for entry in found {
                 match entry {
@@ -67,7 +42,7 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
             }
         }
         (b"docs", _) => {
-            let found: Vec<_> = Entry::named(args.from(2)).into_iter().flatten().collect();
+            let found: Vec<_> = named(args.from(2)).into_iter().flatten().collect();
             out.map(found.len());
             found.into_iter().for_each(|entry| document(entry, out));
         }
@@ -76,9 +51,11 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
             let filter = args.get(4).to_ascii_lowercase();
             match args.get(3) {
                 by if is(by, "pattern") => {
-                    names(|entry| glob::matches(&filter, entry.known.name.as_bytes()), out);
+                    names(|entry| glob::matches(&filter, entry.name.as_bytes()), out);
                 }
-                by if is(by, "aclcat") => names(|entry| entry.has_category(&filter), out),
+                by if is(by, "aclcat") => {
+                    names(|entry| entry.categories.iter().any(|known| is(&filter, known)), out)
+                }
                 by if is(by, "module") => out.array(0),
                 _ => return Err(syntax()),
             }
@@ -116,9 +93,9 @@ fn keys(args: Args<'_>, with_flags: bool, out: &mut Replies<'_>) -> Result<(), W
 }
 
 /// Names of commands and subcommands that fit.
-fn names(fits: impl Fn(Entry) -> bool, out: &mut Replies<'_>) {
-    let all = Entry::all().flat_map(|entry| std::iter::once(entry).chain(entry.subcommands()));
-    let names: Vec<_> = all.filter(|entry| fits(*entry)).map(|entry| entry.known.name).collect();
+fn names(fits: impl Fn(&Description) -> bool, out: &mut Replies<'_>) {
+    let all = commands().flat_map(|entry| std::iter::once(entry).chain(subcommands_of(entry.name)));
+    let names: Vec<_> = all.filter(|entry| fits(entry)).map(|entry| entry.name).collect();
     out.array(names.len());
     names.iter().for_each(|name| out.bulk(name.as_bytes()));
 }
@@ -128,27 +105,22 @@ fn simple_set(before: &str, words: &[&str], out: &mut Replies<'_>) {
     words.iter().for_each(|word| out.simple(&format!("{before}{word}")));
 }
 
-fn describe(entry: Entry, out: &mut Replies<'_>) {
-    let Entry { own, known } = entry;
-    let keys = own.map_or(known.keys, |spec| [spec.first_key, spec.last_key, spec.key_step]);
+fn describe(known: &Description, out: &mut Replies<'_>) {
     out.array(10);
     out.bulk(known.name.as_bytes());
-    out.integer(i64::from(own.map_or(known.arity, |spec| spec.arity)));
-    match own {
-        Some(spec) => simple_set("", &spec.flags.split(' ').collect::<Vec<_>>(), out),
-        None => simple_set("", &known.flags, out),
-    }
-    keys.iter().for_each(|key| out.integer(i64::from(*key)));
+    out.integer(i64::from(known.arity));
+    simple_set("", &known.flags, out);
+    known.keys.iter().for_each(|key| out.integer(i64::from(*key)));
     simple_set("@", &known.categories, out);
-    let is_refused = entry.refusal().is_some();
+    let is_refused = refusal(known).is_some();
     let tips = known.tips.iter().filter(|tip| **tip != REFUSED).chain(is_refused.then_some(&REFUSED));
     let tips: Vec<_> = tips.collect();
     out.set(tips.len());
     tips.iter().for_each(|tip| out.bulk(tip.as_bytes()));
     out.set(known.specs.len());
     known.specs.iter().for_each(|spec| describe_keys(spec, out));
-    out.set(entry.subcommands().count());
-    entry.subcommands().for_each(|entry| describe(entry, out));
+    out.set(subcommands_of(known.name).count());
+    subcommands_of(known.name).for_each(|entry| describe(entry, out));
 }
 
 fn describe_keys(spec: &KeySpec, out: &mut Replies<'_>) {
@@ -187,23 +159,17 @@ fn describe_keys(spec: &KeySpec, out: &mut Replies<'_>) {
     }
 }
 
-fn document(entry: Entry, out: &mut Replies<'_>) {
-    let Entry { own, known } = entry;
-    let summary = match (own, entry.refusal()) {
-        (Some(Spec { summary, support: Support::Full, .. }), _) => (*summary).to_owned(),
-        (Some(Spec { summary, support: Support::Differs(how) | Support::Refused(how), .. }), _) => {
-            format!("{summary} Differs from Redis: {how}.")
-        }
-        (None, Some(why)) => format!("Refused: {why}."),
-        (None, None) => "A subcommand: see HELP.".to_owned(),
+fn document(known: &Description, out: &mut Replies<'_>) {
+    let summary = match refusal(known) {
+        Some(why) => format!("Refused: {why}."),
+        None => known.summary.unwrap_or("A subcommand: see HELP.").to_owned(),
     };
-    let group = own.map_or(known.group, |spec| spec.group);
     out.bulk(known.name.as_bytes());
     out.map(4);
     for (name, text) in [
         ("summary", summary.as_str()),
         ("since", "0.1.0"),
-        ("group", group),
+        ("group", known.group),
         ("complexity", "O(1) for each key"),
     ] {
         out.bulk(name.as_bytes());
