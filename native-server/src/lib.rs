@@ -5,7 +5,6 @@
 //! for operators, and [`cli`] is the command line. All connections are a [`stream::Stream`], which [`certificates`] may
 //! encrypt; [`access`] has the users, [`budget`] the memory that clients share, and [`tuning`] the settings that change while
 //! the node runs.
-//! [`engine`] drives one engine for embedded use.
 
 pub mod cli;
 pub mod server;
@@ -18,7 +17,6 @@ pub mod resp;
 
 pub mod admin;
 pub mod backup;
-pub mod engine;
 
 pub mod access;
 pub mod budget;
@@ -33,6 +31,7 @@ mod glob;
 mod hex;
 pub mod keepalive;
 pub mod log;
+pub mod readers;
 pub mod stream;
 
 // A bug that can be switched on has no place in anything that is shipped.

@@ -1,10 +1,12 @@
-//! Kvorum's engine as a library: `kvorum_server::engine` drives `kvorum_core::lsm` over files.
+//! Kvorum's engine as a library: `driver` runs `kvorum_core::lsm` over files.
+
+mod driver;
 
 use crate::engine::{Engine, Result, Settings};
-use kvorum_server::engine::{self, EngineOptions};
+use driver::EngineOptions;
 use std::path::Path;
 
-pub struct Kvorum(engine::Engine);
+pub struct Kvorum(driver::Engine);
 
 impl Engine for Kvorum {
     fn open(dir: &Path, settings: &Settings) -> Result<Self> {
@@ -14,7 +16,7 @@ impl Engine for Kvorum {
             filter_bits: settings.bloom_bits_per_key as u8,
             background_threads: settings.background_threads,
         };
-        Ok(Kvorum(engine::Engine::open(dir, &options)?))
+        Ok(Kvorum(driver::Engine::open(dir, &options)?))
     }
 
     fn put(&self, key: &[u8], value: &[u8]) -> Result<()> {

@@ -1,20 +1,18 @@
-//! An embedded key-value engine: `kvorum_core::lsm` over the files of a folder, for any number of threads.
+//! Drives `kvorum_core::lsm` over the files of a folder, for any number of threads. Only the benchmark uses it; the server
+//! has its own driver. `make process-test SUITE=bench-engine` runs the tests of this file.
 //!
-//! Benchmarks and tools use it. It is the engine of a shard without cells, replicas or sockets. [`Engine::put`] returns
-//! when the operating system has the bytes, [`Engine::put_sync`] when they are on the disk. Threads share syncs: a
-//! thread that finds no sync under way leads one for all that wait, and the queue stays open meanwhile. Flushes and
-//! compactions run on threads of their own.
+//! [`Engine::put`] returns when the operating system has the bytes, [`Engine::put_sync`] when they are on the disk. Threads
+//! share syncs: a thread that finds no sync under way leads one for all that wait, and the queue stays open meanwhile.
+//! Flushes and compactions run on threads of their own.
 
-mod readers;
-
-use crate::disk::Disk;
 use bytes::Bytes;
 use kvorum_core::base::Sabotage;
 use kvorum_core::lsm::{
-    Batch, BlockCache, Db, Error, JobKind, KEY_BYTES_MAX, Lookup, Options, Recovery, ScanRange, Ticket,
+    Batch, BlockCache, Db, Error, JobKind, KEY_BYTES_MAX, Lookup, Options, ScanRange, Ticket,
 };
 use kvorum_core::storage::StorageError;
-use readers::Readers;
+use kvorum_server::disk::Disk;
+use kvorum_server::readers::Readers;
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -87,7 +85,6 @@ struct Inner {
 pub struct Engine {
     inner: Arc<Inner>,
     threads: Vec<JoinHandle<()>>,
-    recovery: Recovery,
     /// Above every key.
     end: Bytes,
 }
@@ -123,7 +120,7 @@ impl Engine {
             sabotage: Sabotage::NONE,
             ..Options::default()
         };
-        let (db, recovery) = Db::open(&mut disk, &mut BlockCache::new(0), engine_options)?;
+        let (db, _) = Db::open(&mut disk, &mut BlockCache::new(0), engine_options)?;
         let state = State {
             db,
             disk: disk.clone(),
@@ -150,11 +147,7 @@ impl Engine {
             threads.push(started.map_err(failed)?);
         }
         let end = Bytes::from(vec![0xff; KEY_BYTES_MAX + 1]);
-        Ok(Engine { inner, threads, recovery, end })
-    }
-    /// What opening found.
-    pub fn recovery(&self) -> &Recovery {
-        &self.recovery
+        Ok(Engine { inner, threads, end })
     }
     /// Writes one pair; it survives the death of the process once this returns.
     pub fn put(&self, key: &[u8], value: &[u8]) -> Result<(), Error> {
@@ -316,9 +309,7 @@ impl Inner {
             if done >= ticket {
                 return Ok(());
             }
-            if let Some((failed, error)) = state.db.failed()
-                && failed >= ticket
-            {
+            if let Some((_, error)) = state.db.failed().filter(|(failed, _)| *failed >= ticket) {
                 return Err(error);
             }
             match state.db.log_write(is_synced) {

@@ -1,6 +1,5 @@
 //! The cache and the open files for reads of tables. Both come in shards, so that threads seldom wait for each other.
 
-use super::lock;
 use crate::disk::Disk;
 use kvorum_core::lsm::{BlockCache, CacheShards};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,13 +16,22 @@ const OPEN_COUNT_MAX: usize = 64;
 #[repr(align(128))]
 struct Shard<T>(Mutex<T>);
 
-pub(super) struct Readers {
+impl<T> Shard<T> {
+    fn lock(&self) -> MutexGuard<'_, T> {
+        // After a panic under the lock, the content may be in any state.
+        self.0.lock().unwrap_or_else(|_| std::process::abort())
+    }
+}
+
+/// Lets several threads read tables at once: pass it and its [`Readers::disk`] to `run_shared` of a read or a scan.
+pub struct Readers {
     caches: Vec<Shard<BlockCache>>,
     disks: [Shard<Disk>; DISK_COUNT],
 }
 
 impl Readers {
-    pub(super) fn new(disk: &Disk, cache_bytes: u64) -> Readers {
+    /// Splits `cache_bytes` among the shards of the cache.
+    pub fn new(disk: &Disk, cache_bytes: u64) -> Readers {
         let count = (cache_bytes / CACHE_BYTES_MIN).clamp(1, CACHE_COUNT_MAX);
         let mut disk = disk.clone();
         disk.set_open_max(OPEN_COUNT_MAX);
@@ -33,19 +41,19 @@ impl Readers {
         }
     }
     /// Frees the space of removed files that a thread which reads no more has open.
-    pub(super) fn close_removed(&self) {
-        self.disks.iter().for_each(|disk| lock(&disk.0).close_removed());
+    pub fn close_removed(&self) {
+        self.disks.iter().for_each(|disk| disk.lock().close_removed());
     }
     /// The open files of this thread.
-    pub(super) fn disk(&self) -> MutexGuard<'_, Disk> {
+    pub fn disk(&self) -> MutexGuard<'_, Disk> {
         static THREAD_COUNT: AtomicUsize = AtomicUsize::new(0);
         thread_local!(static THREAD: usize = THREAD_COUNT.fetch_add(1, Ordering::Relaxed));
-        lock(&self.disks[THREAD.with(|thread| thread % DISK_COUNT)].0)
+        self.disks[THREAD.with(|thread| thread % DISK_COUNT)].lock()
     }
 }
 
 impl CacheShards for Readers {
     fn with(&self, hash: u32, work: &mut dyn FnMut(&mut BlockCache)) {
-        work(&mut lock(&self.caches[hash as usize % self.caches.len()].0));
+        work(&mut self.caches[hash as usize % self.caches.len()].lock());
     }
 }
