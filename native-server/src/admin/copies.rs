@@ -1,7 +1,7 @@
 //! The copies of one key on all members, for the picture of that key. Each member is asked for its own copy as stored.
 //! Asking repairs nothing, unlike a read.
 
-use super::{Admin, percent};
+use super::{Admin, percent_decode, percent_encode};
 use crate::hex::{from_hex, to_hex};
 use axum::Json;
 use axum::extract::State;
@@ -51,7 +51,7 @@ impl Told {
 
 /// `GET /copies/{key}`: what this node holds of a key, for another member.
 pub async fn copies(State(admin): State<Admin>, uri: Uri) -> Response {
-    let key = uri.path().strip_prefix("/copies/").and_then(percent::decode);
+    let key = uri.path().strip_prefix("/copies/").and_then(percent_decode);
     match key {
         None => (StatusCode::BAD_REQUEST, "the key is not percent-encoded\n").into_response(),
         Some(key) => match admin.copies(&key).await {
@@ -63,7 +63,7 @@ pub async fn copies(State(admin): State<Admin>, uri: Uri) -> Response {
 
 /// What all members that answer hold of a key, by their places.
 pub async fn copies_of(admin: &Admin, view: &View, places: &Places, key: &[u8]) -> Vec<(u32, Copies)> {
-    let path = format!("/copies/{}", percent::encode(key));
+    let path = format!("/copies/{}", percent_encode(key));
     let (own, others) = tokio::join!(admin.copies(key), admin.ask_members(view, &path));
     let mut held: Vec<(MemberId, Copies)> =
         own.into_iter().flatten().map(|copies| (view.me, copies)).collect();

@@ -3,7 +3,7 @@
 
 use super::budget::Room;
 use super::keyspaces::Within;
-use super::{Admin, percent, problem};
+use super::{Admin, percent_decode, problem};
 use crate::command::{ScanWalk, cursor_of, reply_bytes};
 use crate::reactor::NOT_BEGUN;
 use axum::Json;
@@ -201,7 +201,7 @@ pub async fn delete(State(admin): State<Admin>, Within(keyspace): Within, uri: a
 
 /// From the raw path: axum would take a key that is no UTF-8 for a mistake.
 fn key(uri: &axum::http::Uri) -> Option<Bytes> {
-    percent::decode(uri.path().strip_prefix("/kv/")?).map(Bytes::from)
+    percent_decode(uri.path().strip_prefix("/kv/")?).map(Bytes::from)
 }
 
 /// What became of a batch.

@@ -2,7 +2,7 @@
 //! that is not listed here needs an administrator.
 
 use super::early::Queue;
-use super::{Admin, percent, problem};
+use super::{Admin, percent_decode, problem};
 use crate::access::{KeyUse, Login, LoginError, Port, User};
 use crate::command::Wrong;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
@@ -39,7 +39,7 @@ impl Need {
         let path = within.unwrap_or(path).trim_start_matches('/');
         let (route, rest) = path.split_once('/').unwrap_or((path, ""));
         // The handler refuses a key that is not percent-encoded.
-        let key = || percent::decode(rest).unwrap_or_default();
+        let key = || percent_decode(rest).unwrap_or_default();
         match route {
             "status" | "metrics" => Need::Figures,
             "picture" | "events" | "copies" => Need::Inside,

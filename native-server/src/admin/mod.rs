@@ -16,7 +16,6 @@ mod status;
 mod backup;
 mod budget;
 mod kv;
-pub mod percent;
 
 mod copies;
 mod differing;
@@ -49,6 +48,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use departure::{DepartureQuery, ZoneQuery};
 use kvorum_core::ring::Folder;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -227,9 +227,37 @@ fn problem(status: StatusCode, code: &str, message: String) -> Response {
     (status, Json(serde_json::json!({ "code": code, "message": message }))).into_response()
 }
 
+/// Encodes any bytes for a path segment or a query.
+pub fn percent_encode(bytes: &[u8]) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    percent_encoding::percent_encode(bytes, ESCAPED).to_string()
+}
+
+/// `None` for a malformed escape. The crate would keep it as text, and so read or write a key that nobody meant.
+fn percent_decode(text: &str) -> Option<Vec<u8>> {
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    text.split('%').skip(1).all(is_escape).then(|| percent_encoding::percent_decode_str(text).collect())
+}
+
 async fn ready(State(admin): State<Admin>) -> (StatusCode, String) {
     match is_unready(&admin.shared) {
         None => (StatusCode::OK, "ready\n".into()),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_key_survives_a_path_and_a_malformed_escape_is_refused() {
+        let key: Vec<u8> = (0..=255).collect();
+        assert_eq!(percent_decode(&percent_encode(&key)), Some(key));
+        assert_eq!(percent_encode(b"city:KR:Seoul#2 -._~"), "city%3AKR%3ASeoul%232%20-._~");
+        assert_eq!(percent_decode("a+%2f%2541"), Some(b"a+/%41".to_vec()));
+        for text in ["%", "a%2", "%zz", "%%41", "%4%41", "%+1", "%4é"] {
+            assert_eq!(percent_decode(text), None, "{text}");
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Serves the web page, whose files are built into this binary. Headers tell the browser how long to cache each file,
 //! and let the page speak to the members of its cluster only.
 
-use super::{Admin, guard, percent};
+use super::{Admin, guard, percent_decode};
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -45,7 +45,7 @@ pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers:
         return (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET, HEAD")], "read it with GET\n")
             .into_response();
     }
-    let path = percent::decode(uri.path().strip_prefix('/').unwrap_or_default())
+    let path = percent_decode(uri.path().strip_prefix('/').unwrap_or_default())
         .and_then(|path| String::from_utf8(path).ok());
     let path = path.as_deref().map(|path| if path.is_empty() { INDEX } else { path });
     let found = path.and_then(|path| files().binary_search_by_key(&path, |(name, _)| name).ok());

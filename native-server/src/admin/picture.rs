@@ -5,7 +5,7 @@
 //! node names others by their place among the members, sorted by number.
 
 use super::copies::copies_of;
-use super::{Admin, percent, problem};
+use super::{Admin, percent_decode, problem};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
@@ -137,7 +137,7 @@ impl Asked {
             match name {
                 "key" => {
                     // As forms and `URLSearchParams` encode a space.
-                    let key = percent::decode(&value.replace('+', " "));
+                    let key = percent_decode(&value.replace('+', " "));
                     let key = key.ok_or("the key is not percent-encoded")?;
                     if key.len() > KEY_BYTES_MAX {
                         return Err(format!(

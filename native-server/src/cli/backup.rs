@@ -4,7 +4,7 @@ mod collect;
 
 use super::client::Client;
 use super::{AdminOptions, say};
-use crate::admin::percent;
+use crate::admin::percent_encode;
 use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
 use crate::backup::{Backup, Manifest, Unfinished, local_folder};
 use clap::builder::{PathBufValueParser, TypedValueParser};
@@ -96,10 +96,10 @@ fn ask<T: wire::Body>(client: &Client, path: &str) -> Result<T, String> {
 
 impl Members for Client {
     fn survey(&self, name: Option<&str>) -> Result<Survey, String> {
-        let query = name.map(|name| format!("?member={}", percent::encode(name.as_bytes())));
+        let query = name.map(|name| format!("?member={}", percent_encode(name.as_bytes())));
         ask(self, &format!("/backup/survey{}", query.unwrap_or_default()))
     }
     fn page(&self, name: &str, query: PageQuery) -> Result<Page, String> {
-        ask(self, &format!("{}&member={}", query.path(), percent::encode(name.as_bytes())))
+        ask(self, &format!("{}&member={}", query.path(), percent_encode(name.as_bytes())))
     }
 }

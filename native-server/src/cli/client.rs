@@ -2,7 +2,7 @@
 
 use super::{AdminOptions, KeysOptions};
 use crate::access::{DEFAULT, basic_header};
-use crate::admin::percent;
+use crate::admin::percent_encode;
 use crate::certificates::{CA_FILE, provider};
 use serde::Deserialize;
 use std::net::{ToSocketAddrs, UdpSocket};
@@ -195,7 +195,7 @@ fn is_here(url: &str) -> bool {
 
 /// The path of a key.
 pub fn path_of(key: &[u8]) -> String {
-    format!("/kv/{}", percent::encode(key))
+    format!("/kv/{}", percent_encode(key))
 }
 
 #[cfg(test)]

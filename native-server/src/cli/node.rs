@@ -5,7 +5,7 @@ use super::client::{Answer, Client};
 use super::follow::{End, LOOK_EVERY, Witnesses};
 use super::status::{Node, Status, columns};
 use super::{AdminOptions, complain, say};
-use crate::admin::percent;
+use crate::admin::percent_encode;
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 use std::io::{BufRead, IsTerminal, Write};
@@ -149,7 +149,7 @@ fn plan(witnesses: &Witnesses, path: &str, is_change: bool) -> Result<Plan, Stri
 }
 
 fn leave(name: &str, how: &str, ask: &AskOptions) -> Result<String, String> {
-    let path = format!("/departure?name={}&how={how}", percent::encode(name.as_bytes()));
+    let path = format!("/departure?name={}&how={how}", percent_encode(name.as_bytes()));
     let witnesses = Witnesses::of(&ask.admin, name)?;
     let plan = plan(&witnesses, &path, !ask.plan)?;
     let what = describe(name, &plan);
@@ -168,7 +168,7 @@ fn leave(name: &str, how: &str, ask: &AskOptions) -> Result<String, String> {
 }
 
 fn replace(old: &str, new: &str, ask: &AskOptions) -> Result<String, String> {
-    let encode = |name: &str| percent::encode(name.as_bytes());
+    let encode = |name: &str| percent_encode(name.as_bytes());
     let path = format!("/departure?name={}&how=replace&by={}", encode(old), encode(new));
     let witnesses = Witnesses::of(&ask.admin, old)?;
     let is_taken_back = old == new;
@@ -203,7 +203,7 @@ fn replace(old: &str, new: &str, ask: &AskOptions) -> Result<String, String> {
 }
 
 fn set_zone(name: &str, zone: &str, ask: &AskOptions) -> Result<String, String> {
-    let encode = |name: &str| percent::encode(name.as_bytes());
+    let encode = |name: &str| percent_encode(name.as_bytes());
     let path = format!("/zone?name={}&zone={}", encode(name), encode(zone));
     let witnesses = Witnesses::of(&ask.admin, name)?;
     let stands =
