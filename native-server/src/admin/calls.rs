@@ -79,9 +79,11 @@ impl Admin {
         }
         seen
     }
-    /// What each shard says of itself.
-    pub async fn snapshots(&self) -> Vec<Snapshot> {
-        self.look(|shard, _, _| shard.snapshot()).await
+    /// A snapshot of each shard, and the errors of those that refuse writes, which a snapshot has only as text.
+    pub async fn snapshots(&self) -> (Vec<Snapshot>, Vec<EngineError>) {
+        let seen = self.look(|shard, _, _| (shard.snapshot(), shard.refuses_writes())).await;
+        let (snapshots, refusals): (_, Vec<_>) = seen.into_iter().unzip();
+        (snapshots, refusals.into_iter().flatten().collect())
     }
     /// A picture of each shard, with a key's way through it, and the hints that it keeps.
     pub async fn pictures(&self, key: Option<&[u8]>) -> Vec<(ShardPicture, Vec<HintCount>)> {

@@ -54,12 +54,12 @@ impl Text {
 
 /// `GET /metrics`.
 pub async fn metrics(State(admin): State<Admin>) -> impl IntoResponse {
-    let snapshots = admin.snapshots().await;
+    let (snapshots, refusals) = admin.snapshots().await;
     let mut text = Text::default();
     process_lines(&admin, &mut text);
     request_lines(&admin, &mut text);
     cluster_lines(&admin, &mut text);
-    problem_lines(&admin, &snapshots, &mut text);
+    problem_lines(&super::problems::own(&admin.shared, &snapshots, &refusals), &mut text);
     clock_lines(&admin, &mut text).await;
     time_lines(&admin, &mut text);
     shard_lines(&snapshots, &mut text);
@@ -169,8 +169,7 @@ fn cluster_lines(admin: &Admin, text: &mut Text) {
 }
 
 /// Every series is always there, so that an alert ends with its problem.
-fn problem_lines(admin: &Admin, snapshots: &[Snapshot], text: &mut Text) {
-    let problems = super::problems::own(&admin.shared, snapshots);
+fn problem_lines(problems: &[kvorum_core::node::Problem], text: &mut Text) {
     text.head(
         "kvorum_problems",
         "gauge",

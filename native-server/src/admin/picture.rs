@@ -66,7 +66,7 @@ async fn whole(admin: &Admin, asked: &Asked) -> Value {
 
 /// The cluster as this node sees it. Sizes are of this node alone: the others tell theirs themselves.
 async fn cluster(admin: &Admin, shards: &[(ShardPicture, Vec<HintCount>)]) -> ClusterPicture {
-    let (seen, counts) = (admin.control_snapshot().await, admin.snapshots().await);
+    let (seen, (counts, _)) = (admin.control_snapshot().await, admin.snapshots().await);
     let view = admin.shared.view();
     let now = admin.shared.clock.now().mono;
     let mut picture = match (&view, &seen) {

@@ -34,14 +34,14 @@ impl Reported {
 }
 
 /// The problems of this node, whose shards look like this.
-pub fn own(shared: &Shared, snapshots: &[Snapshot]) -> Vec<Problem> {
+pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) -> Vec<Problem> {
     let view = shared.view();
     let answers = view.as_ref().map(|view| shared.reach.answers(view, Instant::now())).unwrap_or_default();
     let most =
         |of: fn(&Counters) -> u64| snapshots.iter().map(|snapshot| of(&snapshot.counters)).max().unwrap_or(0);
     let facts = Facts {
         name: shared.settings.name.clone(),
-        disk: disk(shared, snapshots),
+        disk: disk(shared, snapshots, refusals),
         certificate_left_seconds: shared.settings.certificates.seconds_left(),
         uncollected_seconds: most(|counters| counters.uncollected_seconds),
         stamps_ahead_seconds: most(|counters| counters.stamps_ahead_seconds),
@@ -57,11 +57,10 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot]) -> Vec<Problem> {
     problems(shared.clock.now(), view.as_deref(), &facts)
 }
 
-fn disk(shared: &Shared, snapshots: &[Snapshot]) -> Disk {
+fn disk(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) -> Disk {
     let measured = Disk::of(snapshots.iter().map(|snapshot| snapshot.disk));
-    let mut refusals = snapshots.iter().filter_map(|snapshot| snapshot.engine.refusing.clone());
-    match refusals.find(|why| *why != EngineError::Overloaded.to_string()) {
-        Some(why) if why != EngineError::NoSpace.to_string() => Disk::Failed(why),
+    match refusals.iter().find(|error| **error != EngineError::Overloaded) {
+        Some(error) if *error != EngineError::NoSpace => Disk::Failed(error.to_string()),
         Some(_) if !matches!(measured, Disk::Full { .. }) => Disk::Full { free_bytes: 0 },
         None if shared.is_damaged.load(Ordering::Relaxed) => Disk::Damaged,
         _ => measured,

@@ -149,8 +149,8 @@ fn json(value: &impl Serialize) -> Json<serde_json::Value> {
 
 /// What this node holds.
 pub async fn local(admin: &Admin) -> Local {
-    let (snapshots, name) = (admin.snapshots().await, &admin.shared.settings.name);
-    let own = problems::own(&admin.shared, &snapshots);
+    let ((snapshots, refusals), name) = (admin.snapshots().await, &admin.shared.settings.name);
+    let own = problems::own(&admin.shared, &snapshots, &refusals);
     let mut local = Local {
         name: name.clone(),
         epoch: admin.shared.view().map_or(0, |view| view.topology.epoch.0),
