@@ -16,6 +16,9 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// Smallest `--disk-max`.
+const DISK_BYTES_MIN: u64 = 8 << 20;
+
 /// Flags of `kvorum server`.
 #[derive(Debug, Clone, Args)]
 #[command(after_long_help = "\
@@ -85,11 +88,11 @@ pub struct ServerOptions {
     pub shards: Option<u8>,
     /// Memory for memtables, block caches and the records of keys in use: bytes, or with K, M, G. Clients share half as much again.
     /// By default an eighth of what the machine or the container has, at least 256M, but at most a quarter
-    #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
+    #[arg(long, value_parser = |text: &str| at_least(super::memory::BYTES_MIN, text), value_name = "BYTES")]
     pub memory: Option<u64>,
     /// Most disk space for the data folder: bytes, or with K, M, G. Writes that add data are refused before it is reached, as on a
     /// full disk. By default the whole disk
-    #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
+    #[arg(long, value_parser = |text: &str| at_least(DISK_BYTES_MIN, text), value_name = "BYTES")]
     pub disk_max: Option<u64>,
     /// Most client connections
     #[arg(long, default_value_t = 10_000, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
@@ -205,6 +208,12 @@ pub fn bytes_of(text: &str) -> Result<u64, String> {
     number.checked_mul(1 << shift).ok_or_else(|| "too many bytes".into())
 }
 
+/// Parses a size with a minimum. The parser checks it so that `kvorum config show` refuses what the server would.
+fn at_least(bytes_min: u64, text: &str) -> Result<u64, String> {
+    let bytes = bytes_of(text)?;
+    if bytes < bytes_min { Err(format!("must be at least {}M", bytes_min >> 20)) } else { Ok(bytes) }
+}
+
 /// The address of a flag, looked up.
 fn address_of(flag: &str, text: &str) -> Result<SocketAddr, Unusable> {
     let mut found = text.to_socket_addrs().map_err(|error| Unusable {
@@ -310,12 +319,6 @@ impl ServerOptions {
             || self.name.chars().any(|c| c.is_control() || c == ' ')
         {
             return Err("--name: 1 to 64 characters without blanks".into());
-        }
-        if self.memory.is_some_and(|memory| memory < super::memory::BYTES_MIN) {
-            return Err("--memory: at least 8M".into());
-        }
-        if self.disk_max.is_some_and(|bytes| bytes < 8 << 20) {
-            return Err("--disk-max: at least 8M".into());
         }
         if let Some(seed) = &self.join {
             let (host, port) = seed.rsplit_once(':').unwrap_or((seed, ""));

@@ -44,6 +44,19 @@ fn settings_come_from_flags_variables_and_a_file_in_this_order() {
 }
 
 #[test]
+fn a_size_that_the_server_refuses_is_not_shown_either() {
+    for (flag, variable) in [("--disk-max", "KVORUM_DISK_MAX"), ("--memory", "KVORUM_MEMORY")] {
+        assert_eq!(config(&["show", flag, "8M"], &[]).0, Some(0));
+        for command in ["show", "check"] {
+            let line = [command, "--data", "d", "--name", "n", "--bootstrap"];
+            let (status, said) = config(&line, &[(variable, "8191K")]);
+            assert!(status == Some(2) && said.contains("at least 8M"), "{command} {flag}: {said}");
+            assert!(said.contains(&format!("{flag} comes from {variable}")), "{said}");
+        }
+    }
+}
+
+#[test]
 fn a_mistake_in_the_settings_is_found_before_a_node_meets_it() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("kvorum.toml");
