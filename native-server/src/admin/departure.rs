@@ -1,5 +1,5 @@
-//! `/departure` and `/zone`: what follows when a member leaves, or stands elsewhere, or why that cannot be, and the wish that it
-//! is so. `kvorum node` repeats the wish until it is decided.
+//! `/departure` and `/zone`: checks a request to remove a member or to change its zone, reports its effects, and submits it.
+//! `kvorum node` repeats the request until the cluster has decided it.
 
 use super::status::Local;
 use super::{Admin, problem};
@@ -112,9 +112,9 @@ where
     Asked: TryFrom<Q, Error = &'static str>,
 {
     match judge(&admin, query).await {
-        Ok((wish, planned)) => {
+        Ok((request, planned)) => {
             if !planned.plan.is_under_way {
-                admin.shared.tell_control(wish);
+                admin.shared.tell_control(request);
             }
             Json(planned).into_response()
         }
@@ -144,7 +144,7 @@ where
         return Err(problem(StatusCode::NOT_FOUND, "ERR", message));
     };
     let id = member.id;
-    let (wish, plan, format) = match asked.what {
+    let (request, plan, format) = match asked.what {
         What::Leave(how) => {
             let departure = Departure { member: id, how };
             (Input::Depart(departure), departure.plan(&view), 1)
@@ -163,7 +163,7 @@ where
         true => Vec::new(),
         false => unsure_of(admin, &view, Some(id), format).await?,
     };
-    Ok((wish, Planned { name: asked.name, member: id, plan, unsure }))
+    Ok((request, Planned { name: asked.name, member: id, plan, unsure }))
 }
 
 /// Members that have not said whether they can read a topology of that format. Refuses if one says that it cannot.

@@ -1,5 +1,5 @@
-//! `/keyspace`: what stands in the way of a keyspace with these settings, and the wish that there is one. `kvorum keyspace`
-//! repeats the wish until it is decided. Also which keyspace a request under `/keyspace/{number}` is for.
+//! `/keyspace`: checks a request to create or alter a keyspace, and submits it. `kvorum keyspace` repeats the request until
+//! the cluster has decided it. Also finds the keyspace of a path under `/keyspace/{number}`.
 
 use super::{Admin, departure, problem};
 use axum::Json;
@@ -30,8 +30,8 @@ pub struct KeyspaceQuery {
 }
 
 impl KeyspaceQuery {
-    /// The wish, and whether there is a keyspace of that number.
-    fn wish(&self, view: &View) -> (KeyspaceWish, bool) {
+    /// The request, and whether there is a keyspace of that number.
+    fn request(&self, view: &View) -> (KeyspaceWish, bool) {
         let id = KeyspaceId(self.number);
         let n = view.topology.keyspaces.first().map_or(1, |first| first.n);
         let known = view.topology.keyspace(id);
@@ -45,7 +45,7 @@ impl KeyspaceQuery {
     }
 }
 
-/// What follows from a wish.
+/// The effects of a requested change.
 #[derive(Debug, Serialize)]
 struct Planned {
     /// It is decided already.
@@ -74,9 +74,9 @@ pub async fn begin(
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
 ) -> Response {
     match judge(&admin, query).await {
-        Ok((wish, planned)) => {
+        Ok((request, planned)) => {
             if !planned.is_under_way {
-                admin.shared.tell_control(Input::Furnish(wish));
+                admin.shared.tell_control(Input::Furnish(request));
             }
             Json(planned).into_response()
         }
@@ -91,22 +91,22 @@ async fn judge(
     let Query(query) =
         query.map_err(|rejected| problem(StatusCode::BAD_REQUEST, "ERR", rejected.body_text()))?;
     let view = admin.shared.view().ok_or_else(no_member)?;
-    let (wish, is_there) = query.wish(&view);
-    wish.judge(&view).map_err(|obstacle| match obstacle.is_passing {
+    let (request, is_there) = query.request(&view);
+    request.judge(&view).map_err(|obstacle| match obstacle.is_passing {
         true => problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", obstacle.why),
         false if !is_there && !query.new => problem(StatusCode::NOT_FOUND, "ERR", obstacle.why),
         false => problem(StatusCode::CONFLICT, "ERR", obstacle.why),
     })?;
-    let is_under_way = wish.is_done(&view.topology);
-    let relies_on_more = wish.relies_on_more(&view.topology);
+    let is_under_way = request.is_done(&view.topology);
+    let relies_on_more = request.relies_on_more(&view.topology);
     let mut unsure = Vec::new();
     if !is_under_way {
         let mut next = (*view.topology).clone();
-        wish.apply(&mut next);
+        request.apply(&mut next);
         unsure = departure::unsure_of(admin, &view, None, next.format().0).await?;
     }
-    let planned = Planned { is_under_way, relies_on_more, keyspace: wish.keyspace.clone(), unsure };
-    Ok((wish, planned))
+    let planned = Planned { is_under_way, relies_on_more, keyspace: request.keyspace.clone(), unsure };
+    Ok((request, planned))
 }
 
 fn no_member() -> Response {

@@ -97,7 +97,7 @@ fn refused(admin: &Admin, refusal: &Refusal) -> Response {
 }
 
 fn said(admin: &Admin, refusal: &Refusal) -> String {
-    crate::command::words(refusal, admin.shared.view().as_deref())
+    crate::command::refusal_message(refusal, admin.shared.view().as_deref())
 }
 
 fn bad(message: &str) -> Response {

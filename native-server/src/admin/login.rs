@@ -4,7 +4,7 @@
 use super::early::Queue;
 use super::{Admin, percent_decode, problem};
 use crate::access::{KeyUse, Login, LoginError, Port, User};
-use crate::command::Wrong;
+use crate::command::CommandError;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
 use axum::Extension;
 use axum::extract::connect_info::Connected;
@@ -52,7 +52,7 @@ impl Need {
             _ => Need::Admin,
         }
     }
-    fn check(&self, user: &User) -> Result<(), Wrong> {
+    fn check(&self, user: &User) -> Result<(), CommandError> {
         let (commands, has_keys): (&[&str], bool) = match self {
             Need::Figures => (&["info"], true),
             Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
@@ -117,21 +117,21 @@ pub async fn permit(
     next: Next,
 ) -> Response {
     let need = Need::of(request.method(), request.uri().path());
-    let (status, wrong) = match need.check(&login.user) {
+    let (status, error) = match need.check(&login.user) {
         Ok(()) if login.is_provisional && !matches!(need, Need::Figures | Need::Inside) => {
             (StatusCode::SERVICE_UNAVAILABLE, no_member())
         }
         Ok(()) => return next.run(request).await,
-        Err(wrong) => {
+        Err(error) => {
             let line = format!(
                 "client {address}, user {}, was refused at the admin port: {}",
-                login.user.name, wrong.message
+                login.user.name, error.message
             );
             admin.shared.settings.access.log_refusal(line);
-            (StatusCode::FORBIDDEN, wrong)
+            (StatusCode::FORBIDDEN, error)
         }
     };
-    problem(status, wrong.code, wrong.message.into())
+    problem(status, error.code, error.message.into())
 }
 
 /// Runs a stream of events until it ends, or until its user loses the right to it. A listener that goes is no error.

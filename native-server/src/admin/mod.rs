@@ -27,8 +27,8 @@ mod sampling;
 
 mod page;
 
+mod client_calls;
 mod early;
-mod errands;
 mod guard;
 mod login;
 mod loss;
@@ -105,7 +105,7 @@ pub fn start(
     let failed = |error: std::io::Error| format!("admin HTTP cannot be started: {error}");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
     let ((stop, mut stopped), (end, ended)) = (watch::channel(false), mpsc::channel());
-    let (sender, errands) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, calls) = tokio::sync::mpsc::unbounded_channel();
     shared.errands.get_or_init(|| sender);
     let serve = move || {
         let served = runtime.block_on(async {
@@ -115,7 +115,7 @@ pub fn start(
                 changing_users: Arc::default(),
                 differing: Default::default(),
             };
-            tokio::spawn(errands::serve(admin.clone(), errands));
+            tokio::spawn(client_calls::serve(admin.clone(), calls));
             tokio::spawn(refill::watch(admin.clone()));
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let certificates = shared.settings.certificates.clone();

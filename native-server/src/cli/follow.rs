@@ -26,8 +26,8 @@ pub(super) enum End {
     GivenUp,
 }
 
-/// What the members say of a wish.
-enum Word {
+/// The state of a request, as the members report it.
+enum RequestState {
     /// It is not decided yet; what is in the way, if that will pass.
     Open(String),
     Decided,
@@ -83,29 +83,34 @@ impl Witnesses {
         }
         silent
     }
-    /// Repeats a wish until it is decided, and then asks how it goes.
-    fn hear(&self, path: &str, is_decided: bool) -> Result<Result<Word, String>, String> {
+    /// Repeats a request until it is decided, and then asks how it goes.
+    fn hear(&self, path: &str, is_decided: bool) -> Result<Result<RequestState, String>, String> {
         let answer = self.ask(|client| if is_decided { client.get(path) } else { client.post(path, &[]) });
         Ok(match answer {
             Err(why) => Err(why),
-            // Without a word it comes from an older build, which knows nothing of this.
-            Ok(answer) if answer.status == 404 && answer.code().is_some() => Ok(Word::Gone),
+            // Without a code it comes from an older build, which knows nothing of this.
+            Ok(answer) if answer.status == 404 && answer.code().is_some() => Ok(RequestState::Gone),
             // Something is in the way that ends by itself.
-            Ok(answer) if answer.status == 503 => Ok(Word::Open(answer.problem())),
+            Ok(answer) if answer.status == 503 => Ok(RequestState::Open(answer.problem())),
             Ok(answer) => Ok(match answer.read::<Decided>()?.is_under_way {
-                true => Word::Decided,
-                false => Word::Open(String::new()),
+                true => RequestState::Decided,
+                false => RequestState::Open(String::new()),
             }),
         })
     }
     /// Waits until it is decided and done: until `look` says that nothing is left of it.
-    fn follow(&self, path: &str, mut look: impl FnMut(&Status, &Word) -> Progress) -> Result<(), String> {
-        let (mut word, mut heard, mut was_asked) = (Word::Open(String::new()), Instant::now(), false);
+    fn follow(
+        &self,
+        path: &str,
+        mut look: impl FnMut(&Status, &RequestState) -> Progress,
+    ) -> Result<(), String> {
+        let (mut state, mut heard, mut was_asked) =
+            (RequestState::Open(String::new()), Instant::now(), false);
         let (bar, mut told, began) = (Bar::new(), String::new(), Instant::now());
         loop {
-            let is_decided = matches!(word, Word::Decided);
+            let is_decided = matches!(state, RequestState::Decided);
             match self.hear(path, is_decided) {
-                Ok(Ok(said)) => (word, heard, was_asked) = (said, Instant::now(), true),
+                Ok(Ok(said)) => (state, heard, was_asked) = (said, Instant::now(), true),
                 Ok(Err(_)) if heard.elapsed() < SILENT_MAX => {}
                 Ok(Err(why)) => {
                     return Err(format!(
@@ -122,16 +127,16 @@ impl Witnesses {
             let status = self.ask(|client| client.get("/status")).and_then(Answer::read::<Status>);
             let mut waits_for = String::new();
             if let Ok(status) = &status {
-                let progress = look(status, &word);
+                let progress = look(status, &state);
                 if progress.is_done {
                     return Ok(());
                 }
                 waits_for = progress.waits_for;
                 bar.show(status, progress.left);
-            } else if matches!(word, Word::Gone) {
+            } else if matches!(state, RequestState::Gone) {
                 return Ok(());
             }
-            if let (Word::Open(why), true) = (&word, waits_for.is_empty()) {
+            if let (RequestState::Open(why), true) = (&state, waits_for.is_empty()) {
                 waits_for.clone_from(why);
             }
             if waits_for != told {
@@ -140,7 +145,7 @@ impl Witnesses {
                 }
                 told = waits_for;
             }
-            let is_new = began.elapsed() < LOOK_EVERY && matches!(word, Word::Open(_));
+            let is_new = began.elapsed() < LOOK_EVERY && matches!(state, RequestState::Open(_));
             std::thread::sleep(if is_new { LOOK_SOON } else { LOOK_EVERY });
         }
     }
@@ -148,7 +153,7 @@ impl Witnesses {
     pub fn wait_until_gone(&self, name: &str, successor: Option<&str>, path: &str) -> Result<End, String> {
         let is_removed = path.contains("how=remove");
         let mut end = if is_removed { End::GivenUp } else { End::HandedOver };
-        self.follow(path, |status, word| {
+        self.follow(path, |status, state| {
             let is_given_up = |member: &Node| member.leaving && member.refilling;
             let leaver = status.nodes.iter().find(|member| member.name == name);
             if leaver.is_some_and(is_given_up) {
@@ -164,7 +169,7 @@ impl Witnesses {
                 (Some(Node { name: away, .. }), _) => format!(
                     "{away} is down, and {name} cannot leave without it: start it, or remove it if it is gone for good"
                 ),
-                (None, Some(successor)) if matches!(word, Word::Decided) && !is_there(successor) => {
+                (None, Some(successor)) if matches!(state, RequestState::Decided) && !is_there(successor) => {
                     let seed = status.nodes.iter().find(|member| member.state == "up").map_or("", |member| &member.peer);
                     format!(
                         "waiting for {successor}: start it with an empty data folder, --name {successor} and --join {seed}"
@@ -173,14 +178,15 @@ impl Witnesses {
                 _ => String::new(),
             };
             let left = leaver.map_or(0, |member| member.replicas + member.releasing);
-            Progress { is_done: matches!(word, Word::Gone), left, waits_for }
+            Progress { is_done: matches!(state, RequestState::Gone), left, waits_for }
         })?;
         Ok(end)
     }
     /// Waits until it is decided, and until no partition moves.
     pub fn wait_until_settled(&self, path: &str) -> Result<(), String> {
-        self.follow(path, |status, word| Progress {
-            is_done: matches!(word, Word::Gone) || matches!(word, Word::Decided) && status.moving == 0,
+        self.follow(path, |status, state| Progress {
+            is_done: matches!(state, RequestState::Gone)
+                || matches!(state, RequestState::Decided) && status.moving == 0,
             left: status.moving as u64,
             waits_for: String::new(),
         })
@@ -188,8 +194,8 @@ impl Witnesses {
     /// Waits until it is decided, and until the owners of each partition have held the same since.
     pub fn wait_until_level(&self, path: &str) -> Result<(), String> {
         let mut uneven: Option<BTreeSet<usize>> = None;
-        self.follow(path, |status, word| {
-            if !matches!(word, Word::Decided) {
+        self.follow(path, |status, state| {
+            if !matches!(state, RequestState::Decided) {
                 return Progress { is_done: false, left: 0, waits_for: String::new() };
             }
             let uneven = uneven.get_or_insert_with(|| (0..status.partitions.len()).collect());

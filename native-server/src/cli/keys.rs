@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::io::{Read, Write};
 use std::os::unix::ffi::OsStrExt;
 
-/// How a node words that a key is not there. Builds that know no other keyspaces answer 404 to them as well.
+/// A node's answer for a key that does not exist. Builds that know no other keyspaces answer 404 to them as well.
 const ABSENT: &[u8] = b"no such key\n";
 
 /// Flags of `kvorum get`.

@@ -34,7 +34,7 @@ pub enum NodeCommand {
     Replace {
         /// The node that leaves
         old: String,
-        /// The name of the node that takes its place. Start it afterwards, with --join. The same name again takes the wish back
+        /// Name of the new node; start it afterwards with --join. The name of the old node cancels the replacement
         new: String,
         #[command(flatten)]
         ask: AskOptions,

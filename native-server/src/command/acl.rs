@@ -1,8 +1,8 @@
 //! `ACL`: shows the users, and parses changes of them. The cluster decides a change while the client waits.
 
-use super::arguments::{Wrong, arity_of, integer, unknown_subcommand, wrong};
+use super::arguments::{CommandError, arity_of, err, integer, unknown_subcommand};
 use super::description::{self, description_for, description_of};
-use super::{Errand, NodeFacts, Plan, Session, Spec, find, rights};
+use super::{AdminCall, NodeFacts, Plan, Session, Spec, find, rights};
 use crate::access::{Change, DEFAULT, Rule, Secret, User, as_word, random};
 use crate::hex::to_hex;
 use crate::resp::{Args, Replies};
@@ -24,9 +24,9 @@ pub fn plan(
     session: &Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     let access = &node.settings().access;
-    let change = |change| Ok(Plan::Wait(Box::new(Errand::ChangeUsers(change))));
+    let change = |change| Ok(Plan::Wait(Box::new(AdminCall::ChangeUsers(change))));
     let word = description_for(spec, args)
         .name
         .strip_prefix("acl|")
@@ -36,7 +36,7 @@ pub fn plan(
         ("deluser", 3..) => {
             let names: Vec<String> = args.from(2).iter().filter_map(as_word).map(Into::into).collect();
             if names.iter().any(|name| name == DEFAULT) {
-                return Err(wrong("The 'default' user cannot be removed"));
+                return Err(err("The 'default' user cannot be removed"));
             }
             return change(Change::Delete(names));
         }
@@ -53,7 +53,7 @@ pub fn plan(
         ("cat", 3) => {
             let category = shown(args.get(2)).to_ascii_lowercase();
             if !is_category(&category) {
-                return Err(wrong(format!("Unknown category '{category}'")));
+                return Err(err(format!("Unknown category '{category}'")));
             }
             let commands =
                 description::all().iter().filter(|command| command.categories.contains(&category.as_str()));
@@ -62,18 +62,18 @@ pub fn plan(
         ("genpass", 2 | 3) => {
             let bits = if args.len() == 3 { integer(args.get(2))? } else { 256 };
             if !(1..=4096).contains(&bits) {
-                return Err(wrong(
+                return Err(err(
                     "ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096",
                 ));
             }
-            out.bulk(&to_hex(&random::<512>().map_err(wrong)?).as_bytes()[..(bits as usize).div_ceil(4)]);
+            out.bulk(&to_hex(&random::<512>().map_err(err)?).as_bytes()[..(bits as usize).div_ceil(4)]);
         }
         ("dryrun", 4..) => {
-            let missing = |what, at| wrong(format!("{what} '{}' not found", shown(args.get(at))));
+            let missing = |what, at| err(format!("{what} '{}' not found", shown(args.get(at))));
             let user = access.user(args.get(2)).ok_or_else(|| missing("User", 2))?;
             let command = find(args.get(3)).ok_or_else(|| missing("Command", 3))?;
             if !command.takes(args.len() - 3) {
-                return Err(wrong(format!("wrong number of arguments for '{}' command", command.name)));
+                return Err(err(format!("wrong number of arguments for '{}' command", command.name)));
             }
             match rights::permit(&user, command, args.from(3)) {
                 Err(refusal) if !command.is_for_strangers() => out.bulk(refusal.message.as_bytes()),
@@ -81,9 +81,9 @@ pub fn plan(
             }
         }
         ("save" | "load", _) => {
-            return Err(wrong("there is no ACL file: the cluster saves each change of its users at once"));
+            return Err(err("there is no ACL file: the cluster saves each change of its users at once"));
         }
-        ("log", _) => return Err(wrong("ACL LOG is not supported: refusals are in the log of the node")),
+        ("log", _) => return Err(err("ACL LOG is not supported: refusals are in the log of the node")),
         _ => return Err(arity_of(spec, word)),
     }
     Ok(Plan::Answered)
@@ -98,21 +98,21 @@ fn is_category(name: &str) -> bool {
     CATEGORIES.split(' ').any(|known| known == name)
 }
 
-fn name(bytes: &[u8]) -> Result<String, Wrong> {
+fn name(bytes: &[u8]) -> Result<String, CommandError> {
     if matches!(bytes, [b'>' | b'<' | b'#', ..]) {
-        return Err(wrong("the name of the user is missing before its password"));
+        return Err(err("the name of the user is missing before its password"));
     }
     let name = as_word(bytes).filter(|name| name.len() <= NAME_BYTES_MAX);
     name.map(Into::into).ok_or_else(|| {
-        wrong(format!(
+        err(format!(
             "Usernames can't contain spaces or null characters, and are UTF-8 of 1 to {NAME_BYTES_MAX} bytes"
         ))
     })
 }
 
-fn rules(words: Args<'_>) -> Result<Vec<Rule>, Wrong> {
+fn rules(words: Args<'_>) -> Result<Vec<Rule>, CommandError> {
     let too_many = || {
-        wrong(format!(
+        err(format!(
             "ACL SETUSER takes at most {RULE_COUNT_MAX} rules, {PASSWORD_RULE_COUNT_MAX} of them passwords"
         ))
     };
@@ -124,11 +124,11 @@ fn rules(words: Args<'_>) -> Result<Vec<Rule>, Wrong> {
         None => description_of(name.as_bytes()).is_some(),
     };
     let parse = |(number, word)| match Rule::parse(word) {
-        Ok(Rule::Commands(_, name)) if !is_known(&name) => Err(wrong(format!(
+        Ok(Rule::Commands(_, name)) if !is_known(&name) => Err(err(format!(
             "Error in ACL SETUSER modifier '{}': Unknown command or category name in ACL",
             shown(word)
         ))),
-        rule => rule.map_err(|why| wrong(format!("Error in ACL SETUSER modifier number {number}: {why}"))),
+        rule => rule.map_err(|why| err(format!("Error in ACL SETUSER modifier number {number}: {why}"))),
     };
     let rules: Vec<Rule> = (1..).zip(words.iter()).map(parse).collect::<Result<_, _>>()?;
     let is_slow = |rule: &&Rule| {

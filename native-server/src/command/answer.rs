@@ -14,7 +14,7 @@ use kvorum_core::value::{Outcome, Version};
 use kvorum_core::version::{Cell, Sibling, encode_context};
 use std::sync::{Arc, OnceLock};
 
-/// How the reply to one request is worded.
+/// How the reply to one request is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     /// `GET`: the winner's value or nothing.
@@ -85,8 +85,8 @@ pub struct Moment {
     pub lineage: u64,
 }
 
-/// A refusal in words, with a member by its name: numbers are the cluster's own business.
-pub fn words(refusal: &Refusal, view: Option<&ClusterView>) -> String {
+/// The message of a refusal. It calls a member by its name, because member numbers are internal.
+pub fn refusal_message(refusal: &Refusal, view: Option<&ClusterView>) -> String {
     let member = refusal.whose_clock().and_then(|id| view?.topology.member(id));
     match member {
         Some(member) => Named(refusal, &member.name).to_string(),
@@ -96,7 +96,7 @@ pub fn words(refusal: &Refusal, view: Option<&ClusterView>) -> String {
 
 /// Says why nothing was done, or that nobody knows.
 pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'_>) {
-    out.error(refusal.code(), &words(refusal, view));
+    out.error(refusal.code(), &refusal_message(refusal, view));
 }
 
 /// Memory for a key of a page beside its bytes.

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 /// Why a command is not run: the code and message of its error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wrong {
+pub struct CommandError {
     /// The first word of the error, by which programs tell errors apart.
     pub code: &'static str,
     /// What follows it, for people.
@@ -16,32 +16,32 @@ pub struct Wrong {
 }
 
 /// An `ERR` of this message.
-pub fn wrong(message: impl Into<Cow<'static, str>>) -> Wrong {
-    Wrong { code: "ERR", message: message.into() }
+pub fn err(message: impl Into<Cow<'static, str>>) -> CommandError {
+    CommandError { code: "ERR", message: message.into() }
 }
 /// What Redis says to options that do not fit.
-pub fn syntax() -> Wrong {
-    wrong("syntax error")
+pub fn syntax() -> CommandError {
+    err("syntax error")
 }
 /// What Redis says to a number that is none.
-pub fn not_an_integer() -> Wrong {
-    wrong("value is not an integer or out of range")
+pub fn not_an_integer() -> CommandError {
+    err("value is not an integer or out of range")
 }
 
 /// What Redis says to an unknown word behind a command.
-pub fn unknown_subcommand(spec: &Spec, args: Args<'_>) -> Wrong {
+pub fn unknown_subcommand(spec: &Spec, args: Args<'_>) -> CommandError {
     let word = String::from_utf8_lossy(&args.get(1)[..args.get(1).len().min(128)]).into_owned();
-    wrong(format!("unknown subcommand '{word}'. Try {} HELP.", spec.name.to_ascii_uppercase()))
+    err(format!("unknown subcommand '{word}'. Try {} HELP.", spec.name.to_ascii_uppercase()))
 }
 
 /// What Redis says to a subcommand with too few or too many arguments.
-pub fn arity_of(spec: &Spec, word: &str) -> Wrong {
-    wrong(format!("wrong number of arguments for '{}|{word}' command", spec.name))
+pub fn arity_of(spec: &Spec, word: &str) -> CommandError {
+    err(format!("wrong number of arguments for '{}|{word}' command", spec.name))
 }
 
 /// A signed decimal number that fills `bytes`, written in the one way that Redis takes: no plus, no blanks, no zeros in
 /// front, no minus before zero.
-pub fn integer(bytes: &[u8]) -> Result<i64, Wrong> {
+pub fn integer(bytes: &[u8]) -> Result<i64, CommandError> {
     let is_plain = matches!(bytes, [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]);
     let text = std::str::from_utf8(bytes).ok().filter(|_| is_plain);
     text.and_then(|text| text.parse().ok()).ok_or_else(not_an_integer)
@@ -89,19 +89,19 @@ impl Deadline {
         Some(at.max(0) as u64)
     }
     /// The expiry of a write, which must lie ahead in its own terms: zero and less are refused as in Redis.
-    pub fn of_write(self, argument: &[u8], now_ms: u64, command: &str) -> Result<Expiry, Wrong> {
+    pub fn of_write(self, argument: &[u8], now_ms: u64, command: &str) -> Result<Expiry, CommandError> {
         let number = integer(argument)?;
         let at = self.at_ms(number, now_ms).filter(|_| number > 0);
-        let at = at.ok_or_else(|| wrong(format!("invalid expire time in '{command}' command")))?;
+        let at = at.ok_or_else(|| err(format!("invalid expire time in '{command}' command")))?;
         Ok(Expiry::At(at))
     }
 }
 
 /// The end of a value that is to live for so many milliseconds.
-pub fn ttl(ttl_ms: i64, now_ms: u64) -> Result<Expiry, Wrong> {
+pub fn ttl(ttl_ms: i64, now_ms: u64) -> Result<Expiry, CommandError> {
     let at = Deadline::InMillis.at_ms(ttl_ms, now_ms).filter(|_| ttl_ms > 0);
     let why = "TTL is a number of milliseconds above 0, and its end must fit into a signed 64-bit number";
-    at.map(Expiry::At).ok_or_else(|| wrong(why))
+    at.map(Expiry::At).ok_or_else(|| err(why))
 }
 
 /// The arguments as Redis repeats them behind an unknown command: at most about 128 bytes.

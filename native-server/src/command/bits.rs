@@ -1,7 +1,7 @@
 //! `GETBIT`, `BITCOUNT` and `BITPOS`: they read a value as bits, the highest bit of its first byte in front.
 
 use super::answer::Answer;
-use super::arguments::{Wrong, integer, is, syntax, wrong};
+use super::arguments::{CommandError, err, integer, is, syntax};
 use super::{Plan, Spec, Verb};
 use crate::resp::Args;
 use bytes::Bytes;
@@ -40,11 +40,11 @@ impl Range {
 }
 
 /// What a command asks. It has the right number of arguments.
-pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
+pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
     let question = match spec.verb {
         Verb::GetBit => {
             let offset = integer(args.get(2)).ok().and_then(|offset| u32::try_from(offset).ok());
-            let offset = offset.ok_or_else(|| wrong("bit offset is not an integer or out of range"))?;
+            let offset = offset.ok_or_else(|| err("bit offset is not an integer or out of range"))?;
             Question::At(u64::from(offset))
         }
         Verb::BitCount if args.len() == 3 => return Err(syntax()),
@@ -52,7 +52,7 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
         _ => {
             let bit = integer(args.get(2))?;
             if !(0..=1).contains(&bit) {
-                return Err(wrong("The bit argument must be 1 or 0."));
+                return Err(err("The bit argument must be 1 or 0."));
             }
             Question::First(bit == 1, range(args, 3)?)
         }
@@ -61,7 +61,7 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
     Ok(Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Bits(Box::new(question)) })
 }
 
-fn range(args: Args<'_>, at: usize) -> Result<Option<Range>, Wrong> {
+fn range(args: Args<'_>, at: usize) -> Result<Option<Range>, CommandError> {
     let is_bits = match args.len() - at {
         0 => return Ok(None),
         1 | 2 => false,

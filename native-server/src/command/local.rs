@@ -12,7 +12,7 @@ pub(super) use client::client_name;
 pub use cluster::new_lineage;
 pub(super) use info::REDIS_VERSION;
 
-use super::arguments::{Wrong, arity_of, integer, wrong};
+use super::arguments::{CommandError, arity_of, err, integer};
 use super::{NodeFacts, Session, Spec, Verb};
 use crate::resp::{Args, Protocol, Replies};
 use kvorum_core::base::KeyspaceId;
@@ -28,7 +28,7 @@ pub enum Next {
 }
 
 /// Answers `HELP` of a command.
-pub fn help(spec: &Spec, args: Args<'_>, out: &mut Replies<'_>) -> Result<Next, Wrong> {
+pub fn help(spec: &Spec, args: Args<'_>, out: &mut Replies<'_>) -> Result<Next, CommandError> {
     if args.len() > 2 {
         return Err(arity_of(spec, "help"));
     }
@@ -49,12 +49,12 @@ pub fn run(
     session: &mut Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<Next, Wrong> {
+) -> Result<Next, CommandError> {
     match spec.verb {
         Verb::Ping => match args.len() {
             1 => out.simple("PONG"),
             2 => out.bulk(args.get(1)),
-            _ => return Err(wrong("wrong number of arguments for 'ping' command")),
+            _ => return Err(err("wrong number of arguments for 'ping' command")),
         },
         Verb::Echo => out.bulk(args.get(1)),
         Verb::Quit => {
@@ -75,7 +75,7 @@ pub fn run(
                 None => id.0 <= Keyspace::STRONG.0,
             };
             let Some(id) = id.filter(is_there) else {
-                return Err(wrong(
+                return Err(err(
                     "DB index is out of range: `kvorum keyspace list` shows the databases that there are",
                 ));
             };
@@ -96,7 +96,7 @@ pub fn run(
         Verb::Info => out.verbatim(&info::info(args.from(1), node)),
         Verb::Command => describe::command(spec, args, out)?,
         Verb::Cluster => cluster::cluster(spec, args, session, node, out)?,
-        _ => return Err(wrong("internal: a command without a plan")),
+        _ => return Err(err("internal: a command without a plan")),
     }
     Ok(Next::GoOn)
 }

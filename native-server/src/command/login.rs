@@ -1,8 +1,8 @@
 //! `AUTH` and `HELLO`: a client logs in, and chooses its protocol version.
 
-use super::arguments::{Wrong, integer, is, syntax, wrong};
+use super::arguments::{CommandError, err, integer, is, syntax};
 use super::local::{REDIS_VERSION, client_name};
-use super::{Errand, NodeFacts, Plan, Session};
+use super::{AdminCall, NodeFacts, Plan, Session};
 use crate::access::{Credentials, DEFAULT, Login, LoginError, Port};
 use crate::resp::{Args, Protocol, Replies};
 
@@ -19,10 +19,10 @@ pub fn auth(
     session: &mut Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     let given = match args.len() {
         2 if node.view().is_some() && node.settings().access.is_open() => {
-            return Err(wrong(
+            return Err(err(
                 "AUTH <password> called without any password configured for the default user. Are you sure your \
                  configuration is correct?",
             ));
@@ -40,15 +40,17 @@ pub fn hello(
     session: &mut Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     let mut protocol = session.protocol;
     if args.len() > 1 {
         let version =
-            integer(args.get(1)).map_err(|_| wrong("Protocol version is not an integer or out of range"))?;
+            integer(args.get(1)).map_err(|_| err("Protocol version is not an integer or out of range"))?;
         protocol = match version {
             2 => Protocol::V2,
             3 => Protocol::V3,
-            _ => return Err(Wrong { code: "NOPROTO", message: "unsupported protocol version".into() }),
+            _ => {
+                return Err(CommandError { code: "NOPROTO", message: "unsupported protocol version".into() });
+            }
         };
     }
     let mut at = 2;
@@ -62,7 +64,7 @@ pub fn hello(
             at += 2;
         } else {
             let word = String::from_utf8_lossy(args.get(at)).into_owned();
-            return Err(wrong(format!("Syntax error in HELLO option '{word}'")));
+            return Err(err(format!("Syntax error in HELLO option '{word}'")));
         }
     }
     let hello = Hello { protocol, name };
@@ -72,7 +74,7 @@ pub fn hello(
     if session.login().is_none() {
         let message = "HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> \
                        <pass> option can be used to authenticate the client and select the RESP protocol version at the same time";
-        return Err(Wrong { code: "NOAUTH", message: message.into() });
+        return Err(CommandError { code: "NOAUTH", message: message.into() });
     }
     greet(hello, session, out);
     Ok(Plan::Answered)
@@ -87,7 +89,7 @@ fn log_in(
 ) -> Plan {
     let outcome = node.settings().access.log_in_now(&given);
     if outcome == Err(LoginError::Undecided) {
-        return Plan::Wait(Box::new(Errand::LogIn(given, hello)));
+        return Plan::Wait(Box::new(AdminCall::LogIn(given, hello)));
     }
     finish(outcome, hello, session, node, out);
     Plan::Answered

@@ -3,7 +3,7 @@
 //! Read `described.txt` first, the table of commands, then `plan`, which decides what a command means. It is answered in one
 //! of three ways. [`local`] answers from what the thread knows. A command for one shard becomes an
 //! [`Op`](kvorum_core::data::Op) with an [`Answer`] that says how to encode the reply. A command that takes several
-//! requests becomes a [`Task`]. Logins and changes of users may wait for an [`Errand`]. [`rights`] is asked before all that.
+//! requests becomes a [`Task`]. Logins and changes of users may wait for an [`AdminCall`]. [`rights`] is asked before all that.
 //!
 //! `command` knows no sockets and no threads.
 
@@ -21,7 +21,7 @@ mod task;
 mod walk;
 
 mod acl;
-mod errand;
+mod admin_call;
 mod login;
 pub mod rights;
 
@@ -34,9 +34,9 @@ mod transaction;
 mod description;
 pub mod process;
 
-pub use answer::{Answer, Moment, refuse, reply_bytes, words};
-pub use arguments::{Wrong, ttl};
-pub use errand::{Errand, ErrandDone};
+pub use admin_call::{AdminCall, AdminCallDone};
+pub use answer::{Answer, Moment, refusal_message, refuse, reply_bytes};
+pub use arguments::{CommandError, ttl};
 pub use measured::Measured;
 pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::{Plan, plan, plan_plain};

@@ -3,13 +3,13 @@
 
 use super::answer::{Part, SiblingsOf};
 use super::arguments::{
-    Deadline, Wrong, arity_of, integer, is, quoted_beginning, syntax, ttl, unknown_subcommand, wrong,
+    CommandError, Deadline, arity_of, err, integer, is, quoted_beginning, syntax, ttl, unknown_subcommand,
 };
 use super::description::refusal_of;
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
+use super::{AdminCall, acl, bits, login, rights, script, strong};
 use super::{Answer, NodeFacts, Session, Spec, Task, TaskKind, Verb, find, local};
-use super::{Errand, acl, bits, login, rights, script, strong};
 use crate::hex::from_hex;
 use crate::resp::{Args, Limits, Parser, Protocol, Replies, Step};
 use bytes::Bytes;
@@ -28,17 +28,17 @@ pub enum Plan {
     AnsweredAndClose,
     /// No client means this: drop the connection at once, with all that it sent behind.
     HangUp,
-    /// Ask the shard of the key and word its reply.
+    /// Ask the shard of the key and encode its reply.
     Ask {
         /// What to ask.
         op: Op,
-        /// How to word the reply.
+        /// How to encode the reply.
         answer: Answer,
     },
     /// Run this.
     Run(Box<Task>),
     /// Wait for the admin thread to do this.
-    Wait(Box<Errand>),
+    Wait(Box<AdminCall>),
 }
 
 impl From<local::Next> for Plan {
@@ -100,18 +100,18 @@ pub(super) fn plan_one(
         return (None, Plan::Answered);
     };
     if session.is_restricted()
-        && let Err(wrong) = rights::check(spec, args, session, node)
+        && let Err(error) = rights::check(spec, args, session, node)
     {
-        out.error(wrong.code, &wrong.message);
+        out.error(error.code, &error.message);
         return (Some(spec.verb), Plan::Answered);
     }
     let planned = if spec.takes(args.len()) {
         plan_known(spec, args, session, node, now_ms, out)
     } else {
-        Err(wrong(format!("wrong number of arguments for '{}' command", spec.name)))
+        Err(err(format!("wrong number of arguments for '{}' command", spec.name)))
     };
-    let plan = planned.unwrap_or_else(|wrong| {
-        out.error(wrong.code, &wrong.message);
+    let plan = planned.unwrap_or_else(|error| {
+        out.error(error.code, &error.message);
         Plan::Answered
     });
     (Some(spec.verb), plan)
@@ -125,8 +125,8 @@ fn is_http(word: &[u8]) -> bool {
 
 fn unknown(args: Args<'_>, session: &Session, out: &mut Replies<'_>) {
     if session.login().is_none() {
-        let wrong = rights::not_logged_in();
-        return out.error(wrong.code, &wrong.message);
+        let error = rights::not_logged_in();
+        return out.error(error.code, &error.message);
     }
     let name = &args.get(0)[..args.get(0).len().min(128)];
     let name = String::from_utf8_lossy(name);
@@ -148,7 +148,7 @@ fn plan_known(
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     if let Some(plan) =
         about_keys(spec, args, (session.keyspace, || strong::is_strong(session, node)), now_ms)
     {
@@ -165,7 +165,7 @@ fn plan_other(
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     match spec.verb {
         Verb::Cluster
         | Verb::Client
@@ -215,27 +215,27 @@ fn encoding(args: Args<'_>) -> (Op, Answer) {
 }
 
 /// What a command of a script does to its key.
-pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<(Op, Answer), Wrong> {
+pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<(Op, Answer), CommandError> {
     let mut bytes = Vec::new();
     let mut out = Replies::new(&mut bytes, Protocol::V2);
     out.array(words.len());
     words.iter().for_each(|word| out.bulk(word));
     let mut parser = Parser::default();
     let Step::Command { .. } = parser.parse(&bytes, &Limits::default()) else {
-        return Err(wrong("too many arguments"));
+        return Err(err("too many arguments"));
     };
     let args = parser.args(&bytes);
-    let Some(spec) = find(args.get(0)) else { return Err(wrong("Unknown Redis command called from script")) };
+    let Some(spec) = find(args.get(0)) else { return Err(err("Unknown Redis command called from script")) };
     if !spec.takes(args.len()) {
-        return Err(wrong("Wrong number of args calling Redis command from script"));
+        return Err(err("Wrong number of args calling Redis command from script"));
     }
     if spec.verb == Verb::Object && is(args.get(1), "encoding") && args.len() == 3 {
         return Ok(encoding(args));
     }
     match about_keys(spec, args, (Keyspace::STRONG, || true), now_ms) {
         Some(Ok(Plan::Ask { op, answer })) => Ok((op, answer)),
-        Some(Err(wrong)) => Err(wrong),
-        _ => Err(wrong("This Redis command is not allowed from script: it is not about one key")),
+        Some(Err(error)) => Err(error),
+        _ => Err(err("This Redis command is not allowed from script: it is not about one key")),
     }
 }
 
@@ -246,7 +246,7 @@ fn about_keys(
     args: Args<'_>,
     (keyspace, is_strong): (KeyspaceId, impl Fn() -> bool),
     now_ms: u64,
-) -> Option<Result<Plan, Wrong>> {
+) -> Option<Result<Plan, CommandError>> {
     let key = || Bytes::copy_from_slice(args.get(1));
     let read = |answer| Ok(Plan::Ask { op: Op::Get { key: key(), r: None }, answer });
     Some(match spec.verb {
@@ -334,7 +334,7 @@ struct ExpiryOption<'a> {
 impl<'a> ExpiryOption<'a> {
     /// Takes the option at `at` if it is one of these, `word` among them; returns how many arguments that were.
     #[inline]
-    fn take(&mut self, args: Args<'a>, at: usize, word: &'static str) -> Result<usize, Wrong> {
+    fn take(&mut self, args: Args<'a>, at: usize, word: &'static str) -> Result<usize, CommandError> {
         if is(args.get(at), word) {
             self.word = Some(word);
             return if self.deadline.is_none() { Ok(1) } else { Err(syntax()) };
@@ -349,7 +349,7 @@ impl<'a> ExpiryOption<'a> {
     }
     /// What it comes to; without an option and with the word, that.
     #[inline]
-    fn expiry(&self, word: Expiry, now_ms: u64, command: &str) -> Result<Option<Expiry>, Wrong> {
+    fn expiry(&self, word: Expiry, now_ms: u64, command: &str) -> Result<Option<Expiry>, CommandError> {
         match self.deadline {
             Some((deadline, number)) => deadline.of_write(number, now_ms, command).map(Some),
             None => Ok(self.word.map(|_| word)),
@@ -358,7 +358,7 @@ impl<'a> ExpiryOption<'a> {
 }
 
 #[inline]
-fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan, Wrong> {
+fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan, CommandError> {
     if args.len() == 3 {
         return Ok(Plan::Ask { op: put(args.get(1), args.get(2), Expiry::Never), answer: Answer::Ok });
     }
@@ -398,7 +398,7 @@ fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan
 }
 
 /// Judges the options of `MEMORY USAGE`, which change nothing here: a string is one piece.
-fn samples(args: Args<'_>) -> Result<(), Wrong> {
+fn samples(args: Args<'_>) -> Result<(), CommandError> {
     for at in (0..args.len()).step_by(2) {
         if !is(args.get(at), "samples") || at + 1 >= args.len() || integer(args.get(at + 1))? < 0 {
             return Err(syntax());
@@ -407,21 +407,21 @@ fn samples(args: Args<'_>) -> Result<(), Wrong> {
     Ok(())
 }
 
-fn set_for(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Result<Plan, Wrong> {
+fn set_for(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Result<Plan, CommandError> {
     let expiry = deadline.of_write(args.get(2), now_ms, spec.name)?;
     Ok(Plan::Ask { op: put(args.get(1), args.get(3), expiry), answer: Answer::Ok })
 }
 
-fn mset(args: Args<'_>) -> Result<Plan, Wrong> {
+fn mset(args: Args<'_>) -> Result<Plan, CommandError> {
     if args.len().is_multiple_of(2) {
-        return Err(wrong("wrong number of arguments for 'mset' command"));
+        return Err(err("wrong number of arguments for 'mset' command"));
     }
     let copy = Bytes::copy_from_slice;
     let pairs = (1..args.len()).step_by(2).map(|at| (copy(args.get(at)), copy(args.get(at + 1))));
     Ok(run(TaskKind::Set { pairs: pairs.collect() }))
 }
 
-fn get_ex(args: Args<'_>, is_strong: bool, now_ms: u64) -> Result<Plan, Wrong> {
+fn get_ex(args: Args<'_>, is_strong: bool, now_ms: u64) -> Result<Plan, CommandError> {
     let key = Bytes::copy_from_slice(args.get(1));
     let (mut option, mut at) = (ExpiryOption::default(), 2);
     while at < args.len() {
@@ -439,12 +439,12 @@ fn get_ex(args: Args<'_>, is_strong: bool, now_ms: u64) -> Result<Plan, Wrong> {
     Ok(run(TaskKind::GetThenExpire { key, expiry, value: None, step: 0 }))
 }
 
-fn expire(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Result<Plan, Wrong> {
+fn expire(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Result<Plan, CommandError> {
     let (mut nx, mut xx, mut gt, mut lt) = (false, false, false, false);
     for option in args.from(3).iter() {
         let known = [("nx", &mut nx), ("xx", &mut xx), ("gt", &mut gt), ("lt", &mut lt)];
         let Some((_, flag)) = known.into_iter().find(|(word, _)| is(option, word)) else {
-            return Err(wrong(format!("Unsupported option {}", String::from_utf8_lossy(option))));
+            return Err(err(format!("Unsupported option {}", String::from_utf8_lossy(option))));
         };
         *flag = true;
     }
@@ -458,24 +458,24 @@ fn expire(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Resul
         (false, true, true, false) => ExpireWhen::Later,
         (false, true, false, true) => ExpireWhen::HasLater,
         (false, _, true, true) => {
-            return Err(wrong("GT and LT options at the same time are not compatible"));
+            return Err(err("GT and LT options at the same time are not compatible"));
         }
         (true, ..) => {
-            return Err(wrong("NX and XX, GT or LT options at the same time are not compatible"));
+            return Err(err("NX and XX, GT or LT options at the same time are not compatible"));
         }
     };
     let number = integer(args.get(2))?;
     let at = deadline.at_ms(number, now_ms);
-    let at = at.ok_or_else(|| wrong(format!("invalid expire time in '{}' command", spec.name)))?;
+    let at = at.ok_or_else(|| err(format!("invalid expire time in '{}' command", spec.name)))?;
     let op = Op::Expire { key: Bytes::copy_from_slice(args.get(1)), expiry: Expiry::At(at), when };
     Ok(Plan::Ask { op, answer: Answer::Existed })
 }
 
-fn partition_count(node: &dyn NodeFacts) -> Result<u16, Wrong> {
+fn partition_count(node: &dyn NodeFacts) -> Result<u16, CommandError> {
     Ok(node.view().ok_or_else(rights::no_member)?.topology.partition_count())
 }
 
-fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
+fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<Plan, CommandError> {
     let partition_count = partition_count(node)?;
     Ok(run(match spec.verb {
         Verb::Scan => scan(args, partition_count)?,
@@ -487,7 +487,7 @@ fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) ->
             bytes: 0,
         },
         Verb::RandomKey => {
-            let dice = getrandom::u64().map_err(|_| wrong("the system gives no random numbers"))?;
+            let dice = getrandom::u64().map_err(|_| err("the system gives no random numbers"))?;
             TaskKind::Random(RandomWalk::new(partition_count, dice))
         }
         _ => {
@@ -509,11 +509,11 @@ fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) ->
     }))
 }
 
-fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, Wrong> {
+fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, CommandError> {
     let text = std::str::from_utf8(args.get(1)).ok();
     let cursor = text.and_then(|text| text.parse().ok());
     let at = cursor.and_then(|cursor| place_of(cursor, partition_count));
-    let mut at = Some(at.ok_or_else(|| wrong("invalid cursor"))?);
+    let mut at = Some(at.ok_or_else(|| err("invalid cursor"))?);
     let (mut pattern, mut count) = (None, 10);
     for option in (2..args.len()).step_by(2) {
         let (word, value) = (args.get(option), args.get(option + 1));
@@ -538,10 +538,10 @@ fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, Wrong> {
     Ok(TaskKind::Scan { walk, pattern, found: Vec::new() })
 }
 
-fn count_in_slot(args: Args<'_>, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
+fn count_in_slot(args: Args<'_>, node: &dyn NodeFacts) -> Result<Plan, CommandError> {
     let slot = integer(args.get(2))?;
     if !(0..i64::from(SLOT_COUNT)).contains(&slot) {
-        return Err(wrong("Invalid slot"));
+        return Err(err("Invalid slot"));
     }
     let partition_count = partition_count(node)?;
     let slots = SLOT_COUNT / partition_count;
@@ -558,7 +558,7 @@ struct KvOptions {
     with_context: bool,
 }
 
-fn kv_options(args: Args<'_>, from: usize, allowed: &[&str]) -> Result<KvOptions, Wrong> {
+fn kv_options(args: Args<'_>, from: usize, allowed: &[&str]) -> Result<KvOptions, CommandError> {
     let mut options = KvOptions::default();
     let mut at = from;
     while at < args.len() {
@@ -576,28 +576,28 @@ fn kv_options(args: Args<'_>, from: usize, allowed: &[&str]) -> Result<KvOptions
         match *word {
             "context" => {
                 let context = from_hex(value).ok_or_else(|| {
-                    wrong("the context is not what KV.GET … WITHCONTEXT gave: pass it on unchanged")
+                    err("the context is not what KV.GET … WITHCONTEXT gave: pass it on unchanged")
                 })?;
                 options.context = Some(Bytes::from(context));
             }
             "ttl" => options.ttl_ms = Some(integer(value)?),
             _ => {
                 let votes = u8::try_from(integer(value)?).ok().filter(|votes| *votes > 0);
-                options.votes = Some(votes.ok_or_else(|| wrong("R and W are numbers from 1 to N"))?);
+                options.votes = Some(votes.ok_or_else(|| err("R and W are numbers from 1 to N"))?);
             }
         }
     }
     Ok(options)
 }
 
-fn kv_get(args: Args<'_>, keyspace: KeyspaceId, is_strong: bool) -> Result<Plan, Wrong> {
+fn kv_get(args: Args<'_>, keyspace: KeyspaceId, is_strong: bool) -> Result<Plan, CommandError> {
     let options = kv_options(args, 2, &["r", "withcontext"])?;
     let key = Bytes::copy_from_slice(args.get(1));
     let asked = SiblingsOf { key: key.clone(), with_context: options.with_context, keyspace, is_strong };
     Ok(Plan::Ask { op: Op::Get { key, r: options.votes }, answer: Answer::Siblings(Box::new(asked)) })
 }
 
-fn kv_put(args: Args<'_>, now_ms: u64) -> Result<Plan, Wrong> {
+fn kv_put(args: Args<'_>, now_ms: u64) -> Result<Plan, CommandError> {
     let options = kv_options(args, 3, &["context", "w", "ttl"])?;
     let expiry = match options.ttl_ms {
         None => Expiry::Never,
@@ -608,7 +608,7 @@ fn kv_put(args: Args<'_>, now_ms: u64) -> Result<Plan, Wrong> {
     Ok(Plan::Ask { op, answer: Answer::Written })
 }
 
-fn kv_del(args: Args<'_>) -> Result<Plan, Wrong> {
+fn kv_del(args: Args<'_>) -> Result<Plan, CommandError> {
     let options = kv_options(args, 2, &["context", "w"])?;
     let key = Bytes::copy_from_slice(args.get(1));
     let op = Op::Delete { key, context: options.context, w: options.votes };

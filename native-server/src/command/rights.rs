@@ -1,6 +1,6 @@
 //! Checks a command against the rights of the user that sends it. Categories and key positions come from `description`.
 
-use super::arguments::{Wrong, is};
+use super::arguments::{CommandError, is};
 use super::description::{description_for, description_of};
 use super::transaction::Queue;
 use super::{NodeFacts, Session, Spec, Verb};
@@ -8,18 +8,26 @@ use crate::access::{KeyUse, User};
 use crate::resp::Args;
 
 /// In the words of Redis, by which clients know it.
-pub fn not_logged_in() -> Wrong {
-    Wrong { code: "NOAUTH", message: "Authentication required.".into() }
+pub fn not_logged_in() -> CommandError {
+    CommandError { code: "NOAUTH", message: "Authentication required.".into() }
 }
 
 /// The answer of a node that has no topology.
-pub fn no_member() -> Wrong {
-    Wrong { code: "TRYAGAIN", message: "not done, try again: this node is no member of a cluster yet".into() }
+pub fn no_member() -> CommandError {
+    CommandError {
+        code: "TRYAGAIN",
+        message: "not done, try again: this node is no member of a cluster yet".into(),
+    }
 }
 
 /// Refuses a command that this client may not run, and logs that.
 #[inline(never)] // Most clients are not restricted.
-pub fn check(spec: &Spec, args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<(), Wrong> {
+pub fn check(
+    spec: &Spec,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+) -> Result<(), CommandError> {
     if spec.is_for_strangers() {
         return Ok(());
     }
@@ -31,19 +39,19 @@ pub fn check(spec: &Spec, args: Args<'_>, session: &mut Session, node: &dyn Node
     if login.is_provisional && (spec.verb == Verb::Acl || !description_for(spec, args).is_keyless()) {
         return Err(no_member());
     }
-    let Err(wrong) = permit(&login.user, spec, args) else { return Ok(()) };
-    access.log_refusal(format!("client {address}, user {}, was refused: {}", login.user.name, wrong.message));
+    let Err(error) = permit(&login.user, spec, args) else { return Ok(()) };
+    access.log_refusal(format!("client {address}, user {}, was refused: {}", login.user.name, error.message));
     // A transaction that is refused does nothing, and ends where its client ends it.
     match spec.verb {
         Verb::Multi => session.queue = Some(Queue::refused()),
         Verb::Exec | Verb::Discard => (session.queue, session.watched) = (None, None),
         _ => {}
     }
-    Err(wrong)
+    Err(error)
 }
 
 /// Whether the user may run this command on these keys.
-pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), Wrong> {
+pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), CommandError> {
     let command = description_for(spec, args);
     if !user.may_run(command.name, &command.categories) {
         return Err(forbidden(user, command.name));
@@ -70,7 +78,7 @@ pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), Wrong> {
 }
 
 /// Whether the user may run the command of that name, whatever its keys.
-pub fn permit_named(user: &User, name: &[u8]) -> Result<(), Wrong> {
+pub fn permit_named(user: &User, name: &[u8]) -> Result<(), CommandError> {
     match description_of(name) {
         Some(command) if !user.may_run(command.name, &command.categories) => {
             Err(forbidden(user, command.name))
@@ -79,12 +87,12 @@ pub fn permit_named(user: &User, name: &[u8]) -> Result<(), Wrong> {
     }
 }
 
-fn forbidden(user: &User, command: &str) -> Wrong {
+fn forbidden(user: &User, command: &str) -> CommandError {
     let message = format!("User {} has no permissions to run the '{command}' command", user.name);
-    Wrong { code: "NOPERM", message: message.into() }
+    CommandError { code: "NOPERM", message: message.into() }
 }
 
 /// Does not name the key, because the log repeats it.
-pub fn forbidden_key() -> Wrong {
-    Wrong { code: "NOPERM", message: "No permissions to access a key".into() }
+pub fn forbidden_key() -> CommandError {
+    CommandError { code: "NOPERM", message: "No permissions to access a key".into() }
 }

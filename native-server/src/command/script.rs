@@ -1,20 +1,20 @@
 //! `EVAL` and its kin: runs a Lua script on one key of a strong keyspace, as one step.
 //!
 //! The script works on a copy of the key. What it has made of it is written if the key is still as it was, else the script runs
-//! again on a new copy. So nothing is replicated but the outcome. Scripts of one key follow each other without waiting (`ahead`).
+//! again on a new copy. So nothing is replicated but the outcome. Scripts of one key follow each other without waiting (`speculation`).
 
-mod ahead;
 mod json;
 mod lua;
 mod pattern;
 mod scripts;
+mod speculation;
 
-pub use lua::{Said, word_reply};
+pub use lua::{Value, parse_reply};
 pub use scripts::{Script, Scripts};
 
-use ahead::{Ahead, Step};
+use speculation::{Speculation, Step};
 
-use super::arguments::{Wrong, integer, is, syntax, unknown_subcommand, wrong};
+use super::arguments::{CommandError, err, integer, is, syntax, unknown_subcommand};
 use super::plan::plan_for_script;
 use super::{Moment, NodeFacts, Plan, Session, Spec, Task, TaskKind, Verb, find, rights, strong};
 use crate::access::User;
@@ -32,7 +32,7 @@ const SMALL_ANSWER_BYTES: usize = 256;
 #[derive(Debug)]
 pub struct Run {
     script: Arc<Script>,
-    /// It has said so.
+    /// It was declared read-only.
     is_read_only: bool,
     /// The user whose rights its commands need, unless that has all. The key was checked with the call.
     user: Option<Arc<User>>,
@@ -50,10 +50,10 @@ pub struct Run {
     /// It must read the key itself.
     is_wary: bool,
     state: State,
-    said: Said,
-    /// The memory of `said`.
-    said_bytes: usize,
-    /// It is not known yet whether there is room for `said`. Nothing is written until then.
+    answer: Value,
+    /// The memory of `answer`.
+    answer_bytes: usize,
+    /// It is not known yet whether there is room for `answer`. Nothing is written until then.
     is_unjudged: bool,
     /// When a run was discarded for lack of room. The wait for that does not count toward `until`.
     discarded_at: Option<Instant>,
@@ -78,19 +78,19 @@ pub fn plan(
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     let scripts = Scripts::of_process();
     if spec.verb == Verb::Script {
         scripts_command(spec, args, scripts, out)?;
         return Ok(Plan::Answered);
     }
     let count = integer(args.get(2))?;
-    let keys = usize::try_from(count).map_err(|_| wrong("Number of keys can't be negative"))?;
+    let keys = usize::try_from(count).map_err(|_| err("Number of keys can't be negative"))?;
     if keys > args.len() - 3 {
-        return Err(wrong("Number of keys can't be greater than number of args"));
+        return Err(err("Number of keys can't be greater than number of args"));
     }
     if keys > 1 {
-        return Err(wrong(
+        return Err(err(
             "not done: a script works on one key, for keys live on different nodes; declare one, or none",
         ));
     }
@@ -100,9 +100,10 @@ pub fn plan(
     }
     let script = match spec.verb {
         Verb::Eval | Verb::EvalRo => scripts.load(args.get(1), false)?,
-        _ => scripts
-            .get(args.get(1))
-            .ok_or(Wrong { code: "NOSCRIPT", message: "No matching script. Please use EVAL.".into() })?,
+        _ => scripts.get(args.get(1)).ok_or(CommandError {
+            code: "NOSCRIPT",
+            message: "No matching script. Please use EVAL.".into(),
+        })?,
     };
     let run = Run {
         is_read_only: only_reads || script.is_read_only()?,
@@ -118,8 +119,8 @@ pub fn plan(
         step: None,
         is_wary: false,
         state: State::Begins,
-        said: Said::Nothing,
-        said_bytes: 0,
+        answer: Value::Nothing,
+        answer_bytes: 0,
         is_unjudged: false,
         discarded_at: None,
     };
@@ -131,12 +132,12 @@ fn scripts_command(
     args: Args<'_>,
     scripts: &Scripts,
     out: &mut Replies<'_>,
-) -> Result<(), Wrong> {
+) -> Result<(), CommandError> {
     match args.get(1) {
         word if is(word, "load") && args.len() == 3 => {
             let script = scripts.load(args.get(2), false)?;
             script.is_read_only()?;
-            lua::check(&script).map_err(|why| wrong(why.trim_start_matches("ERR ").to_owned()))?;
+            lua::check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
             out.bulk(scripts.load(args.get(2), true)?.name.as_bytes());
         }
         word if is(word, "exists") && args.len() > 2 => {
@@ -159,24 +160,24 @@ fn scripts_command(
 impl Run {
     /// Memory of its answer, once that is kept.
     pub fn answer_bytes(&self) -> usize {
-        if self.is_unjudged { 0 } else { self.said_bytes }
+        if self.is_unjudged { 0 } else { self.answer_bytes }
     }
     /// Memory of an answer that waits for [`Run::judge`].
     pub fn unjudged_bytes(&self) -> Option<usize> {
-        self.is_unjudged.then_some(self.said_bytes)
+        self.is_unjudged.then_some(self.answer_bytes)
     }
     /// Keeps the answer, or discards the run so that the script runs again.
     pub fn judge(&mut self, is_kept: bool) {
         self.is_unjudged = false;
         if !is_kept {
-            self.set_said(Said::Nothing);
+            self.set_answer(Value::Nothing);
             (self.step, self.state, self.discarded_at) = (None, State::Begins, Some(Instant::now()));
         }
     }
-    fn set_said(&mut self, said: Said) {
-        self.said_bytes = said.held_bytes();
-        self.is_unjudged = self.said_bytes > SMALL_ANSWER_BYTES;
-        self.said = said;
+    fn set_answer(&mut self, answer: Value) {
+        self.answer_bytes = answer.held_bytes();
+        self.is_unjudged = self.answer_bytes > SMALL_ANSWER_BYTES;
+        self.answer = answer;
     }
     /// What to ask next.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
@@ -193,13 +194,13 @@ impl Run {
                     self.run(None);
                     return None;
                 };
-                let ahead = Ahead::of_process().latest(self.keyspace, &key).filter(|_| !self.is_wary);
-                let Some((line, held)) = ahead else { return Some((0, Op::Get { key, r: None })) };
+                let latest = Speculation::of_process().latest(self.keyspace, &key).filter(|_| !self.is_wary);
+                let Some((line, held)) = latest else { return Some((0, Op::Get { key, r: None })) };
                 self.line = Some(line);
                 self.run(Some(held));
                 if self.state == State::Done {
                     // It has only read, and what it has read may never be written.
-                    self.set_said(Said::Nothing);
+                    self.set_answer(Value::Nothing);
                     (self.is_wary, self.state) = (true, State::Waits);
                     return Some((0, Op::Get { key, r: None }));
                 }
@@ -221,7 +222,7 @@ impl Run {
             }
             Reply::Together(None) => {
                 self.step = None;
-                self.set_said(Said::Nothing);
+                self.set_answer(Value::Nothing);
                 if self.until <= Instant::now() {
                     return Err(Refusal::TryAgain("other clients change the key too often for a script"));
                 }
@@ -243,32 +244,32 @@ impl Run {
         let (mut draft, mut is_astray) = (held.map(draft), false);
         let mut call = |words: &[Vec<u8>]| {
             if self.is_read_only && is_write(words) {
-                return Said::Error(b"ERR Write commands are not allowed from read-only scripts.".to_vec());
+                return Value::Error(b"ERR Write commands are not allowed from read-only scripts.".to_vec());
             }
-            if let Some(Err(wrong)) =
+            if let Some(Err(error)) =
                 self.user.as_ref().map(|user| rights::permit_named(user, &name_of(words)))
             {
-                return Said::Error(format!("{} {}", wrong.code, wrong.message).into());
+                return Value::Error(format!("{} {}", error.code, error.message).into());
             }
             call(words, &mut draft, now_ms, &mut is_astray)
         };
-        let (said, is_stopped) = lua::run(&self.script, key.as_slice(), &self.arguments, &mut call);
-        self.set_said(said);
+        let (answer, is_stopped) = lua::run(&self.script, key.as_slice(), &self.arguments, &mut call);
+        self.set_answer(answer);
         // One that ends with an error has written what it wrote before that, as in Redis; one that is stopped has not.
         let change = draft.filter(|_| !is_stopped && !is_astray).and_then(|draft| draft.change());
         let Some((held, op)) = change else {
             if is_astray {
-                self.set_said(Said::Error(ASTRAY.into()));
+                self.set_answer(Value::Error(ASTRAY.into()));
             }
             self.state = State::Done;
             return;
         };
-        self.step = key.and_then(|key| Ahead::of_process().go_on(self.keyspace, &key, self.line, held));
+        self.step = key.and_then(|key| Speculation::of_process().go_on(self.keyspace, &key, self.line, held));
         self.state = State::Writes(Some(op));
     }
     /// Appends what the script has returned.
     pub fn encode(&self, out: &mut Replies<'_>) {
-        self.said.encode(out);
+        self.answer.encode(out);
     }
 }
 
@@ -289,15 +290,15 @@ fn is_write(words: &[Vec<u8>]) -> bool {
 }
 
 /// A command of a script.
-fn call(words: &[Vec<u8>], draft: &mut Option<Draft>, now_ms: u64, is_astray: &mut bool) -> Said {
+fn call(words: &[Vec<u8>], draft: &mut Option<Draft>, now_ms: u64, is_astray: &mut bool) -> Value {
     let is_named = |name: &str| words.first().is_some_and(|word| is(word, name));
     match words {
         [_] if is_named("time") => {
-            let text = |number: u64| Said::Bulk(number.to_string().into_bytes());
-            return Said::Array(vec![text(now_ms / 1_000), text(now_ms % 1_000 * 1_000)]);
+            let text = |number: u64| Value::Bulk(number.to_string().into_bytes());
+            return Value::Array(vec![text(now_ms / 1_000), text(now_ms % 1_000 * 1_000)]);
         }
-        [_] if is_named("ping") => return Said::Status(b"PONG".to_vec()),
-        [_, text] if is_named("ping") || is_named("echo") => return Said::Bulk(text.clone()),
+        [_] if is_named("ping") => return Value::Status(b"PONG".to_vec()),
+        [_, text] if is_named("ping") || is_named("echo") => return Value::Bulk(text.clone()),
         _ => {}
     }
     // What names keys one after the other is carried out one by one: all of them have to be the declared one.
@@ -310,17 +311,17 @@ fn call(words: &[Vec<u8>], draft: &mut Option<Draft>, now_ms: u64, is_astray: &m
         call(&words, draft, now_ms, is_astray)
     };
     if words.len() > 1 && is_named("mget") {
-        return Said::Array(words[1..].iter().map(|key| each("get", std::slice::from_ref(key))).collect());
+        return Value::Array(words[1..].iter().map(|key| each("get", std::slice::from_ref(key))).collect());
     }
     if words.len() > 1 && words.len() % 2 == 1 && is_named("mset") {
         let set = words[1..].chunks(2).map(|pair| each("set", pair));
-        return set.last().unwrap_or(Said::Nothing);
+        return set.last().unwrap_or(Value::Nothing);
     }
     for name in ["del", "unlink", "exists", "touch"] {
         if words.len() > 2 && is_named(name) {
-            let said = words[1..].iter().map(|key| each(name, std::slice::from_ref(key)));
-            let count = |said| if let Said::Integer(count) = said { count } else { 0 };
-            return Said::Integer(said.map(count).sum());
+            let answer = words[1..].iter().map(|key| each(name, std::slice::from_ref(key)));
+            let count = |answer| if let Value::Integer(count) = answer { count } else { 0 };
+            return Value::Integer(answer.map(count).sum());
         }
     }
     let mut bytes = Vec::new();
@@ -332,10 +333,10 @@ fn call(words: &[Vec<u8>], draft: &mut Option<Draft>, now_ms: u64, is_astray: &m
     match planned {
         Ok(None) => {
             *is_astray = true;
-            return Said::Error(ASTRAY.into());
+            return Value::Error(ASTRAY.into());
         }
         Ok(Some((reply, answer))) => answer.encode(&reply, Moment { now_ms, lineage: 0 }, None, &mut out),
-        Err(wrong) => out.error(wrong.code, &wrong.message),
+        Err(error) => out.error(error.code, &error.message),
     }
-    word_reply(&bytes)
+    parse_reply(&bytes)
 }

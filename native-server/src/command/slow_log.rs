@@ -1,7 +1,7 @@
 //! `SLOWLOG`: the latest commands of this node that took long. It keeps the name and the first argument of each, and so
 //! no values and no passwords.
 
-use super::arguments::{Wrong, arity_of, integer, unknown_subcommand, wrong};
+use super::arguments::{CommandError, arity_of, err, integer, unknown_subcommand};
 use super::{ClientInfo, Spec, Verb, specs};
 use crate::resp::{Args, Replies};
 use kvorum_core::base::Micros;
@@ -98,14 +98,19 @@ impl SlowLog {
         entries.commands.push_front(command);
         entries.commands.truncate(count_max as usize);
     }
-    pub(super) fn answer(&self, spec: &Spec, args: Args<'_>, out: &mut Replies<'_>) -> Result<(), Wrong> {
+    pub(super) fn answer(
+        &self,
+        spec: &Spec,
+        args: Args<'_>,
+        out: &mut Replies<'_>,
+    ) -> Result<(), CommandError> {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let word = args.get(1).to_ascii_lowercase();
         match (word.as_slice(), args.len()) {
             (b"get", 2) => entries.list(10, out),
             (b"get", 3) => match integer(args.get(2)) {
                 Ok(count @ -1..) => entries.list(usize::try_from(count).unwrap_or(usize::MAX), out),
-                _ => return Err(wrong("count should be greater than or equal to -1")),
+                _ => return Err(err("count should be greater than or equal to -1")),
             },
             (b"len", 2) => out.integer(entries.commands.len() as i64),
             (b"reset", 2) => {

@@ -1,7 +1,7 @@
 //! Commands that read a value and decide what follows it. In a strong keyspace each is one step; an available one refuses them
 //! with `-NOAPSAFE`, because concurrent updates would be lost there.
 
-use super::arguments::{Wrong, integer, is, not_an_integer, syntax, wrong};
+use super::arguments::{CommandError, err, integer, is, not_an_integer, syntax};
 use super::{Answer, NodeFacts, Plan, Session, Spec, Verb};
 use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
@@ -26,8 +26,8 @@ pub fn is_strong(session: &Session, node: &dyn NodeFacts) -> bool {
 }
 
 /// Refuses a command unless its keyspace is strong.
-pub fn needs_strong(is_strong: bool) -> Result<(), Wrong> {
-    if is_strong { Ok(()) } else { Err(Wrong { code: "NOAPSAFE", message: NO_APSAFE.into() }) }
+pub fn needs_strong(is_strong: bool) -> Result<(), CommandError> {
+    if is_strong { Ok(()) } else { Err(CommandError { code: "NOAPSAFE", message: NO_APSAFE.into() }) }
 }
 
 fn bytes(argument: &[u8]) -> Bytes {
@@ -35,23 +35,23 @@ fn bytes(argument: &[u8]) -> Bytes {
 }
 
 /// What a command does to its key. It has the right number of arguments.
-pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
+pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
     let set = |value: &[u8], when, returns_old| {
         let (value, expiry) = (bytes(value), Expiry::Never);
         Update::Set { value, expiry, when, returns_old }
     };
     let by = |sign: i64| {
         let number = integer(args.get(2))?;
-        number.checked_mul(sign).ok_or_else(|| wrong("decrement would overflow"))
+        number.checked_mul(sign).ok_or_else(|| err("decrement would overflow"))
     };
     let update = match spec.verb {
         Verb::SetNx => set(args.get(2), When::Absent, false),
         Verb::MSetNx if args.len() == 3 => set(args.get(2), When::Absent, false),
         Verb::MSetNx if args.len().is_multiple_of(2) => {
-            return Err(wrong("wrong number of arguments for 'msetnx' command"));
+            return Err(err("wrong number of arguments for 'msetnx' command"));
         }
         Verb::MSetNx => {
-            return Err(wrong("not done: keys live on different nodes, so several of them are not one step"));
+            return Err(err("not done: keys live on different nodes, so several of them are not one step"));
         }
         Verb::GetSet => set(args.get(2), When::Always, true),
         Verb::GetDel => Update::Delete { when: When::Always, returns_old: true },
@@ -59,14 +59,14 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
         Verb::Decr => Update::Add(-1),
         Verb::IncrBy => Update::Add(by(1)?),
         Verb::DecrBy => Update::Add(by(-1)?),
-        Verb::IncrByFloat => Update::AddDecimal(
-            Decimal::parse(args.get(2)).ok_or_else(|| wrong("value is not a valid float"))?,
-        ),
+        Verb::IncrByFloat => {
+            Update::AddDecimal(Decimal::parse(args.get(2)).ok_or_else(|| err("value is not a valid float"))?)
+        }
         Verb::Append => Update::Append(bytes(args.get(2))),
         Verb::SetRange => {
             let offset = integer(args.get(2))?;
             if offset < 0 {
-                return Err(wrong("offset is out of range"));
+                return Err(err("offset is out of range"));
             }
             Update::Overwrite(u32::try_from(offset).map_err(|_| too_long())?, bytes(args.get(3)))
         }
@@ -77,14 +77,14 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, Wrong> {
             };
             set(args.get(3), when, false)
         }
-        _ => return Err(wrong("internal: a command without a plan")),
+        _ => return Err(err("internal: a command without a plan")),
     };
     let answer = if spec.verb == Verb::KvCas { Answer::Ok } else { Answer::Existed };
     Ok(Plan::Ask { op: Op::Update { key: bytes(args.get(1)), update: update.into() }, answer })
 }
 
 /// The condition that an option of `SET` names, and how many arguments that takes.
-pub fn condition(args: Args<'_>, at: usize) -> Result<(When, usize), Wrong> {
+pub fn condition(args: Args<'_>, at: usize) -> Result<(When, usize), CommandError> {
     let option = args.get(at);
     let operand = || if at + 1 < args.len() { Ok(args.get(at + 1)) } else { Err(syntax()) };
     Ok(match option {
@@ -99,10 +99,10 @@ pub fn condition(args: Args<'_>, at: usize) -> Result<(When, usize), Wrong> {
 }
 
 /// The digest of a value as `DIGEST` of Redis writes it: 16 hexadecimal digits.
-fn digest(text: &[u8]) -> Result<u64, Wrong> {
+fn digest(text: &[u8]) -> Result<u64, CommandError> {
     let number = std::str::from_utf8(text).ok().filter(|text| text.len() == 16);
     let number = number.and_then(|text| u64::from_str_radix(text, 16).ok());
-    number.ok_or_else(|| wrong("must be exactly 16 hexadecimal characters"))
+    number.ok_or_else(|| err("must be exactly 16 hexadecimal characters"))
 }
 
 /// A version as clients keep it, in hexadecimal digits.
@@ -112,17 +112,17 @@ pub fn version_text(version: Version) -> String {
     crate::hex::to_hex(&bytes)
 }
 
-fn read_version(text: &[u8]) -> Result<Version, Wrong> {
+fn read_version(text: &[u8]) -> Result<Version, CommandError> {
     let bytes = from_hex(text).unwrap_or_default();
     let mut reader = Reader::new(&bytes);
     let version = Version::decode(&mut reader).ok().filter(|_| reader.remaining() == 0);
     version.ok_or_else(|| {
-        wrong("the version is not what KV.GET … WITHCONTEXT gave: pass it on unchanged, or 0 for a key that is not there")
+        err("the version is not what KV.GET … WITHCONTEXT gave: pass it on unchanged, or 0 for a key that is not there")
     })
 }
 
-fn too_long() -> Wrong {
-    wrong("string exceeds maximum allowed size")
+fn too_long() -> CommandError {
+    err("string exceeds maximum allowed size")
 }
 
 impl Answer {
@@ -139,13 +139,13 @@ impl Answer {
             (_, Outcome::Found(Some(held))) => out.value(&held.bytes),
             (_, Outcome::All(_)) => out.error("ERR", "internal: the reply does not fit the request"),
             (_, Outcome::Misfit(misfit)) => {
-                let wrong = match misfit {
+                let error = match misfit {
                     Misfit::NoInteger => not_an_integer(),
-                    Misfit::Overflow => wrong("increment or decrement would overflow"),
-                    Misfit::NoDecimal => wrong("value is not a valid float"),
+                    Misfit::Overflow => err("increment or decrement would overflow"),
+                    Misfit::NoDecimal => err("value is not a valid float"),
                     Misfit::TooLong => too_long(),
                 };
-                out.error(wrong.code, &wrong.message);
+                out.error(error.code, &error.message);
             }
         }
     }

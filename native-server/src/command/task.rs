@@ -25,7 +25,7 @@ const KEYS_BYTES_MAX: usize = 48 << 20;
 pub(super) const GET_BYTES_MAX: usize = 512 << 20;
 
 /// A command that takes several requests. Pulled: [`Task::pull`] says what to ask, [`Task::on_reply`] takes the
-/// answers in any order, [`Task::encode`] words the whole once [`Task::is_finished`].
+/// answers in any order, [`Task::encode`] encodes the reply once [`Task::is_finished`].
 #[derive(Debug)]
 pub struct Task {
     /// The keyspace that it asks about.

@@ -7,7 +7,7 @@
 //! keyspace all commands are one step, and `WATCH` of that key makes it depend on nothing having changed. On several keys each
 //! command is a step by itself, as in a pipeline.
 
-use super::arguments::{Wrong, wrong};
+use super::arguments::{CommandError, err};
 use super::plan::plan_one;
 use super::task::{GET_BYTES_MAX, Task};
 use super::{Answer, Moment, NodeFacts, Plan, Session, TaskKind, Verb, find, refuse, reply_bytes, strong};
@@ -59,7 +59,7 @@ pub struct Watched {
 #[derive(Debug)]
 enum Queued {
     /// Answered already.
-    Said(Vec<u8>),
+    Encoded(Vec<u8>),
     /// About keys.
     Command(OwnedArgs),
 }
@@ -67,7 +67,7 @@ enum Queued {
 #[derive(Debug)]
 enum Step {
     /// Answered already.
-    Said(Vec<u8>),
+    Encoded(Vec<u8>),
     Ask(Op, Answer),
     Run(Box<Task>),
 }
@@ -87,9 +87,9 @@ impl Queue {
     }
 }
 
-fn abort(why: &str) -> Wrong {
+fn abort(why: &str) -> CommandError {
     let message = format!("Transaction discarded, and nothing was done: {why}");
-    Wrong { code: "EXECABORT", message: message.into() }
+    CommandError { code: "EXECABORT", message: message.into() }
 }
 
 /// Takes a command behind a `MULTI`. `None` if it is to be carried out at once, as one that ends the transaction.
@@ -107,15 +107,15 @@ pub fn gather(
     {
         return None;
     }
-    let mut said = Vec::new();
+    let mut encoded = Vec::new();
     let refused = match spec {
         // They change the connection, for the commands behind them as well.
         Some(spec) if spec.verb == Verb::Select || spec.has_flag("noscript") => {
-            Err(wrong(format!("'{}' is not allowed in a transaction", spec.name)))
+            Err(err(format!("'{}' is not allowed in a transaction", spec.name)))
         }
-        _ => match plan_queued(args, session, node, now_ms, &mut said) {
-            Plan::Answered if said.starts_with(b"-") => Err(wrong("")),
-            Plan::Answered => Ok(Queued::Said(said.clone())),
+        _ => match plan_queued(args, session, node, now_ms, &mut encoded) {
+            Plan::Answered if encoded.starts_with(b"-") => Err(err("")),
+            Plan::Answered => Ok(Queued::Encoded(encoded.clone())),
             Plan::Ask { .. } | Plan::Run(_) => Ok(Queued::Command(OwnedArgs::of(args))),
             plan @ (Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => return Some((verb, plan)),
         },
@@ -132,46 +132,51 @@ pub fn gather(
         Ok(command) => {
             queue.held_bytes += COMMAND_BYTES;
             match &command {
-                Queued::Said(said) => queue.answer_bytes += said.len(),
+                Queued::Encoded(encoded) => queue.answer_bytes += encoded.len(),
                 Queued::Command(_) => queue.held_bytes += bytes + args.len() * ARGUMENT_BYTES,
             }
             queue.commands.push(command);
             out.simple("QUEUED");
         }
-        Err(wrong) => {
+        Err(error) => {
             queue.is_broken = true;
-            if wrong.message.is_empty() { out.raw(&said) } else { out.error(wrong.code, &wrong.message) }
+            if error.message.is_empty() { out.raw(&encoded) } else { out.error(error.code, &error.message) }
         }
     }
     Some((verb, Plan::Answered))
 }
 
-/// Plans a command of a transaction. If it is answered at once, that goes into `said`.
+/// Plans a command of a transaction. If it is answered at once, that goes into `encoded`.
 #[inline(never)] // The planner is inlined into it, and large.
 fn plan_queued(
     args: Args<'_>,
     session: &mut Session,
     node: &dyn NodeFacts,
     now_ms: u64,
-    said: &mut Vec<u8>,
+    encoded: &mut Vec<u8>,
 ) -> Plan {
     let protocol = session.protocol;
-    plan_one(args, session, node, now_ms, &mut Replies::new(said, protocol)).1
+    plan_one(args, session, node, now_ms, &mut Replies::new(encoded, protocol)).1
 }
 
 /// What a queued command is to do now.
-fn step_of(queued: Queued, session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Step, Wrong> {
+fn step_of(
+    queued: Queued,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Result<Step, CommandError> {
     let command = match queued {
-        Queued::Said(said) => return Ok(Step::Said(said)),
+        Queued::Encoded(encoded) => return Ok(Step::Encoded(encoded)),
         Queued::Command(command) => command,
     };
-    let mut said = Vec::new();
-    match plan_queued(command.as_args(), session, node, now_ms, &mut said) {
+    let mut encoded = Vec::new();
+    match plan_queued(command.as_args(), session, node, now_ms, &mut encoded) {
         Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
         Plan::Run(task) => Ok(Step::Run(task)),
         // Its script was flushed since, for example.
         _ => {
-            let why = String::from_utf8_lossy(&said);
+            let why = String::from_utf8_lossy(&encoded);
             Err(abort(&format!(
                 "one of its commands is refused now: {}",
                 why.trim_start_matches('-').trim_end()
@@ -188,16 +193,16 @@ pub fn plan(
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
-) -> Result<Plan, Wrong> {
+) -> Result<Plan, CommandError> {
     match verb {
-        Verb::Multi if session.queue.is_some() => return Err(wrong("MULTI calls can not be nested")),
+        Verb::Multi if session.queue.is_some() => return Err(err("MULTI calls can not be nested")),
         Verb::Multi => session.queue = Some(Queue::default()),
         Verb::Exec => return exec(session, node, now_ms),
         Verb::Discard => {
-            session.queue.take().ok_or_else(|| wrong("DISCARD without MULTI"))?;
+            session.queue.take().ok_or_else(|| err("DISCARD without MULTI"))?;
             session.watched = None;
         }
-        Verb::Watch if session.queue.is_some() => return Err(wrong("WATCH inside MULTI is not allowed")),
+        Verb::Watch if session.queue.is_some() => return Err(err("WATCH inside MULTI is not allowed")),
         Verb::Watch => return watch(args, session, node),
         // A queued UNWATCH comes too late: EXEC judges the watch first, and ends it anyway.
         _ if session.queue.is_some() => {}
@@ -207,12 +212,12 @@ pub fn plan(
     Ok(Plan::Answered)
 }
 
-fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, Wrong> {
+fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, CommandError> {
     strong::needs_strong(strong::is_strong(session, node))?;
     let key = Bytes::copy_from_slice(args.get(1));
     let is_other = session.watched.as_ref().is_some_and(|watched| watched.key != key);
     if is_other || args.from(2).iter().any(|other| other != &key[..]) {
-        return Err(wrong("not done: one key can be watched at a time, for keys live on different nodes"));
+        return Err(err("not done: one key can be watched at a time, for keys live on different nodes"));
     }
     // The first look counts, as in Redis.
     let watched =
@@ -221,8 +226,8 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
     Ok(Plan::Ask { op: Op::Get { key, r: None }, answer })
 }
 
-fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, Wrong> {
-    let queue = session.queue.take().ok_or_else(|| wrong("EXEC without MULTI"))?;
+fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {
+    let queue = session.queue.take().ok_or_else(|| err("EXEC without MULTI"))?;
     let watched = session.watched.take();
     if queue.is_broken {
         return Err(abort("one of its commands was refused"));
@@ -231,17 +236,17 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         return Err(abort("the rights of the user have changed since MULTI"));
     }
     let steps = queue.commands.into_iter().map(|queued| step_of(queued, session, node, now_ms));
-    let steps = steps.collect::<Result<Vec<Step>, Wrong>>()?;
+    let steps = steps.collect::<Result<Vec<Step>, CommandError>>()?;
     let is_one_step = |op: &Op| !matches!(op, Op::Explain { .. });
     let mut asked = steps.iter().filter_map(|step| match step {
         Step::Ask(op, _) => Some(op.key().filter(|_| is_one_step(op))),
         Step::Run(_) => Some(None),
-        Step::Said(_) => None,
+        Step::Encoded(_) => None,
     });
     let first = asked.next().flatten().cloned();
     let key = first.filter(|first| strong::is_strong(session, node) && asked.all(|key| key == Some(first)));
     // Without commands about keys it is still told whether the key has changed.
-    let is_keyless = steps.iter().all(|step| matches!(step, Step::Said(_)));
+    let is_keyless = steps.iter().all(|step| matches!(step, Step::Encoded(_)));
     let key = key.or_else(|| watched.as_ref().filter(|_| is_keyless).map(|watched| watched.key.clone()));
     if let Some(watched) = &watched
         && key.as_ref() != Some(&watched.key)
@@ -274,7 +279,7 @@ pub struct Transaction {
 
 #[derive(Debug)]
 enum Done {
-    Said(Vec<u8>),
+    Encoded(Vec<u8>),
     Asked(Answer, Reply),
     Ran(Box<Task>),
 }
@@ -292,9 +297,9 @@ impl Transaction {
         together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>,
         protocol: Protocol,
     ) -> Transaction {
-        let said_bytes = |step: &Step| if let Step::Said(said) = step { said.len() } else { 0 };
+        let encoded_bytes = |step: &Step| if let Step::Encoded(encoded) = step { encoded.len() } else { 0 };
         Transaction {
-            answer_bytes: steps.iter().map(said_bytes).sum(),
+            answer_bytes: steps.iter().map(encoded_bytes).sum(),
             steps: steps.into(),
             together,
             running: None,
@@ -348,7 +353,7 @@ impl Transaction {
                         ops.push(op);
                         Done::Asked(answer, Reply::Count(0))
                     }
-                    Step::Said(bytes) => Done::Said(bytes),
+                    Step::Encoded(bytes) => Done::Encoded(bytes),
                     Step::Run(task) => Done::Ran(task),
                 });
             }
@@ -367,7 +372,7 @@ impl Transaction {
                 return None;
             }
             match self.steps.pop_front()? {
-                Step::Said(bytes) => self.done.push(Done::Said(bytes)),
+                Step::Encoded(bytes) => self.done.push(Done::Encoded(bytes)),
                 Step::Run(mut task) => {
                     task.set_keyspace(keyspace);
                     self.running = Some(task);
@@ -393,9 +398,9 @@ impl Transaction {
             self.answer_bytes += answer.bytes(&reply, moment);
             if matches!(reply, Reply::Read(_)) && answer.bytes(&reply, moment) < reply_bytes(&reply) {
                 // The answer needs only a part of the reply, or a fact about it.
-                let mut said = Vec::new();
-                answer.encode(&reply, moment, None, &mut Replies::new(&mut said, self.protocol));
-                return self.done.push(Done::Said(said));
+                let mut encoded = Vec::new();
+                answer.encode(&reply, moment, None, &mut Replies::new(&mut encoded, self.protocol));
+                return self.done.push(Done::Encoded(encoded));
             }
             return self.done.push(Done::Asked(answer, reply));
         }
@@ -424,7 +429,7 @@ impl Transaction {
         out.array(self.done.len());
         for done in &self.done {
             match done {
-                Done::Said(bytes) => out.raw(bytes),
+                Done::Encoded(bytes) => out.raw(bytes),
                 Done::Asked(answer, reply) => answer.encode(reply, self.moment, view, out),
                 Done::Ran(task) => task.encode(view, out),
             }

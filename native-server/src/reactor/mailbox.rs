@@ -3,7 +3,7 @@
 use super::standstill::Waited;
 use super::tasks::NOT_BEGUN;
 use super::transit::LargeReply;
-use crate::command::{Errand, ErrandDone, Session};
+use crate::command::{AdminCall, AdminCallDone, Session};
 use crate::resp::Parser;
 use crate::stream::Stream;
 use kvorum_core::base::{KeyspaceId, Micros, Now};
@@ -54,7 +54,7 @@ pub struct Caller {
 }
 
 /// Takes errands to the admin thread. Each client has one at most.
-pub type Errands = tokio::sync::mpsc::UnboundedSender<(Caller, Errand)>;
+pub type Errands = tokio::sync::mpsc::UnboundedSender<(Caller, AdminCall)>;
 
 /// What other threads want of a data thread.
 pub enum Mail {
@@ -73,7 +73,7 @@ pub enum Mail {
     /// Close the connection of the client of this id.
     Kill(u64),
     /// The errand of a client has ended.
-    ErrandDone(Caller, ErrandDone),
+    AdminCallDone(Caller, AdminCallDone),
     /// Requests of the admin port.
     Calls(Calls),
     /// For the control plane (thread 0 only).

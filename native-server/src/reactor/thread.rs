@@ -489,7 +489,7 @@ impl DataThread {
                         mark(&mut self.dirty, &mut connection.is_dirty, place);
                     }
                 }
-                Mail::ErrandDone(caller, done) => self.end_errand(shared, caller, done),
+                Mail::AdminCallDone(caller, done) => self.end_errand(shared, caller, done),
                 Mail::Calls(calls) => {
                     let task = self.add_task(Running::calls(calls), None, None);
                     self.pull_task(shared, now, task);

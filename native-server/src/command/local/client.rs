@@ -1,15 +1,15 @@
 //! `CLIENT`: what a connection says about itself, the list of all connections, and closing them.
 
 use super::Next;
-use crate::command::arguments::{Wrong, arity_of, integer, is, syntax, unknown_subcommand, wrong};
+use crate::command::arguments::{CommandError, arity_of, err, integer, is, syntax, unknown_subcommand};
 use crate::command::{ClientInfo, NodeFacts, ReplyMode, Session, Spec};
 use crate::resp::{Args, Replies};
 use std::sync::Arc;
 
 /// A name that fits a line of `CLIENT LIST`.
-pub fn client_name(bytes: &[u8]) -> Result<String, Wrong> {
+pub fn client_name(bytes: &[u8]) -> Result<String, CommandError> {
     if bytes.len() > 256 || bytes.iter().any(|byte| !(b'!'..=b'~').contains(byte)) {
-        return Err(wrong("Client names cannot contain spaces, newlines or special characters."));
+        return Err(err("Client names cannot contain spaces, newlines or special characters."));
     }
     Ok(String::from_utf8_lossy(bytes).into_owned())
 }
@@ -20,7 +20,7 @@ pub fn client(
     session: &mut Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<Next, Wrong> {
+) -> Result<Next, CommandError> {
     let word = args.get(1).to_ascii_lowercase();
     match (word.as_slice(), args.len()) {
         (b"id", 2) => out.integer(session.info.id as i64),
@@ -35,7 +35,7 @@ pub fn client(
         }
         (b"setinfo", 4) => {
             let text = client_name(args.get(3)).map_err(|_| {
-                wrong("lib-name or lib-ver cannot contain spaces, newlines or special characters.")
+                err("lib-name or lib-ver cannot contain spaces, newlines or special characters.")
             })?;
             if is(args.get(2), "lib-name") {
                 session.info.set_library(text);
@@ -43,7 +43,7 @@ pub fn client(
                 session.info.set_library_version(text);
             } else {
                 let word = String::from_utf8_lossy(args.get(2)).into_owned();
-                return Err(wrong(format!("Unrecognized option '{word}'")));
+                return Err(err(format!("Unrecognized option '{word}'")));
             }
             out.ok();
         }
@@ -65,7 +65,7 @@ pub fn client(
         (b"maint_notifications", _) => out.ok(),
         (b"tracking", 3..) if is(args.get(2), "off") => out.ok(),
         (b"tracking", _) => {
-            return Err(wrong("CLIENT TRACKING is not supported: Kvorum sends no invalidations"));
+            return Err(err("CLIENT TRACKING is not supported: Kvorum sends no invalidations"));
         }
         (b"trackinginfo", 2) => {
             out.map(3);
@@ -94,15 +94,15 @@ pub fn client(
 type Filter = Box<dyn Fn(&ClientInfo) -> bool>;
 
 /// Whether `CLIENT … TYPE` of this word means the clients that there are: all are normal ones.
-fn is_normal_type(word: &[u8]) -> Result<bool, Wrong> {
+fn is_normal_type(word: &[u8]) -> Result<bool, CommandError> {
     let known = ["normal", "master", "replica", "slave", "pubsub"];
     if !known.iter().any(|known| is(word, known)) {
-        return Err(wrong(format!("Unknown client type '{}'", String::from_utf8_lossy(word))));
+        return Err(err(format!("Unknown client type '{}'", String::from_utf8_lossy(word))));
     }
     Ok(is(word, "normal"))
 }
 
-fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), Wrong> {
+fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), CommandError> {
     let fits: Filter = match args.len() {
         2 => Box::new(|_| true),
         4 if is(args.get(2), "type") => {
@@ -110,8 +110,8 @@ fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(
             Box::new(move |_| is_normal)
         }
         4.. if is(args.get(2), "id") => {
-            let ids: Result<Vec<i64>, Wrong> = args.from(3).iter().map(integer).collect();
-            let ids = ids.map_err(|_| wrong("Invalid client ID"))?;
+            let ids: Result<Vec<i64>, CommandError> = args.from(3).iter().map(integer).collect();
+            let ids = ids.map_err(|_| err("Invalid client ID"))?;
             Box::new(move |client| ids.contains(&(client.id as i64)))
         }
         _ => return Err(syntax()),
@@ -127,7 +127,7 @@ fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(
 
 /// Which clients `CLIENT KILL` means, and whether it spares who asks. As Redis does, each filter is judged before any client
 /// is looked at: a word that is none must not leave a filter that fits everybody.
-fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bool), Wrong> {
+fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bool), CommandError> {
     let mut skip_me = true;
     let mut wanted: Vec<Filter> = Vec::new();
     for at in (2..args.len()).step_by(2) {
@@ -138,7 +138,7 @@ fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bo
         let value = String::from_utf8_lossy(bytes).into_owned();
         if is(word, "id") {
             let id = integer(bytes).ok().filter(|id| *id > 0);
-            let id = id.ok_or_else(|| wrong("client-id should be greater than 0"))?;
+            let id = id.ok_or_else(|| err("client-id should be greater than 0"))?;
             wanted.push(Box::new(move |client| client.id as i64 == id));
         } else if is(word, "addr") {
             wanted.push(Box::new(move |client| client.addr.to_string() == value));
@@ -149,13 +149,13 @@ fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bo
             wanted.push(Box::new(move |_| is_normal));
         } else if is(word, "user") {
             if node.settings().access.user(bytes).is_none() {
-                return Err(wrong(format!("No such user '{value}'")));
+                return Err(err(format!("No such user '{value}'")));
             }
             wanted.push(Box::new(move |client| client.user() == value));
         } else if is(word, "maxage") {
-            let secs = integer(bytes).map_err(|_| wrong("maxage is not an integer or out of range"))?;
+            let secs = integer(bytes).map_err(|_| err("maxage is not an integer or out of range"))?;
             if secs <= 0 {
-                return Err(wrong("maxage should be greater than 0"));
+                return Err(err("maxage should be greater than 0"));
             }
             wanted.push(Box::new(move |client| client.since.elapsed().as_secs() as i64 >= secs));
         } else if is(word, "skipme") && is(bytes, "yes") {
@@ -174,7 +174,7 @@ fn kill(
     session: &Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<Next, Wrong> {
+) -> Result<Next, CommandError> {
     let old_form = args.len() == 3;
     let (wanted, skip_me) = if old_form {
         let addr = String::from_utf8_lossy(args.get(2)).into_owned();
@@ -198,7 +198,7 @@ fn kill(
         }
     }
     match (old_form, count) {
-        (true, 0) => return Err(wrong("No such client")),
+        (true, 0) => return Err(err("No such client")),
         (true, _) => out.ok(),
         (false, _) => out.integer(count),
     }

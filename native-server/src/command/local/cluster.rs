@@ -2,7 +2,7 @@
 //! shown as the master of the slots for which it should be asked first. The ids by which clients and tools know nodes
 //! are made here too.
 
-use crate::command::arguments::{Wrong, arity_of, unknown_subcommand, wrong};
+use crate::command::arguments::{CommandError, arity_of, err, unknown_subcommand};
 use crate::command::{NodeFacts, Session, Spec};
 use crate::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
@@ -29,13 +29,13 @@ pub fn cluster(
     session: &Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
-) -> Result<(), Wrong> {
+) -> Result<(), CommandError> {
     let word = args.get(1).to_ascii_lowercase();
     if let (b"keyslot", 3) = (word.as_slice(), args.len()) {
         out.integer(i64::from(slot_of(args.get(2)).0));
         return Ok(());
     }
-    let view = node.view().ok_or(Wrong {
+    let view = node.view().ok_or(CommandError {
         code: "CLUSTERDOWN",
         message: "not done: this node is no member of a cluster yet".into(),
     })?;
@@ -69,7 +69,7 @@ pub fn cluster(
             | b"replicate",
             _,
         ) => {
-            return Err(wrong("the topology is Kvorum's own: start a node with --join to add it"));
+            return Err(err("the topology is Kvorum's own: start a node with --join to add it"));
         }
         _ => return Err(unknown_subcommand(spec, args)),
     }
@@ -111,11 +111,11 @@ fn node_id(view: &View, member: MemberId) -> String {
 }
 
 /// The member of that id.
-fn member_of(view: &View, id: &[u8]) -> Result<MemberId, Wrong> {
+fn member_of(view: &View, id: &[u8]) -> Result<MemberId, CommandError> {
     let mut ids = view.topology.members.iter().map(|member| member.id);
     ids.find(|member| node_id(view, *member).as_bytes() == id).ok_or_else(|| {
         let id = String::from_utf8_lossy(&id[..id.len().min(128)]).into_owned();
-        wrong(format!("Unknown node {id}"))
+        err(format!("Unknown node {id}"))
     })
 }
 

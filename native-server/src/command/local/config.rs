@@ -1,6 +1,6 @@
 //! `CONFIG`: the settings that Redis clients and tools look for, and those that can change while the node runs.
 
-use crate::command::arguments::{Wrong, arity_of, is, unknown_subcommand, wrong};
+use crate::command::arguments::{CommandError, arity_of, err, is, unknown_subcommand};
 use crate::command::rights::no_member;
 use crate::command::{NodeFacts, Spec};
 use crate::resp::{Args, Replies};
@@ -46,7 +46,12 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
     ]
 }
 
-pub fn config(spec: &Spec, args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), Wrong> {
+pub fn config(
+    spec: &Spec,
+    args: Args<'_>,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<(), CommandError> {
     if is(args.get(1), "get") && args.len() > 2 {
         let fits = |name: &str| {
             let patterns = args.from(2);
@@ -65,7 +70,7 @@ pub fn config(spec: &Spec, args: Args<'_>, node: &dyn NodeFacts, out: &mut Repli
         node.reset_stats();
         out.ok();
     } else if is(args.get(1), "rewrite") {
-        return Err(wrong("Kvorum does not write its file of settings: edit it, and send SIGHUP"));
+        return Err(err("Kvorum does not write its file of settings: edit it, and send SIGHUP"));
     } else if ["get", "set", "resetstat"].iter().any(|word| is(args.get(1), word)) {
         return Err(arity_of(spec, &String::from_utf8_lossy(args.get(1)).to_ascii_lowercase()));
     } else {
@@ -75,18 +80,15 @@ pub fn config(spec: &Spec, args: Args<'_>, node: &dyn NodeFacts, out: &mut Repli
 }
 
 /// `CONFIG SET`: changes all settings that it names, or none. A fixed setting can be set to the value that it has.
-fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), Wrong> {
+fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
     let (known, tuning) = (settings(node), &node.settings().tuning);
     tuning.change(|tuned: &mut Tunables| {
         for at in (2..args.len()).step_by(2) {
             let name = String::from_utf8_lossy(args.get(at)).to_ascii_lowercase();
-            let failed = |why: &str| {
-                wrong(format!("CONFIG SET failed (possibly related to argument '{name}') - {why}"))
-            };
+            let failed =
+                |why: &str| err(format!("CONFIG SET failed (possibly related to argument '{name}') - {why}"));
             let Some((_, value)) = known.iter().find(|(known, _)| *known == name) else {
-                return Err(wrong(format!(
-                    "Unknown option or number of arguments for CONFIG SET - '{name}'"
-                )));
+                return Err(err(format!("Unknown option or number of arguments for CONFIG SET - '{name}'")));
             };
             if (2..at).step_by(2).any(|before| is(args.get(before), &name)) {
                 return Err(failed("duplicate parameter"));
@@ -117,7 +119,7 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), Wrong> {
                 "slowlog-log-slower-than" => tuned.slow_us = number(Tunables::SLOW_US)?,
                 "slowlog-max-len" => tuned.slow_count_max = number(Tunables::SLOW_COUNT)? as u32,
                 _ => {
-                    return Err(wrong(format!(
+                    return Err(err(format!(
                         "CONFIG SET failed - can't set '{name}': it is fixed while the server runs; \
                          use the flags of `kvorum server`"
                     )));

@@ -2,7 +2,7 @@
 //! clients find the keys of a command this way.
 
 use crate::command::Spec;
-use crate::command::arguments::{Wrong, arity_of, is, syntax, unknown_subcommand, wrong};
+use crate::command::arguments::{CommandError, arity_of, err, is, syntax, unknown_subcommand};
 use crate::command::description::{
     Begin, Description, End, KeySpec, commands, description_in, description_of, subcommands_of,
 };
@@ -23,7 +23,7 @@ fn refusal(entry: &Description) -> Option<&'static str> {
 }
 
 /// `COMMAND` and its kin: the table as Redis describes its own.
-pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Result<(), Wrong> {
+pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Result<(), CommandError> {
     let word = args.get(1).to_ascii_lowercase();
     match (word.as_slice(), args.len()) {
         (_, 1) => {
@@ -70,15 +70,15 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
     Ok(())
 }
 
-fn keys(args: Args<'_>, with_flags: bool, out: &mut Replies<'_>) -> Result<(), Wrong> {
-    let asked = description_in(args).ok_or_else(|| wrong("Invalid command specified"))?;
+fn keys(args: Args<'_>, with_flags: bool, out: &mut Replies<'_>) -> Result<(), CommandError> {
+    let asked = description_in(args).ok_or_else(|| err("Invalid command specified"))?;
     if asked.is_keyless() {
-        return Err(wrong("The command has no key arguments"));
+        return Err(err("The command has no key arguments"));
     }
     if !asked.takes(args.len()) {
-        return Err(wrong("Invalid number of arguments specified for command"));
+        return Err(err("Invalid number of arguments specified for command"));
     }
-    let keys = asked.keys_in(args).ok_or_else(|| wrong("Invalid arguments specified for command"))?;
+    let keys = asked.keys_in(args).ok_or_else(|| err("Invalid arguments specified for command"))?;
     out.array(keys.len());
     for (index, spec) in keys {
         if with_flags {

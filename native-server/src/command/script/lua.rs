@@ -10,7 +10,8 @@ use super::scripts::name_of;
 use crate::resp::Replies;
 use bytes::Bytes;
 use mlua::{
-    Function, HookTriggers, Lua, LuaOptions, LuaString, MultiValue, StdLib, Table, Value, Variadic, VmState,
+    Function, HookTriggers, Lua, LuaOptions, LuaString, MultiValue, StdLib, Table, Value as LuaValue,
+    Variadic, VmState,
 };
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -34,7 +35,7 @@ const ANSWER_TOO_LONG: &str = "ERR the answer of the script is too long";
 
 /// What a command has answered to a script, or a script to its client.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Said {
+pub enum Value {
     /// `nil`, `false`.
     Nothing,
     /// A number.
@@ -46,32 +47,32 @@ pub enum Said {
     /// An error: its code and its text.
     Error(Vec<u8>),
     /// Several of them.
-    Array(Vec<Said>),
+    Array(Vec<Value>),
 }
 
-impl Said {
+impl Value {
     /// The memory that it holds.
     pub fn held_bytes(&self) -> usize {
         match self {
-            Said::Nothing | Said::Integer(_) => 0,
-            Said::Bulk(bytes) | Said::Status(bytes) | Said::Error(bytes) => bytes.len(),
-            Said::Array(items) => items.iter().map(|item| size_of::<Said>() + item.held_bytes()).sum(),
+            Value::Nothing | Value::Integer(_) => 0,
+            Value::Bulk(bytes) | Value::Status(bytes) | Value::Error(bytes) => bytes.len(),
+            Value::Array(items) => items.iter().map(|item| size_of::<Value>() + item.held_bytes()).sum(),
         }
     }
     /// Appends it for a client.
     pub fn encode(&self, out: &mut Replies<'_>) {
         match self {
-            Said::Nothing => out.null(),
-            Said::Integer(number) => out.integer(*number),
-            Said::Bulk(bytes) => out.bulk(bytes),
-            Said::Status(text) => out.simple(&String::from_utf8_lossy(text)),
-            Said::Error(text) => {
+            Value::Nothing => out.null(),
+            Value::Integer(number) => out.integer(*number),
+            Value::Bulk(bytes) => out.bulk(bytes),
+            Value::Status(text) => out.simple(&String::from_utf8_lossy(text)),
+            Value::Error(text) => {
                 let text = String::from_utf8_lossy(text);
                 let (code, message) = text.split_once(' ').unwrap_or(("ERR", &text));
                 let is_code = !code.is_empty() && code.bytes().all(|byte| byte.is_ascii_uppercase());
                 if is_code { out.error(code, message) } else { out.error("ERR", &text) }
             }
-            Said::Array(items) => {
+            Value::Array(items) => {
                 out.array(items.len());
                 items.iter().for_each(|item| item.encode(out));
             }
@@ -80,29 +81,29 @@ impl Said {
 }
 
 /// Reads what a command has answered in RESP2.
-pub fn word_reply(bytes: &[u8]) -> Said {
+pub fn parse_reply(bytes: &[u8]) -> Value {
     let mut rest = bytes;
-    read(&mut rest).unwrap_or_else(|| Said::Error(b"ERR internal: an answer that cannot be read".to_vec()))
+    read(&mut rest).unwrap_or_else(|| Value::Error(b"ERR internal: an answer that cannot be read".to_vec()))
 }
 
-fn read(rest: &mut &[u8]) -> Option<Said> {
+fn read(rest: &mut &[u8]) -> Option<Value> {
     let end = rest.windows(2).position(|two| two == b"\r\n")?;
     let (line, behind) = (&rest[..end], &rest[end + 2..]);
     *rest = behind;
     let (kind, text) = line.split_first()?;
     let number = || std::str::from_utf8(text).ok()?.parse::<i64>().ok();
     Some(match kind {
-        b'+' => Said::Status(text.to_vec()),
-        b'-' => Said::Error(text.to_vec()),
-        b':' => Said::Integer(number()?),
-        b'$' | b'*' if number()? < 0 => Said::Nothing,
+        b'+' => Value::Status(text.to_vec()),
+        b'-' => Value::Error(text.to_vec()),
+        b':' => Value::Integer(number()?),
+        b'$' | b'*' if number()? < 0 => Value::Nothing,
         b'$' => {
             let length = usize::try_from(number()?).ok()?;
             let bytes = behind.get(..length)?.to_vec();
             *rest = behind.get(length + 2..)?;
-            Said::Bulk(bytes)
+            Value::Bulk(bytes)
         }
-        b'*' => Said::Array((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
+        b'*' => Value::Array((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
         _ => return None,
     })
 }
@@ -136,11 +137,11 @@ fn within_limits(bytes: usize) -> mlua::Result<()> {
 
 /// Whether a text is a script, else what is wrong with it.
 pub fn check(script: &Script) -> Result<(), String> {
-    let said = with_machine(|machine| match machine.compiled(script)? {
-        Ok(_) => Ok(Said::Nothing),
+    let answer = with_machine(|machine| match machine.compiled(script)? {
+        Ok(_) => Ok(Value::Nothing),
         Err(problem) => Ok(problem),
     });
-    if let Said::Error(text) = said { Err(String::from_utf8_lossy(&text).into_owned()) } else { Ok(()) }
+    if let Value::Error(text) = answer { Err(String::from_utf8_lossy(&text).into_owned()) } else { Ok(()) }
 }
 
 /// Runs a script on its keys and arguments. `call` carries out its commands. Also returns whether it was stopped: for it took too
@@ -149,49 +150,49 @@ pub fn run(
     script: &Script,
     keys: &[Bytes],
     arguments: &[Bytes],
-    call: &mut dyn FnMut(&[Vec<u8>]) -> Said,
-) -> (Said, bool) {
+    call: &mut dyn FnMut(&[Vec<u8>]) -> Value,
+) -> (Value, bool) {
     let mut is_stopped = false;
-    let said = with_machine(|machine| {
-        let said = machine.run(script, keys, arguments, call);
-        let is_too_large = match &said {
-            Ok(Said::Error(text)) => {
+    let answer = with_machine(|machine| {
+        let answer = machine.run(script, keys, arguments, call);
+        let is_too_large = match &answer {
+            Ok(Value::Error(text)) => {
                 text.ends_with(b"not enough memory") || text == ANSWER_TOO_LONG.as_bytes()
             }
             Ok(_) => false,
             Err(_) => true,
         };
         is_stopped = is_late() || is_too_large;
-        said
+        answer
     });
-    (if is_stopped { said_when_stopped(said) } else { said }, is_stopped)
+    (if is_stopped { answer_when_stopped(answer) } else { answer }, is_stopped)
 }
 
 /// A script that is stopped writes nothing, so it must not answer as if it had. Its time may end while its answer is copied.
-fn said_when_stopped(said: Said) -> Said {
-    match said {
-        Said::Error(_) => said,
-        _ => Said::Error(format!("ERR {LATE}").into_bytes()),
+fn answer_when_stopped(answer: Value) -> Value {
+    match answer {
+        Value::Error(_) => answer,
+        _ => Value::Error(format!("ERR {LATE}").into_bytes()),
     }
 }
 
-fn with_machine(work: impl FnOnce(&mut Machine) -> mlua::Result<Said>) -> Said {
+fn with_machine(work: impl FnOnce(&mut Machine) -> mlua::Result<Value>) -> Value {
     MACHINE.with_borrow_mut(|place| {
         let machine = match place.take().map_or_else(Machine::new, Ok) {
             Ok(machine) => place.insert(machine),
             Err(error) => {
-                return Said::Error(format!("ERR the script engine does not start: {error}").into_bytes());
+                return Value::Error(format!("ERR the script engine does not start: {error}").into_bytes());
             }
         };
         ENDS.set(Some(Instant::now() + TIME_MAX));
-        let said = work(machine);
+        let answer = work(machine);
         // After such an end nothing is known of the state.
         let is_spent = is_late() || machine.lua.used_memory() > MEMORY_MAX / 2;
         ENDS.set(None);
         if is_spent {
             *place = None;
         }
-        said.unwrap_or_else(|error| Said::Error(format!("ERR {error}").into_bytes()))
+        answer.unwrap_or_else(|error| Value::Error(format!("ERR {error}").into_bytes()))
     })
 }
 
@@ -210,7 +211,7 @@ impl Machine {
             within_limits(0)?;
             Ok(name_of(&text.as_bytes()))
         })?;
-        type Settings = (Value, usize, usize, bool, usize, usize);
+        type Settings = (LuaValue, usize, usize, bool, usize, usize);
         let encode = lua.create_function(|lua, settings: Settings| {
             let (value, depth, digits, converts, ratio, safe) = settings;
             let style = json::Style { digits, converts, ratio, safe, check: within_limits };
@@ -220,11 +221,11 @@ impl Machine {
             json::decode(lua, &text.as_bytes(), depth, within_limits)
         })?;
         let glue = lua.load(include_str!("glue.lua")).set_name("=glue");
-        let compile = glue.call((late, search, sha1hex, encode, decode, Value::NULL))?;
+        let compile = glue.call((late, search, sha1hex, encode, decode, LuaValue::NULL))?;
         Ok(Machine { lua, compile, compiled: HashMap::new(), compiled_bytes: 0 })
     }
     /// What runs a script, or why it is none.
-    fn compiled(&mut self, script: &Script) -> mlua::Result<Result<Function, Said>> {
+    fn compiled(&mut self, script: &Script) -> mlua::Result<Result<Function, Value>> {
         if let Some(body) = self.compiled.get(&script.name) {
             return Ok(Ok(body.clone()));
         }
@@ -232,7 +233,7 @@ impl Machine {
         let (body, problem): (Option<Function>, Option<String>) = self.compile.call(text)?;
         let Some(body) = body else {
             let text = format!("ERR Error compiling script: {}", problem.unwrap_or_default());
-            return Ok(Err(Said::Error(text.into_bytes())));
+            return Ok(Err(Value::Error(text.into_bytes())));
         };
         if self.compiled.len() >= COMPILED_MAX || self.compiled_bytes + script.text.len() > COMPILED_BYTES_MAX
         {
@@ -248,8 +249,8 @@ impl Machine {
         script: &Script,
         keys: &[Bytes],
         arguments: &[Bytes],
-        call: &mut dyn FnMut(&[Vec<u8>]) -> Said,
-    ) -> mlua::Result<Said> {
+        call: &mut dyn FnMut(&[Vec<u8>]) -> Value,
+    ) -> mlua::Result<Value> {
         let body = match self.compiled(script)? {
             Ok(body) => body,
             Err(problem) => return Ok(problem),
@@ -262,19 +263,19 @@ impl Machine {
             Ok::<Table, mlua::Error>(table)
         };
         let (keys, arguments) = (list(keys)?, list(arguments)?);
-        let (is_done, value): (bool, Value) = self.lua.scope(|scope| {
-            let call = scope.create_function_mut(|lua, words: Variadic<Value>| {
+        let (is_done, value): (bool, LuaValue) = self.lua.scope(|scope| {
+            let call = scope.create_function_mut(|lua, words: Variadic<LuaValue>| {
                 // One long text may be given many times.
                 within_limits(
-                    words.iter().filter_map(Value::as_string).map(|text| text.as_bytes().len()).sum(),
+                    words.iter().filter_map(LuaValue::as_string).map(|text| text.as_bytes().len()).sum(),
                 )?;
-                let said = match words.iter().map(word_of).collect::<Option<Vec<_>>>() {
+                let answer = match words.iter().map(word_of).collect::<Option<Vec<_>>>() {
                     Some(words) if !words.is_empty() => call(&words),
-                    _ => Said::Error(
+                    _ => Value::Error(
                         b"ERR Lua redis lib command arguments must be strings or integers".to_vec(),
                     ),
                 };
-                to_lua(lua, &said)
+                to_lua(lua, &answer)
             })?;
             body.call((keys, arguments, call))
         })?;
@@ -286,13 +287,13 @@ impl Machine {
 /// `asker`: as in `glue.lua`.
 fn search(
     lua: &Lua,
-    (text, pattern, from, is_plain, asker): (LuaString, LuaString, Option<f64>, Value, u8),
+    (text, pattern, from, is_plain, asker): (LuaString, LuaString, Option<f64>, LuaValue, u8),
 ) -> mlua::Result<MultiValue> {
     let (text, pattern) = (text.as_bytes(), pattern.as_bytes());
     let from = from.unwrap_or(1.0) as i64;
     let from = if from < 0 { from + text.len() as i64 + 1 } else { from };
     let init = usize::try_from(from - 1).unwrap_or(0).min(text.len());
-    let is_plain = !matches!(is_plain, Value::Nil | Value::Boolean(false));
+    let is_plain = !matches!(is_plain, LuaValue::Nil | LuaValue::Boolean(false));
     within_limits(0)?;
     let found = match is_plain || asker == 0 && pattern::is_plain(&pattern) {
         true => pattern::find_plain(&text, &pattern, init),
@@ -300,15 +301,15 @@ fn search(
     };
     let mut values = MultiValue::new();
     let Some(found) = found else {
-        values.push_back(Value::Nil);
+        values.push_back(LuaValue::Nil);
         return Ok(values);
     };
-    let place = |at: usize| Value::Number(at as f64);
+    let place = |at: usize| LuaValue::Number(at as f64);
     values.push_back(place(found.from + 1));
     values.push_back(place(found.to));
     for capture in found.captures {
         values.push_back(match capture {
-            Capture::Text(from, to) => Value::String(lua.create_string(&text[from..to])?),
+            Capture::Text(from, to) => LuaValue::String(lua.create_string(&text[from..to])?),
             Capture::Place(at) | Capture::Open(at) => place(at + 1),
         });
     }
@@ -316,11 +317,11 @@ fn search(
 }
 
 /// An argument of `redis.call`.
-fn word_of(value: &Value) -> Option<Vec<u8>> {
+fn word_of(value: &LuaValue) -> Option<Vec<u8>> {
     match value {
-        Value::String(text) => Some(text.as_bytes().to_vec()),
-        Value::Integer(number) => Some(number.to_string().into_bytes()),
-        Value::Number(number) => Some(number_text(*number).into_bytes()),
+        LuaValue::String(text) => Some(text.as_bytes().to_vec()),
+        LuaValue::Integer(number) => Some(number.to_string().into_bytes()),
+        LuaValue::Number(number) => Some(number_text(*number).into_bytes()),
         _ => None,
     }
 }
@@ -342,79 +343,80 @@ fn number_text(number: f64) -> String {
     format!("{mantissa}e{}{}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
 }
 
-fn to_lua(lua: &Lua, said: &Said) -> mlua::Result<Value> {
+fn to_lua(lua: &Lua, answer: &Value) -> mlua::Result<LuaValue> {
     let field = |name: &str, text: &[u8]| {
         let table = lua.create_table()?;
         table.raw_set(name, lua.create_string(text)?)?;
-        Ok(Value::Table(table))
+        Ok(LuaValue::Table(table))
     };
-    match said {
-        Said::Nothing => Ok(Value::Boolean(false)),
-        Said::Integer(number) => Ok(Value::Number(*number as f64)),
-        Said::Bulk(bytes) => lua.create_string(bytes).map(Value::String),
-        Said::Status(text) => field("ok", text),
-        Said::Error(text) => field("err", text),
-        Said::Array(items) => {
+    match answer {
+        Value::Nothing => Ok(LuaValue::Boolean(false)),
+        Value::Integer(number) => Ok(LuaValue::Number(*number as f64)),
+        Value::Bulk(bytes) => lua.create_string(bytes).map(LuaValue::String),
+        Value::Status(text) => field("ok", text),
+        Value::Error(text) => field("err", text),
+        Value::Array(items) => {
             let table = lua.create_table()?;
             for (index, item) in items.iter().enumerate() {
                 table.raw_set(index + 1, to_lua(lua, item)?)?;
             }
-            Ok(Value::Table(table))
+            Ok(LuaValue::Table(table))
         }
     }
 }
 
 /// What a script returns, as Redis turns it into an answer.
-fn answer_of(value: &Value) -> Said {
+fn answer_of(value: &LuaValue) -> Value {
     let mut room = ANSWER_BYTES_MAX;
-    said_by(value, DEPTH_MAX, &mut room).unwrap_or_else(|why| Said::Error(why.as_bytes().to_vec()))
+    from_lua(value, DEPTH_MAX, &mut room).unwrap_or_else(|why| Value::Error(why.as_bytes().to_vec()))
 }
 
 /// `room`: how many bytes more the answer may have. A table may name one text many times.
-fn said_by(value: &Value, depth: usize, room: &mut usize) -> Result<Said, &'static str> {
-    let size = 16 + if let Value::String(text) = value { text.as_bytes().len() } else { 0 };
+fn from_lua(value: &LuaValue, depth: usize, room: &mut usize) -> Result<Value, &'static str> {
+    let size = 16 + if let LuaValue::String(text) = value { text.as_bytes().len() } else { 0 };
     *room = room.checked_sub(size).filter(|_| !is_late()).ok_or(ANSWER_TOO_LONG)?;
     Ok(match value {
-        Value::Boolean(true) => Said::Integer(1),
-        Value::Integer(number) => Said::Integer(*number),
-        Value::Number(number) => Said::Integer(*number as i64),
-        Value::String(text) => Said::Bulk(text.as_bytes().to_vec()),
-        Value::Table(table) => {
+        LuaValue::Boolean(true) => Value::Integer(1),
+        LuaValue::Integer(number) => Value::Integer(*number),
+        LuaValue::Number(number) => Value::Integer(*number as i64),
+        LuaValue::String(text) => Value::Bulk(text.as_bytes().to_vec()),
+        LuaValue::Table(table) => {
             let field = |name: &str| table.raw_get::<Option<LuaString>>(name).ok().flatten();
             if let Some(text) = field("err") {
-                return Ok(Said::Error(text.as_bytes().to_vec()));
+                return Ok(Value::Error(text.as_bytes().to_vec()));
             }
             if let Some(text) = field("ok") {
-                return Ok(Said::Status(text.as_bytes().to_vec()));
+                return Ok(Value::Status(text.as_bytes().to_vec()));
             }
             if let Ok(Some(number)) = table.raw_get::<Option<f64>>("double") {
-                return Ok(Said::Bulk(number_text(number).into_bytes()));
+                return Ok(Value::Bulk(number_text(number).into_bytes()));
             }
             if depth == 0 {
                 return Err("ERR the answer of the script is nested too deeply");
             }
-            let items = (1..).map_while(|index| table.raw_get(index).ok().filter(|item| *item != Value::Nil));
-            Said::Array(items.map(|item| said_by(&item, depth - 1, room)).collect::<Result<_, _>>()?)
+            let items =
+                (1..).map_while(|index| table.raw_get(index).ok().filter(|item| *item != LuaValue::Nil));
+            Value::Array(items.map(|item| from_lua(&item, depth - 1, room)).collect::<Result<_, _>>()?)
         }
-        _ => Said::Nothing,
+        _ => Value::Nothing,
     })
 }
 
 /// The error with which a script has ended.
-fn problem_of(value: &Value) -> Said {
+fn problem_of(value: &LuaValue) -> Value {
     match value {
-        Value::Table(_) => match answer_of(value) {
-            error @ Said::Error(_) => error,
-            _ => Said::Error(b"ERR the script ended with an error".to_vec()),
+        LuaValue::Table(_) => match answer_of(value) {
+            error @ Value::Error(_) => error,
+            _ => Value::Error(b"ERR the script ended with an error".to_vec()),
         },
-        Value::String(text) => Said::Error([b"ERR ", &text.as_bytes()[..]].concat()),
-        Value::Error(error) => {
+        LuaValue::String(text) => Value::Error([b"ERR ", &text.as_bytes()[..]].concat()),
+        LuaValue::Error(error) => {
             // Behind the first line is where in the script and in this file.
             let text = error.to_string();
             let line = text.lines().next().unwrap_or_default().trim_start_matches("runtime error: ");
-            Said::Error(format!("ERR {line}").into_bytes())
+            Value::Error(format!("ERR {line}").into_bytes())
         }
-        _ => Said::Error(b"ERR the script ended with an error".to_vec()),
+        _ => Value::Error(b"ERR the script ended with an error".to_vec()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The scripts that clients have loaded, by the SHA-1 of their text. Each node has its own; clients send a text again that a
 //! node does not know.
 
-use crate::command::arguments::{Wrong, wrong};
+use crate::command::arguments::{CommandError, err};
 use sha1::{Digest, Sha1};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -24,7 +24,7 @@ pub struct Script {
 
 impl Script {
     /// Whether its first line says that it writes nothing. `Err`: that line is not understood.
-    pub fn is_read_only(&self) -> Result<bool, Wrong> {
+    pub fn is_read_only(&self) -> Result<bool, CommandError> {
         if !self.text.starts_with(b"#!") {
             return Ok(false);
         }
@@ -32,7 +32,7 @@ impl Script {
         let line = String::from_utf8_lossy(line);
         let mut words = line.split_whitespace();
         if let Some(engine) = words.next().filter(|engine| *engine != "#!lua") {
-            return Err(wrong(format!("Unexpected engine in script shebang: {engine}")));
+            return Err(err(format!("Unexpected engine in script shebang: {engine}")));
         }
         let mut is_read_only = false;
         for word in words {
@@ -40,13 +40,13 @@ impl Script {
                 continue;
             }
             let Some(flags) = word.strip_prefix("flags=") else {
-                return Err(wrong(format!("Unknown lua shebang option: {word}")));
+                return Err(err(format!("Unknown lua shebang option: {word}")));
             };
             for flag in flags.split(',').filter(|flag| !flag.is_empty()) {
                 match flag {
                     "no-writes" => is_read_only = true,
                     "allow-oom" | "allow-stale" | "no-cluster" | "allow-cross-slot-keys" => {}
-                    _ => return Err(wrong(format!("Unexpected flag in script shebang: {flag}"))),
+                    _ => return Err(err(format!("Unexpected flag in script shebang: {flag}"))),
                 }
             }
         }
@@ -89,7 +89,7 @@ impl Scripts {
         use_known(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
     /// Remembers a text: for good, or as long as there is room.
-    pub fn load(&self, text: &[u8], is_for_good: bool) -> Result<Arc<Script>, Wrong> {
+    pub fn load(&self, text: &[u8], is_for_good: bool) -> Result<Arc<Script>, CommandError> {
         let name = name_of(text);
         self.with(|known| {
             let found = known.loaded.get(&name).or_else(|| known.passing.get(&name).filter(|_| !is_for_good));
@@ -99,7 +99,7 @@ impl Scripts {
             let script = Arc::new(Script { name: name.clone(), text: text.to_vec() });
             if is_for_good {
                 if known.loaded.len() >= LOADED_MAX || known.loaded_bytes + text.len() > LOADED_BYTES_MAX {
-                    return Err(wrong("not done: too many scripts are loaded; pass what differs as arguments, and SCRIPT FLUSH"));
+                    return Err(err("not done: too many scripts are loaded; pass what differs as arguments, and SCRIPT FLUSH"));
                 }
                 known.loaded_bytes += text.len();
                 known.loaded.insert(name, script.clone());

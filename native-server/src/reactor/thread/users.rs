@@ -6,7 +6,7 @@ use super::super::shared::Shared;
 use super::facts::Facts;
 use super::requests::after_answer;
 use super::{DataThread, mark};
-use crate::command::{Errand, ErrandDone, Plan};
+use crate::command::{AdminCall, AdminCallDone, Plan};
 use kvorum_core::base::{Micros, Now};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -48,7 +48,7 @@ impl DataThread {
         shared: &Shared,
         place: usize,
         connection: &mut Connection,
-        errand: Errand,
+        errand: AdminCall,
     ) {
         let caller =
             Caller { thread: self.index, place, id: connection.session.info.id, since: shared.clock.now() };
@@ -57,7 +57,7 @@ impl DataThread {
         connection.is_broken |= !shared.errands.get().is_some_and(send);
     }
 
-    pub(super) fn end_errand(&mut self, shared: &Shared, caller: Caller, done: ErrandDone) {
+    pub(super) fn end_errand(&mut self, shared: &Shared, caller: Caller, done: AdminCallDone) {
         let found = self.connections[caller.place].as_mut();
         let Some(connection) = found.filter(|connection| connection.session.info.id == caller.id) else {
             return;

@@ -4,26 +4,26 @@ use super::super::scripts::Scripts;
 use super::*;
 
 /// Runs a text on the key `k` and the argument `7`. Commands answer with their words.
-fn eval(text: &str) -> Said {
+fn eval(text: &str) -> Value {
     let script = Scripts::default().load(text.as_bytes(), false).unwrap();
     let (keys, arguments) = ([Bytes::from_static(b"k")], [Bytes::from_static(b"7")]);
     run(&script, &keys, &arguments, &mut |words| match &words[0][..] {
-        b"fail" => Said::Error(b"CODE no".to_vec()),
-        b"ok" => Said::Status(b"OK".to_vec()),
-        b"nil" => Said::Nothing,
-        _ => Said::Array(words.iter().cloned().map(Said::Bulk).collect()),
+        b"fail" => Value::Error(b"CODE no".to_vec()),
+        b"ok" => Value::Status(b"OK".to_vec()),
+        b"nil" => Value::Nothing,
+        _ => Value::Array(words.iter().cloned().map(Value::Bulk).collect()),
     })
     .0
 }
 
-fn text(text: &str) -> Said {
-    Said::Bulk(text.as_bytes().to_vec())
+fn text(text: &str) -> Value {
+    Value::Bulk(text.as_bytes().to_vec())
 }
 
 fn problem(text: &str) -> String {
     match eval(text) {
-        Said::Error(text) => String::from_utf8(text).unwrap(),
-        said => panic!("{text} has returned {said:?}"),
+        Value::Error(text) => String::from_utf8(text).unwrap(),
+        answer => panic!("{text} has returned {answer:?}"),
     }
 }
 
@@ -31,21 +31,27 @@ fn problem(text: &str) -> String {
 fn values_are_turned_as_in_redis() {
     assert_eq!(
         eval("return {1, 2.9, 'a', true, false, nil, 5}"),
-        Said::Array(vec![Said::Integer(1), Said::Integer(2), text("a"), Said::Integer(1), Said::Nothing,])
+        Value::Array(vec![
+            Value::Integer(1),
+            Value::Integer(2),
+            text("a"),
+            Value::Integer(1),
+            Value::Nothing,
+        ])
     );
     assert_eq!(
         eval("return redis.call('x', KEYS[1], ARGV[1], 3)"),
-        Said::Array(vec![text("x"), text("k"), text("7"), text("3")])
+        Value::Array(vec![text("x"), text("k"), text("7"), text("3")])
     );
-    assert_eq!(eval("return redis.call('nil') == false"), Said::Integer(1));
-    assert_eq!(eval("return redis.call('ok')"), Said::Status(b"OK".to_vec()));
-    assert_eq!(eval("return redis.status_reply('FINE')"), Said::Status(b"FINE".to_vec()));
+    assert_eq!(eval("return redis.call('nil') == false"), Value::Integer(1));
+    assert_eq!(eval("return redis.call('ok')"), Value::Status(b"OK".to_vec()));
+    assert_eq!(eval("return redis.status_reply('FINE')"), Value::Status(b"FINE".to_vec()));
     assert_eq!(eval("return cjson.encode({a = {1, 2.5, cjson.null}})"), text(r#"{"a":[1,2.5,null]}"#));
     assert_eq!(eval(r#"return cjson.decode('{"a":[1,{"b":"c"}]}').a[2].b"#), text("c"));
-    assert_eq!(eval(r"return cjson.encode({'\255/\n\1'})"), Said::Bulk(b"[\"\xff\\/\\n\\u0001\"]".to_vec()));
+    assert_eq!(eval(r"return cjson.encode({'\255/\n\1'})"), Value::Bulk(b"[\"\xff\\/\\n\\u0001\"]".to_vec()));
     assert_eq!(eval("return redis.sha1hex('')"), text("da39a3ee5e6b4b0d3255bfef95601890afd80709"));
-    assert_eq!(eval("#!lua name=x\nreturn 1"), Said::Integer(1));
-    for (number, said) in [
+    assert_eq!(eval("#!lua name=x\nreturn 1"), Value::Integer(1));
+    for (number, answer) in [
         ("-0.0", "0"),
         ("3.0", "3"),
         ("0.1", "0.1"),
@@ -54,7 +60,7 @@ fn values_are_turned_as_in_redis() {
         ("1e20", "1e+20"),
         ("1.5e-7", "1.5e-7"),
     ] {
-        assert_eq!(eval(&format!("return redis.call('x', {number})[2]")), text(said));
+        assert_eq!(eval(&format!("return redis.call('x', {number})[2]")), text(answer));
     }
     assert_eq!(eval("local t = {'b', 'c', 'a'} table.sort(t) return table.concat(t)"), text("abc"));
     let falling = "local t = {1, 3, 2} table.sort(t, function(a, b) return a > b end) return table.concat(t)";
@@ -70,7 +76,7 @@ fn settings_of_cjson_last_for_a_run() {
     assert!(problem("return cjson.encode({1, [50] = 2})").contains("sparse"));
     assert_eq!(eval("cjson.encode_sparse_array(true) return cjson.encode({[50] = 2})"), text(r#"{"50":2}"#));
     let nested = "local a = '' for _ = 1, 999 do a = a .. '[' end for _ = 1, 999 do a = a .. ']' end";
-    assert_eq!(eval(&format!("{nested} return #cjson.encode(cjson.decode(a))")), Said::Integer(1_998));
+    assert_eq!(eval(&format!("{nested} return #cjson.encode(cjson.decode(a))")), Value::Integer(1_998));
     assert!(
         problem("return cjson.decode(string.rep('[', 1001) .. string.rep(']', 1001))").contains("nested")
     );
@@ -111,7 +117,7 @@ fn scripts_reach_nothing_outside_and_leave_nothing_behind() {
     ] {
         problem(text);
     }
-    assert_eq!(eval(r"return {loadstring('\27Lua')}"), Said::Array(Vec::new()));
+    assert_eq!(eval(r"return {loadstring('\27Lua')}"), Value::Array(Vec::new()));
     assert_eq!(eval("return ('ab'):rep(2)"), text("abab"));
 }
 
@@ -154,11 +160,11 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
         format!("{many} return cjson.encode(t)"),
         "return cjson.decode('[' .. ('[],'):rep(3e6) .. '0]')".into(),
     ] {
-        let said = problem(&text);
-        assert!(said.contains("memory") || said.contains("too long"), "{text}: {said}");
+        let answer = problem(&text);
+        assert!(answer.contains("memory") || answer.contains("too long"), "{text}: {answer}");
     }
     problem("local t = {} while true do t[#t + 1] = ('x'):rep(10000) .. #t end");
-    assert_eq!(eval("return 1"), Said::Integer(1));
+    assert_eq!(eval("return 1"), Value::Integer(1));
 }
 
 /// The functions that use patterns are our own: they do what those of Lua do, with texts and patterns by chance.
@@ -169,7 +175,7 @@ fn patterns_mean_what_they_mean_in_lua() {
     for seed in 1..=60 {
         let text = format!("local seed = {}\n{probe}", seed * 7_919);
         let wanted: String = native.load(&text).eval().unwrap();
-        let Said::Bulk(found) = eval(&text) else { panic!("{:?}", eval(&text)) };
+        let Value::Bulk(found) = eval(&text) else { panic!("{:?}", eval(&text)) };
         let found = String::from_utf8_lossy(&found).into_owned();
         for (wanted, found) in wanted.lines().zip(found.lines()) {
             assert_eq!(wanted, found, "seed {seed}");
@@ -182,8 +188,8 @@ fn patterns_mean_what_they_mean_in_lua() {
 
 #[test]
 fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
-    let late = Said::Error(b"ERR the script took too long".to_vec());
-    assert_eq!(said_when_stopped(Said::Bulk(b"done".to_vec())), late);
-    let too_long = Said::Error(ANSWER_TOO_LONG.into());
-    assert_eq!(said_when_stopped(too_long.clone()), too_long);
+    let late = Value::Error(b"ERR the script took too long".to_vec());
+    assert_eq!(answer_when_stopped(Value::Bulk(b"done".to_vec())), late);
+    let too_long = Value::Error(ANSWER_TOO_LONG.into());
+    assert_eq!(answer_when_stopped(too_long.clone()), too_long);
 }

@@ -1,6 +1,6 @@
-//! What scripts of this node have made of keys while that is not written yet. The next script of the same key goes on from there,
-//! so that scripts of many clients are written together. Each is written only if the key is as that script found it: if somebody
-//! else has changed it, all of them run again.
+//! The values that scripts of this node have computed and that are not written yet. The next script of the same key starts from
+//! such a value, so that the scripts of many clients are written together. Each is written only if the key still has the value
+//! that it started from: if somebody else has changed it, all of them run again.
 
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
@@ -13,9 +13,9 @@ const VALUE_BYTES_MAX: usize = 64 << 10;
 
 type Place = (KeyspaceId, Bytes);
 
-/// What is ahead of the keys.
+/// The latest unwritten value of each key.
 #[derive(Debug, Default)]
-pub struct Ahead(Mutex<Lines>);
+pub struct Speculation(Mutex<Lines>);
 
 #[derive(Debug, Default)]
 struct Lines {
@@ -40,11 +40,11 @@ pub struct Step {
     is_written: bool,
 }
 
-impl Ahead {
+impl Speculation {
     /// Those of this process.
-    pub fn of_process() -> &'static Ahead {
-        static AHEAD: OnceLock<Ahead> = OnceLock::new();
-        AHEAD.get_or_init(Ahead::default)
+    pub fn of_process() -> &'static Speculation {
+        static SPECULATION: OnceLock<Speculation> = OnceLock::new();
+        SPECULATION.get_or_init(Speculation::default)
     }
     fn with<T>(&self, use_lines: impl FnOnce(&mut Lines) -> T) -> T {
         use_lines(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
@@ -95,7 +95,7 @@ impl Step {
 
 impl Drop for Step {
     fn drop(&mut self) {
-        Ahead::of_process().with(|lines| {
+        Speculation::of_process().with(|lines| {
             let Some(line) = lines.by_key.get_mut(&self.place).filter(|line| line.number == self.number)
             else {
                 return;
@@ -114,24 +114,24 @@ mod tests {
 
     #[test]
     fn a_script_goes_on_from_the_one_before_until_one_fails() {
-        let ahead = Ahead::of_process();
+        let speculation = Speculation::of_process();
         let (keyspace, key) = (KeyspaceId(1), Bytes::from_static(b"a key of this test alone"));
         let held = |text: &'static str| Some(Found { bytes: text.into(), ends_ms: None });
-        assert_eq!(ahead.latest(keyspace, &key), None);
-        let first = ahead.go_on(keyspace, &key, None, held("1")).unwrap();
-        let (line, found) = ahead.latest(keyspace, &key).unwrap();
+        assert_eq!(speculation.latest(keyspace, &key), None);
+        let first = speculation.go_on(keyspace, &key, None, held("1")).unwrap();
+        let (line, found) = speculation.latest(keyspace, &key).unwrap();
         assert_eq!(found, held("1"));
-        let second = ahead.go_on(keyspace, &key, Some(line), held("2")).unwrap();
+        let second = speculation.go_on(keyspace, &key, Some(line), held("2")).unwrap();
         first.end();
-        assert_eq!(ahead.latest(keyspace, &key), Some((line, held("2"))));
+        assert_eq!(speculation.latest(keyspace, &key), Some((line, held("2"))));
         drop(second);
-        assert_eq!(ahead.latest(keyspace, &key), None);
+        assert_eq!(speculation.latest(keyspace, &key), None);
         // What comes late of an old line does not end a new one.
-        let old = ahead.go_on(keyspace, &key, None, held("3")).unwrap();
-        let new = ahead.go_on(keyspace, &key, None, None).unwrap();
+        let old = speculation.go_on(keyspace, &key, None, held("3")).unwrap();
+        let new = speculation.go_on(keyspace, &key, None, None).unwrap();
         drop(old);
-        assert_eq!(ahead.latest(keyspace, &key).map(|(_, found)| found), Some(None));
+        assert_eq!(speculation.latest(keyspace, &key).map(|(_, found)| found), Some(None));
         new.end();
-        assert_eq!(ahead.latest(keyspace, &key), None);
+        assert_eq!(speculation.latest(keyspace, &key), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Does the errands of Redis clients: slow password checks, and changes of the cluster's users.
+//! Serves the [`AdminCall`]s of Redis clients: slow password checks, and changes of the cluster's users.
 //!
 //! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
@@ -6,7 +6,7 @@
 use super::{Admin, departure};
 use crate::access::{Change, Users, random};
 use crate::command::rights::no_member;
-use crate::command::{Errand, ErrandDone, Wrong};
+use crate::command::{AdminCall, AdminCallDone, CommandError};
 use crate::reactor::{Caller, Mail};
 use kvorum_core::base::Epoch;
 use kvorum_core::control::{Input, MemberSnapshot, UsersWish};
@@ -24,32 +24,32 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// The first format of topologies that has users.
 const FORMAT: u32 = 4;
 
-/// Does errands until the admin thread ends.
-pub async fn serve(admin: Admin, mut errands: UnboundedReceiver<(Caller, Errand)>) {
-    while let Some((caller, errand)) = errands.recv().await {
+/// Serves calls until the admin thread ends.
+pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall)>) {
+    while let Some((caller, call)) = calls.recv().await {
         let admin = admin.clone();
         tokio::spawn(async move {
-            let done = match errand {
-                Errand::LogIn(given, hello) => {
-                    ErrandDone::Checked(admin.shared.settings.access.log_in(&given).await, hello)
+            let done = match call {
+                AdminCall::LogIn(given, hello) => {
+                    AdminCallDone::Checked(admin.shared.settings.access.log_in(&given).await, hello)
                 }
-                Errand::ChangeUsers(change) => match (change_users(&admin, &change).await, change) {
-                    (Ok(_), Change::Set(..)) => ErrandDone::Set,
-                    (Ok(count), Change::Delete(_)) => ErrandDone::Deleted(count),
-                    (Err(wrong), _) => ErrandDone::Failed(wrong),
+                AdminCall::ChangeUsers(change) => match (change_users(&admin, &change).await, change) {
+                    (Ok(_), Change::Set(..)) => AdminCallDone::Set,
+                    (Ok(count), Change::Delete(_)) => AdminCallDone::Deleted(count),
+                    (Err(error), _) => AdminCallDone::Failed(error),
                 },
             };
-            admin.shared.mailboxes[caller.thread].send(Mail::ErrandDone(caller, done));
+            admin.shared.mailboxes[caller.thread].send(Mail::AdminCallDone(caller, done));
         });
     }
 }
 
-fn not_done(code: &'static str, why: impl std::fmt::Display) -> Wrong {
-    Wrong { code, message: format!("not done: {why}").into() }
+fn not_done(code: &'static str, why: impl std::fmt::Display) -> CommandError {
+    CommandError { code, message: format!("not done: {why}").into() }
 }
 
 /// Has the cluster decide a change, and returns how many users it concerned.
-async fn change_users(admin: &Admin, change: &Change) -> Result<usize, Wrong> {
+async fn change_users(admin: &Admin, change: &Change) -> Result<usize, CommandError> {
     let busy = || not_done("TRYAGAIN", "other changes of users came first");
     let turn = timeout(DECIDE_TIME_MAX, admin.changing_users.lock()).await.map_err(|_| busy())?;
     let mut view = admin.shared.view().ok_or_else(no_member)?;
@@ -57,9 +57,9 @@ async fn change_users(admin: &Admin, change: &Change) -> Result<usize, Wrong> {
     let id = u64::from_le_bytes(random().map_err(|why| not_done("ERR", why))?);
     let until = Instant::now() + DECIDE_TIME_MAX;
     while Instant::now() < until {
-        let (wish, count) =
+        let (request, count) =
             prepare(admin, &view, id, change.clone()).await.map_err(|why| not_done("ERR", why))?;
-        view = timeout(DECIDE_TIME_MAX, decide(admin, wish)).await.map_err(|_| Wrong {
+        view = timeout(DECIDE_TIME_MAX, decide(admin, request)).await.map_err(|_| CommandError {
             code: "INDOUBT",
             message: "outcome unknown: too few voters have answered, and the change may still be decided; see ACL LIST".into(),
         })?;
@@ -77,7 +77,7 @@ async fn change_users(admin: &Admin, change: &Change) -> Result<usize, Wrong> {
 }
 
 /// Refuses if too few voters are up, or if a member could not read a topology with users.
-async fn check_members(admin: &Admin, view: &View) -> Result<(), Wrong> {
+async fn check_members(admin: &Admin, view: &View) -> Result<(), CommandError> {
     if let Some(obstacle) = UsersWish::obstacle(view) {
         return Err(not_done("CLUSTERDOWN", obstacle.why));
     }
@@ -101,13 +101,13 @@ async fn prepare(admin: &Admin, view: &View, id: u64, change: Change) -> Result<
     tokio::task::spawn_blocking(apply).await.map_err(|error| error.to_string())?
 }
 
-/// Repeats the wish until the users have changed, by it or by another one.
-async fn decide(admin: &Admin, wish: UsersWish) -> Arc<ClusterView> {
+/// Repeats the request until the users have changed, by it or by another one.
+async fn decide(admin: &Admin, request: UsersWish) -> Arc<ClusterView> {
     loop {
-        if let Some(view) = admin.shared.view().filter(|view| !wish.is_open(&view.topology)) {
+        if let Some(view) = admin.shared.view().filter(|view| !request.is_open(&view.topology)) {
             return view;
         }
-        admin.shared.tell_control(Input::SetUsers(wish.clone()));
+        admin.shared.tell_control(Input::SetUsers(request.clone()));
         sleep(LOOK_EVERY).await;
     }
 }
