@@ -245,10 +245,6 @@ impl World {
         }
         taken
     }
-    /// Whether the script is done.
-    pub fn is_script_done(&self) -> bool {
-        self.next_line >= self.script.lines.len()
-    }
     /// The node of a host that runs.
     pub fn node(&self, index: NodeIndex) -> Option<&crate::node::Node> {
         self.hosts.get(usize::from(index.0))?.node.as_ref()
