@@ -141,7 +141,7 @@ pub enum LoginError {
 impl LoginError {
     /// What a client is told of [`LoginError::Undecided`].
     pub const UNDECIDED: &str =
-        "the password was not checked: this node is no member of a cluster yet, or too many logins wait";
+        "the password was not checked: this node is not a member of a cluster yet, or too many logins wait";
 }
 
 /// No secret gets into a log.

@@ -153,10 +153,7 @@ fn wrong_commands_are_named_and_the_connection_goes_on() {
         ("NOPE a b", "-ERR unknown command 'NOPE', with args beginning with: 'a' 'b'"),
         ("GET", "-ERR wrong number of arguments for 'get' command"),
         ("CLIENT NOPE", "-ERR unknown subcommand 'NOPE'. Try CLIENT HELP."),
-        (
-            "SELECT 3",
-            "-ERR DB index is out of range: `kvorum keyspace list` shows the databases that there are",
-        ),
+        ("SELECT 3", "-ERR DB index is out of range: `kvorum keyspace list` shows the existing databases"),
         ("SET k v EX x", "-ERR value is not an integer or out of range"),
         ("SET k v EX 0", "-ERR invalid expire time in 'set' command"),
         ("SET k v NOPE", "-ERR syntax error"),
@@ -511,17 +508,17 @@ fn the_command_line_takes_what_a_redis_client_may_say_and_no_more() {
         assert!(status == 2 && said.contains("--ttl"), "{ttl}: {said}");
     }
     let (status, _, said) = run(&node, &["put", "k", "v", "--ttl", "9223372036854775807"]);
-    assert!(status == 1 && said.contains("TTL is a number of milliseconds above 0"), "{said}");
+    assert!(status == 1 && said.contains("TTL must be a positive number"), "{said}");
     let refused = client.ask("KV.PUT k v TTL 9223372036854775807");
-    assert!(refused.contains("TTL is a number of milliseconds above 0"), "{refused}");
-    assert!(node.http("PUT", "/kv/k?ttl_ms=0", "Content-Length: 0\r\n").contains("TTL is a number"));
+    assert!(refused.contains("TTL must be a positive number"), "{refused}");
+    assert!(node.http("PUT", "/kv/k?ttl_ms=0", "Content-Length: 0\r\n").contains("TTL must be"));
     assert_eq!(client.ask("GET k"), "$-1");
     assert_eq!(run(&node, &["put", "k", "v", "--ttl", "100000"]).0, 0);
     // An export is .jsonl or .csv.
     let file = |name: &str| dir.path().join(name).display().to_string();
     for name in ["x.txt", "x", "x.json"] {
         let (status, _, said) = run(&node, &["export", &file(name)]);
-        assert!(status == 1 && said.contains("its name must end in .jsonl or .csv"), "{said}");
+        assert!(status == 1 && said.contains("the file name must end in .jsonl or .csv"), "{said}");
         assert!(!dir.path().join(format!("{name}.part")).exists());
     }
     for name in ["x.jsonl", "x.CSV"] {

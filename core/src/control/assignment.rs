@@ -43,7 +43,7 @@ impl Assignment {
     /// What is in the way of it.
     pub fn obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
         let Some(member) = topology.member(self.member) else {
-            return departure::obstacle(format!("#{} is no member of this cluster", self.member.0));
+            return departure::obstacle(format!("#{} is not a member of this cluster", self.member.0));
         };
         let name = &member.name;
         if member.leaving {
@@ -59,7 +59,7 @@ impl Assignment {
         match &self.what {
             Assigned::Zone(_) if topology.partitions.iter().any(|state| !state.next.is_empty()) => {
                 departure::passing(format!(
-                    "partitions are on the move: the zone of {name} can change when they have arrived"
+                    "partitions are moving: the zone of {name} can change when that is done"
                 ))
             }
             Assigned::Successor(successor) if !successor.is_empty() => {
@@ -77,7 +77,7 @@ impl Assignment {
     ) -> Option<Obstacle> {
         let name = &member.name;
         if successor == name {
-            return departure::obstacle(format!("{name} cannot take its own place"));
+            return departure::obstacle(format!("{name} cannot replace itself"));
         }
         if topology.member_named(successor).is_some_and(|successor| successor.leaving) {
             return departure::obstacle(format!("{successor} is leaving itself"));
@@ -85,10 +85,7 @@ impl Assignment {
         if let Some(other) = topology.members.iter().find(|other| other.successor == successor)
             && other.id != member.id
         {
-            return departure::obstacle(format!(
-                "{successor} is to take the place of {} already",
-                other.name
-            ));
+            return departure::obstacle(format!("{successor} is already set to replace {}", other.name));
         }
         // One that is down goes without its data.
         let remove = Departure { member: member.id, how: Leave::Remove { accept_loss: false } };
@@ -161,13 +158,13 @@ mod tests {
         let why = |view: &View, member, name: &str| {
             plan(view, member, Assigned::Successor(name.into())).unwrap_err()
         };
-        assert!(why(&view, 9, "n5").contains("no member"));
-        assert!(why(&view, 1, "n1").contains("its own place"));
+        assert!(why(&view, 9, "n5").contains("not a member"));
+        assert!(why(&view, 1, "n1").contains("replace itself"));
         let mut topology = (*view.topology).clone();
         topology.members[0].successor = "n5".into();
         topology.members[2].refilling = true;
         view.topology = Arc::new(topology);
-        assert!(why(&view, 1, "n5").contains("the place of n0"));
+        assert!(why(&view, 1, "n5").contains("set to replace n0"));
         view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
         assert!(why(&view, 1, "n6").contains("writes may be lost"));
     }

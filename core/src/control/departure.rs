@@ -86,12 +86,12 @@ impl Departure {
     /// What is in the way of it.
     pub fn obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
         let Some(member) = topology.member(self.member) else {
-            return obstacle(format!("#{} is no member of this cluster", self.member.0));
+            return obstacle(format!("#{} is not a member of this cluster", self.member.0));
         };
         let name = &member.name;
         let mut staying = topology.members.iter().filter(|other| other.id != member.id && !other.leaving);
         if !staying.any(|other| !other.refilling) {
-            return obstacle(format!("no member with whole data would be left without {name}"));
+            return obstacle(format!("no member with complete data would be left without {name}"));
         }
         if let Some(obstacle) = voters_obstacle(topology, &is_down) {
             return Some(obstacle);
@@ -100,7 +100,7 @@ impl Departure {
             Leave::Drain => drain_obstacle(topology, member, is_down),
             Leave::Refill => refill_obstacle(topology, member, is_down),
             Leave::Remove { .. } | Leave::Away if !is_down(member.id) => obstacle(format!(
-                "{name} answers: drain it, or stop it first if it is to go without its data"
+                "{name} answers: drain it, or stop it first to remove it without a handover"
             )),
             Leave::Remove { accept_loss: true } => None,
             Leave::Remove { accept_loss: false } => loss_obstacle(topology, member, is_down),
@@ -177,8 +177,8 @@ pub(super) fn loss_obstacle(
         return None;
     }
     obstacle(format!(
-        "in {count} of {} partitions writes may be lost that only {name} and other members that are down or lost have \
-         acknowledged: start those that can be started; else say --accept-loss",
+        "in {count} of {} partitions writes may be lost, because only {name} and other members that are down or lost have \
+         them: start those members if you can, or use --accept-loss",
         topology.partitions.len()
     ))
 }
@@ -204,7 +204,10 @@ fn away_obstacle(
     let is_missing =
         |other: &&Member| if other.away { shares(other.id) } else { is_down(other.id) || other.refilling };
     if let Some(other) = others().find(is_missing) {
-        return passing(format!("the others can go on without {name} when {} is back and whole", other.name));
+        return passing(format!(
+            "the others can go on without {name} when {} is up and has all its data",
+            other.name
+        ));
     }
     loss_obstacle(topology, member, is_down)
 }
@@ -218,22 +221,22 @@ fn drain_obstacle(
     let name = &member.name;
     if is_down(member.id) {
         return obstacle(format!(
-            "{name} does not answer, and only a node that runs can hand over what it holds: start it, or remove it if it is \
-             gone for good"
+            "{name} does not answer, and only a running node can hand over its data: start it, or remove it if it is gone \
+             for good"
         ));
     }
     let mut others = topology.members.iter().filter(|other| other.id != member.id);
     if let Some(away) = others.find(|other| is_down(other.id) && !other.is_given_up()) {
         let away = &away.name;
         return obstacle(format!(
-            "{away} is down, and {name} may keep writes for it: start {away}, or remove it if it is gone for good"
+            "{away} is down, and {name} may hold hints for it: start {away}, or remove it if it is gone for good"
         ));
     }
     if let Some(other) = topology.members.iter().find(|other| other.refilling && !other.leaving) {
         return passing(format!("{} is being refilled: {name} can leave when that is done", other.name));
     }
     if topology.partitions.iter().any(|state| !state.next.is_empty()) {
-        return passing(format!("partitions are on the move: {name} can leave when they have arrived"));
+        return passing(format!("partitions are moving: {name} can leave when that is done"));
     }
     None
 }
@@ -246,7 +249,10 @@ fn refill_obstacle(
 ) -> Option<Obstacle> {
     let is_missing = |other: &&Member| is_down(other.id) || other.refilling;
     if let Some(other) = topology.members.iter().find(is_missing) {
-        return passing(format!("{} can be refilled when {} is back and whole", member.name, other.name));
+        return passing(format!(
+            "{} can be refilled when {} is up and has all its data",
+            member.name, other.name
+        ));
     }
     match at_risk(topology, member.id, is_down) {
         0 => None,
@@ -295,7 +301,7 @@ mod tests {
             departure(member, how).plan(view).map_err(|obstacle| obstacle.why).unwrap_err()
         };
         let remove = Leave::Remove { accept_loss: false };
-        assert!(why(&view, 9, Leave::Drain).contains("no member"));
+        assert!(why(&view, 9, Leave::Drain).contains("not a member"));
         assert!(why(&view, 1, remove).contains("answers"));
         view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
         assert!(why(&view, 1, Leave::Drain).contains("does not answer"));
@@ -308,6 +314,6 @@ mod tests {
         assert!(why(&view, 1, remove).contains("--accept-loss"));
         let accepted = departure(1, Leave::Remove { accept_loss: true }).plan(&view).unwrap();
         assert!(accepted.at_risk > 0);
-        assert!(why(&fixture::view(1, 1), 0, Leave::Drain).contains("no member with whole data"));
+        assert!(why(&fixture::view(1, 1), 0, Leave::Drain).contains("no member with complete data"));
     }
 }

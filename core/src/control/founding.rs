@@ -64,8 +64,8 @@ impl fmt::Display for FoundingError {
         f.write_str(match self {
             FoundingError::Unknown(name) => return write!(f, "it knows no member called {name}. If that one has joined later, run this command on its folder"),
             FoundingError::NoMember => "it belongs to no cluster",
-            FoundingError::Unreadable => "what it kept of its cluster cannot be read",
-            FoundingError::Refilling => "its own data was lost and had not come back from the others yet",
+            FoundingError::Unreadable => "its stored cluster state cannot be read",
+            FoundingError::Refilling => "its own data was lost and had not been refilled yet",
         })
     }
 }

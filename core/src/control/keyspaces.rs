@@ -35,15 +35,13 @@ impl KeyspaceWish {
                 format!("keyspaces have the numbers 0 to {}", KEYSPACE_COUNT_MAX - 1)
             }
             Some(_) if self.is_new => {
-                format!(
-                    "keyspace {id} is there already, with other settings: `kvorum keyspace list` shows them"
-                )
+                format!("keyspace {id} already exists with other settings: `kvorum keyspace list` shows them")
             }
             None if !self.is_new => {
-                format!("there is no keyspace {id}: `kvorum keyspace create {id}` makes it")
+                format!("there is no keyspace {id}: create it with `kvorum keyspace create {id}`")
             }
             Some(known) if (known.mode, known.resolve) != (wished.mode, wished.resolve) => {
-                format!("the mode of keyspace {id}, and how it resolves, are for life")
+                format!("the mode and the conflict resolution of keyspace {id} cannot be changed")
             }
             _ if wished.n != n => format!("each key has {n} copies in every keyspace of this cluster"),
             _ if wished.mode == Mode::Strong && (wished.r, wished.w) != (majority, majority) => {
@@ -53,7 +51,7 @@ impl KeyspaceWish {
                 "a strong keyspace has one value of each key: there is nothing to resolve".into()
             }
             _ if !(1..=n).contains(&wished.r) || !(1..=n).contains(&wished.w) => {
-                format!("R and W are from 1 to {n}, the copies of each key")
+                format!("R and W must be from 1 to {n}, the number of replicas")
             }
             _ => return self.passing_obstacle(topology, is_down),
         };
@@ -66,14 +64,14 @@ impl KeyspaceWish {
         // What moves is merged from as many owners as the old settings need.
         if topology.partitions.iter().any(|state| !state.next.is_empty()) {
             return departure::passing(
-                "partitions are on the move: keyspaces can change when they have arrived".into(),
+                "partitions are moving: keyspaces can change when that is done".into(),
             );
         }
         let is_missing = |id| is_down(id) || topology.member(id).is_some_and(|member| member.refilling);
         let missing = topology.members.iter().find(|member| is_missing(member.id))?;
         self.relies_on_more(topology).then_some(())?;
         departure::passing(format!(
-            "{} may hold the only copy of a write that was acknowledged before: R and W can change so when it is back and whole",
+            "{} may hold the only copy of an acknowledged write: R and W can change when it is up and has all its data",
             missing.name
         ))
     }
@@ -132,16 +130,19 @@ mod tests {
             Ok(()),
             "it is so"
         );
-        assert!(why(&view, keyspace(0, 1, 3), true).contains("there already"));
+        assert!(why(&view, keyspace(0, 1, 3), true).contains("already exists"));
         assert!(why(&view, keyspace(2, 2, 2), false).contains("no keyspace 2"));
         assert!(why(&view, keyspace(16, 2, 2), true).contains("0 to 15"));
         assert!(why(&view, keyspace(2, 0, 2), true).contains("1 to 3"));
         assert!(why(&view, keyspace(0, 2, 4), false).contains("1 to 3"));
         assert!(why(&view, Keyspace { n: 2, ..keyspace(2, 2, 2) }, true).contains("3 copies"));
-        assert!(why(&view, Keyspace { mode: Mode::Strong, ..keyspace(0, 2, 2) }, false).contains("for life"));
+        assert!(
+            why(&view, Keyspace { mode: Mode::Strong, ..keyspace(0, 2, 2) }, false)
+                .contains("cannot be changed")
+        );
         assert!(
             why(&view, Keyspace { resolve: Resolve::Siblings, ..keyspace(0, 2, 2) }, false)
-                .contains("for life")
+                .contains("cannot be changed")
         );
         assert!(why(&view, Keyspace { r: 1, ..Keyspace::strong(3) }, false).contains("majority"));
         let strong = Keyspace { durability: Durability::Interval, ..Keyspace::strong(3) };

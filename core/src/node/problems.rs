@@ -223,8 +223,8 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
         }
         None => list.critical(
             Code::NoMember,
-            format!("{} is no member of a cluster yet", facts.name),
-            "check --join, and run `kvorum status` at that member: it says what keeps it from admitting nodes",
+            format!("{} is not a member of a cluster yet", facts.name),
+            "check --join, and run `kvorum status` at that member: it shows why that member does not admit nodes",
         ),
     }
     let (critical, warnings): (Vec<Problem>, Vec<Problem>) =
@@ -280,7 +280,7 @@ impl List {
         for why in &facts.reload_failures {
             self.warning(
                 Code::ReloadFailed,
-                format!("{name} could not reload a file, and goes on with what it read before: {why}"),
+                format!("{name} could not reload a file, and keeps using its previous content: {why}"),
                 "correct the file and send SIGHUP again; a restart would fail",
             );
         }
@@ -307,7 +307,7 @@ impl List {
         add(
             self,
             Code::Unreachable,
-            format!("{name} is heard by {members}, but gets no answers at {peer}{why}"),
+            format!("{name} reaches {members}, but they cannot connect to it at {peer}{why}"),
             &format!("check --advertise and --peer of {name}, DNS, and the firewalls in between"),
         );
     }
@@ -324,7 +324,7 @@ impl List {
             let lost = names(view, |member| view.emptied.contains(&member.id));
             return self.critical(
                 Code::MajorityLost,
-                format!("{lost} came back with an empty data folder: too few voters are left to admit anybody"),
+                format!("{lost} came back with an empty data folder: too few voters are left to admit any node"),
                 "start them with their folders; if those are lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor",
             );
         }
@@ -401,7 +401,7 @@ impl List {
             format!(
                 "{at_risk} of {partitions} partitions may have lost acknowledged writes: {refused} refused"
             ),
-            "run `kvorum node accept-loss`, which first says what is at stake",
+            "run `kvorum node accept-loss`, which shows the risk first",
         );
     }
     fn of_members(&mut self, view: &ClusterView) {
@@ -442,7 +442,7 @@ impl List {
             let ahead = duration(facts.stamps_ahead_seconds);
             self.warning(
                 Code::RemovalHeldUp,
-                format!("writes are stamped {ahead} ahead of the clock of {}, for a clock was wrong: {stays} that long", facts.name),
+                format!("writes are stamped {ahead} ahead of the clock of {} because a clock was wrong: {stays} for that long", facts.name),
                 "check the clocks; to end it sooner, run `kvorum export` and import the keys into a new cluster",
             );
         }
@@ -473,13 +473,13 @@ impl List {
                     "expired data stays on the disk: the clock of {} has jumped ahead, or the node was off",
                     facts.name
                 ),
-                "check that clock; if it is right, wait: removal catches up at twice the speed of time",
+                "check that clock; if it is right, wait: garbage collection catches up by two seconds per second",
             );
         } else if behind.is_none() && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
                 Code::RemovalHeldUp,
                 format!("{stays}, at {} for {} now", facts.name, duration(facts.uncollected_seconds)),
-                "see `kvorum status`: a move, a refill or a member that takes no writes holds it up",
+                "see `kvorum status`: garbage collection waits for a move, a refill or a member that refuses writes",
             );
         }
     }

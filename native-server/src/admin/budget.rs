@@ -68,7 +68,8 @@ impl Room {
             patience = CHECK_EVERY;
             if self.account.bytes() > 0 && self.budget.is_used_up() {
                 tracing::warn!(
-                    "a client of the admin port is cut off: it has moved no byte for {} s, and holds {} KiB of the {} MiB for all clients",
+                    "a client of the admin port is cut off: it has not sent or read a byte for {} s, and holds {} KiB of \
+                     the {} MiB for all clients",
                     since.elapsed().as_secs(),
                     self.account.bytes().div_ceil(1 << 10),
                     self.budget.bytes_max() >> 20,
@@ -140,7 +141,7 @@ pub async fn meter(State(admin): State<Admin>, request: Request, next: Next) -> 
     });
     let response = next.run(request).await;
     if room.lock().await.is_cut_off {
-        let why = "not done: the body has stopped coming, and other clients need the memory";
+        let why = "not done: the request body has stalled, and other clients need the memory";
         return problem(StatusCode::REQUEST_TIMEOUT, "TRYAGAIN", why.into());
     }
     response

@@ -50,7 +50,7 @@ fn not_done(code: &'static str, why: impl std::fmt::Display) -> CommandError {
 
 /// Has the cluster decide a change, and returns how many users it concerned.
 async fn change_users(admin: &Admin, change: &Change) -> Result<usize, CommandError> {
-    let busy = || not_done("TRYAGAIN", "other changes of users came first");
+    let busy = || not_done("TRYAGAIN", "other ACL changes are in progress");
     let turn = timeout(DECIDE_TIME_MAX, admin.changing_users.lock()).await.map_err(|_| busy())?;
     let mut view = admin.shared.view().ok_or_else(no_member)?;
     check_members(admin, &view).await?;
@@ -61,7 +61,7 @@ async fn change_users(admin: &Admin, change: &Change) -> Result<usize, CommandEr
             prepare(admin, &view, id, change.clone()).await.map_err(|why| not_done("ERR", why))?;
         view = timeout(DECIDE_TIME_MAX, decide(admin, request)).await.map_err(|_| CommandError {
             code: "INDOUBT",
-            message: "outcome unknown: too few voters have answered, and the change may still be decided; see ACL LIST".into(),
+            message: "outcome unknown: too few voters have answered, and the change may still take effect; see ACL LIST".into(),
         })?;
         if Users::decode(&view.topology.users).is_some_and(|users| users.includes(id)) {
             drop(turn);
@@ -84,7 +84,7 @@ async fn check_members(admin: &Admin, view: &View) -> Result<(), CommandError> {
     if view.topology.users.is_empty() && departure::unsure_of(admin, view, None, FORMAT).await.is_err() {
         return Err(not_done(
             "ERR",
-            "a member runs an older kvorum that knows no users; upgrade all nodes first",
+            "a member runs an older kvorum that does not support users; upgrade all nodes first",
         ));
     }
     Ok(())

@@ -64,12 +64,12 @@ impl TryFrom<DepartureQuery> for Asked {
             (How::Drain, None) => What::Leave(Leave::Drain),
             (How::Remove, None) => What::Leave(Leave::Remove { accept_loss }),
             (How::Replace, Some(by)) if by.is_empty() => {
-                return Err("`by` names the member that takes its place");
+                return Err("`by` must name the replacement node");
             }
             (How::Replace, Some(by)) => {
                 What::Assign(Assigned::Successor(if by == name { String::new() } else { by }))
             }
-            _ => return Err("`how=replace` and `by` belong together"),
+            _ => return Err("`how=replace` and `by` must be given together"),
         };
         Ok(Asked { name, member, what })
     }
@@ -133,14 +133,14 @@ where
         return Err(problem(StatusCode::NOT_FOUND, "ERR", format!("{} has left its cluster", asked.name)));
     }
     let Some(view) = admin.shared.view() else {
-        let message = "this node is no member of a cluster yet".into();
+        let message = "this node is not a member of a cluster yet".into();
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", message));
     };
     let found = view.topology.member_named(&asked.name);
     let Some(member) = found.filter(|found| asked.member.is_none_or(|member| member == found.id.0)) else {
         let mut names: Vec<&str> = view.topology.members.iter().map(|member| member.name.as_str()).collect();
         names.sort();
-        let message = format!("{} is no member; the members are {}", asked.name, names.join(", "));
+        let message = format!("{} is not a member; the members are {}", asked.name, names.join(", "));
         return Err(problem(StatusCode::NOT_FOUND, "ERR", message));
     };
     let id = member.id;
@@ -176,7 +176,8 @@ pub(super) async fn unsure_of(
     let others = others(admin, view, leaver).await;
     let is_older = |local: &Option<Local>| local.as_ref().is_some_and(|local| local.topology_format < format);
     if let Some((name, _)) = others.iter().find(|(_, local)| is_older(local)) {
-        let message = format!("{name} runs an older kvorum that cannot follow: upgrade all nodes first");
+        let message =
+            format!("{name} runs an older kvorum that does not support this change: upgrade all nodes first");
         return Err(problem(StatusCode::CONFLICT, "ERR", message));
     }
     Ok(others.into_iter().filter(|(_, local)| local.is_none()).map(|(name, _)| name).collect())

@@ -57,7 +57,7 @@ pub fn names_of(address: &str) -> Vec<String> {
 fn check(admin: &Admin, headers: &HeaderMap) -> Result<(), &'static str> {
     let text = |name| match headers.get(name) {
         None => Ok(None),
-        Some(value) => value.to_str().map(Some).map_err(|_| "a header that is no text\n"),
+        Some(value) => value.to_str().map(Some).map_err(|_| "a header is not valid text\n"),
     };
     let own = &admin.shared.settings.admin;
     let names = &admin.shared.settings.admin_names;
@@ -66,8 +66,8 @@ fn check(admin: &Admin, headers: &HeaderMap) -> Result<(), &'static str> {
         && !names.iter().any(|name| split(name).0.eq_ignore_ascii_case(split(host).0))
     {
         return Err(
-            "this Host is not a name of the node: use its address, localhost or its --advertise name, or start it with \
-             --admin-name and this one\n",
+            "the Host header is not a name of this node: use its address, localhost or its --advertise name, or allow the \
+             name with --admin-name\n",
         );
     }
     if let Some(origin) = text(header::ORIGIN)? {
@@ -77,7 +77,9 @@ fn check(admin: &Admin, headers: &HeaderMap) -> Result<(), &'static str> {
         let scheme = if admin.shared.settings.certificates.is_on() { "https://" } else { "http://" };
         let mut known = members.chain([own.as_str()]);
         if !is_named && !known.any(|known| is_origin_of(origin, scheme, known)) {
-            return Err("this Origin is no member's admin address, and no --admin-name of this node\n");
+            return Err(
+                "the Origin header is neither a member's admin address nor an --admin-name of this node\n",
+            );
         }
     }
     Ok(())

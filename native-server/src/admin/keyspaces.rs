@@ -110,7 +110,7 @@ async fn judge(
 }
 
 fn no_member() -> Response {
-    let message = "this node is no member of a cluster yet".into();
+    let message = "this node is not a member of a cluster yet".into();
     problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", message)
 }
 
@@ -130,7 +130,7 @@ impl FromRequestParts<Admin> for Within {
         let id = number.parse().ok().map(KeyspaceId).filter(|id| view.topology.keyspace(*id).is_some());
         id.map(Within).ok_or_else(|| {
             let message =
-                format!("there is no keyspace {number}: `kvorum keyspace list` shows those that there are");
+                format!("there is no keyspace {number}: `kvorum keyspace list` shows the existing ones");
             problem(StatusCode::BAD_REQUEST, "ERR", message)
         })
     }

@@ -104,7 +104,7 @@ fn bad(message: &str) -> Response {
     problem(StatusCode::BAD_REQUEST, "ERR", message.into())
 }
 
-const OLD: Refusal = Refusal::TryAgain("the node has just stood still, and this may be an old request");
+const OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
 
 /// Whether a request that is read now may have waited. Who had asked while the node stood still may have given up and written
 /// something newer elsewhere.
@@ -122,7 +122,7 @@ async fn write(admin: &Admin, keyspace: KeyspaceId, op: Op) -> Response {
             Json(serde_json::json!({ "existed": existed, "acks": acks, "hinted": hinted })).into_response()
         }
         Reply::Refused(refusal) => refused(admin, &refusal),
-        _ => bad("internal: the reply does not fit the request"),
+        _ => bad("internal error: unexpected reply from a shard"),
     }
 }
 
@@ -159,7 +159,7 @@ pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: axum
             }
         }
         Reply::Refused(refusal) => refused(&admin, &refusal),
-        _ => bad("internal: the reply does not fit the request"),
+        _ => bad("internal error: unexpected reply from a shard"),
     }
 }
 
@@ -239,7 +239,9 @@ pub async fn bulk(
     if let Err(rejection) = query {
         return bad(&rejection.body_text());
     }
-    let Some(entries) = read_entries(&body) else { return bad("the body is not whole entries") };
+    let Some(entries) = read_entries(&body) else {
+        return bad("the body is not a sequence of complete entries");
+    };
     let put = |entry: Entry| Op::Put {
         // Copies: slices would keep the whole body alive as long as one of its keys is.
         key: Bytes::copy_from_slice(&entry.key),
@@ -282,7 +284,7 @@ pub async fn scan(
     Query(query): Query<ScanQuery>,
 ) -> Response {
     let Some(view) = admin.shared.view() else {
-        return refused(&admin, &Refusal::TryAgain("this node is no member of a cluster yet"));
+        return refused(&admin, &Refusal::TryAgain("this node is not a member of a cluster yet"));
     };
     let partition_count = view.topology.partition_count();
     let limit = if query.count == 0 { 1_024 } else { query.count.min(SCAN_COUNT_MAX) };
@@ -297,7 +299,7 @@ pub async fn scan(
         let entries = match admin.ask_one(keyspace, op).await {
             Reply::Page(page) => walk.on_page(page),
             Reply::Refused(refusal) => return refused(&admin, &refusal),
-            _ => return bad("internal: the reply does not fit the request"),
+            _ => return bad("internal error: unexpected reply from a shard"),
         };
         let mut rest = &entries[..];
         while let Some(last) = rest.get(read_count - 1).or(rest.last()) {

@@ -20,7 +20,7 @@ pub async fn accept(State(admin): State<Admin>) -> Response {
 
 fn answer(admin: &Admin, accepts: bool) -> Response {
     let Some(view) = admin.shared.view() else {
-        let message = "this node is no member of a cluster yet".into();
+        let message = "this node is not a member of a cluster yet".into();
         return problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", message);
     };
     let loss = Loss::of(&view);

@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use kvorum_core::data::{Refusal, Snapshot};
-use kvorum_core::node::{Code, Severity};
+use kvorum_core::node::{Code, Problem, Severity};
 use kvorum_core::ring::Liveness;
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -80,16 +80,36 @@ fn process_lines(admin: &Admin, text: &mut Text) {
     }
     text.one("process_max_fds", "gauge", "Most open file descriptors.", &process::open_files_max());
     let lost = crate::log::lines_lost();
-    text.one("kvorum_log_lines_lost_total", "counter", "Lines of the log that nobody took.", &lost);
+    text.one(
+        "kvorum_log_lines_lost_total",
+        "counter",
+        "Log lines dropped because the reader was too slow.",
+        &lost,
+    );
     let left = settings.certificates.seconds_left().map_or("+Inf".into(), |seconds| seconds.to_string());
-    text.one("kvorum_certificate_left_seconds", "gauge", "Until the node's certificate expires.", &left);
+    text.one(
+        "kvorum_certificate_left_seconds",
+        "gauge",
+        "Seconds until the node's certificate expires.",
+        &left,
+    );
     let failed = crate::reloads::so_far().failed_count;
-    text.one("kvorum_reloads_failed_total", "counter", "Reloads by SIGHUP that left out a file.", &failed);
+    text.one(
+        "kvorum_reloads_failed_total",
+        "counter",
+        "Reloads (SIGHUP) that could not read a file.",
+        &failed,
+    );
     text.head("kvorum_logins_refused_total", "counter", "Logins with a wrong user or password, by port.");
     for (port, name) in Port::ALL {
         text.line("kvorum_logins_refused_total", &[("port", &name)], &settings.access.refused_logins(port));
     }
-    text.one("kvorum_uptime_seconds", "gauge", "Since the start.", &settings.since.elapsed().as_secs());
+    text.one(
+        "kvorum_uptime_seconds",
+        "gauge",
+        "Seconds since the node started.",
+        &settings.since.elapsed().as_secs(),
+    );
 }
 
 fn request_lines(admin: &Admin, text: &mut Text) {
@@ -97,7 +117,7 @@ fn request_lines(admin: &Admin, text: &mut Text) {
     let sum = |of: fn(&ThreadCounters) -> &AtomicU64| {
         threads.iter().map(|thread| of(thread).load(Ordering::Relaxed)).sum::<u64>()
     };
-    text.head("kvorum_requests_total", "counter", "Commands by verb.");
+    text.head("kvorum_requests_total", "counter", "Commands by name.");
     for (index, spec) in specs().iter().enumerate() {
         let count: u64 = threads.iter().map(|thread| thread.commands[index].load(Ordering::Relaxed)).sum();
         if count > 0 {
@@ -105,11 +125,7 @@ fn request_lines(admin: &Admin, text: &mut Text) {
         }
     }
     text.line("kvorum_requests_total", &[("verb", &"unknown")], &sum(|thread| &thread.unknown));
-    text.head(
-        "kvorum_replies_refused_total",
-        "counter",
-        "Requests that shards refused, by the word of the reply.",
-    );
+    text.head("kvorum_replies_refused_total", "counter", "Requests that shards refused, by error code.");
     for (index, code) in Refusal::CODES.iter().enumerate() {
         let count: u64 = threads.iter().map(|thread| thread.refusals[index].load(Ordering::Relaxed)).sum();
         text.line("kvorum_replies_refused_total", &[("code", code)], &count);
@@ -128,17 +144,22 @@ fn request_lines(admin: &Admin, text: &mut Text) {
     text.one(
         "kvorum_client_budget_used_bytes",
         "gauge",
-        "What clients hold beyond their shares.",
+        "Memory that clients use beyond their per-connection allowance.",
         &usage.bytes,
     );
     text.one("kvorum_clients_waiting", "gauge", "Clients that wait for memory.", &usage.waiting_count);
     text.one(
         "kvorum_clients_cut_off_total",
         "counter",
-        "Clients cut off because they stalled.",
+        "Clients disconnected because they stalled.",
         &usage.cut_off_count,
     );
-    text.one("kvorum_turns_total", "counter", "Turns of the data threads.", &sum(|thread| &thread.turns));
+    text.one(
+        "kvorum_turns_total",
+        "counter",
+        "Event loop iterations of the data threads.",
+        &sum(|thread| &thread.turns),
+    );
     text.head("kvorum_peer_messages_total", "counter", "Messages between nodes.");
     for (what, count) in [
         ("sent", sum(|thread| &thread.peer_sent)),
@@ -152,11 +173,11 @@ fn request_lines(admin: &Admin, text: &mut Text) {
 fn cluster_lines(admin: &Admin, text: &mut Text) {
     let view = admin.shared.view();
     let is_ready = super::is_unready(&admin.shared).is_none();
-    text.one("kvorum_ready", "gauge", "1 while /readyz says so.", &u8::from(is_ready));
+    text.one("kvorum_ready", "gauge", "1 while /readyz reports that the node is ready.", &u8::from(is_ready));
     let Some(view) = view else { return };
     let topology = &view.topology;
-    text.one("kvorum_topology_epoch", "gauge", "Epoch of the topology in force.", &topology.epoch.0);
-    text.head("kvorum_gossip_members", "gauge", "Members by what is believed of them.");
+    text.one("kvorum_topology_epoch", "gauge", "Epoch of the current topology.", &topology.epoch.0);
+    text.head("kvorum_gossip_members", "gauge", "Members by state, as seen by this node.");
     for (name, liveness) in [("up", Liveness::Up), ("suspect", Liveness::Suspect), ("down", Liveness::Down)] {
         let count = topology.members.iter().filter(|member| view.liveness_of(member.id) == liveness).count();
         text.line("kvorum_gossip_members", &[("state", &name)], &count);
@@ -165,11 +186,16 @@ fn cluster_lines(admin: &Admin, text: &mut Text) {
     let moving = topology.partitions.iter().filter(|state| !state.next.is_empty()).count();
     let ratio = owned as f64 / topology.partitions.len().max(1) as f64;
     text.one("kvorum_ring_owned_ratio", "gauge", "Share of the partitions that this node holds.", &ratio);
-    text.one("kvorum_ring_moving_partitions", "gauge", "Partitions on their way to other owners.", &moving);
+    text.one(
+        "kvorum_ring_moving_partitions",
+        "gauge",
+        "Partitions that are moving to other owners.",
+        &moving,
+    );
 }
 
 /// Every series is always there, so that an alert ends with its problem.
-fn problem_lines(problems: &[kvorum_core::node::Problem], text: &mut Text) {
+fn problem_lines(problems: &[Problem], text: &mut Text) {
     text.head(
         "kvorum_problems",
         "gauge",
@@ -203,14 +229,10 @@ async fn clock_lines(admin: &Admin, text: &mut Text) {
 
 fn time_lines(admin: &Admin, text: &mut Text) {
     let name = "kvorum_wal_fsync_duration_seconds";
-    text.head(name, "histogram", "Log syncs, with the write where it waits for one.");
+    text.head(name, "histogram", "Duration of log syncs, including the write if it is part of the sync.");
     histogram(text, name, &[], [&admin.shared.sync_times]);
     let name = "kvorum_request_duration_seconds";
-    text.head(
-        name,
-        "histogram",
-        "From the turn that read a request to the end of the turn that answered it.",
-    );
+    text.head(name, "histogram", "Time from reading a request to answering it.");
     for (index, family) in Family::NAMES.iter().enumerate() {
         let threads = admin.shared.counters.iter().map(|thread| &thread.request_times[index]);
         histogram(text, name, &[("family", family)], threads);
@@ -248,12 +270,17 @@ fn shard_lines(snapshots: &[Snapshot], text: &mut Text) {
     }
     for (name, count) in sums {
         if GAUGES.contains(&name.as_str()) {
-            text.one(&format!("kvorum_{name}"), "gauge", "Held now, all shards of this node.", &count);
+            text.one(
+                &format!("kvorum_{name}"),
+                "gauge",
+                "Current value, over all shards of this node.",
+                &count,
+            );
         } else {
             text.one(
                 &format!("kvorum_{name}_total"),
                 "counter",
-                "Since the start, all shards of this node.",
+                "Total since the start, over all shards of this node.",
                 &count,
             );
         }
@@ -270,16 +297,11 @@ fn disk_lines(snapshots: &[Snapshot], text: &mut Text) {
         "The size of the disk, or --disk-max if less.",
         &space.total_bytes,
     );
-    text.one(
-        "kvorum_disk_free_bytes",
-        "gauge",
-        "What is free of it, the reserve included.",
-        &space.free_bytes,
-    );
+    text.one("kvorum_disk_free_bytes", "gauge", "Free disk space, including the reserve.", &space.free_bytes);
     text.one(
         "kvorum_disk_reserve_bytes",
         "gauge",
-        "With less free, writes that add data are refused.",
+        "Writes that add data are refused when less space than this is free.",
         &disk.reserve_bytes,
     );
 }
@@ -294,9 +316,7 @@ fn engine_lines(snapshots: &[Snapshot], text: &mut Text) {
     each(text, "kvorum_lsm_memtable_bytes", "gauge", "Active and frozen memtables.", &|s| {
         s.engine.memtable_bytes
     });
-    each(text, "kvorum_lsm_row_bytes", "gauge", "Records of keys in use, ahead of tables.", &|s| {
-        s.engine.row_bytes
-    });
+    each(text, "kvorum_lsm_row_bytes", "gauge", "Size of the row cache.", &|s| s.engine.row_bytes);
     each(text, "kvorum_lsm_log_bytes", "gauge", "Log not yet flushed.", &|s| s.engine.log_bytes);
     each(text, "kvorum_lsm_flushes_total", "counter", "Flushes finished.", &|s| s.engine.flushes);
     each(text, "kvorum_lsm_compactions_total", "counter", "Compactions finished.", &|s| s.engine.compactions);

@@ -127,7 +127,7 @@ pub fn start(
                 .await
         });
         if let Err(error) = served {
-            tracing::error!("admin HTTP has ended: {error}");
+            tracing::error!("admin HTTP has stopped: {error}");
         }
         let _ = end.send(());
     };
@@ -188,16 +188,16 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         return Some("stopping");
     }
     if shared.shards.iter().any(ShardCell::has_failed) {
-        return Some(
-            "a disk has failed, and no write is taken until the node is started again: look after the disk first",
-        );
+        return Some("a disk has failed, and writes are refused: check the disk, then restart the node");
     }
     if shared.is_behind.load(std::sync::atomic::Ordering::Relaxed) {
-        return Some("behind the topology: it cannot store the newest one; make room on its disk");
+        return Some(
+            "behind the topology: the node cannot store the newest one; free some space on its disk",
+        );
     }
     let Some(view) = shared.view() else { return Some("no member of a cluster yet") };
     match view.folder {
-        Folder::Unchecked => return Some("starting: the other members check its data folder"),
+        Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
         Folder::PutBack => return Some("its data folder is an old copy: see `kvorum status`"),
         // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
         Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
@@ -208,14 +208,15 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
     let answers = shared.reach.answers(&view, Instant::now());
     match view.topology.member(view.me) {
         Some(member) if member.refilling => Some(
-            "refilling: its data was lost and comes back from the other members; until it is whole its word counts in no quorum",
+            "refilling: its data was lost and is being copied from the other members; until then it does not count toward \
+             quorums",
         ),
         Some(member) if member.leaving => {
-            Some("leaving the cluster: it hands over what it holds, and ends when that is done")
+            Some("leaving the cluster: it is handing over its data, and exits when that is done")
         }
-        _ if answers.is_starting => Some("starting: it connects to the other members"),
+        _ if answers.is_starting => Some("starting: connecting to the other members"),
         _ if answers.is_unreachable() => Some(
-            "unreachable: other members hear this node but cannot connect to its peer port, so it gets no answers; check \
+            "unreachable: other members receive this node's messages but cannot connect to its peer port to reply; check \
              --advertise, --peer and the firewall",
         ),
         _ => None,

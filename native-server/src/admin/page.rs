@@ -42,7 +42,7 @@ fn files() -> PageFiles {
 /// What is at no other path: the page and its parts.
 pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers: HeaderMap) -> Response {
     if method != Method::GET && method != Method::HEAD {
-        return (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET, HEAD")], "read it with GET\n")
+        return (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET, HEAD")], "only GET is allowed\n")
             .into_response();
     }
     let path = percent_decode(uri.path().strip_prefix('/').unwrap_or_default())
@@ -52,10 +52,8 @@ pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers:
     let mut response = match found {
         Some(place) => serve(place, &headers),
         None if path == Some(INDEX) => no_page(&admin).into_response(),
-        None => {
-            (StatusCode::NOT_FOUND, "nothing is here: / is the page, /status tells what the node knows\n")
-                .into_response()
-        }
+        None => (StatusCode::NOT_FOUND, "not found: the page is at /, the node's status at /status\n")
+            .into_response(),
     };
     if let Ok(policy) = HeaderValue::from_str(&policy(&admin)) {
         response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy);
@@ -76,8 +74,8 @@ fn serve(place: usize, headers: &HeaderMap) -> Response {
 
 fn no_page(admin: &Admin) -> String {
     format!(
-        "Kvorum {} node {}\n\n/livez /readyz /metrics /status /picture /events\n\nThe page that shows the cluster at work is \
-         not part of this build: `make web` makes it, and `make build` after that builds it in.\n",
+        "Kvorum {} node {}\n\n/livez /readyz /metrics /status /picture /events\n\nThe web page is not part of this build. \
+         To include it, run `make web`, then `make build`.\n",
         env!("CARGO_PKG_VERSION"),
         admin.shared.settings.name
     )

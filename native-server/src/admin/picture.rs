@@ -141,7 +141,7 @@ impl Asked {
                     let key = key.ok_or("the key is not percent-encoded")?;
                     if key.len() > KEY_BYTES_MAX {
                         return Err(format!(
-                            "the key is {} bytes long; pictures are drawn of keys of up to {KEY_BYTES_MAX}",
+                            "the key is {} bytes long; /picture accepts keys of up to {KEY_BYTES_MAX} bytes",
                             key.len()
                         ));
                     }

@@ -25,7 +25,7 @@ fn silent(name: &str) -> Response {
     problem(
         StatusCode::BAD_GATEWAY,
         "SILENT",
-        format!("member '{name}' does not answer this node, or is none"),
+        format!("member '{name}' is unknown or does not answer this node"),
     )
 }
 

@@ -29,24 +29,24 @@ const LOCAL_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 #[derive(Debug, Subcommand)]
 pub enum CertCommand {
-    /// Make an authority: what all nodes and clients of a cluster trust
+    /// Create the certificate authority (CA) that all nodes and clients of a cluster trust
     Ca(CaOptions),
-    /// Make the certificate of a node, signed by that authority
+    /// Create the certificate of a node, signed by the CA
     Node(NodeOptions),
-    /// Make the certificate of a Redis client, for nodes with --require-client-certs
+    /// Create the certificate of a Redis client, for nodes with --require-client-certs
     Client(ClientOptions),
 }
 
 #[derive(Debug, Args)]
 pub struct CaOptions {
-    /// Folder for it; its `ca.key` stays with you, `ca.crt` may be given to everybody
+    /// Folder for the CA. Keep `ca.key` secret; `ca.crt` is public
     #[arg(long, value_name = "DIR", default_value = "certs")]
     certs: PathBuf,
 }
 
 #[derive(Debug, Args)]
 pub struct NodeOptions {
-    /// Names and addresses by which clients and browsers reach the node; localhost is always one
+    /// Names and addresses by which clients and browsers reach the node; localhost is always included
     #[arg(value_name = "HOST", required = true)]
     hosts: Vec<String>,
     #[command(flatten)]
@@ -63,13 +63,13 @@ pub struct ClientOptions {
 
 #[derive(Debug, Args)]
 struct Signing {
-    /// Folder of the authority
+    /// Folder of the CA
     #[arg(long, value_name = "DIR", default_value = "certs")]
     certs: PathBuf,
-    /// Folder for the new files, which a node takes as --certs. By default that of the authority
+    /// Folder for the new files, which a node takes as --certs. By default the folder of the CA
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// For how long it is valid
+    /// Days for which the certificate is valid
     #[arg(long, default_value_t = 730, value_parser = clap::value_parser!(u32).range(1..=i64::from(CA_DAYS)))]
     days: u32,
 }
@@ -107,7 +107,7 @@ fn make_ca(folder: &Path) -> Result<String, String> {
     for file in [CA_KEY_FILE, CA_FILE] {
         if folder.join(file).exists() {
             return Err(format!(
-                "{} is there already, and stays: a new authority would make all certificates of the old one worthless. Give \
+                "{} already exists and was not replaced: a new CA would invalidate all certificates of the old one. Choose \
                  another folder with --certs",
                 folder.join(file).display()
             ));
@@ -119,15 +119,15 @@ fn make_ca(folder: &Path) -> Result<String, String> {
     write(folder, CA_KEY_FILE, &key.serialize_pem(), true)?;
     write(folder, CA_FILE, &certificate.pem(), false)?;
     Ok(format!(
-        "{} is made. Keep {CA_KEY_FILE} to yourself: whoever has it can make nodes of this cluster.\nFor each node: kvorum cert \
-         node HOST --certs {} --out FOLDER",
+        "{} was created. Keep {CA_KEY_FILE} secret: anyone who has it can add nodes to this cluster.\nFor each node: \
+         kvorum cert node HOST --certs {} --out FOLDER",
         folder.join(CA_FILE).display(),
         folder.display()
     ))
 }
 
 fn failed(error: rcgen::Error) -> String {
-    format!("no certificate could be made: {error}")
+    format!("the certificate could not be created: {error}")
 }
 
 fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, String> {
@@ -135,7 +135,7 @@ fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, Str
     let names: Vec<String> = names.map(|name| name.trim_matches(['[', ']']).to_owned()).collect();
     if let Some(odd) = names.iter().find(|name| !is_host(name)) {
         return Err(format!(
-            "'{odd}' is no name or address of a machine: give it without a port, as n1.example or 10.0.0.1"
+            "'{odd}' is not a host name or IP address: give it without a port, as n1.example or 10.0.0.1"
         ));
     }
     let mut params = CertificateParams::new(names).map_err(failed)?;
@@ -146,7 +146,7 @@ fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, Str
     // An authority from another tool may have a different name. Nodes would then refuse this certificate.
     Certificates::read(Some(out), false)?;
     Ok(format!(
-        "{} is made, valid for {} days: kvorum server --certs {} …",
+        "{} was created, valid for {} days: kvorum server --certs {} …",
         out.join(NODE_FILE).display(),
         signing.days,
         out.display()
@@ -158,7 +158,7 @@ fn make_client(ClientOptions { name, signing }: &ClientOptions) -> Result<String
     if !(1..=64).contains(&name.len())
         || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._@".contains(&byte))
     {
-        return Err("the name of a client has 1 to 64 letters, digits and characters of - . _ @".into());
+        return Err("a client name must have 1 to 64 characters: letters, digits and - . _ @".into());
     }
     let mut params = CertificateParams::default();
     params.distinguished_name = named(name);
@@ -166,7 +166,7 @@ fn make_client(ClientOptions { name, signing }: &ClientOptions) -> Result<String
     let (file, key_file) = (format!("client.{name}.crt"), format!("client.{name}.key"));
     let out = sign(signing, params, [&file, &key_file])?;
     Ok(format!(
-        "{} is made, valid for {} days: redis-cli --tls --cacert {CA_FILE} --cert {file} --key {key_file}",
+        "{} was created, valid for {} days: redis-cli --tls --cacert {CA_FILE} --cert {file} --key {key_file}",
         out.join(&file).display(),
         signing.days
     ))
@@ -183,14 +183,17 @@ fn sign<'a>(
     let read = |file: &str| {
         let path = certs.join(file);
         std::fs::read_to_string(&path)
-            .map_err(|error| format!("{}: {error}; `kvorum cert ca` makes an authority", path.display()))
+            .map_err(|error| format!("{}: {error}; create a CA with `kvorum cert ca`", path.display()))
     };
     let (ca_key, ca_certificate) = (read(CA_KEY_FILE)?, read(CA_FILE)?);
     let ca_key = KeyPair::from_pem(&ca_key)
         .map_err(|error| format!("{}: {error}", certs.join(CA_KEY_FILE).display()))?;
     let is_other = std::fs::read_to_string(out.join(CA_FILE)).is_ok_and(|found| found != ca_certificate);
     if is_other && out.join(CA_KEY_FILE).exists() {
-        return Err(format!("{} holds another authority: give another --out", out.display()));
+        return Err(format!(
+            "{} contains the certificate of another CA: choose another --out",
+            out.display()
+        ));
     }
     let authority = ca();
     let issuer = Issuer::from_params(&authority, ca_key);
@@ -289,9 +292,9 @@ mod tests {
         assert!(node(&ours, &out, "n1").is_err_and(|why| why.contains("kvorum cert ca")));
         make_ca(&ours).unwrap();
         make_ca(&theirs).unwrap();
-        assert!(make_ca(&ours).is_err_and(|why| why.contains("and stays")));
+        assert!(make_ca(&ours).is_err_and(|why| why.contains("was not replaced")));
         assert!(node(&ours, &out, "n1:7379").is_err_and(|why| why.contains("without a port")));
-        assert!(node(&ours, &theirs, "n1").is_err_and(|why| why.contains("another authority")));
+        assert!(node(&ours, &theirs, "n1").is_err_and(|why| why.contains("another CA")));
         for host in ["n1.example", "10.0.0.1", "[fd00::1]"] {
             node(&ours, &out, host).unwrap();
         }

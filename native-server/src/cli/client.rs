@@ -32,7 +32,7 @@ impl Authority {
         });
         let certificates: Vec<_> = certificates.collect();
         if certificates.is_empty() {
-            return Err(failed(&"there is no certificate in it"));
+            return Err(failed(&"the file contains no certificate"));
         }
         Ok(Authority(certificates.into()))
     }
@@ -125,13 +125,13 @@ impl Client {
     fn said<E: std::fmt::Display>(&self, error: E) -> String {
         let error = error.to_string();
         if error.contains("uri too long") {
-            return "the key is too long for the address of a request: at most 65536 bytes, and about 21000 if they are \
-                    no plain text; a Redis client takes any key of up to 65536 bytes"
+            return "the key is too long for a URL: at most 65536 bytes, or about 21000 if they need escaping; a Redis client can \
+             use any key of up to 65536 bytes"
                 .into();
         }
         if error.contains("certificate") {
             return format!(
-                "{}: {error}; --certs names the folder with the `ca.crt` by which its certificate is checked",
+                "{}: {error}; give --certs with the folder of the `ca.crt` that signed its certificate",
                 self.shown()
             );
         }
@@ -142,7 +142,7 @@ impl Client {
             );
         }
         format!(
-            "{} does not answer: {error}; is a node running there? --admin names another one",
+            "{} does not answer: {error}; is a node running there? Choose another one with --admin",
             self.shown()
         )
     }

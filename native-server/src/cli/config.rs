@@ -11,7 +11,7 @@ use std::fmt::Write;
 pub enum ConfigCommand {
     /// Show each setting and where its value comes from: a flag, a variable, the file or the default
     Show(ServerFlags),
-    /// Find mistakes in them; exit status 2 if there is one
+    /// Validate the settings; exit status 2 if one is invalid
     Check(ServerFlags),
 }
 
@@ -98,7 +98,7 @@ fn check(server: &clap::Command, settings: &Settings) -> u8 {
 pub fn ignored_variables(server: &clap::Command) -> Option<String> {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let unknown = unknown_variables(server, names);
-    (!unknown.is_empty()).then(|| format!("no settings, and ignored: {}", plain(&unknown.join(", "))))
+    (!unknown.is_empty()).then(|| format!("unknown variables are ignored: {}", plain(&unknown.join(", "))))
 }
 
 /// The settings of this running server, with its file as it is now.

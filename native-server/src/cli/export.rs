@@ -34,9 +34,9 @@ A .jsonl file contains one object for each key: {\"key\": …, \"value\": …}, 
 the value expires. Bytes that are not UTF-8 text appear as \"key_hex\" and \"value_hex\". A .csv file has the columns key,
 value and expires_at_ms, and cannot hold such bytes. `kvorum import FILE --exported` restores the keys.
 
-Of concurrent values only the winner is written.
+If a key has concurrent values, only the newest is written.
 
-One keyspace is written, 0 unless --keyspace says another.
+Only one keyspace is exported: 0, or the one given with --keyspace.
 
 Keys that are written or deleted during the export may or may not be included. The file gets its name only when it is
 complete.")]
@@ -106,7 +106,7 @@ impl Target {
                 let expires = if *expires_at_ms == 0 { String::new() } else { expires_at_ms.to_string() };
                 let (Some(key_text), Some(value_text)) = (text(key), text(value)) else {
                     let key = String::from_utf8_lossy(key);
-                    return Err(format!("key {key}: it or its value is no UTF-8 text; export to .jsonl"));
+                    return Err(format!("key {key}: the key or its value is not UTF-8; export to .jsonl"));
                 };
                 table.write([key_text, value_text, &expires]).map_err(|error| error.to_string())
             }
@@ -131,7 +131,7 @@ pub fn run(options: &ExportOptions) -> u8 {
         "csv" => true,
         "jsonl" => false,
         _ => {
-            complain(format!("{}: its name must end in .jsonl or .csv", options.file.display()));
+            complain(format!("{}: the file name must end in .jsonl or .csv", options.file.display()));
             return NOT_DONE;
         }
     };
@@ -185,7 +185,7 @@ pub fn run(options: &ExportOptions) -> u8 {
         }
         Err(why) => {
             complain(format!(
-                "{why}; {} keys are in {}, which is not whole: run the command again",
+                "{why}; {} keys are in {}, which is incomplete: run the command again",
                 bar.position(),
                 part.display()
             ));
@@ -226,7 +226,7 @@ fn pages(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<(), 
             pause *= 2;
         };
         let next = answer.cursor;
-        let entries = read_entries(&Bytes::from(answer.done()?)).ok_or("the node's answer is cut off")?;
+        let entries = read_entries(&Bytes::from(answer.done()?)).ok_or("the node's answer is truncated")?;
         for entry in &entries {
             target.write(entry)?;
         }
@@ -234,7 +234,7 @@ fn pages(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<(), 
         match next {
             Some(0) => return Ok(()),
             Some(next) => cursor = next,
-            None => return Err("the node's answer says not where to go on".into()),
+            None => return Err("the node's answer has no cursor".into()),
         }
     }
 }

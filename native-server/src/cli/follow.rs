@@ -114,12 +114,13 @@ impl Witnesses {
                 Ok(Err(_)) if heard.elapsed() < SILENT_MAX => {}
                 Ok(Err(why)) => {
                     return Err(format!(
-                        "{why}. What was decided goes on without this command: ask another member by --admin how far it is"
+                        "{why}. A change that was accepted continues without this command: use --admin to check its \
+                         progress at another member"
                     ));
                 }
                 Err(why) if was_asked => {
                     return Err(format!(
-                        "{why}. It was asked for before and may still begin: see `kvorum status`"
+                        "{why}. The change was already requested and may still begin: see `kvorum status`"
                     ));
                 }
                 Err(why) => return Err(why),

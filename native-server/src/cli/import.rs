@@ -79,7 +79,7 @@ pub struct ImportOptions {
     /// Delimiter between the columns of a CSV file: one character, or 'tab' [default: detected]
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
     delimiter: Option<u8>,
-    /// Line of a CSV file with the column names, if something else stands above them
+    /// Line of a CSV file with the column names, if it is not the first
     #[arg(long, value_name = "LINE", default_value_t = 0, hide_default_value = true)]
     head_line: u64,
     /// Encoding of the file if it is neither UTF-8 nor UTF-16: windows-1252, euc-kr, shift_jis, …
@@ -94,7 +94,7 @@ fn delimiter(text: &str) -> Result<u8, String> {
     match text.as_bytes() {
         b"tab" | b"\\t" => Ok(b'\t'),
         [byte] if byte.is_ascii() && !matches!(byte, b'"' | b'\n' | b'\r') => Ok(*byte),
-        _ => Err("one character, such as ';', or the word 'tab'".into()),
+        _ => Err("expected one character, such as ';', or the word 'tab'".into()),
     }
 }
 
@@ -103,7 +103,7 @@ fn delimiter(text: &str) -> Result<u8, String> {
 enum OnError {
     /// Stop at the first one
     Stop,
-    /// Report it and go on
+    /// Report it and continue
     Skip,
 }
 
@@ -248,14 +248,14 @@ impl Run<'_> {
             tally.failed,
             match tally.ended {
                 0 => String::new(),
-                ended => format!(", {ended} left out because they have ended"),
+                ended => format!(", {ended} left out because they have expired"),
             }
         ));
         if tally.failed > 0 && self.options.on_error == OnError::Stop {
             let from = tally.resume_at.unwrap_or(1).saturating_sub(1);
             complain(format!(
-                "to go on: mend what is named above, then the same command with --skip-lines {from} (or --on-error skip to leave \
-                 such lines out)"
+                "to continue: fix the error above, then run the same command with --skip-lines {from} (or --on-error skip \
+                 to skip such lines)"
             ));
         }
         match (tally.written, tally.failed) {

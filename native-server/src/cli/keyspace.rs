@@ -16,15 +16,15 @@ pub enum KeyspaceCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Make a keyspace
+    /// Create a keyspace
     Create {
-        /// Its number, as in SELECT: 2 to 15, for 0 and 1 are always there
+        /// Number of the keyspace, as in SELECT: 2 to 15. Keyspaces 0 and 1 always exist
         number: u8,
-        /// What it promises, for life. `available`: writes are taken wherever W replicas can be found, and concurrent ones are
-        /// resolved later. `strong`: a majority of a key's owners decides one value after another
+        /// Consistency mode; cannot be changed later. `available`: a write succeeds on any W reachable nodes, and conflicts are
+        /// resolved later. `strong`: linearizable; each request needs a majority of the key's owners
         #[arg(long, value_parser = ["available", "strong"], default_value = "available")]
         mode: String,
-        /// What happens to concurrent writes, for life: the latest wins, or all are kept
+        /// How concurrent writes are resolved: the latest wins, or all are kept. Cannot be changed later
         #[arg(long, value_parser = ["lww", "siblings"], default_value = "lww")]
         resolve: String,
         #[command(flatten)]
@@ -32,10 +32,10 @@ pub enum KeyspaceCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Change settings of a keyspace
+    /// Change R, W or the durability of a keyspace
     #[command(group = clap::ArgGroup::new("change").args(["r", "w", "durability"]).required(true).multiple(true))]
     Alter {
-        /// Its number
+        /// Number of the keyspace
         number: u8,
         #[command(flatten)]
         settings: Settings,
@@ -53,13 +53,13 @@ pub struct Settings {
     /// Acknowledgements that a write waits for; in a strong keyspace always a majority
     #[arg(long)]
     w: Option<u8>,
-    /// When a replica acknowledges a write: after its log is synced, after it is written and synced every second, or after it
-    /// is written and not synced
+    /// When a replica acknowledges a write. `always`: after its log is synced. `interval`: after the log is written; it is
+    /// synced every second. `memory`: after the log is written; it is not synced
     #[arg(long, value_parser = ["always", "interval", "memory"])]
     durability: Option<String>,
 }
 
-const OLDER: &str = "the node that was asked runs an older kvorum, which does not know this";
+const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
 
 #[derive(Debug, Deserialize)]
 struct Plan {
@@ -86,7 +86,7 @@ pub fn run(command: &KeyspaceCommand) -> u8 {
 fn list(admin: &AdminOptions) -> Result<String, String> {
     let status: Status = Client::new(admin).get("/status")?.read()?;
     if status.nodes.is_empty() {
-        return Err("this node is no member of a cluster yet".into());
+        return Err("this node is not a member of a cluster yet".into());
     }
     if status.databases.is_empty() {
         return Err(OLDER.into());
@@ -126,7 +126,9 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
             ));
         }
         if plan.relies_on_more {
-            complain("this takes until all nodes hold the same: older writes may have fewer copies");
+            complain(
+                "waiting until all replicas are in sync, because older writes may have fewer copies than the new settings need",
+            );
             witnesses.wait_until_level(&path)?;
             return Ok(plan.keyspace.described());
         }

@@ -15,11 +15,11 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     let client = Client::new(&ask.admin);
     let answer = client.get("/loss")?;
     if answer.status == 404 {
-        return Err("the node that was asked runs an older kvorum, which does not know this".into());
+        return Err("the node runs an older version of kvorum that does not support this command".into());
     }
     let mut loss: Loss = answer.read()?;
     if !loss.is_open && loss.merging == 0 {
-        return Ok("no loss waits to be accepted".into());
+        return Ok("there is no loss to accept".into());
     }
     if ask.plan {
         return Ok(describe(&loss));
@@ -40,7 +40,7 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
         }
         std::thread::sleep(LOOK_EVERY);
     }
-    Ok("the loss is accepted: the partitions serve what is left".into())
+    Ok("the loss is accepted: the partitions serve their remaining data".into())
 }
 
 fn describe(loss: &Loss) -> String {
@@ -51,8 +51,9 @@ fn describe(loss: &Loss) -> String {
         );
     }
     let mut text = format!(
-        "{at_risk} of {partitions} partitions may lack acknowledged writes, for most of their owners have lost data. Their \
-         keys may be missing or have older values: a counter may give a number twice, and a lock may be taken twice"
+        "{at_risk} of {partitions} partitions may lack acknowledged writes, because most of their owners have lost data. \
+         Their keys may be missing or have older values: a counter may return a number twice, and a lock may be taken \
+         twice"
     );
     if !loss.old_copies.is_empty() {
         let names = loss.old_copies.join(", ");
@@ -61,7 +62,7 @@ fn describe(loss: &Loss) -> String {
         );
     }
     if !loss.down.is_empty() {
-        text += &format!(". {} may have more: start what can be started first", loss.down.join(", "));
+        text += &format!(". {} may have more of the data: start them first if you can", loss.down.join(", "));
     }
     text
 }

@@ -72,20 +72,20 @@ struct Cli {
 enum Command {
     /// Run a node
     Server(Box<ServerOptions>),
-    /// Show the settings of a node, or find mistakes in them
+    /// Show or validate the settings of a node
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Make certificates, with which all connections are encrypted
+    /// Create TLS certificates
     #[command(subcommand)]
     Cert(cert::CertCommand),
     /// Show the cluster: its nodes, which of them answer, what they hold
     Status(status::StatusOptions),
     /// Ask one node whether it is ready; exit status 1 if it is not
     Health(AdminOptions),
-    /// Show the members, or let one leave
+    /// List, drain, remove or replace members, or set their zones
     #[command(subcommand)]
     Node(node::NodeCommand),
-    /// Show the keyspaces, make one, or change one
+    /// List, create or alter keyspaces
     #[command(subcommand)]
     Keyspace(keyspace::KeyspaceCommand),
     /// Print the value of a key; exit status 1 if it does not exist
@@ -100,13 +100,13 @@ enum Command {
     Export(export::ExportOptions),
     /// Copy all data of a running cluster to a folder, or verify such a backup
     Backup(backup::BackupOptions),
-    /// Make the first node of a new cluster from a backup
+    /// Create the first node of a new cluster from a backup
     Restore(RestoreOptions),
-    /// Begin a cluster anew from the data of a stopped node, after the majority of its voters is lost
+    /// Rebuild a cluster from the data of a stopped node, after a majority of its voters is lost
     Recover(RecoverOptions),
-    /// Read all data of a stopped node, and say what is damaged
+    /// Read all data of a stopped node, and report any damage
     Check(CheckOptions),
-    /// Simulate a whole cluster with faults, and check every promise
+    /// Simulate a whole cluster with faults, and check its guarantees
     Sim(sim::SimOptions),
     /// Print the completion script for a shell
     Completions(completions::CompletionsOptions),
@@ -129,7 +129,7 @@ struct AdminOptions {
         value_parser = admin_url
     )]
     admin: String,
-    /// Folder with the authority's certificate, if it is not a public one
+    /// Folder with the CA certificate (`ca.crt`), for an admin port with TLS
     #[arg(long, value_name = "DIR", env = "KVORUM_CERTS", value_parser = Authority::read)]
     certs: Option<Authority>,
     /// User to log in as

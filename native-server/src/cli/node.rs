@@ -18,9 +18,9 @@ pub enum NodeCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Let a running node leave: it hands over all that it holds, and then ends
+    /// Remove a running node: it hands over its data, then exits
     Drain(LeaveOptions),
-    /// Let the others take the place of a node that is gone for good
+    /// Remove a node that is permanently down; the others take over its partitions
     Remove {
         #[command(flatten)]
         leave: LeaveOptions,
@@ -28,9 +28,9 @@ pub enum NodeCommand {
         #[arg(long)]
         accept_loss: bool,
     },
-    /// Serve partitions again that may have lost acknowledged writes; says first what is at stake
+    /// Resume serving partitions that may have lost acknowledged writes; shows the risk first
     AcceptLoss(AskOptions),
-    /// Let a new node take the place of another one
+    /// Replace a node with a new one
     Replace {
         /// The node that leaves
         old: String,
@@ -39,7 +39,7 @@ pub enum NodeCommand {
         #[command(flatten)]
         ask: AskOptions,
     },
-    /// Say in which zone a node stands: the copies of each key are spread over zones
+    /// Set the zone of a node. The replicas of each key are spread over zones
     Zone {
         /// The node
         name: String,
@@ -62,10 +62,10 @@ pub struct LeaveOptions {
 /// Flags of all that changes something.
 #[derive(Debug, Args)]
 pub struct AskOptions {
-    /// Only say what would follow
+    /// Show the effects without changing anything
     #[arg(long, conflicts_with = "yes")]
     pub(super) plan: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -108,7 +108,7 @@ pub fn run(command: &NodeCommand) -> u8 {
 fn list(admin: &AdminOptions) -> Result<String, String> {
     let status: Status = Client::new(admin).get("/status")?.read()?;
     if status.nodes.is_empty() {
-        return Err("this node is no member of a cluster yet".into());
+        return Err("this node is not a member of a cluster yet".into());
     }
     let has_zones = status.nodes.iter().any(|member| !member.zone.is_empty());
     let zone = |zone: &str| if has_zones { zone.to_owned() } else { String::new() };
@@ -143,7 +143,7 @@ fn plan(witnesses: &Witnesses, path: &str, is_change: bool) -> Result<Plan, Stri
         std::thread::sleep(LOOK_EVERY);
     };
     if answer.status == 404 && answer.code().is_none() {
-        return Err("the node that was asked runs an older kvorum, which does not know this".into());
+        return Err("the node runs an older version of kvorum that does not support this command".into());
     }
     answer.read()
 }
@@ -159,9 +159,7 @@ fn leave(name: &str, how: &str, ask: &AskOptions) -> Result<String, String> {
     confirm(ask, &plan, &what)?;
     Ok(match witnesses.wait_until_gone(name, None, &format!("{path}&member={}", plan.member))? {
         End::HandedOver => {
-            format!(
-                "{name} has left the cluster, and its process ends. Nothing needs its data folder any more"
-            )
+            format!("{name} has left the cluster, and its process exits. Its data folder is no longer needed")
         }
         End::GivenUp => format!("{name} is removed. Never start a node on its data folder again"),
     })
@@ -174,7 +172,7 @@ fn replace(old: &str, new: &str, ask: &AskOptions) -> Result<String, String> {
     let is_taken_back = old == new;
     let describe = |plan: &Plan| match (is_taken_back, plan.is_under_way) {
         (true, _) => format!("{old} stays"),
-        (false, true) => format!("{new} is to take the place of {old} already"),
+        (false, true) => format!("{new} is already set to replace {old}"),
         (false, false) => format!("{new} takes the place of {old}: {}", moves(plan)),
     };
     let plan = plan(&witnesses, &path, !ask.plan)?;
@@ -191,7 +189,7 @@ fn replace(old: &str, new: &str, ask: &AskOptions) -> Result<String, String> {
     Ok(match witnesses.wait_until_gone(old, Some(new), &path)? {
         End::HandedOver => {
             format!(
-                "{new} has taken the place of {old}, whose process ends. Nothing needs the data folder of {old} any more"
+                "{new} has taken the place of {old}, whose process exits. The data folder of {old} is no longer needed"
             )
         }
         End::GivenUp => {
@@ -207,7 +205,7 @@ fn set_zone(name: &str, zone: &str, ask: &AskOptions) -> Result<String, String> 
     let path = format!("/zone?name={}&zone={}", encode(name), encode(zone));
     let witnesses = Witnesses::of(&ask.admin, name)?;
     let stands =
-        if zone.is_empty() { format!("{name} has no zone") } else { format!("{name} stands in {zone}") };
+        if zone.is_empty() { format!("{name} has no zone") } else { format!("{name} is in zone {zone}") };
     let describe = |plan: &Plan| match plan.is_under_way {
         true => stands.clone(),
         false => {
@@ -240,10 +238,10 @@ fn describe(name: &str, plan: &Plan) -> String {
         false => format!("{copies} copies of each key"),
     };
     if copies < copies_wanted && copies == copies_needed {
-        text += ". Requests need all of them: if one more member fails, none succeeds";
+        text += ". Requests need all of them: if one more member fails, all requests fail";
     }
     if *at_risk > 0 {
-        text += &format!(". In {at_risk} partitions writes may be lost that no other node holds");
+        text += &format!(". In {at_risk} partitions, writes that no other node holds may be lost");
     }
     if !plan.unsure.is_empty() {
         text += &format!(
@@ -268,7 +266,7 @@ pub(super) fn ask_operator(ask: &AskOptions, what: &str) -> Result<(), String> {
     let unchanged = || "nothing was changed".to_owned();
     let stdin = std::io::stdin();
     if !stdin.is_terminal() || !std::io::stderr().is_terminal() {
-        return Err(format!("{}: say --yes to go on without a question", unchanged()));
+        return Err(format!("{}: use --yes to continue without a prompt", unchanged()));
     }
     let _ = write!(std::io::stderr(), "Go on? [y/N] ").and_then(|()| std::io::stderr().flush());
     let mut line = String::new();
@@ -306,7 +304,7 @@ mod tests {
         );
         assert!(
             describe("n3", &plan(2, 2, 7))
-                .ends_with("In 7 partitions writes may be lost that no other node holds")
+                .ends_with("In 7 partitions, writes that no other node holds may be lost")
         );
     }
 }

@@ -84,7 +84,7 @@ impl Settings {
             let found = settings_of(server).find(|(known, _)| *known == name && name != CONFIG);
             let Some(found) = found else {
                 return Err(format!(
-                    "{}: `{name}` is no setting; `kvorum config show` lists them",
+                    "{}: `{name}` is not a setting; `kvorum config show` lists them",
                     path.display()
                 )
                 .into());
@@ -157,7 +157,7 @@ fn said_by_variable(arg: &Arg, text: OsString) -> Result<Vec<OsString>, String> 
     match text.to_str().map(str::to_ascii_lowercase).as_deref() {
         Some("true" | "1" | "yes") => Ok(vec!["true".into()]),
         Some("false" | "0" | "no") => Ok(vec!["false".into()]),
-        _ => Err("it is either on or off: say true or false".into()),
+        _ => Err("expected true or false".into()),
     }
 }
 
@@ -169,14 +169,14 @@ fn said_by_file(arg: &Arg, value: Value) -> Result<Vec<OsString>, String> {
             Err("it needs a value, not true or false".to_owned())
         }
         Value::Boolean(is_on) => Ok(is_on.to_string().into()),
-        _ => Err("it is a text or a whole number".to_owned()),
+        _ => Err("expected a string or an integer".to_owned()),
     };
     match value {
         Value::Array(values) if matches!(arg.get_action(), ArgAction::Append) => {
             values.into_iter().map(text).collect()
         }
         Value::String(_) | Value::Integer(_) if !arg.get_action().takes_values() => {
-            Err("it is either on or off: say true or false, without quotes".into())
+            Err("expected true or false, without quotes".into())
         }
         value => Ok(vec![text(value)?]),
     }
@@ -265,13 +265,13 @@ mod tests {
     #[test]
     fn a_mistake_is_named_with_its_place() {
         for (variables, file, said) in [
-            (&[][..], "listn = 1", "FILE: `listn` is no setting"),
-            (&[], "config = \"x\"", "FILE: `config` is no setting"),
+            (&[][..], "listn = 1", "FILE: `listn` is not a setting"),
+            (&[], "config = \"x\"", "FILE: `config` is not a setting"),
             (&[], "name = ", "FILE: TOML parse error at line 1"),
             (&[], "name = true", "FILE: `name`: it needs a value"),
-            (&[], "name = [\"a\"]", "FILE: `name`: it is a text or a whole number"),
-            (&[], "bootstrap = \"yes\"", "FILE: `bootstrap`: it is either on or off"),
-            (&[("KVORUM_BOOTSTRAP", "maybe")], "", "KVORUM_BOOTSTRAP: it is either on or off"),
+            (&[], "name = [\"a\"]", "FILE: `name`: expected a string or an integer"),
+            (&[], "bootstrap = \"yes\"", "FILE: `bootstrap`: expected true or false"),
+            (&[("KVORUM_BOOTSTRAP", "maybe")], "", "KVORUM_BOOTSTRAP: expected true or false"),
         ] {
             let why = gather(&[], variables, file).unwrap_err();
             assert!(why.starts_with(said), "{why}");

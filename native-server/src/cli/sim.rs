@@ -29,7 +29,7 @@ pub struct SimOptions {
     /// Run this seed
     #[arg(long, value_name = "S", required_unless_present = "seeds", conflicts_with = "seeds")]
     seed: Option<u64>,
-    /// Run the seeds from A to B, without B
+    /// Run the seeds from A up to, but not including, B
     #[arg(long, value_name = "A..B", value_parser = parse_range)]
     seeds: Option<Range>,
     /// The kind of run
@@ -56,7 +56,7 @@ fn profile_names() -> PossibleValuesParser {
 struct Range(std::ops::Range<u64>);
 
 fn parse_range(text: &str) -> Result<Range, String> {
-    let wrong = || format!("`{text}` is no range of seeds; write A..B, as in 0..100");
+    let wrong = || format!("`{text}` is not a range of seeds; write A..B, as in 0..100");
     let (from, to) = text.split_once("..").ok_or_else(wrong)?;
     let range = from.parse().map_err(|_| wrong())?..to.parse().map_err(|_| wrong())?;
     if range.is_empty() { Err(wrong()) } else { Ok(Range(range)) }

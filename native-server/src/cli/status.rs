@@ -185,7 +185,7 @@ fn table(status: &Status) -> String {
     use std::fmt::Write;
     let mut text = String::new();
     if status.nodes.is_empty() {
-        return format!("this node is no member of a cluster yet\n{}", problem_lines(status));
+        return format!("this node is not a member of a cluster yet\n{}", problem_lines(status));
     }
     let rows = status.nodes.iter().map(|node| {
         let number = |value: Option<u64>| value.map_or_else(|| "?".into(), |value| value.to_string());

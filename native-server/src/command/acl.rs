@@ -83,7 +83,7 @@ pub fn plan(
         ("save" | "load", _) => {
             return Err(err("there is no ACL file: the cluster saves each change of its users at once"));
         }
-        ("log", _) => return Err(err("ACL LOG is not supported: refusals are in the log of the node")),
+        ("log", _) => return Err(err("ACL LOG is not supported: denied commands appear in the node's log")),
         _ => return Err(arity_of(spec, word)),
     }
     Ok(Plan::Answered)
@@ -100,7 +100,7 @@ fn is_category(name: &str) -> bool {
 
 fn name(bytes: &[u8]) -> Result<String, CommandError> {
     if matches!(bytes, [b'>' | b'<' | b'#', ..]) {
-        return Err(err("the name of the user is missing before its password"));
+        return Err(err("the user name is missing before the password"));
     }
     let name = as_word(bytes).filter(|name| name.len() <= NAME_BYTES_MAX);
     name.map(Into::into).ok_or_else(|| {

@@ -190,7 +190,7 @@ impl Answer {
             }
             (_, Reply::Updated(outcome)) => self.encode_outcome(outcome, out),
             (Answer::Explained, Reply::Explained(text)) => out.bulk(text.as_bytes()),
-            (_, _) => out.error("ERR", "internal: the reply does not fit the request"),
+            (_, _) => out.error("ERR", "internal error: unexpected reply from a shard"),
         }
     }
     fn encode_read(&self, cell: &Option<Cell>, moment: Moment, out: &mut Replies<'_>) {
@@ -263,7 +263,7 @@ impl Answer {
                     out.value(sibling.value().unwrap_or(&Bytes::new()));
                 }
             }
-            _ => out.error("ERR", "internal: the reply does not fit the request"),
+            _ => out.error("ERR", "internal error: unexpected reply from a shard"),
         }
     }
 }

@@ -100,7 +100,7 @@ impl Deadline {
 /// The end of a value that is to live for so many milliseconds.
 pub fn ttl(ttl_ms: i64, now_ms: u64) -> Result<Expiry, CommandError> {
     let at = Deadline::InMillis.at_ms(ttl_ms, now_ms).filter(|_| ttl_ms > 0);
-    let why = "TTL is a number of milliseconds above 0, and its end must fit into a signed 64-bit number";
+    let why = "TTL must be a positive number of milliseconds, and the expiry time must fit into a signed 64-bit integer";
     at.map(Expiry::At).ok_or_else(|| err(why))
 }
 

@@ -76,7 +76,7 @@ pub fn run(
             };
             let Some(id) = id.filter(is_there) else {
                 return Err(err(
-                    "DB index is out of range: `kvorum keyspace list` shows the databases that there are",
+                    "DB index is out of range: `kvorum keyspace list` shows the existing databases",
                 ));
             };
             session.keyspace = id;
@@ -96,7 +96,7 @@ pub fn run(
         Verb::Info => out.verbatim(&info::info(args.from(1), node)),
         Verb::Command => describe::command(spec, args, out)?,
         Verb::Cluster => cluster::cluster(spec, args, session, node, out)?,
-        _ => return Err(err("internal: a command without a plan")),
+        _ => return Err(err("internal error: the command is not implemented")),
     }
     Ok(Next::GoOn)
 }

@@ -235,7 +235,7 @@ pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<(Op, Ans
     match about_keys(spec, args, (Keyspace::STRONG, || true), now_ms) {
         Some(Ok(Plan::Ask { op, answer })) => Ok((op, answer)),
         Some(Err(error)) => Err(error),
-        _ => Err(err("This Redis command is not allowed from script: it is not about one key")),
+        _ => Err(err("This Redis command is not allowed from script: it does not work on a single key")),
     }
 }
 
@@ -487,7 +487,7 @@ fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) ->
             bytes: 0,
         },
         Verb::RandomKey => {
-            let dice = getrandom::u64().map_err(|_| err("the system gives no random numbers"))?;
+            let dice = getrandom::u64().map_err(|_| err("the system's random number generator failed"))?;
             TaskKind::Random(RandomWalk::new(partition_count, dice))
         }
         _ => {
@@ -576,14 +576,14 @@ fn kv_options(args: Args<'_>, from: usize, allowed: &[&str]) -> Result<KvOptions
         match *word {
             "context" => {
                 let context = from_hex(value).ok_or_else(|| {
-                    err("the context is not what KV.GET … WITHCONTEXT gave: pass it on unchanged")
+                    err("invalid context: pass the one from KV.GET … WITHCONTEXT unchanged")
                 })?;
                 options.context = Some(Bytes::from(context));
             }
             "ttl" => options.ttl_ms = Some(integer(value)?),
             _ => {
                 let votes = u8::try_from(integer(value)?).ok().filter(|votes| *votes > 0);
-                options.votes = Some(votes.ok_or_else(|| err("R and W are numbers from 1 to N"))?);
+                options.votes = Some(votes.ok_or_else(|| err("R and W must be numbers from 1 to N"))?);
             }
         }
     }

@@ -16,7 +16,7 @@ pub fn not_logged_in() -> CommandError {
 pub fn no_member() -> CommandError {
     CommandError {
         code: "TRYAGAIN",
-        message: "not done, try again: this node is no member of a cluster yet".into(),
+        message: "not done, try again: this node is not a member of a cluster yet".into(),
     }
 }
 

@@ -90,9 +90,7 @@ pub fn plan(
         return Err(err("Number of keys can't be greater than number of args"));
     }
     if keys > 1 {
-        return Err(err(
-            "not done: a script works on one key, for keys live on different nodes; declare one, or none",
-        ));
+        return Err(err("not done: a script can use at most one key, because keys live on different nodes"));
     }
     let only_reads = matches!(spec.verb, Verb::EvalRo | Verb::EvalShaRo);
     if keys == 1 && !only_reads {
@@ -224,7 +222,9 @@ impl Run {
                 self.step = None;
                 self.set_answer(Value::Nothing);
                 if self.until <= Instant::now() {
-                    return Err(Refusal::TryAgain("other clients change the key too often for a script"));
+                    return Err(Refusal::TryAgain(
+                        "the script could not commit, because other clients keep changing its key",
+                    ));
                 }
                 (self.now_ms, self.is_wary, self.state) = (moment.now_ms, false, State::Begins);
             }
@@ -275,7 +275,7 @@ impl Run {
 
 /// What a script hears, and its client, that asks for another key than the one it has declared.
 const ASTRAY: &str =
-    "ERR Script attempted to access a non local key: a script works on the one key that it declares";
+    "ERR Script attempted to access a non local key: a script can use only the key that it declares";
 
 /// The name of a command as rights have it. `OBJECT` is the only one with subcommands that scripts can call.
 fn name_of(words: &[Vec<u8>]) -> Vec<u8> {

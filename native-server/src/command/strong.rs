@@ -11,9 +11,8 @@ use kvorum_core::data::{Expiry, Op};
 use kvorum_core::ring::{Keyspace, Mode};
 use kvorum_core::value::{Decimal, Misfit, Outcome, Update, Version, When};
 
-const NO_APSAFE: &str = "this keyspace is available, not strong: a command that must read and decide would lose updates \
-                         here; use database 1 (SELECT 1, or /1 behind the address), which is strong, or KV.GET … WITHCONTEXT \
-                         and KV.PUT … CONTEXT, which keep both sides of a race";
+const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
+ /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes";
 
 /// Whether the keyspace of a session is strong.
 pub fn is_strong(session: &Session, node: &dyn NodeFacts) -> bool {
@@ -51,7 +50,9 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
             return Err(err("wrong number of arguments for 'msetnx' command"));
         }
         Verb::MSetNx => {
-            return Err(err("not done: keys live on different nodes, so several of them are not one step"));
+            return Err(err(
+                "not done: several keys cannot be set atomically, because keys live on different nodes",
+            ));
         }
         Verb::GetSet => set(args.get(2), When::Always, true),
         Verb::GetDel => Update::Delete { when: When::Always, returns_old: true },
@@ -77,7 +78,7 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
             };
             set(args.get(3), when, false)
         }
-        _ => return Err(err("internal: a command without a plan")),
+        _ => return Err(err("internal error: the command is not implemented")),
     };
     let answer = if spec.verb == Verb::KvCas { Answer::Ok } else { Answer::Existed };
     Ok(Plan::Ask { op: Op::Update { key: bytes(args.get(1)), update: update.into() }, answer })
@@ -117,7 +118,7 @@ fn read_version(text: &[u8]) -> Result<Version, CommandError> {
     let mut reader = Reader::new(&bytes);
     let version = Version::decode(&mut reader).ok().filter(|_| reader.remaining() == 0);
     version.ok_or_else(|| {
-        err("the version is not what KV.GET … WITHCONTEXT gave: pass it on unchanged, or 0 for a key that is not there")
+        err("invalid version: pass the one from KV.GET … WITHCONTEXT unchanged, or 0 for a key that does not exist")
     })
 }
 
@@ -137,7 +138,7 @@ impl Answer {
             (_, Outcome::Value(Some(value))) => out.value(value),
             (_, Outcome::Value(None) | Outcome::Found(None)) => out.null(),
             (_, Outcome::Found(Some(held))) => out.value(&held.bytes),
-            (_, Outcome::All(_)) => out.error("ERR", "internal: the reply does not fit the request"),
+            (_, Outcome::All(_)) => out.error("ERR", "internal error: unexpected reply from a shard"),
             (_, Outcome::Misfit(misfit)) => {
                 let error = match misfit {
                     Misfit::NoInteger => not_an_integer(),

@@ -299,7 +299,7 @@ impl Task {
                 if *bytes > GET_BYTES_MAX {
                     values.clear();
                     self.refuse(Refusal::Invalid(
-                        "the values come to more than 512 MiB; ask for fewer keys at once",
+                        "the values total more than 512 MiB; ask for fewer keys at once",
                     ));
                 }
             }

@@ -29,7 +29,7 @@ const ARGUMENT_BYTES: usize = 8;
 
 /// Takes the place of a read whose values do not fit into the answer of `EXEC` any more.
 const TOO_LARGE: Refusal =
-    Refusal::Invalid("the values of the transaction come to more than 512 MiB; ask for fewer at once");
+    Refusal::Invalid("the values of the transaction total more than 512 MiB; ask for fewer at once");
 
 /// Commands behind a `MULTI`.
 #[derive(Debug, Default)]
@@ -127,7 +127,7 @@ pub fn gather(
     match refused {
         Ok(_) if is_full => {
             *queue = Queue { bytes: queue.bytes, ..Queue::refused() };
-            out.error("ERR", "a transaction takes 10000 commands and 64 MiB at most");
+            out.error("ERR", "a transaction is limited to 10000 commands and 64 MiB");
         }
         Ok(command) => {
             queue.held_bytes += COMMAND_BYTES;
@@ -217,7 +217,9 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
     let key = Bytes::copy_from_slice(args.get(1));
     let is_other = session.watched.as_ref().is_some_and(|watched| watched.key != key);
     if is_other || args.from(2).iter().any(|other| other != &key[..]) {
-        return Err(err("not done: one key can be watched at a time, for keys live on different nodes"));
+        return Err(err(
+            "not done: only one key can be watched at a time, because keys live on different nodes",
+        ));
     }
     // The first look counts, as in Redis.
     let watched =
@@ -251,7 +253,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     if let Some(watched) = &watched
         && key.as_ref() != Some(&watched.key)
     {
-        return Err(abort("after WATCH all commands have to be about the watched key"));
+        return Err(abort("after WATCH all commands must use the watched key"));
     }
     let together = key.map(|key| (key, watched.map(|watched| watched.version)));
     let kind = TaskKind::Transaction(Box::new(Transaction::new(steps, together, session.protocol)));

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 #[command(after_long_help = "\
 A start reads only part of the data, so it can miss damage. This command reads everything.
 
-Exit status: 0 all is whole, 1 something is damaged or cannot be opened, 2 a mistake on the command line.")]
+Exit status: 0 no damage, 1 something is damaged or cannot be opened, 2 a mistake on the command line.")]
 pub struct CheckOptions {
     /// Data folder of a stopped node
     #[arg(value_name = "DIR")]

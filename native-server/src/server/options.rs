@@ -30,9 +30,9 @@ Examples:
       --listen 127.0.0.1:7389 --admin 127.0.0.1:7390 --peer 127.0.0.1:7391
 To restart a node, use the same command. --bootstrap and --join are ignored then.
 
-Exit status: 0 stopped by SIGTERM or SIGINT, or drained; 1 the node cannot go on; 2 a mistake in the flags.")]
+Exit status: 0 stopped by SIGTERM or SIGINT, or drained; 1 a fatal error; 2 a mistake in the flags.")]
 pub struct ServerOptions {
-    /// File with settings, in TOML: each has the name of its flag. Flags and KVORUM_* variables count more
+    /// TOML file with settings, named like the flags. Flags and KVORUM_* environment variables override the file
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Data folder of this node; created if it does not exist
@@ -47,7 +47,7 @@ pub struct ServerOptions {
     /// Address for other nodes
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7381")]
     pub peer: String,
-    /// Host to announce to others in place of the addresses listened on; a port is announced to clients
+    /// Host to announce to nodes and clients instead of the listen addresses. A port, if given, is announced to clients
     #[arg(long, value_name = "HOST[:PORT]", value_parser = Advertise::parse)]
     pub advertise: Option<Advertise>,
     /// Another name of the admin port, such as that of a proxy; may be repeated
@@ -56,59 +56,59 @@ pub struct ServerOptions {
     /// Name of this node, unique in its cluster
     #[arg(long)]
     pub name: String,
-    /// Begin a new cluster
+    /// Create a new cluster
     #[arg(long, conflicts_with = "join")]
     pub bootstrap: bool,
-    /// Join the cluster of the node with this peer address; repeated until it answers
+    /// Join the cluster of the node with this peer address; retries until it answers
     #[arg(long, value_name = "PEER_ADDR")]
     pub join: Option<String>,
-    /// Replicas of each key (fixed with --bootstrap)
+    /// Replicas of each key (set at --bootstrap; cannot be changed)
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub n: u8,
-    /// Answers that a read waits for (set with --bootstrap; `kvorum keyspace alter` changes it)
+    /// Answers that a read waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub r: u8,
-    /// Acknowledgements that a write waits for (set with --bootstrap; `kvorum keyspace alter` changes it)
+    /// Acknowledgements that a write waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub w: u8,
-    /// Partitions of the ring, a power of two from 64 to 16384 (fixed with --bootstrap)
+    /// Partitions of the ring, a power of two from 64 to 16384 (set at --bootstrap; cannot be changed)
     #[arg(long, default_value_t = 1024)]
     pub partitions: u16,
-    /// What happens to concurrent writes (fixed with --bootstrap)
+    /// How concurrent writes are resolved (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "lww")]
     pub resolve: ResolveFlag,
-    /// What database 0 promises; database 1 is always strong (fixed with --bootstrap)
+    /// Consistency mode of database 0; database 1 is always strong (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "available")]
     pub mode: ModeFlag,
-    /// When a replica acknowledges a write (set with --bootstrap; `kvorum keyspace alter` changes it)
+    /// When a replica acknowledges a write (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value = "always")]
     pub durability: DurabilityFlag,
     /// Shards of this node, each with a data thread: a power of two up to 16 (fixed when the data folder is created)
     #[arg(long, value_name = "K")]
     pub shards: Option<u8>,
-    /// Memory for memtables, block caches and the records of keys in use: bytes, or with K, M, G. Clients share half as much again.
+    /// Memory for memtables, block caches and the row cache: bytes, or with K, M, G. Client buffers get half as much on top.
     /// By default an eighth of what the machine or the container has, at least 256M, but at most a quarter
     #[arg(long, value_parser = |text: &str| at_least(super::memory::BYTES_MIN, text), value_name = "BYTES")]
     pub memory: Option<u64>,
-    /// Most disk space for the data folder: bytes, or with K, M, G. Writes that add data are refused before it is reached, as on a
+    /// Maximum disk space for the data folder: bytes, or with K, M, G. Writes that add data are refused before it is reached, as on a
     /// full disk. By default the whole disk
     #[arg(long, value_parser = |text: &str| at_least(DISK_BYTES_MIN, text), value_name = "BYTES")]
     pub disk_max: Option<u64>,
-    /// Most client connections
+    /// Maximum number of client connections
     #[arg(long, default_value_t = 10_000, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub max_connections: u32,
     /// Milliseconds until a client is told that too few replicas have answered; keep it below the client's timeout
     #[arg(long, default_value_t = 900, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::REQUEST_TIME_MS))]
     pub request_time: u32,
-    /// Commands that take so many microseconds go into the slow log; -1 for none
+    /// Commands that take at least this many microseconds go into the slow log; -1 turns it off
     #[arg(long, default_value_t = 10_000, value_name = "MICROSECONDS", allow_negative_numbers = true,
         value_parser = clap::value_parser!(i64).range(Tunables::SLOW_US))]
     pub slowlog_log_slower_than: i64,
-    /// Most entries of the slow log
+    /// Maximum number of entries in the slow log
     #[arg(long, default_value_t = 128, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(Tunables::SLOW_COUNT))]
     pub slowlog_max_len: u32,
-    /// After so long the others go on without a node that is down, and refill it when it is back: a number with s, m, h or d,
-    /// or `never`
+    /// How long a node may be down before the others stop waiting for it; they refill its data when it returns. A number with
+    /// s, m, h or d, or `never`
     #[arg(long, default_value = "1d", value_parser = AwayMax::parse, value_name = "TIME")]
     pub away_max: AwayMax,
     /// Log level: error, warn, info, debug or trace
@@ -117,23 +117,23 @@ pub struct ServerOptions {
     /// Format of the log
     #[arg(long, default_value = "text", value_name = "FORMAT")]
     pub log_format: crate::log::Format,
-    /// Newest peer protocol to speak: an upgrade can be tried with the build before this one
+    /// Newest peer protocol to use, for testing upgrades
     #[arg(long, hide = true, default_value_t = Protocols::ALL.newest, value_name = "NUMBER",
         value_parser = clap::value_parser!(u16).range(i64::from(Protocols::ALL.oldest)..=i64::from(Protocols::ALL.newest)))]
     pub peer_protocol: u16,
-    /// Folder with certificates, as `kvorum cert` makes them: all ports speak TLS then, and other nodes have to show theirs
+    /// Folder with certificates from `kvorum cert`. All ports then use TLS, and other nodes must present a certificate
     #[arg(long, value_name = "DIR")]
     pub certs: Option<PathBuf>,
-    /// Redis clients at --listen have to show a certificate of the authority, as `kvorum cert client` makes them
+    /// Require Redis clients at --listen to present a certificate signed by the CA (see `kvorum cert client`)
     #[arg(long, requires = "certs")]
     pub require_client_certs: bool,
-    /// Another address for Redis clients, at which they speak without TLS
+    /// Additional address for Redis clients, without TLS
     #[arg(long, value_name = "ADDR", requires = "certs")]
     pub listen_plain: Option<String>,
     /// File with the password of the user `default`, which clients, the command line and the page have to give
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
-    /// Give the user `default` all rights on this node, whatever ACL SETUSER made of it: for a lost password
+    /// Give the user `default` all rights on this node, overriding ACL SETUSER; use it after losing a password
     #[arg(long)]
     pub unlock_default_user: bool,
     /// Allow addresses other than loopback without a password or, between nodes, without certificates
@@ -147,7 +147,7 @@ pub struct AwayMax(pub Option<Duration>);
 
 impl AwayMax {
     fn parse(text: &str) -> Result<AwayMax, String> {
-        let wrong = || "a number of at least 1 with s, m, h or d behind it, or `never`".to_owned();
+        let wrong = || "expected a positive number followed by s, m, h or d, or `never`".to_owned();
         if text == "never" {
             return Ok(AwayMax(None));
         }
@@ -169,16 +169,16 @@ impl AwayMax {
 pub enum ResolveFlag {
     /// The write with the greatest timestamp wins
     Lww,
-    /// All are kept until a write covers them
+    /// All are kept until a later write supersedes them
     Siblings,
 }
 
 /// `--mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ModeFlag {
-    /// Writes are taken wherever enough replicas can be found, and concurrent ones are resolved later
+    /// A write succeeds on any W reachable nodes; conflicts are resolved later
     Available,
-    /// A majority of a key's owners decides one value after another
+    /// Linearizable; each request needs a majority of the key's owners
     Strong,
 }
 
@@ -202,9 +202,10 @@ pub fn bytes_of(text: &str) -> Result<u64, String> {
         "k" => 10,
         "m" => 20,
         "g" => 30,
-        _ => return Err("a number of bytes, or one with K, M or G behind it".into()),
+        _ => return Err("expected a number of bytes, optionally followed by K, M or G".into()),
     };
-    let number: u64 = digits.parse().map_err(|_| "a number of bytes, or one with K, M or G behind it")?;
+    let number: u64 =
+        digits.parse().map_err(|_| "expected a number of bytes, optionally followed by K, M or G")?;
     number.checked_mul(1 << shift).ok_or_else(|| "too many bytes".into())
 }
 
@@ -220,7 +221,7 @@ fn address_of(flag: &str, text: &str) -> Result<SocketAddr, Unusable> {
         message: format!("--{flag} {text}: {error}; give it as HOST:PORT, for example 127.0.0.1:7379"),
         may_pass: error.kind() != std::io::ErrorKind::InvalidInput,
     })?;
-    let message = format!("--{flag} {text}: no address has that name");
+    let message = format!("--{flag} {text}: the name does not resolve to an address");
     found.next().ok_or(Unusable { message, may_pass: true })
 }
 
@@ -294,23 +295,23 @@ impl ServerOptions {
             let reachable = address.filter(|address| !address.ip().is_loopback());
             if let Some(address) = reachable.filter(|_| !is_guarded && !self.insecure_without_auth) {
                 return Err(format!(
-                    "--{flag} {address} can be reached from other machines, and whoever reaches it may do everything: \
-                     give {guard}, listen on 127.0.0.1, or say --insecure-without-auth if the network is yours alone"
+                    "--{flag} {address} can be reached from other machines without authentication: give {guard}, listen on \
+                     127.0.0.1, or use --insecure-without-auth on a trusted network"
                 ));
             }
         }
         if !self.partitions.is_power_of_two()
             || !(PARTITION_COUNT_MIN..=PARTITION_COUNT_MAX).contains(&self.partitions)
         {
-            return Err(format!("--partitions {}: a power of two from 64 to 16384", self.partitions));
+            return Err(format!("--partitions {}: must be a power of two from 64 to 16384", self.partitions));
         }
         let shards = self.shards.unwrap_or(1);
         if !shards.is_power_of_two() || shards > ShardIndex::COUNT_MAX {
-            return Err(format!("--shards {shards}: a power of two up to {}", ShardIndex::COUNT_MAX));
+            return Err(format!("--shards {shards}: must be a power of two up to {}", ShardIndex::COUNT_MAX));
         }
         if self.r > self.n || self.w > self.n {
             return Err(format!(
-                "--r {} and --w {} can be at most --n {}: no more can answer",
+                "--r {} and --w {} can be at most --n {}, the number of replicas",
                 self.r, self.w, self.n
             ));
         }
@@ -318,7 +319,7 @@ impl ServerOptions {
             || self.name.len() > 64
             || self.name.chars().any(|c| c.is_control() || c == ' ')
         {
-            return Err("--name: 1 to 64 characters without blanks".into());
+            return Err("--name must have 1 to 64 characters and no spaces".into());
         }
         if let Some(seed) = &self.join {
             let (host, port) = seed.rsplit_once(':').unwrap_or((seed, ""));
@@ -357,8 +358,8 @@ impl ServerOptions {
             || host.trim_matches(['[', ']']).parse().is_ok_and(|ip| is_own(SocketAddr::new(ip, own.port())));
         if is_me {
             return Err(format!(
-                "--join {host}:{port} is this node's own --peer address: give that of another node, or --bootstrap to begin \
-                 a cluster"
+                "--join {host}:{port} is this node's own --peer address: give that of another node, or --bootstrap to \
+                 create a cluster"
             ));
         }
         Ok(())

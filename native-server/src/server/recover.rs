@@ -21,11 +21,11 @@ const TICKET: u64 = 1;
 /// Flags of `kvorum recover`.
 #[derive(Debug, Clone, Args)]
 #[command(after_long_help = "\
-When the members that decide about the cluster have lost their data, the rest cannot take anybody in any more. Then:
+Use this when a majority of the voters (the members that decide membership) have lost their data, so no node can join:
   1. Stop all nodes.
   2. On one survivor: kvorum recover --data DIR --keep NAME... --yes
      Name all other nodes that still have their data folders.
-  3. Start it and the kept nodes by the same lines as ever. Their data is merged.
+  3. Start it and the kept nodes with their usual commands. Their data is merged.
   4. Start the others with empty data folders, --join and a survivor's peer address: they are refilled.
 
 Without --keep, the new cluster has the data of this one folder only.
@@ -38,10 +38,10 @@ pub struct RecoverOptions {
     /// Other members that stay, with their data folders
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     pub keep: Vec<String>,
-    /// Do it; without this it is only said what would happen
+    /// Perform the recovery; without this flag, only show what would happen
     #[arg(long)]
     pub yes: bool,
-    /// Also if these nodes do not hold all keys: the rest is not in the new cluster
+    /// Continue even if these nodes do not hold all keys; the new cluster will lack the others
     #[arg(long)]
     pub accept_loss: bool,
 }

@@ -120,7 +120,7 @@ fn reads_of_a_transaction_beyond_512_mib_are_refused_and_its_writes_are_done() {
     client.send_raw(commands.as_bytes()).unwrap();
     (0..4).for_each(|_| assert_eq!(client.receive().unwrap().error(), ""));
     let answers = client.receive().unwrap();
-    assert!(answers.items()[0].error().contains("transaction come to more than 512 MiB"));
+    assert!(answers.items()[0].error().contains("transaction total more than 512 MiB"));
     assert_eq!(answers.items()[1..], [Reply::Integer(16 << 20), Reply::ok()]);
 }
 

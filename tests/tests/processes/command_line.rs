@@ -147,7 +147,10 @@ fn an_export_is_imported_into_another_cluster_as_it_was() {
     let imported = run(&to[0], &["import", lines, "--exported"]);
     assert_eq!(code(&imported), 0, "{}", complaint(&imported));
     let said = complaint(&imported);
-    assert!(said.contains("8 rows written") && said.contains("1 left out because they have ended"), "{said}");
+    assert!(
+        said.contains("8 rows written") && said.contains("1 left out because they have expired"),
+        "{said}"
+    );
     for (key, value) in pairs {
         assert!(client.ask_bytes(&[b"GET", key]).unwrap() == Reply::Bulk(value.to_vec()), "{key:?}");
         assert_eq!(client.ask_bytes(&[b"TTL", key]).unwrap(), Reply::Integer(-1));
@@ -175,7 +178,7 @@ fn an_export_is_imported_into_another_cluster_as_it_was() {
     let other = file(from.root(), "other.jsonl", "{\"id\": 1}\n");
     let refused = run(&to[0], &["import", other.to_str().unwrap(), "--exported"]);
     assert!(
-        code(&refused) == 1 && complaint(&refused).contains("no export wrote it"),
+        code(&refused) == 1 && complaint(&refused).contains("not written by `kvorum export`"),
         "{}",
         complaint(&refused)
     );

@@ -96,13 +96,13 @@ fn a_file_that_would_be_misread_never_ends_with_status_0() {
             b"id,note\n1,ok\n2,\"open\n3,c\n4,d\n",
             "line 3: a quote (\") that opens here is never closed",
         ),
-        ("western.csv", b"id,name\n1,Ren\xe9\n", "line 2: it is no UTF-8 text"),
-        ("titled.csv", b"People 2026;;\n\nid;name;city\n1;a;b\n", "say --head-line 3"),
-        ("other.csv", b"nr;name\n1;a\n", "it has no column 'id', but 'nr', 'name'"),
+        ("western.csv", b"id,name\n1,Ren\xe9\n", "line 2: it is not valid UTF-8"),
+        ("titled.csv", b"People 2026;;\n\nid;name;city\n1;a;b\n", "use --head-line 3"),
+        ("other.csv", b"nr;name\n1;a\n", "it has no column 'id'; its columns: 'nr', 'name'"),
         ("twice.csv", b"id,name,name\n1,a,b\n", "columns 2 and 3 are both named 'name'"),
         ("book.csv", b"PK\x03\x04\x14\0\x06\0", "it is a workbook"),
-        ("cut.json", b"[{\"id\":1},\n{\"id\":2}", "the list ends without its ]"),
-        ("bare.json", b"{\"people\":[{\"id\":1}]}", "it has no column 'id', but 'people'"),
+        ("cut.json", b"[{\"id\":1},\n{\"id\":2}", "the list has no closing ]"),
+        ("bare.json", b"{\"people\":[{\"id\":1}]}", "it has no column 'id'; its columns: 'people'"),
     ];
     for (name, bytes, expected) in files {
         let (status, said) = import(&cluster[0], &file(&cluster, name, bytes), &["--key", "id"]);

@@ -45,7 +45,7 @@ fn keyspaces_are_made_changed_and_used_while_the_cluster_serves() {
     let made = done(&cluster, &["keyspace", "create", "2", "--mode", "strong"]);
     assert_eq!(made, "keyspace 2: N=3 R=2 W=2, strong, durability always\n");
     done(&cluster, &["keyspace", "create", "2", "--mode", "strong"]);
-    refused(&cluster, &["keyspace", "create", "2"], "there already, with other settings");
+    refused(&cluster, &["keyspace", "create", "2"], "already exists with other settings");
     refused(&cluster, &["keyspace", "create", "16"], "0 to 15");
     refused(&cluster, &["keyspace", "create", "3", "--w", "4"], "1 to 3");
     refused(&cluster, &["keyspace", "alter", "7", "--w", "1"], "no keyspace 7");

@@ -149,7 +149,7 @@ fn snapshots_of_different_moments_are_kept_until_the_loss_is_accepted() {
     assert!(said.contains("64 of 64 partitions"), "{said}");
     assert!(for_keys(&cluster[2], 0, 1, &["GET"])[0].error().contains("not done"));
     let (is_done, said) = node_command(&cluster[2], &["accept-loss"]);
-    assert!(!is_done && said.contains("say --yes"), "{said}");
+    assert!(!is_done && said.contains("use --yes"), "{said}");
     let (is_done, said) = node_command(&cluster[2], &["accept-loss", "--yes"]);
     assert!(is_done, "{said}");
     cluster.wait_whole();
@@ -175,7 +175,7 @@ fn strong_keys_of_two_lost_disks_are_refused_until_the_loss_is_accepted() {
     let (is_done, said) = node_command(&cluster[1], &["accept-loss", "--yes"]);
     assert!(is_done && said.contains("may lack acknowledged writes"), "{said}");
     expect(&cluster[0], &Reply::bulk("v"));
-    assert_eq!(node_command(&cluster[1], &["accept-loss"]), (true, "no loss waits to be accepted\n".into()));
+    assert_eq!(node_command(&cluster[1], &["accept-loss"]), (true, "there is no loss to accept\n".into()));
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn a_dead_node_is_removed_and_brings_nothing_back() {
         (&["drain", "n4", "--yes"][..], "n4 does not answer"),
         (&["drain", "n3", "--yes"], "n4 is down"),
         (&["drain", "n9", "--yes"], "the members are n1, n2, n3, n4"),
-        (&["remove", "n4"], "say --yes"),
+        (&["remove", "n4"], "use --yes"),
     ] {
         let output = node(&cluster, args);
         assert!(
@@ -142,9 +142,9 @@ fn a_new_node_takes_the_place_of_another_and_copies_are_spread_over_zones() {
     }
     for (args, why) in [
         (&["replace", "n9", "n5", "--yes"][..], "the members are n1, n2, n3, n4"),
-        (&["replace", "n4", "", "--yes"], "names the member"),
-        (&["replace", "n4", "n5"], "say --yes"),
-        (&["zone", "n4", "east"], "say --yes"),
+        (&["replace", "n4", "", "--yes"], "must name the replacement"),
+        (&["replace", "n4", "n5"], "use --yes"),
+        (&["zone", "n4", "east"], "use --yes"),
     ] {
         let output = node(&cluster, args);
         assert!(
@@ -170,7 +170,7 @@ fn a_new_node_takes_the_place_of_another_and_copies_are_spread_over_zones() {
     cluster.spawn(4);
     let (status, text) = (replace.wait().unwrap(), printed());
     assert!(status.success(), "{text}");
-    assert!(text.contains("n5 has taken the place of n4, whose process ends"), "{text}");
+    assert!(text.contains("n5 has taken the place of n4, whose process exits"), "{text}");
     expect_left(&mut cluster, 3);
     cluster.nodes.remove(3);
     cluster.wait_whole();

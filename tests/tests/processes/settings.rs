@@ -68,7 +68,7 @@ fn a_mistake_in_the_settings_is_found_before_a_node_meets_it() {
         ("password-file = \"/nowhere\"", &[], 2, "/nowhere"),
         ("n = 3\npassword = s3cret", &[], 2, "line 2"),
         ("n = 99", &[], 2, "--n comes from"),
-        ("listn = \"127.0.0.1:1\"", &[], 2, "`listn` is no setting"),
+        ("listn = \"127.0.0.1:1\"", &[], 2, "`listn` is not a setting"),
         ("listen = ", &[], 2, "line 1"),
         ("listen = \"0.0.0.0:7379\"", &[], 2, "can be reached from other machines"),
         ("", &[("KVORUM_R", "x")], 2, "--r comes from KVORUM_R"),

@@ -181,7 +181,10 @@ impl<'a, M: Members> Collector<'a, M> {
                 _ => return Ok(pages),
             }
         }
-        Err(format!("partition {} is read too slowly: deleted keys are removed meanwhile", partition.0))
+        Err(format!(
+            "partition {} is read too slowly: tombstones were garbage-collected during the read",
+            partition.0
+        ))
     }
     /// One page of each source, by rules 1 to 3.
     fn pages(&mut self, partition: PartitionId, from: Cursor) -> Result<Vec<(Source, Page)>, String> {

@@ -135,7 +135,7 @@ fn unmarked(head: &[u8]) -> Result<&'static Encoding, String> {
         (0, 0) => Ok(UTF_8),
         (0, _) => Ok(UTF_16LE),
         (_, 0) => Ok(UTF_16BE),
-        _ => Err("its first line has zero bytes: it is no text file".into()),
+        _ => Err("its first line has zero bytes: it is not a text file".into()),
     }
 }
 

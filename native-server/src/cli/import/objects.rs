@@ -81,16 +81,16 @@ impl Objects {
         let line = self.text.line_at(0);
         let first = match (self.text.byte(0), is_list) {
             (None, false) => return None,
-            (None, true) => return self.end(line, "the list ends without its ]: is the file whole?"),
+            (None, true) => return self.end(line, "the list has no closing ]: is the file complete?"),
             (Some(b']'), true) => {
                 self.text.take(1);
                 let behind = self.text.find(0, |byte| !is_blank(byte)).ok()?;
-                return self.end(self.text.line_at(behind), "there is more behind the end of the list");
+                return self.end(self.text.line_at(behind), "there is more text after the end of the list");
             }
             (Some(first), _) => first,
         };
         let Some(end) = value_end(&mut self.text, first) else {
-            return self.end(line, "what begins here has no end: is a quote or a bracket missing?");
+            return self.end(line, "the value that begins here never ends: is a quote or a bracket missing?");
         };
         let raw = self.text.decode(self.text.slice(0, end));
         let row = raw.and_then(|raw| {
@@ -102,7 +102,7 @@ impl Objects {
             match self.text.byte(next) {
                 Some(b',') => self.text.take(next + 1),
                 Some(b']') | None => self.text.take(next),
-                Some(_) => return self.end(line, "a comma is missing behind what begins here"),
+                Some(_) => return self.end(line, "a comma is missing after the value that begins here"),
             }
         }
         Some((line, row))
@@ -218,11 +218,11 @@ mod tests {
     #[test]
     fn a_list_that_is_cut_off_or_torn_is_told() {
         for (bytes, line, said) in [
-            ("[{\"id\":1},\n{\"id\":2}", 2, "without its ]"),
-            ("[{\"id\":1},\n{\"id\":2", 2, "has no end"),
+            ("[{\"id\":1},\n{\"id\":2}", 2, "no closing ]"),
+            ("[{\"id\":1},\n{\"id\":2", 2, "never ends"),
             ("[{\"id\":1}\n{\"id\":2}]", 1, "a comma is missing"),
-            ("[{\"id\":1}]\n{\"id\":2}", 2, "behind the end of the list"),
-            ("[{\"id\":1},\n7]", 2, "no JSON object"),
+            ("[{\"id\":1}]\n{\"id\":2}", 2, "after the end of the list"),
+            ("[{\"id\":1},\n7]", 2, "not a JSON object"),
         ] {
             let found = rows(bytes);
             let (found_line, why) = found.last().unwrap();

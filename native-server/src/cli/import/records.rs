@@ -102,8 +102,8 @@ fn field(
     if at > begin && !trimmed.is_empty() {
         let closed = text.line_at(at - 1);
         let why = format!(
-            "is followed by more text where it closes, in line {closed}: is a quote missing before? One within quoted text is \
-             written twice"
+            "is followed by more text where it closes, in line {closed}: is an earlier quote missing? A quote inside a \
+             quoted field must be doubled"
         );
         return Err(said(text, record.line, begin, &why));
     }
@@ -117,7 +117,7 @@ fn field(
             text,
             record.line,
             begin,
-            "stands behind a blank, so it opens nothing: remove the blank",
+            "follows a space, so it does not start a quoted field: remove the space",
         ));
     }
     record.is_empty &= trimmed.is_empty();
@@ -197,7 +197,7 @@ mod tests {
             ("1,ok\n2,\"open\n3,c\n4,d\n", 2, "opens here is never closed"),
             ("1,ok\n2,\"open\n3,\"c\"\n4,d\n", 2, "closes, in line 3"),
             ("1,ok\n2,\"say \"hi\" to\"\n3,c\n4,d", 2, "closes, in line 2"),
-            ("1,ok\n2, \"a\n3,c\n4,d\n", 2, "behind a blank"),
+            ("1,ok\n2, \"a\n3,c\n4,d\n", 2, "follows a space"),
             ("1,ok\n\"2\n2\",\"open\n3,c\n4,d\n", 2, "opens in line 3 is never closed"),
         ] {
             let found = records(bytes.as_bytes());

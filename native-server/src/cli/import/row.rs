@@ -37,11 +37,11 @@ impl Row {
         let text = text.trim();
         if !text.starts_with('{') {
             let parsed: Result<&RawValue, _> = serde_json::from_str(text);
-            return Err(parsed.map_or_else(|error| no_json(&error), |_| "it is no JSON object".into()));
+            return Err(parsed.map_or_else(|error| no_json(&error), |_| "it is not a JSON object".into()));
         }
         let Columns(columns) = serde_json::from_str(text).map_err(|error| no_json(&error))?;
         if has_half_a_letter(text) {
-            return Err("it is no JSON: half of a surrogate pair stands alone".into());
+            return Err("it is not valid JSON: it has an unpaired surrogate".into());
         }
         let (names, values): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
         Ok(Row { names: names.into(), values, text: text.to_owned() })
@@ -64,7 +64,7 @@ impl Row {
             Some(Value::Number(number)) => Ok(number_text(number)),
             Some(Value::Bool(value)) => Ok(value.to_string()),
             Some(Value::Other) => Err(format!("its column '{name}' is neither text nor a number")),
-            None => Err(format!("it has no column '{name}', but {}", listed(&self.names))),
+            None => Err(format!("it has no column '{name}'; its columns: {}", listed(&self.names))),
         }
     }
     /// What `kvorum export` wrote as this row.
@@ -77,7 +77,9 @@ impl Row {
             (None, Some(Value::Text(text))) => from_hex(text.as_bytes())
                 .map(Bytes::from)
                 .ok_or_else(|| format!("its column '{name}_hex' is not hexadecimal")),
-            _ => Err(format!("no export wrote it: it needs '{name}' or '{name}_hex', as text")),
+            _ => Err(format!(
+                "it was not written by `kvorum export`: it needs '{name}' or '{name}_hex', as text"
+            )),
         };
         let expires_at_ms = match self.value(EXPIRES_COLUMN)? {
             None => Some(0),
@@ -86,7 +88,7 @@ impl Row {
             Some(_) => None,
         };
         let expires_at_ms =
-            expires_at_ms.ok_or_else(|| format!("its column '{EXPIRES_COLUMN}' is no time"))?;
+            expires_at_ms.ok_or_else(|| format!("its column '{EXPIRES_COLUMN}' is not a valid time"))?;
         Ok(Entry { key: bytes("key")?, value: bytes("value")?, expires_at_ms })
     }
     /// A row of `export --for-spreadsheet` as a plain export has it.
@@ -97,7 +99,7 @@ impl Row {
             // If a spreadsheet has dropped the marks, a second apostrophe could not be told from the first.
             let text = self.column(&name)?.strip_prefix(TEXT_MARK).map(String::from);
             text.ok_or_else(|| {
-                format!("its column '{name}' has lost the apostrophe that the export put first")
+                format!("its column '{name}' lacks the leading apostrophe that the export wrote")
             })
         };
         let fields = names.iter().map(unmarked).collect::<Result<_, _>>()?;
@@ -117,9 +119,10 @@ pub fn find(names: &[String], name: &str) -> Result<Option<usize>, String> {
     match alike[..] {
         [] => Ok(None),
         [index] => Ok(Some(index)),
-        [first, second, ..] => {
-            Err(format!("'{name}' may be its column '{}' or '{}'", names[first], names[second]))
-        }
+        [first, second, ..] => Err(format!(
+            "'{name}' is ambiguous: it may be the column '{}' or '{}'",
+            names[first], names[second]
+        )),
     }
 }
 
@@ -131,7 +134,7 @@ pub fn listed(names: &[String]) -> String {
     };
     let named: Vec<String> = names.iter().take(NAMED_MAX).map(short).collect();
     match names.len().saturating_sub(NAMED_MAX) {
-        _ if names.is_empty() => "none at all".into(),
+        _ if names.is_empty() => "none".into(),
         0 => named.join(", "),
         more => format!("{} and {more} more", named.join(", ")),
     }
@@ -139,7 +142,7 @@ pub fn listed(names: &[String]) -> String {
 
 fn no_json(error: &serde_json::Error) -> String {
     // The line is told before it, and is that of the file.
-    format!("it is no JSON: {}", error.to_string().replace(" at line 1 column ", " at column "))
+    format!("it is not valid JSON: {}", error.to_string().replace(" at line 1 column ", " at column "))
 }
 
 /// The columns of an object in their order.
@@ -268,7 +271,9 @@ mod tests {
         assert_eq!(row.column("id"), Ok("1".into()));
         assert_eq!(row.column("name"), Ok("a".into()));
         assert!(row.column("NAME").unwrap_err().contains("'name' or 'Name'"));
-        assert!(row.column("city").unwrap_err().contains("it has no column 'city', but ' ID ', 'name'"));
+        assert!(
+            row.column("city").unwrap_err().contains("it has no column 'city'; its columns: ' ID ', 'name'")
+        );
         assert!(row.column("x").is_err());
     }
 
@@ -277,7 +282,7 @@ mod tests {
         let refused = |text: &str| Row::from_json(text).is_err();
         assert_eq!(
             Row::from_json("{\"a\":1},"),
-            Err("it is no JSON: trailing characters at column 8".into())
+            Err("it is not valid JSON: trailing characters at column 8".into())
         );
         for text in ["", "nonsense", "[1]", "1", "{\"a\":}", "{\"a\":01}", "{\"a\":1} x", "{\"a\":\"\n\"}"] {
             assert!(refused(text), "{text}");

@@ -34,7 +34,7 @@ impl Rows {
             _ => {
                 // A missing file is the nearer reason.
                 std::fs::metadata(path).map_err(|error| error.to_string())?;
-                return Err("its name must end in .csv, .tsv, .jsonl, .ndjson or .json".into());
+                return Err("the file name must end in .csv, .tsv, .jsonl, .ndjson or .json".into());
             }
         };
         Ok(Rows { source, is_broken: false })
@@ -65,7 +65,7 @@ impl Rows {
         // A row that ends where reading failed may be half a row.
         if let Some(why) = self.text().failure() {
             let line = row.map_or_else(|| self.text().line_at(0), |(line, _)| line);
-            let why = format!("the file cannot be read on from here: {why}");
+            let why = format!("the file cannot be read past this point: {why}");
             self.is_broken = true;
             return Some((line, Err(why)));
         }

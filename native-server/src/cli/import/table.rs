@@ -194,15 +194,18 @@ fn missing(text: &mut Text, delimiters: &[Delimiter], wanted: &[Vec<String>]) ->
     let is_missing =
         |any: &&Vec<String>| !has_all(&record.fields, std::slice::from_ref(*any)).unwrap_or(true);
     let name = wanted.iter().find(is_missing).and_then(|any| any.first()).map_or("", String::as_str);
-    let said =
-        format!("line {}: it has no column '{name}', but {}", record.line, row::listed(&record.fields));
+    let said = format!(
+        "line {}: it has no column '{name}'; its columns: {}",
+        record.line,
+        row::listed(&record.fields)
+    );
     for delimiter in delimiters {
         let mut from = end;
         for _ in 0..LOOKED_THROUGH {
             let Ok(Some((lower, end))) = head(text, from, *delimiter) else { break };
             if has_all(&lower.fields, wanted).unwrap_or(false) {
                 return format!(
-                    "{said}; line {0} has it: say --head-line {0} if that is where the table begins",
+                    "{said}; line {0} has it: use --head-line {0} if that is where the table begins",
                     lower.line
                 );
             }
@@ -274,11 +277,14 @@ mod tests {
     #[test]
     fn what_is_wrong_with_the_columns_is_said_with_what_was_found() {
         for (bytes, said) in [
-            ("People 2026;;\n\nid;name;city\n1;a;b\n", "line 1: it has no column 'id', but 'People 2026'"),
+            (
+                "People 2026;;\n\nid;name;city\n1;a;b\n",
+                "line 1: it has no column 'id'; its columns: 'People 2026'",
+            ),
             ("People 2026;;\n\nid;name;city\n1;a;b\n", "--head-line 3"),
-            ("no;name\n1;a\n", "line 1: it has no column 'id', but 'no', 'name'"),
+            ("no;name\n1;a\n", "line 1: it has no column 'id'; its columns: 'no', 'name'"),
             ("id,name,name\n1,a,b\n", "line 1: columns 2 and 3 are both named 'name'"),
-            ("Id,ID\n1,2\n", "'id' may be its column 'Id' or 'ID'"),
+            ("Id,ID\n1,2\n", "'id' is ambiguous: it may be the column 'Id' or 'ID'"),
             ("id,\"name\n1,a\n", "line 1: a quote (\") that opens here is never closed"),
         ] {
             let why = rows(&form(&["id"]), bytes).unwrap_err();

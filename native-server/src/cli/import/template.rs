@@ -18,7 +18,7 @@ impl Template {
     /// Reads a template; one without braces is a column.
     pub fn parse(text: &str) -> Result<Template, String> {
         if text.is_empty() {
-            return Err("--key names a column, or a template like 'city:{country}:{name}'".into());
+            return Err("--key must be a column name, or a template like 'city:{country}:{name}'".into());
         }
         if !text.contains(['{', '}']) {
             return Ok(Template { parts: vec![Part::Column(text.into())] });

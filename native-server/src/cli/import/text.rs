@@ -153,14 +153,14 @@ impl Text {
         std::str::from_utf8(bytes).map_err(|error| {
             let (before, wrong) = bytes.split_at(error.valid_up_to());
             if self.source.encoding() != "UTF-8" {
-                return format!("it has bytes that are no {}", self.source.encoding());
+                return format!("it has bytes that are not valid {}", self.source.encoding());
             }
             let before = String::from_utf8_lossy(before);
             let before: String = before.chars().skip(before.chars().count().saturating_sub(12)).collect();
-            let place = if before.is_empty() { String::new() } else { format!(" behind {before:?}") };
+            let place = if before.is_empty() { String::new() } else { format!(" after {before:?}") };
             format!(
-                "it is no UTF-8 text (byte {:02x}{place}): save the file as UTF-8, or name what it is in, for \
-                 example --encoding windows-1252",
+                "it is not valid UTF-8 (byte {:02x}{place}): save the file as UTF-8, or name its encoding, for example \
+                 --encoding windows-1252",
                 wrong[0]
             )
         })

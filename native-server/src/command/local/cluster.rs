@@ -37,7 +37,7 @@ pub fn cluster(
     }
     let view = node.view().ok_or(CommandError {
         code: "CLUSTERDOWN",
-        message: "not done: this node is no member of a cluster yet".into(),
+        message: "not done: this node is not a member of a cluster yet".into(),
     })?;
     let reached = session.info.laddr;
     let is_plain = node.settings().listen_plain.is_some_and(|plain| {
@@ -69,7 +69,7 @@ pub fn cluster(
             | b"replicate",
             _,
         ) => {
-            return Err(err("the topology is Kvorum's own: start a node with --join to add it"));
+            return Err(err("Kvorum manages the topology itself: to add a node, start it with --join"));
         }
         _ => return Err(unknown_subcommand(spec, args)),
     }

@@ -70,7 +70,7 @@ pub fn config(
         node.reset_stats();
         out.ok();
     } else if is(args.get(1), "rewrite") {
-        return Err(err("Kvorum does not write its file of settings: edit it, and send SIGHUP"));
+        return Err(err("Kvorum does not rewrite its config file: edit it, and send SIGHUP"));
     } else if ["get", "set", "resetstat"].iter().any(|word| is(args.get(1), word)) {
         return Err(arity_of(spec, &String::from_utf8_lossy(args.get(1)).to_ascii_lowercase()));
     } else {

@@ -56,11 +56,11 @@ const CLUSTER: &[&str] = &[
     "MYSHARDID",
     "    Return the node id.",
     "NODES",
-    "    Return the nodes of the cluster, each with the slots that it is to be asked for first.",
+    "    Return the nodes of the cluster, each with the slots for which it is the preferred owner.",
     "REPLICAS <node-id>",
-    "    Return the other owners of the slots for which <node-id> is to be asked first.",
+    "    Return the other owners of the slots for which <node-id> is the preferred owner.",
     "SHARDS",
-    "    Return the slots by the live nodes that own them.",
+    "    Return the slots, grouped by the live nodes that own them.",
     "SLOTS",
     "    Return ranges of slots with the live nodes that own them.",
 ];
@@ -69,9 +69,9 @@ const SCRIPT: &[&str] = &[
     "EXISTS <sha1> [<sha1> ...]",
     "    Return information about the existence of the scripts on this node.",
     "FLUSH [ASYNC|SYNC]",
-    "    Forget the scripts of this node.",
+    "    Flush the script cache of this node.",
     "LOAD <script>",
-    "    Keep a script on this node without running it.",
+    "    Load a script into this node's cache without running it.",
 ];
 
 const CLIENT: &[&str] = &[
@@ -110,11 +110,11 @@ const CLIENT: &[&str] = &[
     "NO-EVICT (ON|OFF)",
     "    Accepted: clients are not evicted.",
     "NO-TOUCH (ON|OFF)",
-    "    Accepted: reads leave no mark.",
+    "    Accepted: access times are not tracked.",
     "REPLY (ON|OFF|SKIP)",
     "    Control the replies sent to the current connection.",
     "SETINFO (LIB-NAME|LIB-VER) <value>",
-    "    Set what CLIENT LIST says of the client's library.",
+    "    Set the library name or version that CLIENT LIST shows.",
     "SETNAME <name>",
     "    Assign the name <name> to the current connection.",
     "TRACKING OFF",
@@ -143,11 +143,11 @@ const COMMAND: &[&str] = &[
     "    Return details about multiple commands.",
     "    If no command names are given, details of all are returned.",
     "DOCS [<command-name> ...]",
-    "    Return what multiple commands do, and in what they differ from Redis.",
+    "    Return what multiple commands do, and how they differ from Redis.",
     "GETKEYS <full-command>",
     "    Return the keys from a full command.",
     "GETKEYSANDFLAGS <full-command>",
-    "    Return the keys and what is done to them from a full command.",
+    "    Return the keys and their access flags from a full command.",
 ];
 
 const OBJECT: &[&str] = &[
@@ -164,7 +164,7 @@ const SLOWLOG: &[&str] = &[
     "GET [<count>]",
     "    Return the latest slow commands of this node: 10 by default, all for -1.",
     "LEN",
-    "    Return how many are kept.",
+    "    Return the number of entries in the slow log.",
     "RESET",
-    "    Forget them.",
+    "    Clear the slow log.",
 ];

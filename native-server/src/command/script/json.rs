@@ -43,7 +43,7 @@ pub fn decode(lua: &Lua, text: &[u8], depth: usize, check: Check) -> Result<Valu
     let builder = Builder { lua, check, failure: Cell::new(None) };
     let value = builder.deserialize(&mut reader).and_then(|value| reader.end().map(|()| value));
     value.map_err(|error| {
-        builder.failure.take().unwrap_or_else(|| Error::runtime(format!("no JSON: {error}")))
+        builder.failure.take().unwrap_or_else(|| Error::runtime(format!("invalid JSON: {error}")))
     })
 }
 

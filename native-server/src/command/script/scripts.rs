@@ -99,7 +99,7 @@ impl Scripts {
             let script = Arc::new(Script { name: name.clone(), text: text.to_vec() });
             if is_for_good {
                 if known.loaded.len() >= LOADED_MAX || known.loaded_bytes + text.len() > LOADED_BYTES_MAX {
-                    return Err(err("not done: too many scripts are loaded; pass what differs as arguments, and SCRIPT FLUSH"));
+                    return Err(err("not done: too many scripts are loaded; run SCRIPT FLUSH, and pass varying values as arguments"));
                 }
                 known.loaded_bytes += text.len();
                 known.loaded.insert(name, script.clone());
