@@ -2,8 +2,8 @@
 //!
 //! A [`Stream`] never blocks. It says itself whether there may be more to read. Its readers must not conclude from a short
 //! read that there is nothing: with TLS, bytes may be decrypted already while the socket is empty, and no event would tell
-//! of them. [`AsyncStream`] is the same stream where async code waits for it: in the admin port, and before the node
-//! serves. A connection can go from one to the other with all that belongs to it.
+//! of them. [`AsyncStream`] is the same stream where async code waits for it: in the admin port.
+//! A connection can go from one to the other with all that belongs to it.
 //!
 //! The callers keep to three rules for the sake of TLS:
 //!
@@ -219,14 +219,6 @@ impl AsyncStream {
         let tcp = self.tcp.into_std()?;
         tcp.set_nonblocking(true)?;
         Ok(Stream::new(TcpStream::from_std(tcp), self.tls))
-    }
-    /// The address of this side.
-    pub fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.tcp.local_addr()
-    }
-    /// Whether small writes leave at once.
-    pub fn set_nodelay(&self, nodelay: bool) -> io::Result<()> {
-        self.tcp.set_nodelay(nodelay)
     }
     /// Waits for bytes and copies the first of them, which stay to be read. 0 is the end.
     pub async fn peek(&mut self, into: &mut [u8]) -> io::Result<usize> {

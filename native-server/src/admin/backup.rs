@@ -91,18 +91,18 @@ async fn at_shard<T: Send + 'static>(
 
 async fn own_survey(admin: &Admin) -> Result<Survey, String> {
     let (now_ms, mut hinted, mut views) = (admin.now_ms(), Vec::new(), Vec::new());
-    for index in 0..admin.shared.shards.len() {
+    for index in 0..admin.shared.shards().len() {
         let (view, ranges) = at_shard(admin, index, |shard, _| shard.hinted_ranges()).await?;
         hinted.extend(ranges);
         views.push(view);
     }
     let newest = views.iter().max_by_key(|view| view.topology.epoch).ok_or(STOPPING)?;
-    Ok(Survey { store: admin.shared.settings.store, now_ms, hinted, topology: (*newest.topology).clone() })
+    Ok(Survey { store: admin.shared.settings.store(), now_ms, hinted, topology: (*newest.topology).clone() })
 }
 
 async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
     let settings = &admin.shared.settings;
-    if query.store != settings.store {
+    if query.store != settings.store() {
         return Err("a node with another data folder answers at its admin address".into());
     }
     if query.from >= Cursor::END {

@@ -62,7 +62,7 @@ impl Admin {
         look: impl Fn(&Shard, &Disk, &mut BlockCache) -> T + Clone + Send + 'static,
     ) -> Vec<T> {
         let mut receivers = Vec::new();
-        for shard in 0..self.shared.shards.len() {
+        for shard in 0..self.shared.shards().len() {
             let (sender, receiver) = oneshot::channel();
             let look = look.clone();
             let look = Box::new(move |shard: &mut Shard, disk: &Disk, cache: &mut BlockCache| {

@@ -39,7 +39,7 @@ pub use kv::{BulkReply, Entry, read_entries, write_entry};
 pub use page::{PageFiles, set_page};
 pub use problems::Reported;
 
-use crate::reactor::{ShardCell, Shared};
+use crate::reactor::{AdminCallReceiver, Shared, SharedShard};
 use crate::stream::Stream;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -101,12 +101,11 @@ pub fn start(
     hub: Hub,
     listener: TcpListener,
     waiting: Vec<Stream>,
+    admin_calls: AdminCallReceiver,
 ) -> Result<Running, String> {
     let failed = |error: std::io::Error| format!("admin HTTP cannot be started: {error}");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
     let ((stop, mut stopped), (end, ended)) = (watch::channel(false), mpsc::channel());
-    let (sender, calls) = tokio::sync::mpsc::unbounded_channel();
-    shared.errands.get_or_init(|| sender);
     let serve = move || {
         let served = runtime.block_on(async {
             let admin = Admin {
@@ -115,7 +114,7 @@ pub fn start(
                 changing_users: Arc::default(),
                 differing: Default::default(),
             };
-            tokio::spawn(client_calls::serve(admin.clone(), calls));
+            tokio::spawn(client_calls::serve(admin.clone(), admin_calls));
             tokio::spawn(refill::watch(admin.clone()));
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let certificates = shared.settings.certificates.clone();
@@ -187,7 +186,7 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
     if shared.stage() != Stage::Running {
         return Some("stopping");
     }
-    if shared.shards.iter().any(ShardCell::has_failed) {
+    if shared.shards().iter().any(SharedShard::has_failed) {
         return Some("a disk has failed, and writes are refused: check the disk, then restart the node");
     }
     if shared.is_behind.load(std::sync::atomic::Ordering::Relaxed) {

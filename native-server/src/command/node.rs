@@ -12,7 +12,7 @@ use kvorum_core::message::Protocols;
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 /// What a node is given at its start.
@@ -21,7 +21,7 @@ pub struct NodeSettings {
     /// As `--name` says it; unique in the cluster.
     pub name: String,
     /// The random number of its data folder. A known name with another number is a node that lost its data, or a stranger.
-    pub store: u64,
+    pub store: OnceLock<u64>,
     /// Where clients are told to reach it: host:port.
     pub listen: String,
     /// What `--listen-plain` is bound to.
@@ -54,6 +54,13 @@ pub struct NodeSettings {
     pub certificates: Certificates,
     /// When it started.
     pub since: Instant,
+}
+
+impl NodeSettings {
+    /// The number of its data folder; 0 until that is open.
+    pub fn store(&self) -> u64 {
+        self.store.get().copied().unwrap_or(0)
+    }
 }
 
 /// Numbers that change while it runs.

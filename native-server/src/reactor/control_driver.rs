@@ -1,5 +1,7 @@
-//! Drives the control plane of the node, on data thread 0.
+//! Drives the control plane of the node, on data thread 0. This part owns the machine. In the node's shared state it changes the
+//! users, the stage, and the flags for a discarded or outdated store; the thread routes all its other outputs.
 
+use super::context::Context;
 use super::notices::{JoinNotices, log_notice, refused_by_cluster};
 use super::shared::Shared;
 use kvorum_core::base::{Micros, Now};
@@ -10,23 +12,23 @@ use std::sync::atomic::Ordering;
 /// The control plane and what it is driven with. Runs on thread 0, beside shard 0.
 pub struct ControlDriver {
     control: Control,
-    inputs: Vec<Input>,
     is_traced: bool,
-    /// It was driven before: what it wants from its birth on was asked.
+    /// It has been driven once, so its first outputs are taken.
     has_run: bool,
     /// Of a node that is no member yet: what the log was told about its waiting.
-    pub joining: Option<JoinNotices>,
+    joining: Option<JoinNotices>,
 }
 
 impl ControlDriver {
     /// A driver for a machine that has not run yet; `seed` is whom it asks to be taken in, if it is no member yet.
     pub fn new(control: Control, seed: Option<String>) -> ControlDriver {
         let joining = seed.map(JoinNotices::new);
-        ControlDriver { control, inputs: Vec::new(), is_traced: false, has_run: false, joining }
+        ControlDriver { control, is_traced: false, has_run: false, joining }
     }
-    /// Something for the machine's next turn.
-    pub fn push(&mut self, input: Input) {
-        self.inputs.push(input);
+    /// The state of the log about joining, until the node is a member.
+    pub fn joining(&mut self, cx: &Context<'_>) -> Option<&mut JoinNotices> {
+        self.joining.take_if(|_| cx.view.is_some());
+        self.joining.as_mut()
     }
     /// A picture of the machine.
     pub fn snapshot(&self) -> kvorum_core::control::Snapshot {
@@ -36,14 +38,14 @@ impl ControlDriver {
     pub fn wake_at(&self) -> Option<Micros> {
         self.control.wake_at()
     }
-    /// Whether there is anything to do.
+    /// Whether it has to be driven although there is no input.
     pub fn is_due(&self, now: Now) -> bool {
-        !self.has_run || !self.inputs.is_empty() || self.control.wake_at().is_some_and(|at| at <= now.mono)
+        !self.has_run || self.control.wake_at().is_some_and(|at| at <= now.mono)
     }
-    /// Feeds what came and hands on what is wanted, but for what the log is told.
-    pub fn drive(&mut self, now: Now, shared: &Shared, mut want: impl FnMut(Wanted)) {
+    /// Feeds the inputs, logs the notices, and hands all other outputs to `want`.
+    pub fn drive(&mut self, now: Now, shared: &Shared, inputs: Vec<Input>, mut want: impl FnMut(Wanted)) {
         self.has_run = true;
-        for input in self.inputs.drain(..) {
+        for input in inputs {
             self.control.handle(now, input);
         }
         if self.control.wake_at().is_some_and(|at| at <= now.mono) {
@@ -76,10 +78,7 @@ impl ControlDriver {
             }
         }
         if self.is_traced {
-            let words = self.control.take_trace();
-            if !words.is_empty() {
-                shared.events.push(words);
-            }
+            shared.publish_trace(self.control.take_trace());
         }
         if self.is_traced != shared.is_listened_to() {
             self.is_traced = shared.is_listened_to();

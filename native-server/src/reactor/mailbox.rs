@@ -1,12 +1,11 @@
 //! The mailbox of a data thread, through which all other threads send it work. Sending wakes the thread.
 
-use super::standstill::Waited;
-use super::tasks::NOT_BEGUN;
+use super::pause::PausedSince;
 use super::transit::LargeReply;
-use crate::command::{AdminCall, AdminCallDone, Session};
-use crate::resp::Parser;
+use super::unanswered::NOT_BEGUN;
+use crate::command::{AdminCall, AdminCallDone};
 use crate::stream::Stream;
-use kvorum_core::base::{KeyspaceId, Micros, Now};
+use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::data::{Op, Reply, RequestId};
 use mio::Waker;
 use std::net::SocketAddr;
@@ -26,53 +25,51 @@ pub struct Calls {
     pub done: Box<dyn FnOnce(Vec<Reply>) + Send>,
 }
 
-/// A client that came before the node could serve, as far as it has been answered.
-pub struct Guest {
-    /// Its connection.
-    pub stream: Stream,
-    /// What it said of itself.
-    pub session: Session,
-    /// Where its next command begins to be parsed.
-    pub parser: Parser,
-    /// The beginning of that command.
-    pub input: Vec<u8>,
-    /// When that came, on the wall clock.
-    pub since: Micros,
+/// What thread 0 takes over when the node has read its data.
+pub struct ControlStart {
+    /// The control plane, which has not run yet.
+    pub control: kvorum_core::control::Control,
+    /// The address that it asks to join, if it is no member yet.
+    pub seed: Option<String>,
+    /// The port for peers.
+    pub peer_listener: std::net::TcpListener,
 }
 
-/// The client that waits for an errand.
+/// The client that waits for an admin call.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller {
     /// Its data thread.
     pub thread: usize,
     /// Its place among that thread's connections.
-    pub place: usize,
+    pub place: u32,
     /// Its id, because another client may have taken the place.
     pub id: u64,
     /// When it asked.
     pub since: Now,
 }
 
-/// Takes errands to the admin thread. Each client has one at most.
-pub type Errands = tokio::sync::mpsc::UnboundedSender<(Caller, AdminCall)>;
+/// Takes admin calls to the admin thread. Each client has one at most.
+pub type AdminCallSender = tokio::sync::mpsc::UnboundedSender<(Caller, AdminCall)>;
+/// The admin thread's end of that channel.
+pub type AdminCallReceiver = tokio::sync::mpsc::UnboundedReceiver<(Caller, AdminCall)>;
 
 /// What other threads want of a data thread.
 pub enum Mail {
+    /// The shards are open. It must come before any mail of peers and of the admin port, so thread 0 gets it last.
+    Start(Option<Box<ControlStart>>),
     /// Replies to its requests, from a thread that drove another shard.
     Replies(Vec<(RequestId, Reply)>),
     /// A large reply to one of its requests.
     LargeReply(LargeReply),
     /// The budget has given room to the connection at this place.
-    Room(usize),
+    Room(u32),
     /// A client has come, and may have waited.
-    Client(Stream, SocketAddr, Option<Waited>),
-    /// One that has waited for the node.
-    Guest(Box<Guest>),
+    Client(Stream, SocketAddr, Option<PausedSince>),
     /// A peer has come.
     Peer(Stream, SocketAddr),
     /// Close the connection of the client of this id.
     Kill(u64),
-    /// The errand of a client has ended.
+    /// The admin call of a client has ended.
     AdminCallDone(Caller, AdminCallDone),
     /// Requests of the admin port.
     Calls(Calls),

@@ -1,58 +1,61 @@
 //! The data path: threads that read sockets, feed the machines with what has come, and perform what the machines want.
 //!
 //! Each data thread turns in a loop: poll → read all that is readable → feed the machines → one log append, one write
-//! per socket, one batch per peer link → poll. It owns a shard, its connections, its links and its timers. If a thread
-//! needs another shard, it takes that shard's lock when it is free and drives the machine itself; otherwise it leaves
-//! the request in the shard's inbox for the thread that holds the lock. There is no async here, and no decision about
-//! keys: machines decide, `thread` performs.
+//! per socket, one batch per peer link → poll. There is no async here, and no decision about keys.
 //!
-//! Read `thread` first, then `connection` (a client) and `cell` (a shard between threads). `disk_hands` has the sync
-//! and job threads of a shard, `control_driver` runs the control plane beside shard 0, and `tasks` has the work that
-//! takes several requests. `standstill` finds out that requests may have waited unread, and `left` what clients had sent
-//! before they hung up. `mailbox` is how other threads reach a data thread, `shared` is what all threads see, and `notices`
-//! is what the log tells operators. `allowance`, `intake` and `transit` count the memory that clients hold, and
-//! `read_turns` limits the reads of large values that are under way.
+//! Read `thread` first. It owns the parts and routes between them:
+//!
+//! | part | owns | uses another part |
+//! | --- | --- | --- |
+//! | `listeners` | the listening sockets | no |
+//! | `clients` | each client's `connection`, also while the node starts | no |
+//! | `tasks` | work that takes several requests | `clients`, for the connection that waits |
+//! | `peers` | links to other nodes, and their connections to this one | no |
+//! | `shards` | nothing between turns: it drives each `shared_shard` | no |
+//! | `control_driver` | the control plane, on thread 0 | no |
+//!
+//! All parts get a `context`, whose outbox takes what they have for each other. `shared` is what all threads see, and
+//! `mailbox` is how other threads reach a data thread. `disk_workers` has the sync and job threads of a shard.
 
+mod context;
 mod thread;
 
-mod allowance;
+mod clients;
 mod connection;
-mod input;
-mod intake;
-mod left;
-mod output;
-
-mod cell;
-mod disk_hands;
-
 mod control_driver;
-
-mod ids;
-mod read_turns;
-mod task_requests;
+mod listeners;
+mod peers;
+mod shards;
 mod tasks;
-mod transit;
 
+mod disk_workers;
 mod mailbox;
 mod scheduling;
 mod shared;
-mod standstill;
+mod shared_shard;
+
+mod disconnect;
+mod ids;
+mod large;
+mod pause;
+mod read_turns;
+mod transit;
+mod unanswered;
+mod work_list;
 
 mod histogram;
 mod members;
 mod notices;
 mod stats;
 
-pub use cell::{ShardCell, ShardDriver, ShardMail};
-pub use connection::{Family, Limits, silence};
-pub use control_driver::ControlDriver;
-pub use disk_hands::{DiskHands, IdleHands};
+pub use disk_workers::DiskWorkers;
 pub use histogram::{BOUNDS_US, Histogram};
-pub use ids::THREAD_COUNT_MAX;
-pub use input::Input;
-pub use mailbox::{Caller, Calls, Errands, Guest, Mail, Mailbox};
-pub use shared::{Events, Shared, Stage, ThreadCounters};
-pub use standstill::{Pulse, Waited, Watch};
-pub use stats::Stats;
-pub use tasks::{NOT_BEGUN, unanswered};
-pub use thread::{ClientSockets, DataThread, Listeners, WAKER};
+pub use ids::{THREAD_COUNT_MAX, WAKER};
+pub use listeners::Listeners;
+pub use mailbox::{AdminCallReceiver, AdminCallSender, Caller, Calls, ControlStart, Mail, Mailbox};
+pub use pause::{PausedSince, Watch};
+pub use shared::{Events, LISTENING, READING, Shared, Stage, ThreadCounters};
+pub use shared_shard::{ShardDriver, ShardMail, SharedShard};
+pub use stats::{Family, Stats};
+pub use thread::{ClientSockets, DataThread};
+pub use unanswered::{NOT_BEGUN, unanswered};

@@ -8,7 +8,7 @@
 use crate::budget::SHARE_BYTES;
 use kvorum_core::base::Micros;
 use kvorum_core::data::RequestId;
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
 /// No read begins while replies of so many bytes are expected. A link between nodes holds as much.
 const UNDER_WAY_MAX: usize = 8 << 20;
@@ -44,7 +44,7 @@ impl Default for ReadSize {
 }
 
 /// Who waits for a turn.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reader {
     /// The connection at this place.
     Client(u32),
@@ -60,6 +60,8 @@ pub struct ReadTurns {
     under_way_bytes: usize,
     /// Oldest first, each with whether this is its very first read.
     waiting: VecDeque<(Reader, bool)>,
+    /// The readers in `waiting`.
+    listed: HashSet<Reader>,
     is_newest_next: bool,
     /// Whose turn it is.
     called: Option<Reader>,
@@ -70,11 +72,11 @@ pub struct ReadTurns {
 }
 
 impl ReadTurns {
-    /// Whether a read may begin now. If not, the reader is listed, unless `is_listed` says that it is.
-    pub fn may_begin(&mut self, reader: Reader, is_first: bool, is_listed: &mut bool) -> bool {
+    /// Whether a read may begin now. If not, the reader is listed for a turn.
+    pub fn may_begin(&mut self, reader: Reader, is_first: bool) -> bool {
         let is_next = self.waiting.is_empty() || self.called == Some(reader);
         let may_begin = is_next && self.under_way_bytes < UNDER_WAY_MAX;
-        if !may_begin && !std::mem::replace(is_listed, true) {
+        if !may_begin && self.listed.insert(reader) {
             self.waiting.push_back((reader, is_first));
         }
         may_begin
@@ -135,7 +137,10 @@ impl ReadTurns {
                 self.is_newest_next.then(|| self.waiting.iter().rposition(|(_, is_first)| *is_first));
             self.called = self.waiting.remove(newest.flatten().unwrap_or(0)).map(|(reader, _)| reader);
         }
-        self.is_newest_next ^= self.called.is_some();
+        if let Some(reader) = &self.called {
+            self.listed.remove(reader);
+            self.is_newest_next ^= true;
+        }
         self.called
     }
 }
@@ -148,7 +153,7 @@ mod tests {
     fn rounds(reply_bytes: Option<usize>, count: usize) -> Vec<usize> {
         let (mut turns, mut now, mut asked) = (ReadTurns::default(), Micros::from_secs(10), Vec::new());
         let begin = |turns: &mut ReadTurns, now, client: u32, asked: &mut Vec<RequestId>| {
-            if turns.may_begin(Reader::Client(client), true, &mut false) {
+            if turns.may_begin(Reader::Client(client), true) {
                 turns.begin(now, RequestId(client.into()), ReadSize::UNKNOWN);
                 asked.push(RequestId(client.into()));
             }
@@ -179,7 +184,7 @@ mod tests {
         let (mut turns, now) = (ReadTurns::default(), Micros::from_secs(10));
         turns.begin(now, RequestId(0), ReadSize(UNDER_WAY_MAX));
         for (client, is_first) in [(1, true), (2, true), (3, true), (4, false)] {
-            assert!(!turns.may_begin(Reader::Client(client), is_first, &mut false));
+            assert!(!turns.may_begin(Reader::Client(client), is_first));
         }
         turns.end(now, RequestId(0), &mut ReadSize(0), None);
         let order: Vec<Reader> = std::iter::from_fn(|| turns.call_next(now)).collect();

@@ -2,15 +2,22 @@
 //! the list of clients, and whether the node is stopping.
 
 use super::transit::Transit;
-use super::{Errands, Family, Histogram, Mail, Mailbox, ShardCell, ShardMail, Stats, Watch};
+use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, SharedShard, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
-use crate::peer::{AddressBook, Reach};
+use crate::peer::{AddressBook, Greeting, Reach};
 use kvorum_core::data::{Counters, Refusal};
 use kvorum_core::ring::{ClusterView, Topology};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use tokio::sync::watch;
+
+/// What a node does before it serves, for [`Shared::loading`].
+pub const READING: &str = "reading its data";
+/// As above.
+pub const LISTENING: &str = "listening for members of an older cluster, before it begins a new one";
 
 /// Takes the events of machines and threads while somebody listens.
 pub trait Events: Send + Sync {
@@ -31,7 +38,7 @@ pub enum Stage {
 }
 
 /// Counts of one data thread; only that thread writes them.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ThreadCounters {
     /// Commands by verb, in the order of the table.
     pub commands: Vec<AtomicU64>,
@@ -59,25 +66,6 @@ pub struct ThreadCounters {
     pub request_times: [Histogram; Family::NAMES.len()],
 }
 
-impl Default for ThreadCounters {
-    fn default() -> ThreadCounters {
-        ThreadCounters {
-            commands: specs().iter().map(|_| AtomicU64::new(0)).collect(),
-            unknown: AtomicU64::new(0),
-            refusals: Default::default(),
-            connections: AtomicU64::new(0),
-            turns: AtomicU64::new(0),
-            peer_sent: AtomicU64::new(0),
-            peer_received: AtomicU64::new(0),
-            peer_dropped: AtomicU64::new(0),
-            hits: AtomicU64::new(0),
-            misses: AtomicU64::new(0),
-            clients_rejected: AtomicU64::new(0),
-            request_times: Default::default(),
-        }
-    }
-}
-
 /// Adds to a counter that only this thread writes: no locked instruction.
 #[inline]
 pub fn bump(counter: &AtomicU64, by: u64) {
@@ -90,8 +78,9 @@ pub struct Shared {
     pub clock: Clock,
     /// What does not change.
     pub settings: NodeSettings,
-    /// By number. Any data thread may drive any of them.
-    pub shards: Vec<ShardCell>,
+    /// Why the node does not serve yet; `None` once it does.
+    pub loading: watch::Sender<Option<&'static str>>,
+    shards: OnceLock<Vec<SharedShard>>,
     /// One for each data thread, by its number.
     pub mailboxes: Vec<Mailbox>,
     /// One for each data thread, by its number.
@@ -100,18 +89,18 @@ pub struct Shared {
     pub addresses: Arc<AddressBook>,
     /// Which of them hear this node, and which answer.
     pub reach: Reach,
-    /// Set when the admin thread starts.
-    pub errands: OnceLock<Errands>,
+    /// Work for the admin thread.
+    pub admin_calls: AdminCallSender,
     /// Large replies between threads.
     pub(super) transit: Transit,
     /// Errors by code, and the rate of commands.
     pub stats: Stats,
-    /// Whether the node stood still, for those who ask from outside the data threads.
+    /// Whether the node was paused, for those who ask from outside the data threads.
     pub watch: Watch,
     /// How long log syncs took.
     pub sync_times: Histogram,
     /// Who listens to events.
-    pub events: Box<dyn Events>,
+    events: Box<dyn Events>,
     is_listened_to: AtomicBool,
     view: RwLock<Option<Arc<ClusterView>>>,
     view_version: AtomicU64,
@@ -139,20 +128,23 @@ impl Shared {
     pub fn new(
         clock: Clock,
         settings: NodeSettings,
-        shards: Vec<ShardCell>,
         mailboxes: Vec<Mailbox>,
+        admin_calls: AdminCallSender,
         events: Box<dyn Events>,
     ) -> Shared {
-        let counters = mailboxes.iter().map(|_| ThreadCounters::default()).collect();
+        let commands = || specs().iter().map(|_| AtomicU64::new(0)).collect();
+        let counters = |_| ThreadCounters { commands: commands(), ..ThreadCounters::default() };
+        let counters = mailboxes.iter().map(counters).collect();
         Shared {
             clock,
             addresses: Arc::new(AddressBook::open(settings.data_dir.as_ref())),
             reach: Reach::default(),
             settings,
-            shards,
+            loading: watch::Sender::new(Some(READING)),
+            shards: OnceLock::new(),
             mailboxes,
             counters,
-            errands: OnceLock::new(),
+            admin_calls,
             transit: Transit::default(),
             stats: Stats::default(),
             watch: Watch::new(clock.now()),
@@ -171,6 +163,36 @@ impl Shared {
             connection_count: AtomicUsize::new(0),
             connection_total: AtomicU64::new(0),
             clients: Mutex::new(BTreeMap::new()),
+        }
+    }
+    /// The shards by number; none until they are open. Any data thread may drive any of them.
+    #[inline]
+    pub fn shards(&self) -> &[SharedShard] {
+        self.shards.get().map_or(&[], Vec::as_slice)
+    }
+    /// Publishes the shards, once.
+    pub fn set_shards(&self, shards: Vec<SharedShard>) {
+        assert!(self.shards.set(shards).is_ok(), "a node opens its shards once");
+    }
+    /// What this process says of itself to peers. `process` is a random number, and `listening` the bound peer address.
+    pub fn greeting(&self, process: u64, listening: SocketAddr) -> Greeting {
+        Greeting {
+            name: self.settings.name.clone(),
+            store: self.settings.store(),
+            protocols: self.settings.protocols,
+            certificates: self.settings.certificates.clone(),
+            access: self.settings.access.clone(),
+            process,
+            advertised: self.settings.peer.clone(),
+            listening,
+            addresses: self.addresses.clone(),
+            reach: self.reach.clone(),
+        }
+    }
+    /// Hands trace records to those who listen.
+    pub fn publish_trace(&self, words: Vec<u32>) {
+        if !words.is_empty() {
+            self.events.push(words);
         }
     }
     /// Counts views; another number means another view.
@@ -257,15 +279,15 @@ impl Shared {
     }
     /// Leaves something for the driver of a shard and wakes its owner.
     pub fn tell_shard(&self, shard: usize, mail: ShardMail) {
-        let cell = &self.shards[shard];
-        cell.leave([mail]);
-        self.mailboxes[cell.owner].notify();
+        let shard = &self.shards()[shard];
+        shard.leave([mail]);
+        self.mailboxes[shard.owner].notify();
     }
     /// The data threads have ended: whoever still asks them or their shards hears that nothing was done, or nothing at all.
     pub fn refuse_all(&self) {
         let (mut mails, mut asked) = (Vec::new(), Vec::new());
         self.mailboxes.iter().for_each(|mailbox| mailbox.take(&mut mails));
-        self.shards.iter().for_each(|cell| cell.take(&mut asked));
+        self.shards().iter().for_each(|shard| shard.take(&mut asked));
         mails.into_iter().for_each(Mail::refuse);
     }
     /// Whether somebody listens to events.
@@ -276,7 +298,7 @@ impl Shared {
     /// Somebody began to listen, or the last one stopped.
     pub fn set_listened_to(&self, on: bool) {
         self.is_listened_to.store(on, Ordering::Relaxed);
-        (0..self.shards.len()).for_each(|shard| self.tell_shard(shard, ShardMail::Trace(on)));
+        (0..self.shards().len()).for_each(|shard| self.tell_shard(shard, ShardMail::Trace(on)));
     }
     /// A client has come.
     pub fn add_client(&self, client: Arc<ClientInfo>) {
@@ -300,6 +322,6 @@ impl Shared {
     }
     /// Counts of each shard, as last published.
     pub fn shard_counters(&self) -> impl Iterator<Item = Counters> + '_ {
-        self.shards.iter().map(ShardCell::counters)
+        self.shards().iter().map(SharedShard::counters)
     }
 }

@@ -1,7 +1,9 @@
-//! Two statistics for `INFO`: how many errors were answered, by code, and how many commands run a second.
+//! Two statistics for `INFO`: how many errors were answered, by code, and how many commands run a second. Also the
+//! kinds of requests whose times are counted apart.
 
 use crate::resp::Replies;
 use kvorum_core::base::Micros;
+use kvorum_core::data::Op;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,6 +11,34 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 const SAMPLE_EVERY: Micros = Micros::from_millis(100);
 /// Over so much time, at most, the rate is taken.
 const SAMPLE_SPAN: Micros = Micros::from_millis(1_600);
+
+/// Kinds of requests that have a histogram of their own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Family {
+    /// One key is read.
+    Get = 0,
+    /// One key is written.
+    Set = 1,
+    /// One key is deleted.
+    Delete = 2,
+    /// All other requests to shards, and commands of several requests.
+    Other = 3,
+}
+
+impl Family {
+    /// The names of all, in order.
+    pub const NAMES: [&str; 4] = ["get", "set", "del", "other"];
+    /// The kind of a request.
+    #[inline]
+    pub fn of(op: &Op) -> Family {
+        match op {
+            Op::Get { .. } => Family::Get,
+            Op::Put { .. } => Family::Set,
+            Op::Delete { .. } => Family::Delete,
+            _ => Family::Other,
+        }
+    }
+}
 
 /// Errors by code, and the rate of commands.
 #[derive(Debug, Default)]

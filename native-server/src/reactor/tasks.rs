@@ -1,225 +1,326 @@
-//! Work of a data thread that takes several requests: commands such as `MGET`, and the calls of the admin port. Each
-//! turn has a limit for such work, so that other clients are served in between. What is known of a request without a
-//! reply, "not done" or "outcome unknown", is decided here too.
+//! Work that takes several requests: commands such as `MGET`, and the calls of the admin port. Each turn has a limit for
+//! such work, so that other clients are served in between.
+//!
+//! This part owns the tasks and their open requests. In a connection it changes only what concerns that connection's task:
+//! the memory counted for its answer, the expected size of reads, and the answer itself. Without room for more of the
+//! answer a task pauses, and reads whose replies did not fit are repeated later.
 
-use super::left::Left;
+mod requests;
+mod running;
+
+use super::clients::Clients;
+use super::connection::{Connection, Effect};
+use super::context::{Context, TaskEvent, TaskOrigin};
+use super::disconnect::Disconnect;
+use super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, next_generation};
 use super::mailbox::Calls;
-use super::read_turns::ReadSize;
-use super::task_requests::TaskRequests;
-use crate::command::{Moment, Task};
-use kvorum_core::base::{KeyspaceId, Micros};
+use super::read_turns::{ReadSize, Reader};
+use super::transit::is_repeatable;
+use super::work_list::WorkList;
+use crate::command::reply_bytes;
+use kvorum_core::base::hash_key;
 use kvorum_core::data::{Op, Refusal, Reply};
-use std::collections::VecDeque;
+use requests::TaskRequests;
+use running::Running;
+use slab::Slab;
 use std::sync::Arc;
-use std::time::Instant;
 
-/// Requests of one admin call in flight at a time.
-const CALLS_WINDOW: usize = 256;
+/// The work that all tasks of a thread may request in one turn, in keys looked at. It takes a few milliseconds.
+const TURN_WORK_MAX: u32 = 2_048;
+/// The first requests of a task are free, so that a command over a few keys never waits for a turn.
+const FREE_REQUEST_COUNT: u32 = 64;
+/// Replaces a value in an answer that nobody will read.
+const GONE: Refusal = Refusal::Invalid("the client has gone");
 
-/// What was never asked has not been done.
-pub const NOT_BEGUN: Refusal =
-    Refusal::TryAgain("the node was too busy, or is stopping, and has not begun with it");
+#[derive(Default)]
+pub struct Tasks {
+    entries: Slab<Entry>,
+    /// By place: the generation of the last task there. Request ids carry it, so that late replies match no task.
+    generations: Vec<u16>,
+    /// Tasks that continue in the next turn.
+    yielded: WorkList,
+    /// The work requested in this turn.
+    turn_work: u32,
+}
 
-/// What is known of a read that was asked and never answered.
-pub const UNREAD: Refusal = Refusal::TryAgain("the node stops before it has an answer");
-/// And of a write.
-pub const UNHEARD: Refusal = Refusal::InDoubt { acks: 0, needed: 1 };
+struct Entry {
+    running: Running,
+    generation: u16,
+    origin: TaskOrigin,
+    request_count: u32,
+    requests: TaskRequests,
+    script_room: ScriptRoom,
+    /// Shards were told that nobody waits for the requests of this generation.
+    is_hung_up: bool,
+}
 
-/// What is known of a request that was asked and never answered.
-pub fn unanswered(op: &Op) -> Refusal {
-    match op {
-        Op::Put { .. } | Op::Delete { .. } | Op::Expire { .. } | Op::Update { .. } | Op::Together { .. } => {
-            UNHEARD
+/// A script whose answer finds no room is discarded before it writes, and runs again when there is room.
+#[derive(Clone, Copy)]
+enum ScriptRoom {
+    Needed(usize),
+    Reserved(usize),
+}
+
+/// Why a task makes no more requests for now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stop {
+    /// It waits for replies or for a turn to read, or is finished.
+    Waits,
+    /// Tasks have used up this turn.
+    Yields,
+    /// Its connection has no room for more of the answer.
+    Paused,
+}
+
+impl Tasks {
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    pub fn is_busy(&self) -> bool {
+        self.yielded.count() > 0
+    }
+
+    /// Continues with the tasks that yielded, oldest first.
+    pub fn begin_turn(&mut self, cx: &mut Context<'_>, clients: &mut Clients) {
+        self.turn_work = 0;
+        for _ in 0..self.yielded.count() {
+            if self.turn_work < TURN_WORK_MAX
+                && let Some(place) = self.yielded.pop()
+            {
+                self.pull(cx, clients, place);
+            }
         }
-        _ => UNREAD,
+    }
+
+    pub fn on_event(&mut self, cx: &mut Context<'_>, clients: &mut Clients, event: TaskEvent) {
+        match event {
+            TaskEvent::Start { task, connection, sequence, origin } => {
+                self.start(cx, clients, Running::Command { task, connection, sequence }, origin);
+            }
+            TaskEvent::HangUp { connection, disconnect } => self.hang_up(cx, connection, &disconnect),
+            TaskEvent::Resume(place) => self.pull(cx, clients, place),
+            TaskEvent::Orphaned(place) => self.yielded.add(place),
+        }
+    }
+
+    pub fn start_calls(&mut self, cx: &mut Context<'_>, clients: &mut Clients, calls: Calls) {
+        self.start(cx, clients, Running::calls(calls), TaskOrigin::default());
+    }
+
+    fn start(&mut self, cx: &mut Context<'_>, clients: &mut Clients, running: Running, origin: TaskOrigin) {
+        let place = self.entries.vacant_key();
+        assert!(place < TASK_COUNT_MAX, "a connection runs one task, and there are fewer of those");
+        self.generations.resize(self.generations.len().max(place + 1), 0);
+        self.entries.insert(Entry {
+            running,
+            generation: next_generation(self.generations[place]),
+            origin,
+            request_count: 0,
+            requests: TaskRequests::default(),
+            script_room: ScriptRoom::Reserved(0),
+            is_hung_up: false,
+        });
+        self.pull(cx, clients, place as u32);
+    }
+
+    fn hang_up(&mut self, cx: &mut Context<'_>, client: u32, disconnect: &Arc<Disconnect>) {
+        for (place, entry) in &mut self.entries {
+            if let Running::Command { task, connection, .. } = &entry.running
+                && *connection == client
+            {
+                cx.hang_up(entry.waiter(place as u32, 0), entry.waiter(place as u32, NUMBER_MAX));
+                if task.respects_newer() {
+                    entry.origin.disconnect = Some(disconnect.clone());
+                    entry.is_hung_up = true;
+                }
+            }
+        }
+    }
+
+    /// Makes the next requests of a task, and ends it if it is finished.
+    pub fn pull(&mut self, cx: &mut Context<'_>, clients: &mut Clients, place: u32) {
+        let Some(entry) = self.entries.get_mut(place as usize) else { return };
+        let mut client = entry.client(clients);
+        let stop = entry.request(cx, place, &mut client, &mut self.turn_work);
+        if let Some(client) = client {
+            client.pipeline.set_gathered(entry.held_bytes());
+            client.read_size = entry.origin.read_size;
+            client.set_paused_task((stop == Stop::Paused).then_some(place));
+        }
+        match stop {
+            Stop::Yields => self.yielded.add(place),
+            // Only a task that was asked for more knows whether it is finished.
+            Stop::Waits if entry.running.is_finished() => {
+                self.generations[place as usize] = entry.generation;
+                match self.entries.remove(place as usize).running {
+                    Running::Command { task, connection, sequence } => {
+                        clients.end_task(cx, connection, sequence, &task);
+                    }
+                    Running::Calls { replies, done, .. } => done(replies),
+                }
+            }
+            Stop::Waits | Stop::Paused => {}
+        }
+    }
+
+    /// Takes the reply to a request of a task, or the size of one that was dropped on its way.
+    pub fn on_reply(
+        &mut self,
+        cx: &mut Context<'_>,
+        clients: &mut Clients,
+        (place, generation, index): (u32, u16, u32),
+        reply: Result<Reply, usize>,
+    ) {
+        let Some(entry) = self.entries.get_mut(place as usize) else { return };
+        if entry.generation != generation || !entry.requests.on_reply(index) {
+            return;
+        }
+        let read_bytes = match &reply {
+            Ok(reply) => matches!(reply, Reply::Read(_)).then(|| reply_bytes(reply)),
+            Err(bytes) => Some(*bytes),
+        };
+        cx.end_read(entry.waiter(place, index), &mut entry.origin.read_size, read_bytes);
+        let (moment, mut client) = (cx.moment(), entry.client(clients));
+        let kept = match (entry.running.task(), &reply) {
+            (Some(task), Ok(reply)) if is_repeatable(reply) => task.kept_bytes(reply, moment),
+            _ => 0,
+        };
+        match reply {
+            _ if kept > 0 && client.is_none() => {
+                entry.running.on_reply(entry.requests.finish(index), Reply::Refused(GONE), moment);
+            }
+            Ok(reply) if kept == 0 || entry.make_room(&mut client, kept) => {
+                cx.count_reply(&reply);
+                entry.running.on_reply(entry.requests.finish(index), reply, moment);
+            }
+            _ => entry.requests.defer(index, kept),
+        }
+        self.pull(cx, clients, place);
+    }
+
+    /// The node stops: answers the calls of the admin port with what is known of them.
+    pub fn abandon(&mut self) {
+        self.entries.drain().for_each(|entry| entry.running.abandon());
     }
 }
 
-/// What all tasks of a thread may ask for in one turn, so that other clients have theirs soon: about as much as looking at so
-/// many keys costs, a few milliseconds.
-pub const TURN_WORK_MAX: u32 = 2_048;
+impl Entry {
+    fn waiter(&self, place: u32, number: u32) -> Waiter {
+        Waiter::Task { task: place, generation: self.generation, number }
+    }
 
-/// So many requests of a task count for nothing: a command over a few keys is no long one.
-const SHORT_COUNT: u32 = 64;
+    /// The connection that waits for this task, if there still is one.
+    fn client<'c>(&self, clients: &'c mut Clients) -> Option<&'c mut Connection> {
+        let Running::Command { connection, sequence, .. } = self.running else { return None };
+        clients.waiting_for(connection, sequence)
+    }
 
-/// What a request counts for toward [`TURN_WORK_MAX`], when its task has asked for `asked` before.
-pub fn work_of(op: &Op, asked: u32) -> u32 {
+    /// Makes requests: first the reads that are to be repeated, then new ones.
+    fn request(
+        &mut self,
+        cx: &mut Context<'_>,
+        place: u32,
+        client: &mut Option<&mut Connection>,
+        turn_work: &mut u32,
+    ) -> Stop {
+        loop {
+            if !self.admit_script(client) {
+                return Stop::Paused;
+            }
+            if self.requests.is_full() {
+                return Stop::Waits;
+            }
+            let deferred = self.requests.next_deferred();
+            if !self.make_room(client, deferred.unwrap_or(0)) {
+                return Stop::Paused;
+            }
+            let read_size = self.origin.read_size;
+            let is_first = read_size == ReadSize::UNKNOWN && self.request_count == 1;
+            if deferred == Some(0) && !cx.read_turns.may_begin(Reader::Task(place), is_first) {
+                return Stop::Waits;
+            }
+            if let Some((index, read)) = self.requests.repeat() {
+                cx.request_deferred(self.waiter(place, index), read, read_size);
+                continue;
+            }
+            if self.is_hung_up {
+                // The requests after a hang-up get a new generation and a `since`, once the earlier ones are answered.
+                if !self.running.is_finished() {
+                    return Stop::Waits;
+                }
+                (self.generation, self.is_hung_up) = (next_generation(self.generation), false);
+            }
+            if *turn_work >= TURN_WORK_MAX {
+                return Stop::Yields;
+            }
+            let Some((number, op)) = self.running.pull() else {
+                match self.running.task().is_some_and(|task| task.script_answer_bytes().is_some()) {
+                    true => continue,
+                    false => return Stop::Waits,
+                }
+            };
+            *turn_work += work_of(&op, self.request_count);
+            self.request_count = self.request_count.saturating_add(1);
+            let since = self.origin.since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
+            if let (Running::Command { connection, .. }, true, Some(key)) =
+                (&self.running, Effect::of(&op).writes(), op.key())
+            {
+                cx.recent_writes.add(*connection, hash_key(key) as u32);
+            }
+            let keyspace = self.running.keyspace();
+            let index = self.requests.add(number, keyspace, &op);
+            if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
+                self.requests.defer(index, 0);
+            } else {
+                cx.request(self.waiter(place, index), (keyspace, op), since);
+            }
+        }
+    }
+
+    /// What the task holds for its answer, and the room that is reserved for more.
+    fn held_bytes(&mut self) -> usize {
+        let script_bytes = if let ScriptRoom::Reserved(bytes) = self.script_room { bytes } else { 0 };
+        self.running.task().map_or(0, |task| task.answer_bytes())
+            + self.requests.reserved_bytes()
+            + script_bytes
+    }
+
+    /// Makes room for what the task holds and for `bytes` more. Only clients that are still connected are counted.
+    fn make_room(&mut self, client: &mut Option<&mut Connection>, bytes: usize) -> bool {
+        let Some(client) = client else { return true };
+        let held = self.held_bytes();
+        client.pipeline.set_gathered(held);
+        // A task that holds nothing must not wait for earlier answers: it may be one that only writes.
+        held + bytes == 0 || client.make_room(bytes, true)
+    }
+
+    /// Keeps the answer that a script has just made, if there is room. Else returns false until there is room for a second run.
+    fn admit_script(&mut self, client: &mut Option<&mut Connection>) -> bool {
+        if let Some(bytes) = self.running.task().and_then(|task| task.script_answer_bytes()) {
+            self.script_room = ScriptRoom::Reserved(0);
+            let is_kept = self.make_room(client, bytes);
+            if !is_kept {
+                self.script_room = ScriptRoom::Needed(bytes);
+            }
+            self.running.task().into_iter().for_each(|task| task.judge_script_answer(is_kept));
+        }
+        if let ScriptRoom::Needed(bytes) = self.script_room {
+            if !self.make_room(client, bytes) {
+                return false;
+            }
+            self.script_room = ScriptRoom::Reserved(bytes);
+        }
+        true
+    }
+}
+
+/// What a request counts toward [`TURN_WORK_MAX`], after `request_count` earlier ones of its task.
+fn work_of(op: &Op, request_count: u32) -> u32 {
     match op {
         Op::Scan { limit, .. } => *limit,
-        _ if asked < SHORT_COUNT => 0,
-        Op::Put { .. } | Op::Delete { .. } | Op::Expire { .. } | Op::Update { .. } | Op::Together { .. } => {
-            16
-        }
+        _ if request_count < FREE_REQUEST_COUNT => 0,
+        _ if Effect::of(op).writes() => 16,
         _ => 2,
-    }
-}
-
-/// Something that takes several requests, and who waits for it.
-pub enum Running {
-    /// A client's command.
-    Command {
-        /// What is done.
-        task: Box<Task>,
-        /// Whose.
-        connection: u32,
-        /// Which of its commands.
-        sequence: u32,
-    },
-    /// Requests of the admin port.
-    Calls {
-        /// Of which keyspace.
-        keyspace: KeyspaceId,
-        /// Still to be asked.
-        left: VecDeque<(u32, Op)>,
-        /// In order of the requests; until one is answered, what is to be said if it never is.
-        replies: Vec<Reply>,
-        /// Nothing more is asked from then on.
-        until: Instant,
-        /// Asked and not answered.
-        outstanding: usize,
-        /// Who waits.
-        done: Box<dyn FnOnce(Vec<Reply>) + Send>,
-    },
-}
-
-impl Running {
-    /// What an admin call takes.
-    pub fn calls(calls: Calls) -> Running {
-        let replies = vec![Reply::Refused(NOT_BEGUN); calls.ops.len()];
-        let left = (0..).zip(calls.ops).collect();
-        let Calls { keyspace, until, done, .. } = calls;
-        Running::Calls { keyspace, left, replies, until, outstanding: 0, done }
-    }
-    /// Of which keyspace it asks next.
-    pub fn keyspace(&self) -> KeyspaceId {
-        match self {
-            Running::Command { task, .. } => task.keyspace(),
-            Running::Calls { keyspace, .. } => *keyspace,
-        }
-    }
-    /// What to ask next, with a number that comes back with its reply.
-    pub fn pull(&mut self) -> Option<(u32, Op)> {
-        match self {
-            Running::Command { task, .. } => task.pull(),
-            Running::Calls { outstanding: CALLS_WINDOW.., .. } => None,
-            Running::Calls { left, outstanding, replies, until, .. } => {
-                if *until <= Instant::now() {
-                    left.clear();
-                }
-                let (number, op) = left.pop_front()?;
-                *outstanding += 1;
-                if let Some(place) = replies.get_mut(number as usize) {
-                    *place = Reply::Refused(unanswered(&op));
-                }
-                Some((number, op))
-            }
-        }
-    }
-    /// Takes a reply.
-    pub fn on_reply(&mut self, number: u32, reply: Reply, moment: Moment) {
-        match self {
-            Running::Command { task, .. } => task.on_reply(number, reply, moment),
-            Running::Calls { replies, outstanding, .. } => {
-                *outstanding -= 1;
-                if let Some(place) = replies.get_mut(number as usize) {
-                    *place = reply;
-                }
-            }
-        }
-    }
-    /// The node ends: says of each request of the admin port what is known of it.
-    pub fn abandon(self) {
-        if let Running::Calls { replies, done, .. } = self {
-            done(replies);
-        }
-    }
-    /// The client's command, if it is one.
-    pub fn task(&mut self) -> Option<&mut Task> {
-        match self {
-            Running::Command { task, .. } => Some(task),
-            Running::Calls { .. } => None,
-        }
-    }
-    /// Whether all is asked and answered. Ask [`Running::pull`] first.
-    pub fn is_finished(&self) -> bool {
-        match self {
-            Running::Command { task, .. } => task.is_finished(),
-            Running::Calls { left, outstanding, .. } => left.is_empty() && *outstanding == 0,
-        }
-    }
-}
-
-/// A place for something that runs; its lives keep late replies apart.
-#[derive(Default)]
-pub struct TaskSlot {
-    /// Counts what ran here.
-    pub life: u16,
-    /// What runs here.
-    pub running: Option<Running>,
-    /// How many requests that has made.
-    pub asked: u32,
-    /// Those of them that have no reply yet.
-    pub requests: TaskRequests,
-    /// What is expected of its next read.
-    pub read_size: ReadSize,
-    /// Listed for a turn to read.
-    pub waits_to_read: bool,
-    /// A script has made an answer of this size, for which there was no room. It runs again when there is.
-    pub script_needs: Option<usize>,
-    /// Room that is kept for that second run.
-    pub script_bytes: usize,
-    /// Since when it may have waited unread, on the wall clock.
-    pub since: Option<Micros>,
-    /// Its client has nothing more to say, and may be gone.
-    pub left: Option<Arc<Left>>,
-    /// Nobody waits for what it has asked, and it has not gone on yet.
-    pub is_left: bool,
-    /// It goes on in the next turn.
-    pub is_resting: bool,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use bytes::Bytes;
-    use kvorum_core::data::Expiry;
-    use std::sync::mpsc::channel;
-    use std::time::Duration;
-
-    fn put() -> Op {
-        Op::Put { key: Bytes::new(), value: Bytes::new(), context: None, expiry: Expiry::Never, w: None }
-    }
-
-    #[test]
-    fn of_what_is_left_unanswered_only_the_asked_writes_are_in_doubt() {
-        let ops = vec![put(), Op::Get { key: Bytes::new(), r: None }, put(), put()];
-        let (sender, replies) = channel();
-        let done = Box::new(move |replies| drop(sender.send(replies)));
-        let until = Instant::now() + Duration::from_secs(3600);
-        let mut running = Running::calls(Calls { keyspace: KeyspaceId(0), ops, until, done });
-        for _ in 0..3 {
-            running.pull().unwrap();
-        }
-        running.on_reply(0, Reply::Count(7), Moment { now_ms: 0, lineage: 0 });
-        running.abandon();
-        let codes = |reply: &Reply| match reply {
-            Reply::Refused(refusal) => refusal.code(),
-            _ => "done",
-        };
-        assert_eq!(
-            replies.recv().unwrap().iter().map(codes).collect::<Vec<_>>(),
-            ["done", "TRYAGAIN", "INDOUBT", "TRYAGAIN"]
-        );
-    }
-
-    #[test]
-    fn nothing_is_begun_when_its_time_is_over() {
-        let (sender, replies) = channel();
-        let done = Box::new(move |replies| drop(sender.send(replies)));
-        let mut running =
-            Running::calls(Calls { keyspace: KeyspaceId(1), ops: vec![put()], until: Instant::now(), done });
-        assert!(running.pull().is_none() && running.is_finished());
-        running.abandon();
-        assert_eq!(replies.recv().unwrap(), [Reply::Refused(NOT_BEGUN)]);
     }
 }

@@ -11,9 +11,9 @@ mod files;
 
 mod advertise;
 
-mod knock;
+mod bootstrap_guard;
+mod early_http;
 pub mod memory;
-mod porch;
 mod systemd;
 
 mod check;

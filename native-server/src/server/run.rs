@@ -1,14 +1,13 @@
-//! Runs a node from its start to its end. [`serve`] shows the order: data folder, sockets, shards, control, threads,
-//! and at the end the logs. With `--bootstrap` and an empty data folder, nothing is written before the node has
-//! listened for members of an older cluster.
+//! Runs a node from its start to its end. [`serve`] shows the order: data folder, sockets, data threads, shards, control,
+//! admin port, and at the end the logs. The data threads come early, to answer clients while the shards are read. With
+//! `--bootstrap` and an empty data folder, nothing is written before the node has listened for members of an older cluster.
 
+use super::bootstrap_guard::listen_for_members;
 use super::data_dir::cannot_open;
 use super::files::{self, FileShares};
-use super::knock::listen_for_members;
 use super::memory;
 use super::options::Addresses;
-use super::porch::{LISTENING, Porch, READING};
-use super::{DataDir, ServerOptions, advertise};
+use super::{DataDir, ServerOptions, advertise, early_http};
 use crate::access::Access;
 use crate::admin::{self, Hub};
 use crate::budget::Budget;
@@ -17,10 +16,9 @@ use crate::clock::Clock;
 use crate::command::NodeSettings;
 use crate::command::local::new_lineage;
 use crate::disk::{Disk, Quota};
-use crate::peer::Greeting;
 use crate::reactor::{
-    ClientSockets, ControlDriver, DataThread, DiskHands, Guest, IdleHands, Listeners, Mail, Mailbox,
-    ShardCell, ShardDriver, ShardMail, Shared, Stage, WAKER,
+    ClientSockets, ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING,
+    ShardDriver, ShardMail, Shared, SharedShard, Stage, WAKER,
 };
 use crate::tuning::Tuning;
 use crate::unusable::Unusable;
@@ -32,8 +30,8 @@ use kvorum_core::message::Protocols;
 use kvorum_core::version::SKEW_MS_MAX;
 use mio::{Poll, Waker};
 use std::net::{SocketAddr, TcpListener};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// Longest key. The engine takes a little more, for what stands before it.
@@ -52,7 +50,7 @@ const COLLECT_AFTER: Micros = Micros::from_millis(SKEW_MS_MAX + 2_000);
 const MEMTABLE_BYTES_MAX: u64 = 64 << 20;
 
 /// How long work on the disk is waited for at the end, and how often it is asked for.
-const CLOSE_TIME: Duration = Duration::from_secs(3);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 const CLOSE_PAUSE: Duration = Duration::from_millis(5);
 
 /// The password and the certificates: what is read again on SIGHUP.
@@ -116,56 +114,41 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let sockets = Sockets::bind(addresses)?;
     let shard_count = early.as_ref().map_or(options.shards.unwrap_or(1), |data| data.shard_count);
     let shares = share_files(options, open_max, shard_count);
-    let mut settings = settings(
-        options,
-        &sockets,
-        FileShares::of(open_max, shard_count, u32::MAX).clients,
-        (access, certificates),
-    );
-    let why = if is_newborn { LISTENING } else { READING };
-    let plain = sockets.plain.as_ref();
-    let porch = Porch::open(settings.clone(), &sockets.clients, plain, &sockets.admin, why)?;
+    let connections_limit = FileShares::of(open_max, shard_count, u32::MAX).clients;
+    let settings = settings(options, &sockets, shard_count, connections_limit, (access, certificates));
+    let (clock, (admin_call_sender, admin_calls)) = (Clock::start(), tokio::sync::mpsc::unbounded_channel());
+    let (hub, (polls, mailboxes)) = (Hub::new(clock), event_queues(shard_count)?);
+    let shared = Arc::new(Shared::new(clock, settings, mailboxes, admin_call_sender, Box::new(hub.clone())));
+    shared.loading.send_replace(Some(if is_newborn { LISTENING } else { READING }));
+    let failed = |error: std::io::Error| format!("the ports cannot be answered: {error}");
+    let early_http = early_http::start(&shared, &sockets.admin).map_err(failed)?;
+    let threads = spawn_threads(&shared, polls, sockets.clients, sockets.plain, &sockets.peers)?;
+    // Holds the lock of the folder until the end.
     let mut data = match early {
         Some(data) => data,
-        None => {
-            heed_members(options, &sockets, &settings.certificates, "nothing was written")?;
-            porch.say(READING);
-            open_data(options)?
-        }
+        None => open_new_data(options, &shared, &sockets.peers)?,
     };
-    (settings.store, settings.shard_count) = (data.store, data.shard_count);
-    let clock = Clock::start();
-    let (drivers, kept) = open_shards(&mut data, clock, shares.per_disk, settings.memory_bytes, options)?;
-    settings.store = data.store;
+    let (shards, kept) = open_shards(&mut data, &shared, shares.per_disk, options)?;
+    shared.settings.store.get_or_init(|| data.store);
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
-        porch.say(LISTENING);
-        heed_members(options, &sockets, &settings.certificates, "no cluster was begun")?;
+        heed_members(options, &shared, &sockets.peers, "no cluster was begun")?;
     }
     let seed = options.join.clone().filter(|_| !Control::was_member(&kept));
     if seed.is_some() {
         check_seed(options, addresses)?;
     } else {
-        settings
-            .access
-            .adopt(&Control::topology_kept(&kept).map(|topology| topology.users).unwrap_or_default())?;
+        let users = Control::topology_kept(&kept).map(|topology| topology.users).unwrap_or_default();
+        shared.settings.access.adopt(&users)?;
     }
-    let control = ControlDriver::new(control(options, &settings, clock, kept)?, seed);
-    let (hub, shared, polls, hands) = share(clock, settings, drivers)?;
+    let control = control(options, &shared.settings, clock, kept)?;
     let _ = running.set(shared.clone());
-    let mut hands_threads = Vec::new();
-    for idle in hands {
-        let started = idle.start(Arc::downgrade(&shared));
-        hands_threads.extend(started.map_err(|error| format!("a thread cannot be started: {error}"))?);
-    }
-    let came = porch.end();
-    hand_over_guests(&shared, came.guests);
-    let admin = admin::start(shared.clone(), hub, sockets.admin, came.http)?;
-    let listeners = Listeners {
-        clients: mio::net::TcpListener::from_std(sockets.clients),
-        plain: sockets.plain.map(mio::net::TcpListener::from_std),
-        peers: mio::net::TcpListener::from_std(sockets.peers),
-    };
-    let clients = run_threads(&shared, polls, listeners, control)?;
+    start_serving(&shared, shards, ControlStart { control, seed, peer_listener: sockets.peers });
+    let admin =
+        admin::start(shared.clone(), hub, sockets.admin, early_http.recv().unwrap_or_default(), admin_calls)?;
+    super::systemd::notify("READY=1");
+    // The panic has said where; nothing may be answered from a machine in an unknown state.
+    let join = |thread: JoinHandle<_>| thread.join().unwrap_or_else(|_| std::process::abort());
+    let clients: Vec<ClientSockets> = threads.into_iter().map(join).collect();
     super::systemd::notify("STOPPING=1");
     close_shards(&shared);
     admin.end(&shared);
@@ -190,14 +173,26 @@ fn open_data(options: &ServerOptions) -> Result<DataDir, Failure> {
     Ok(data)
 }
 
+/// Makes the data folder of a new cluster, unless an older one takes this node for a member.
+fn open_new_data(options: &ServerOptions, shared: &Shared, peers: &TcpListener) -> Result<DataDir, Failure> {
+    heed_members(options, shared, peers, "nothing was written")?;
+    shared.loading.send_replace(Some(READING));
+    let data = open_data(options)?;
+    if data.shard_count != shared.settings.shard_count {
+        return Err(format!("another process has just made {}: start again", options.data.display()).into());
+    }
+    Ok(data)
+}
+
 /// Ends the start if an older cluster takes this node for a member. `so_far` says what has become of the data folder.
 fn heed_members(
     options: &ServerOptions,
-    sockets: &Sockets,
-    certificates: &Certificates,
+    shared: &Shared,
+    peers: &TcpListener,
     so_far: &str,
 ) -> Result<(), Failure> {
-    let Some(member) = listen_for_members(&sockets.peers, certificates) else { return Ok(()) };
+    shared.loading.send_replace(Some(LISTENING));
+    let Some(member) = listen_for_members(peers, &shared.settings.certificates) else { return Ok(()) };
     Err(format!(
         "--bootstrap would begin a new cluster on an empty data folder, but this node is a member of one that lives: {} knocks at {}; \
          {so_far}. If the disk of {} is not mounted, mount it and start again. If its data is lost, start with --join and the --peer \
@@ -221,19 +216,6 @@ fn share_files(options: &ServerOptions, open_max: u64, shard_count: u8) -> FileS
         );
     }
     shares
-}
-
-/// Clients that waited go on where they are.
-fn hand_over_guests(shared: &Shared, guests: Vec<Guest>) {
-    let last = guests.iter().map(|guest| guest.session.info.id).max().unwrap_or(0);
-    shared.connection_total.store(last, Ordering::Relaxed);
-    for (index, mut guest) in guests.into_iter().enumerate() {
-        let thread = index % shared.mailboxes.len();
-        if let Some(info) = Arc::get_mut(&mut guest.session.info) {
-            info.thread = thread;
-        }
-        shared.mailboxes[thread].send(Mail::Guest(Box::new(guest)));
-    }
 }
 
 struct Sockets {
@@ -265,10 +247,11 @@ impl Sockets {
     }
 }
 
-/// What is known before the data folder is open: its numbers come later.
+/// All settings but the number of the data folder, which is known once the shards are open.
 fn settings(
     options: &ServerOptions,
     sockets: &Sockets,
+    shard_count: u8,
     connections_limit: u32,
     (access, certificates): Secrets,
 ) -> NodeSettings {
@@ -290,14 +273,14 @@ fn settings(
     );
     NodeSettings {
         name: options.name.clone(),
-        store: 0,
+        store: OnceLock::new(),
         listen: told(&sockets.clients, &options.listen, advertised.and_then(|advertised| advertised.port)),
         listen_plain: sockets.plain.as_ref().and_then(|plain| plain.local_addr().ok()),
         admin: told(&sockets.admin, &options.admin, None),
         admin_names: options.admin_name.clone(),
         peer: told(&sockets.peers, &options.peer, None),
         data_dir: options.data.display().to_string(),
-        shard_count: options.shards.unwrap_or(1),
+        shard_count,
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
         slow_log: Arc::default(),
         away_max: options.away_max.0,
@@ -310,17 +293,14 @@ fn settings(
     }
 }
 
-type Drivers = Vec<(ShardDriver, IdleHands)>;
-
 fn open_shards(
     data: &mut DataDir,
-    clock: Clock,
+    shared: &Arc<Shared>,
     open_max: usize,
-    memory_bytes: u64,
     options: &ServerOptions,
-) -> Result<(Drivers, Kept), String> {
+) -> Result<(Vec<SharedShard>, Kept), String> {
     let shard_count = u64::from(data.shard_count);
-    let memory = memory_bytes / shard_count;
+    let memory = shared.settings.memory_bytes / shard_count;
     let memtable_bytes = (memory / 8).min(MEMTABLE_BYTES_MAX);
     // Blocks serve scans and keys that are read for the first time; a key in use has a row. The cache grows with the tables.
     let cache_bytes = memory / 16;
@@ -335,7 +315,7 @@ fn open_shards(
     }
     data.upgrade()?;
     let quota = options.disk_max.map(Quota::new);
-    let mut drivers = Vec::new();
+    let mut shards = Vec::new();
     let mut first_kept = Kept::default();
     for index in 0..data.shard_count {
         // A member has had all its shards: an empty one in its place would answer that nothing is there.
@@ -369,7 +349,7 @@ fn open_shards(
             sabotage: Sabotage::NONE,
             trace: false,
         };
-        let opened = Shard::open(clock.now(), config, &mut disk, &mut cache);
+        let opened = Shard::open(shared.clock.now(), config, &mut disk, &mut cache);
         let (shard, kept, recovery) = opened.map_err(|error| broken(&error))?;
         if index == 0 {
             first_kept = kept;
@@ -382,14 +362,15 @@ fn open_shards(
                 bytes => format!(", a torn tail of {bytes} bytes cut"),
             }
         );
-        let (hands, idle) = DiskHands::new(usize::from(index), disk.clone());
+        let workers = DiskWorkers::start(shared, usize::from(index), &disk);
+        let workers = workers.map_err(|error| format!("a thread cannot be started: {error}"))?;
         let published_at = Micros(0);
         let (is_traced, notices) = Default::default();
-        let driver = ShardDriver { shard, disk, cache, hands, is_traced, published_at, notices };
-        drivers.push((driver, idle));
+        let driver = ShardDriver { shard, disk, cache, workers, is_traced, published_at, notices };
+        shards.push(SharedShard::new(driver, usize::from(index)));
     }
     data.note_whole()?;
-    Ok((drivers, first_kept))
+    Ok((shards, first_kept))
 }
 
 /// A new cluster in the place of one whose data is missing would hide that.
@@ -422,7 +403,7 @@ fn control(
     let is_member = Control::was_member(&kept);
     // A restored folder has no name yet.
     let is_another = |name: &String| !name.is_empty() && *name != settings.name;
-    if let Some(name) = Control::name_kept(&kept, settings.store).filter(is_another) {
+    if let Some(name) = Control::name_kept(&kept, settings.store()).filter(is_another) {
         let message = format!(
             "the data folder {} belongs to node {name}: start it with --name {name}, or give node {} a --data folder of its own",
             settings.data_dir, settings.name
@@ -444,7 +425,7 @@ fn control(
     let config = ControlConfig {
         protocol: options.peer_protocol,
         name: settings.name.clone(),
-        store: settings.store,
+        store: settings.store(),
         listen: settings.listen.clone(),
         admin: settings.admin.clone(),
         peer: settings.peer.clone(),
@@ -464,77 +445,55 @@ fn control(
     Ok(Control::new(clock.now(), config, kept))
 }
 
-type Parts = (Hub, Arc<Shared>, Vec<Poll>, Vec<IdleHands>);
-
-/// One data thread for each shard.
-fn share(clock: Clock, settings: NodeSettings, drivers: Drivers) -> Result<Parts, String> {
-    let failed = |error: std::io::Error| format!("the system gives no event queue: {error}");
-    let (mut polls, mut mailboxes, mut cells, mut hands) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    for (index, (driver, idle)) in drivers.into_iter().enumerate() {
-        let poll = Poll::new().map_err(failed)?;
-        mailboxes.push(Mailbox::new(Waker::new(poll.registry(), WAKER).map_err(failed)?));
-        polls.push(poll);
-        cells.push(ShardCell::new(driver, index));
-        hands.push(idle);
-    }
-    let hub = Hub::new(clock);
-    let shared = Shared::new(clock, settings, cells, mailboxes, Box::new(hub.clone()));
-    Ok((hub, Arc::new(shared), polls, hands))
+/// An event queue and a mailbox for each data thread.
+fn event_queues(thread_count: u8) -> Result<(Vec<Poll>, Vec<Mailbox>), String> {
+    let queue = |_| {
+        let poll = Poll::new()?;
+        let mailbox = Mailbox::new(Waker::new(poll.registry(), WAKER)?);
+        Ok((poll, mailbox))
+    };
+    let queues = (0..thread_count).map(queue).collect::<std::io::Result<_>>();
+    queues.map_err(|error| format!("the system gives no event queue: {error}"))
 }
 
-fn run_threads(
+/// Starts one data thread for each shard. They answer clients at once, and peers after [`start_serving`].
+fn spawn_threads(
     shared: &Arc<Shared>,
     polls: Vec<Poll>,
-    listeners: Listeners,
-    control: ControlDriver,
-) -> Result<Vec<ClientSockets>, String> {
+    clients: TcpListener,
+    plain: Option<TcpListener>,
+    peers: &TcpListener,
+) -> Result<Vec<JoinHandle<ClientSockets>>, String> {
     let failed = |error: std::io::Error| format!("a data thread cannot be started: {error}");
-    let (shard_count, thread_count) = (shared.shards.len(), shared.mailboxes.len());
-    let settings = &shared.settings;
-    tracing::info!(
-        "node {}: clients on {}, admin on {}, peers on {}",
-        settings.name,
-        settings.listen,
-        settings.admin,
-        settings.peer
-    );
-    let me = Greeting {
-        name: settings.name.clone(),
-        store: settings.store,
-        protocols: settings.protocols,
-        certificates: settings.certificates.clone(),
-        access: settings.access.clone(),
-        process: random()?,
-        advertised: settings.peer.clone(),
-        listening: listeners.peers.local_addr().map_err(failed)?,
-        addresses: shared.addresses.clone(),
-        reach: shared.reach.clone(),
-    };
-    let (mut listeners, mut control) = (Some(listeners), Some(control));
-    let mut threads = Vec::new();
-    for (index, poll) in polls.into_iter().enumerate() {
-        let me = me.clone();
-        let thread =
-            DataThread::new(index, poll, listeners.take(), control.take(), me, shard_count, thread_count);
-        let (thread, shared) = (thread.map_err(failed)?, shared.clone());
+    let me = shared.greeting(random()?, peers.local_addr().map_err(failed)?);
+    let mut listeners = Listeners::of_clients(polls[0].registry(), clients, plain).map_err(failed)?;
+    let spawn = |(index, poll)| {
+        let (shared, listeners, me) = (shared.clone(), std::mem::take(&mut listeners), me.clone());
         let named = std::thread::Builder::new().name(format!("data-{index}"));
-        threads.push(named.spawn(move || thread.run(&shared)).map_err(failed)?);
-    }
-    super::systemd::notify("READY=1");
-    // The panic has said where; nothing may be answered from a machine in an unknown state.
-    let ended = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| std::process::abort()));
-    Ok(ended.collect())
+        named.spawn(move || DataThread::new(&shared, index, poll, listeners, me).run()).map_err(failed)
+    };
+    polls.into_iter().enumerate().map(spawn).collect()
+}
+
+/// Hands the shards and the control plane to the data threads.
+fn start_serving(shared: &Shared, shards: Vec<SharedShard>, control: ControlStart) {
+    shared.set_shards(shards);
+    let NodeSettings { name, listen, admin, peer, .. } = &shared.settings;
+    tracing::info!("node {name}: clients on {listen}, admin on {admin}, peers on {peer}");
+    shared.loading.send_replace(None);
+    shared.mailboxes[1..].iter().for_each(|mailbox| mailbox.send(Mail::Start(None)));
+    shared.mailboxes[0].send(Mail::Start(Some(Box::new(control))));
 }
 
 /// Notes on the disk where each log ends. What is still out is waited for a while: without the note nothing is lost, only
 /// the next start cannot tell a damaged end of the log from one that a crash tore.
 fn close_shards(shared: &Arc<Shared>) {
-    let until = Instant::now() + CLOSE_TIME;
-    for (index, cell) in shared.shards.iter().enumerate() {
+    let until = Instant::now() + CLOSE_TIMEOUT;
+    for (index, shared_shard) in shared.shards().iter().enumerate() {
         let mut mail = Vec::new();
         loop {
-            cell.take(&mut mail);
-            let Some(mut driver) = cell.try_lock() else { break };
+            shared_shard.take(&mut mail);
+            let Some(mut driver) = shared_shard.try_lock() else { break };
             for mail in mail.drain(..) {
                 if let ShardMail::Input(
                     input @ (ShardInput::Log(_) | ShardInput::LogSync(_) | ShardInput::Work { .. }),

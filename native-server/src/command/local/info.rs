@@ -61,7 +61,7 @@ fn write_section(section: &str, node: &dyn NodeFacts, text: &mut String) {
             line("arch_bits", &(usize::BITS));
             line("multiplexing_api", &"epoll");
             line("process_id", &std::process::id());
-            line("run_id", &format_args!("{:040x}", settings.store));
+            line("run_id", &format_args!("{:040x}", settings.store()));
             line("tcp_port", &settings.listen.rsplit(':').next().unwrap_or("0"));
             line("uptime_in_seconds", &settings.since.elapsed().as_secs());
             line("uptime_in_days", &(settings.since.elapsed().as_secs() / 86_400));

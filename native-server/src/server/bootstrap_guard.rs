@@ -17,19 +17,18 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// No hello is longer.
 const HELLO_BYTES_MAX: usize = 4 << 10;
 
-/// Who knocks at the address of this node as a member of a cluster, if anybody does within a moment. Whoever is no member
-/// yet asks again later.
+/// Returns the hello of a cluster member that connects to this node within a moment. Joining nodes are ignored; they retry.
 pub fn listen_for_members(listener: &TcpListener, certificates: &Certificates) -> Option<Hello> {
     let until = Instant::now() + LISTEN_TIME;
-    let mut visitors: Vec<(Stream, Vec<u8>)> = Vec::new();
+    let mut connections: Vec<(Stream, Vec<u8>)> = Vec::new();
     while Instant::now() < until {
         while let Ok((stream, _)) = listener.accept() {
             if let (Ok(()), Ok(tls)) = (stream.set_nonblocking(true), certificates.of_node()) {
-                visitors.push((Stream::new(mio::net::TcpStream::from_std(stream), tls), Vec::new()));
+                connections.push((Stream::new(mio::net::TcpStream::from_std(stream), tls), Vec::new()));
             }
         }
         let mut member = None;
-        visitors.retain_mut(|(stream, bytes)| {
+        connections.retain_mut(|(stream, bytes)| {
             let goes_on = read(stream, bytes);
             let hello = match split_frame(bytes) {
                 Ok(Some((frame, _))) => Hello::decode(frame.payload).ok(),
@@ -47,7 +46,7 @@ pub fn listen_for_members(listener: &TcpListener, certificates: &Certificates) -
     None
 }
 
-/// Takes what is there; false when nothing more is to be expected.
+/// Reads what has arrived. False if no more will come, or it is too much for a hello.
 fn read(stream: &mut Stream, bytes: &mut Vec<u8>) -> bool {
     let mut scratch = [0; 1 << 10];
     while bytes.len() < HELLO_BYTES_MAX {
@@ -67,7 +66,7 @@ mod tests {
     use std::io::Write;
     use std::net::TcpStream;
 
-    fn knock(hello: Option<u64>) -> Option<Hello> {
+    fn listen_to(hello: Option<u64>) -> Option<Hello> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let mut stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
@@ -88,8 +87,8 @@ mod tests {
 
     #[test]
     fn members_are_heard_and_newcomers_and_strangers_are_not() {
-        assert_eq!(knock(Some(7)).map(|hello| (hello.name, hello.lineage)), Some(("b".into(), 7)));
-        assert_eq!(knock(Some(0)), None);
-        assert_eq!(knock(None), None);
+        assert_eq!(listen_to(Some(7)).map(|hello| (hello.name, hello.lineage)), Some(("b".into(), 7)));
+        assert_eq!(listen_to(Some(0)), None);
+        assert_eq!(listen_to(None), None);
     }
 }

@@ -1,7 +1,7 @@
 //! A shard that all data threads can use. Its machine lies behind a lock, with all that it is driven with, and the thread
 //! that holds the lock drives it. No thread waits for the lock: if it is taken, requests go into the shard's inbox.
 
-use super::DiskHands;
+use super::DiskWorkers;
 use super::notices::ShardNotices;
 use crate::disk::Disk;
 use kvorum_core::base::Micros;
@@ -32,7 +32,7 @@ pub struct ShardDriver {
     /// Blocks for inline reads.
     pub cache: BlockCache,
     /// For syncs and jobs.
-    pub hands: DiskHands,
+    pub workers: DiskWorkers,
     /// Whether somebody listens to its events.
     pub is_traced: bool,
     /// When counters were last published.
@@ -42,7 +42,7 @@ pub struct ShardDriver {
 }
 
 /// A shard between threads.
-pub struct ShardCell {
+pub struct SharedShard {
     driver: Mutex<ShardDriver>,
     inbox: Mutex<Vec<ShardMail>>,
     has_mail: AtomicBool,
@@ -61,10 +61,10 @@ pub struct ShardCell {
     is_refusing: AtomicBool,
 }
 
-impl ShardCell {
+impl SharedShard {
     /// A shard owned by data thread `owner`.
-    pub fn new(driver: ShardDriver, owner: usize) -> ShardCell {
-        ShardCell {
+    pub fn new(driver: ShardDriver, owner: usize) -> SharedShard {
+        SharedShard {
             driver: Mutex::new(driver),
             inbox: Mutex::new(Vec::new()),
             has_mail: AtomicBool::new(false),

@@ -8,9 +8,8 @@ use crate::disk::Disk;
 use kvorum_core::data::{Input, KeptWrite, WorkDone};
 use kvorum_core::lsm::{BlockCache, Job, LogSync, LogWrite};
 use std::collections::VecDeque;
-use std::sync::Weak;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
-use std::thread::JoinHandle;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 /// A job goes on after about so many bytes, so that a flush does not wait for a compaction.
@@ -26,65 +25,45 @@ enum SyncWork {
     CloseRemoved,
 }
 
-/// The threads that wait for a shard's disk, so that its driver never does: one syncs, one runs flushes and
-/// compactions in slices. What they finish comes back through the shard's inbox.
-pub struct DiskHands {
+/// The channels to both threads.
+pub struct DiskWorkers {
     syncs: Sender<SyncWork>,
     jobs: Sender<(u64, Job)>,
 }
 
-/// The other ends, until the threads can start.
-pub struct IdleHands {
-    shard: usize,
-    disk: Disk,
-    syncs: Receiver<SyncWork>,
-    sync_in: Sender<SyncWork>,
-    jobs: Receiver<(u64, Job)>,
-}
-
-impl DiskHands {
-    /// Hands for the shard of that index.
-    pub fn new(shard: usize, disk: Disk) -> (DiskHands, IdleHands) {
-        let ((sync_in, syncs), (job_in, jobs)) = (channel(), channel());
-        (DiskHands { syncs: sync_in.clone(), jobs: job_in }, IdleHands { shard, disk, syncs, sync_in, jobs })
+impl DiskWorkers {
+    /// Starts the threads for the shard of that index. They end when the node is dropped.
+    pub fn start(shared: &Arc<Shared>, shard: usize, disk: &Disk) -> std::io::Result<DiskWorkers> {
+        let ((syncs, sync_works), (jobs, job_works)) = (channel(), channel());
+        let named = |name: &str| std::thread::Builder::new().name(format!("{name}-{shard}"));
+        let (own, node) = (disk.clone(), Arc::downgrade(shared));
+        named("sync").spawn(move || sync_loop(shard, own, &sync_works, &node))?;
+        let (own, node, to_sync) = (disk.clone(), Arc::downgrade(shared), syncs.clone());
+        named("job").spawn(move || job_loop(shard, own, &job_works, &to_sync, &node))?;
+        Ok(DiskWorkers { syncs, jobs })
     }
-    /// Writes and syncs elsewhere. A thread that is gone answers nothing, and the node is stopping then.
+    /// Writes and syncs the log on the sync thread. If that thread has ended, the node is stopping, and no result comes.
     pub fn write(&self, write: LogWrite) {
         let _ = self.syncs.send(SyncWork::Write(write));
     }
-    /// Syncs elsewhere.
+    /// Syncs the log on the sync thread.
     pub fn sync(&self, sync: LogSync) {
         let _ = self.syncs.send(SyncWork::Sync(sync));
     }
-    /// Writes and syncs state of the control plane elsewhere.
+    /// Writes and syncs state of the control plane on the sync thread.
     pub fn keep(&self, id: u64, write: KeptWrite) {
         let _ = self.syncs.send(SyncWork::Keep(id, write));
     }
-    /// Runs a job elsewhere.
+    /// Runs a job on the job thread.
     pub fn run(&self, id: u64, job: Job) {
         let _ = self.jobs.send((id, job));
     }
 }
 
-impl IdleHands {
-    /// Starts the threads. They end when the node is dropped.
-    pub fn start(self, shared: Weak<Shared>) -> std::io::Result<[JoinHandle<()>; 2]> {
-        let IdleHands { shard, disk, syncs, sync_in, jobs } = self;
-        let named = |name: &str| std::thread::Builder::new().name(format!("{name}-{shard}"));
-        let (sync_disk, sync_shared) = (disk.clone(), shared.clone());
-        Ok([
-            named("sync").spawn(move || sync_loop(shard, sync_disk, &syncs, &sync_shared))?,
-            named("job").spawn(move || job_loop(shard, disk, &jobs, &sync_in, &shared))?,
-        ])
-    }
-}
-
-/// Hands an end back to the shard; false when the node is gone.
+/// Returns a result to the shard; false when the node is gone.
 fn hand_back(shared: &Weak<Shared>, shard: usize, input: Input) -> bool {
     let Some(shared) = shared.upgrade() else { return false };
-    let cell = &shared.shards[shard];
-    cell.leave([ShardMail::Input(input)]);
-    shared.mailboxes[cell.owner].notify();
+    shared.tell_shard(shard, ShardMail::Input(input));
     true
 }
 

@@ -1,25 +1,23 @@
-//! Answers what commands ask about the node, from what its threads share.
+//! Answers what commands ask about the node, from what its threads share. The view is the thread's own, so it stays the
+//! same while a command is planned.
 
-use super::super::cell::ShardCell;
-use super::super::mailbox::Mail;
-use super::super::shared::Shared;
 use crate::command::{ClientInfo, NodeFacts, NodeLoad, NodeSettings};
+use crate::reactor::context::Context;
+use crate::reactor::{Mail, SharedShard};
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Made for one command. The view is the thread's own, so it stays the same while the command is planned.
-pub(super) struct Facts<'a> {
-    pub(super) shared: &'a Shared,
-    pub(super) view: Option<&'a Arc<ClusterView>>,
-}
-impl NodeFacts for Facts<'_> {
+impl NodeFacts for Context<'_> {
     fn settings(&self) -> &NodeSettings {
         &self.shared.settings
     }
+    fn is_loading(&self) -> bool {
+        self.shared.loading.borrow().is_some()
+    }
     fn view(&self) -> Option<&Arc<ClusterView>> {
-        self.view
+        self.view.as_ref()
     }
     fn now_us(&self) -> u64 {
         self.shared.clock.now().wall.0
@@ -38,9 +36,9 @@ impl NodeFacts for Facts<'_> {
             load.misses += counters.misses.load(Ordering::Relaxed);
             load.rejected += counters.clients_rejected.load(Ordering::Relaxed);
         }
-        for cell in &self.shared.shards {
-            load.expired += cell.expired();
-            load.is_refusing |= cell.is_refusing();
+        for shard in self.shared.shards() {
+            load.expired += shard.expired();
+            load.is_refusing |= shard.is_refusing();
         }
         for counters in self.shared.shard_counters() {
             for (keyspace, found) in counters.keyspaces {
@@ -72,7 +70,7 @@ impl NodeFacts for Facts<'_> {
             counters.misses.store(0, Ordering::Relaxed);
             counters.clients_rejected.store(0, Ordering::Relaxed);
         }
-        self.shared.shards.iter().for_each(ShardCell::reset_expired);
+        self.shared.shards().iter().for_each(SharedShard::reset_expired);
         self.shared.stats.reset();
     }
 }

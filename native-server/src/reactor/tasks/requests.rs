@@ -1,15 +1,16 @@
 //! The requests of one task that have no reply yet. Reads are kept, so that they can be repeated if there was no room
 //! for their reply.
 
+use crate::reactor::connection::WINDOW_BYTES;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::Op;
+use slab::Slab;
 use std::collections::VecDeque;
 
 /// Requests by the index under which shards know them.
 #[derive(Debug, Default)]
 pub struct TaskRequests {
-    asked: Vec<Option<Asked>>,
-    free: Vec<u32>,
+    open: Slab<OpenRequest>,
     /// Reads to be repeated: the index, and the room that its reply needs.
     deferred: VecDeque<(u32, usize)>,
     /// Room that is kept for the replies of repeated reads.
@@ -17,8 +18,8 @@ pub struct TaskRequests {
 }
 
 #[derive(Debug)]
-struct Asked {
-    /// What the task calls it.
+struct OpenRequest {
+    /// The task's own number for it.
     number: u32,
     read: Option<(KeyspaceId, Op)>,
     reserved_bytes: usize,
@@ -28,28 +29,20 @@ impl TaskRequests {
     /// Notes a request, and returns its index.
     pub fn add(&mut self, number: u32, keyspace: KeyspaceId, op: &Op) -> u32 {
         let read = matches!(op, Op::Get { .. } | Op::Scan { .. }).then(|| (keyspace, op.clone()));
-        let index = self.free.pop().unwrap_or_else(|| {
-            self.asked.push(None);
-            self.asked.len() as u32 - 1
-        });
-        self.asked[index as usize] = Some(Asked { number, read, reserved_bytes: 0 });
-        index
+        self.open.insert(OpenRequest { number, read, reserved_bytes: 0 }) as u32
     }
-    /// Room that is kept for replies.
     pub fn reserved_bytes(&self) -> usize {
         self.reserved_bytes
     }
-    /// A reply has come. False if no such request is known. Follow it with `finish` or `defer`.
+    /// A reply has come. False if no such request is known. Else follow it with `finish` or `defer`.
     pub fn on_reply(&mut self, index: u32) -> bool {
-        let Some(Some(asked)) = self.asked.get_mut(index as usize) else { return false };
-        self.reserved_bytes -= std::mem::take(&mut asked.reserved_bytes);
+        let Some(request) = self.open.get_mut(index as usize) else { return false };
+        self.reserved_bytes -= std::mem::take(&mut request.reserved_bytes);
         true
     }
-    /// Forgets a request, and returns what the task calls it.
-    pub fn finish(&mut self, index: u32) -> Option<u32> {
-        let asked = self.asked.get_mut(index as usize)?.take()?;
-        self.free.push(index);
-        Some(asked.number)
+    /// Forgets a request, and returns the task's number for it.
+    pub fn finish(&mut self, index: u32) -> u32 {
+        self.open.remove(index as usize).number
     }
     /// A read goes to its shard later: when there is room for `bytes`, or in its turn if they are 0.
     pub fn defer(&mut self, index: u32, bytes: usize) {
@@ -62,13 +55,13 @@ impl TaskRequests {
     /// Reserves that room, and returns the index and the read.
     pub fn repeat(&mut self) -> Option<(u32, (KeyspaceId, Op))> {
         let (index, bytes) = self.deferred.pop_front()?;
-        let asked = self.asked.get_mut(index as usize)?.as_mut()?;
-        asked.reserved_bytes = bytes;
+        let request = self.open.get_mut(index as usize)?;
+        request.reserved_bytes = bytes;
         self.reserved_bytes += bytes;
-        Some((index, asked.read.clone()?))
+        Some((index, request.read.clone()?))
     }
     /// Whether as much room is reserved as a connection may have in flight.
     pub fn is_full(&self) -> bool {
-        self.reserved_bytes >= super::connection::WINDOW_BYTES / 2
+        self.reserved_bytes >= WINDOW_BYTES / 2
     }
 }

@@ -1,0 +1,409 @@
+//! The Redis clients of a data thread, from their accept to their close.
+//!
+//! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
+//! tasks into the outbox. In the node's shared state it changes the list of clients, the counters and the slow log.
+//!
+//! `dispatch` reads commands and starts them, `loading` answers while the node starts, `stalls` watches clients that stop,
+//! and `facts` answers what commands ask about the node.
+
+mod dispatch;
+mod facts;
+mod loading;
+mod stalls;
+
+use super::connection::{Blocked, Connection};
+use super::context::{Context, TaskEvent};
+use super::ids::{CONNECTION_COUNT_MAX, Source, Waiter};
+use super::mailbox::{Caller, Mail};
+use super::pause::PausedSince;
+use super::shared::bump;
+use crate::budget::Account;
+use crate::command::{AdminCallDone, ClientInfo, Session, SlowCommand, Task, reply_bytes};
+use crate::keepalive::keep_alive;
+use crate::stream::Stream;
+use dispatch::{Dispatcher, Mode};
+use kvorum_core::base::{Micros, Now};
+use kvorum_core::data::Reply;
+use loading::EarlyClients;
+use mio::Interest;
+use slab::Slab;
+use stalls::Stalls;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// After so many commands in one turn, clients that have sent more continue in the next.
+const TURN_COMMANDS_MAX: u32 = 8_192;
+
+#[derive(Default)]
+pub struct Clients {
+    connections: Connections,
+    /// By place: the first sequence of the next connection there, so that late replies match no command.
+    sequences: Vec<u32>,
+    dispatcher: Dispatcher,
+    early: EarlyClients,
+    stalls: Stalls,
+    /// Connections that may have room now for a read or a task that had to wait.
+    resumable: Vec<u32>,
+    /// The epoch of the users that the rights of the clients were last compared with.
+    users_epoch: u64,
+}
+
+type Connections = Slab<Box<Connection>>;
+
+/// The connection at a place, unless another client has taken that place since.
+fn find(connections: &mut Connections, place: u32, id: u64) -> Option<&mut Connection> {
+    connections.get_mut(place as usize).map(Box::as_mut).filter(|found| found.session.info.id == id)
+}
+
+impl Clients {
+    /// The node has read its data.
+    pub fn start(&mut self, now: Now) {
+        self.dispatcher.mode = Mode::Serving;
+        self.early.start(now.mono);
+    }
+
+    /// The node stops: no more commands are read.
+    pub fn stop_reading(&mut self) {
+        self.dispatcher.mode = Mode::Stopping;
+    }
+
+    pub fn places(&self) -> Vec<u32> {
+        self.connections.iter().map(|(place, _)| place as u32).collect()
+    }
+
+    /// Whether there is work that no event will announce.
+    pub fn is_busy(&self) -> bool {
+        self.dispatcher.ready.count() > 0 || !self.resumable.is_empty()
+    }
+
+    /// Whether all commands are answered, and all answers sent.
+    pub fn is_quiet(&self) -> bool {
+        self.dispatcher.ready.count() == 0
+            && self.connections.iter().all(|(_, each)| each.pipeline.is_flushed())
+    }
+
+    /// When [`Clients::run_timers`] is due. The ends of drains need no timer, because a thread never sleeps for long.
+    pub fn wake_at(&self) -> Option<Micros> {
+        [self.dispatcher.large.wake_at(), self.stalls.due(), self.early.due()].into_iter().flatten().min()
+    }
+
+    /// After a pause of the thread, marks the clients that have commands from before it.
+    pub fn begin_turn(&mut self, cx: &Context<'_>) {
+        self.dispatcher.command_count = 0;
+        if cx.pause.current().is_some() {
+            for (_, connection) in self.connections.iter_mut().filter(|(_, each)| each.has_unstarted()) {
+                connection.mark_paused(cx.now, cx.pause.current());
+            }
+        }
+    }
+
+    pub fn run_timers(&mut self, cx: &mut Context<'_>) {
+        let now = cx.now.mono;
+        if self.dispatcher.large.wake(now) {
+            self.admit_large();
+        }
+        self.dispatcher.end_drains(now, &mut self.connections);
+        self.early.wake(cx, &mut self.connections, &mut self.dispatcher);
+        if self.stalls.due().is_some_and(|due| due <= now) {
+            self.stalls.check(cx, &mut self.connections, &mut self.dispatcher);
+        }
+    }
+
+    pub fn add(
+        &mut self,
+        cx: &Context<'_>,
+        mut stream: Stream,
+        address: SocketAddr,
+        paused: Option<PausedSince>,
+    ) {
+        let (shared, thread, place) = (cx.shared, cx.thread, self.connections.vacant_key());
+        if is_full(cx) || place >= CONNECTION_COUNT_MAX {
+            bump(&cx.counters.clients_rejected, 1);
+            let _ = stream.write(b"-ERR max number of clients reached\r\n");
+            return;
+        }
+        let _ = stream.set_nodelay(true);
+        keep_alive(&stream);
+        let id = shared.connection_total.fetch_add(1, Ordering::Relaxed) + 1;
+        let info = Arc::new(ClientInfo::new(id, address, stream.local_addr().unwrap_or(address), thread));
+        let token = Source::Client(place as u32).token();
+        if let Err(error) =
+            stream.register(cx.poll.registry(), token, Interest::READABLE | Interest::WRITABLE)
+        {
+            return tracing::warn!("a client could not be registered: {error}");
+        }
+        shared.connection_count.fetch_add(1, Ordering::Relaxed);
+        bump(&cx.counters.connections, 1);
+        shared.add_client(info.clone());
+        let node = Arc::downgrade(shared);
+        let wake = move || {
+            if let Some(node) = node.upgrade() {
+                node.mailboxes[thread].send(Mail::Room(place as u32));
+            }
+        };
+        let account = Account::new(shared.settings.budget.clone(), Arc::new(wake));
+        let session = Session::new(info, shared.settings.access.anonymous());
+        self.sequences.resize(self.sequences.len().max(place + 1), 0);
+        let mut connection = Connection::new(place as u32, stream, session, account, self.sequences[place]);
+        connection.mark_paused(cx.now, paused);
+        if self.dispatcher.mode == Mode::Loading {
+            self.early.add(&mut connection);
+        }
+        self.connections.insert(Box::new(connection));
+    }
+
+    fn remove(&mut self, cx: &mut Context<'_>, place: u32) {
+        let now = cx.shared.clock.now();
+        self.hang_up(cx, place, now);
+        let mut connection = self.connections.remove(place as usize);
+        connection.say_goodbye();
+        self.end_large(now.mono, connection.pipeline.take_large(None));
+        self.sequences[place as usize] = connection.pipeline.next_sequence();
+        cx.recent_writes.forget(place);
+        cx.out.tasks.extend(connection.take_paused_task().map(TaskEvent::Orphaned));
+        cx.shared.connection_count.fetch_sub(1, Ordering::Relaxed);
+        cx.counters.connections.fetch_sub(1, Ordering::Relaxed);
+        cx.shared.remove_client(connection.session.info.id);
+    }
+
+    /// The socket of a client has an event. `is_read_closed`: all that the client will ever send has arrived.
+    pub fn on_event(&mut self, cx: &mut Context<'_>, place: u32, is_read_closed: bool) {
+        if let Some(connection) = self.connections.get_mut(place as usize) {
+            connection.on_event(is_read_closed);
+            connection.mark_paused(cx.now, cx.pause.current());
+            self.dispatcher.serve(cx, connection);
+        }
+    }
+
+    /// Tells shards and tasks that nobody waits for the commands of this client. A client that has only shut down its own
+    /// side of the connection looks the same, so it is still answered.
+    pub fn hang_up(&mut self, cx: &mut Context<'_>, place: u32, now: Now) {
+        let found = self.connections.get_mut(place as usize);
+        let Some(connection) = found.filter(|connection| connection.has_work()) else { return };
+        let disconnect = connection.disconnect.get_or_insert_with(|| cx.recent_writes.disconnect(place, now));
+        let disconnect = disconnect.clone();
+        if connection.pipeline.count() == 0 {
+            return;
+        }
+        let (first, next) = (connection.pipeline.first_sequence(), connection.pipeline.next_sequence());
+        let command = |sequence| Waiter::Client { connection: place, sequence };
+        if first < next {
+            cx.hang_up(command(first), command(next - 1));
+        } else {
+            // The sequences have wrapped around.
+            cx.hang_up(command(first), command(u32::MAX));
+            cx.hang_up(command(0), command(next));
+        }
+        if matches!(connection.blocked(), Blocked::Task { .. }) {
+            cx.out.tasks.push_back(TaskEvent::HangUp { connection: place, disconnect });
+        }
+    }
+
+    /// How many connections may continue now. If the turn has had its commands, they wait for the next one.
+    pub fn ready_count(&self) -> usize {
+        if self.dispatcher.command_count < TURN_COMMANDS_MAX { self.dispatcher.ready.count() } else { 0 }
+    }
+
+    /// Continues with the first of them.
+    pub fn serve_next(&mut self, cx: &mut Context<'_>) {
+        let place = self.dispatcher.ready.pop();
+        if let Some(connection) = place.and_then(|place| self.connections.get_mut(place as usize)) {
+            self.dispatcher.start_deferred(cx, connection);
+            self.dispatcher.serve(cx, connection);
+        }
+    }
+
+    /// Answers a command with the reply of its shard, or defers the read if there is no room for the answer.
+    #[inline]
+    pub fn on_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, reply: &Reply) {
+        let Some(connection) = self.connections.get_mut(place as usize) else { return cx.count_reply(reply) };
+        let (moment, bytes) = (cx.moment(), reply_bytes(reply));
+        if !connection.has_room(bytes) {
+            // A write that returns a value tells the size as well.
+            let read_bytes = (matches!(reply, Reply::Read(_)) || bytes > 0).then_some(bytes);
+            let waiter = Waiter::Client { connection: place, sequence };
+            cx.end_read(waiter, &mut connection.read_size, read_bytes);
+            if !connection.admit(sequence, reply, moment) {
+                return self.dispatcher.dirty.add(place);
+            }
+        }
+        let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
+        connection.pipeline.answer(sequence, bytes, stats, &mut self.dispatcher.answered, |answer, out| {
+            if let Some(answer) = answer {
+                answer.encode(reply, moment, view, out);
+            }
+        });
+        self.dispatcher.after_answer(connection);
+        if connection.pipeline.has_large() {
+            let bytes = connection.pipeline.take_large(Some(sequence));
+            self.end_large(cx.now.mono, bytes);
+        }
+        cx.count_reply(reply);
+    }
+
+    /// The large reply to a read was dropped on its way here. The read is repeated in its turn.
+    pub fn on_dropped_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, bytes: usize) {
+        let Some(connection) = self.connections.get_mut(place as usize) else { return };
+        connection.pipeline.end_deferral(sequence);
+        cx.end_read(Waiter::Client { connection: place, sequence }, &mut connection.read_size, Some(bytes));
+        connection.defer_read(sequence, 0);
+        self.dispatcher.dirty.add(place);
+    }
+
+    /// The connection whose command of that sequence is in flight, if it is still there.
+    pub fn waiting_for(&mut self, place: u32, sequence: u32) -> Option<&mut Connection> {
+        self.connections.get_mut(place as usize).map(Box::as_mut).filter(|found| found.pipeline.has(sequence))
+    }
+
+    /// Answers a command with the result of its task.
+    pub fn end_task(&mut self, cx: &Context<'_>, place: u32, sequence: u32, task: &Task) {
+        let Some(connection) = self.connections.get_mut(place as usize) else { return };
+        let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
+        let (bytes, answered) = (task.answer_bytes(), &mut self.dispatcher.answered);
+        if connection.pipeline.answer(sequence, bytes, stats, answered, |_, out| task.encode(view, out)) {
+            connection.unblock();
+            connection.pipeline.set_gathered(0);
+            self.dispatcher.after_answer(connection);
+        }
+    }
+
+    /// Answers a command with what the admin thread has done for it.
+    pub fn end_admin_call(&mut self, cx: &Context<'_>, caller: Caller, done: AdminCallDone) {
+        let Some(connection) = find(&mut self.connections, caller.place, caller.id) else { return };
+        connection.say(&cx.shared.stats, |session, out| done.answer(session, cx, out));
+        self.dispatcher.answered.push(connection.timing(caller.since, None));
+        connection.unblock();
+        self.dispatcher.after_answer(connection);
+    }
+
+    #[cold]
+    fn end_large(&mut self, now: Micros, bytes: usize) {
+        if bytes > 0 && self.dispatcher.large.end(now, bytes) {
+            self.admit_large();
+        }
+    }
+
+    fn admit_large(&mut self) {
+        let bytes_of = |place| self.connections.get(place as usize)?.deferred_large_bytes();
+        self.dispatcher.large.admit(&mut self.dispatcher.ready, bytes_of);
+    }
+
+    /// The budget has given room to a connection that waited.
+    pub fn on_room(&mut self, cx: &mut Context<'_>, place: u32) {
+        if self.connections.get_mut(place as usize).is_some_and(|connection| connection.take_grant()) {
+            self.dispatcher.ready.add(place);
+            self.resume(cx, place);
+        }
+    }
+
+    /// Resumes a connection whose answers have been sent. False if there is none.
+    pub fn resume_next(&mut self, cx: &mut Context<'_>) -> bool {
+        self.resumable.pop().map(|place| self.resume(cx, place)).is_some()
+    }
+
+    /// Repeats the reads of a connection and continues its task, as far as there is room.
+    #[cold]
+    pub fn resume(&mut self, cx: &mut Context<'_>, place: u32) {
+        let Some(connection) = self.connections.get_mut(place as usize) else { return };
+        dispatch::request_deferred_reads(cx, connection);
+        if connection.may_continue() {
+            self.dispatcher.ready.add(place);
+        }
+        cx.out.tasks.extend(connection.take_paused_task().map(TaskEvent::Resume));
+    }
+
+    /// `CLIENT KILL`.
+    pub fn kill(&mut self, id: u64) {
+        for (_, connection) in self.connections.iter_mut().filter(|(_, each)| each.session.info.id == id) {
+            self.dispatcher.abort(connection);
+        }
+    }
+
+    /// On a node that is full, closes clients that have not logged in within `timeout`, so that they cannot lock users out.
+    #[cold]
+    pub fn close_anonymous(&mut self, cx: &Context<'_>, timeout: Duration) {
+        if !is_full(cx) {
+            return;
+        }
+        for (_, connection) in &mut self.connections {
+            let is_late =
+                connection.session.login().is_none() && connection.session.info.since.elapsed() >= timeout;
+            if is_late && !matches!(connection.blocked(), Blocked::Start) {
+                self.dispatcher.abort(connection);
+            }
+        }
+    }
+
+    /// If the users have changed, gives all clients their present rights, and closes those of deleted users.
+    pub fn refresh_logins(&mut self, cx: &Context<'_>) {
+        let epoch = cx.shared.users_epoch();
+        if std::mem::replace(&mut self.users_epoch, epoch) == epoch {
+            return;
+        }
+        for (place, connection) in &mut self.connections {
+            if !connection.session.refresh(&cx.shared.settings.access) {
+                connection.close();
+                self.dispatcher.dirty.add(place as u32);
+            }
+        }
+    }
+
+    /// Counts the times of the commands that this turn has answered, with one reading of the clock for all.
+    pub fn count_times(&mut self, cx: &Context<'_>) {
+        if self.dispatcher.answered.is_empty() {
+            return;
+        }
+        let (now, settings) = (cx.shared.clock.now(), &cx.shared.settings);
+        let (times, slow_time) = (&cx.counters.request_times, settings.tuning.slow_time());
+        for timing in &self.dispatcher.answered {
+            let time = now.mono.since(timing.since);
+            if let Some(family) = timing.family {
+                times[family as usize].add_alone(time.0);
+            }
+            if time >= slow_time
+                && let Some(connection) = self.connections.get(timing.place as usize)
+            {
+                let client = connection.session.info.clone();
+                let command = SlowCommand { at: now.wall, time, summary: timing.summary, client };
+                settings.slow_log.add(command, settings.tuning.get().slow_count_max);
+            }
+        }
+        self.dispatcher.answered.clear();
+    }
+
+    /// Writes the answers of this turn, removes the connections that are over, and gives back memory.
+    pub fn flush(&mut self, cx: &mut Context<'_>) {
+        while let Some(place) = self.dispatcher.dirty.pop() {
+            let Some(connection) = self.connections.get_mut(place as usize) else { continue };
+            connection.flush();
+            if connection.is_over() {
+                self.remove(cx, place);
+                continue;
+            }
+            let ready = &mut self.dispatcher.ready;
+            if connection.needs_settling() {
+                if connection.settle(cx.now, ready.contains(place)) {
+                    ready.add(place);
+                }
+                self.resumable.extend(connection.may_resume().then_some(place));
+                self.stalls.watch(cx.now.mono, connection);
+            }
+            if connection.may_continue() {
+                ready.add(place);
+            }
+        }
+    }
+
+    /// The node stops: answers each command in flight with what is known of it.
+    pub fn abandon(&mut self, cx: &Context<'_>) {
+        self.connections.iter_mut().for_each(|(_, connection)| connection.abandon(&cx.shared.stats));
+    }
+}
+
+/// Whether the node has as many clients as it takes.
+fn is_full(cx: &Context<'_>) -> bool {
+    cx.shared.connection_count.load(Ordering::Relaxed)
+        >= cx.shared.settings.tuning.get().connections_max as usize
+}

@@ -1,0 +1,337 @@
+//! Reads the commands of one connection at a time, and starts what each command's plan says. The [`Dispatcher`] is the
+//! state that this changes beside the connection and the outbox.
+
+use super::Connections;
+use crate::command::{AdminCall, Answer, Measured, Plan, Task, TaskKind, Verb, find, plan, plan_plain};
+use crate::reactor::connection::{Blocked, Connection, Deferred, Effect, Pending, Timing, take_silence};
+use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
+use crate::reactor::ids::Waiter;
+use crate::reactor::large::{LargeWrites, large_bytes};
+use crate::reactor::mailbox::Caller;
+use crate::reactor::read_turns::{ReadSize, Reader};
+use crate::reactor::shared::bump;
+use crate::reactor::stats::{Family, Stats};
+use crate::reactor::work_list::WorkList;
+use crate::resp::{Args, Limits, Replies, Step};
+use bytes::Bytes;
+use kvorum_core::base::{Micros, hash_key};
+use kvorum_core::data::Op;
+use std::io::ErrorKind;
+
+/// Bytes read from one client in one turn; the rest waits for the next.
+const TURN_BYTES: usize = 256 << 10;
+
+/// What is done with commands.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Those that need data get `-LOADING`.
+    #[default]
+    Loading,
+    Serving,
+    /// No more are read.
+    Stopping,
+}
+
+#[derive(Default)]
+pub struct Dispatcher {
+    pub mode: Mode,
+    /// Connections to flush at the end of the turn.
+    pub dirty: WorkList,
+    /// Connections that had to stop parsing or reading, and may continue.
+    pub ready: WorkList,
+    pub large: LargeWrites,
+    /// Commands answered in this turn.
+    pub answered: Vec<Timing>,
+    /// Commands started in this turn.
+    pub command_count: u32,
+    /// Connections that are closing after a protocol error.
+    draining: Vec<u32>,
+    limits: Limits,
+}
+
+impl Dispatcher {
+    /// Reads, parses and starts the commands of a client, until there are no more or it must wait.
+    pub fn serve(&mut self, cx: &mut Context<'_>, connection: &mut Connection) {
+        let (mut scratch, mut bytes_left) = (std::mem::take(&mut cx.scratch), TURN_BYTES);
+        connection.begin_serving();
+        loop {
+            if !connection.input.is_empty() {
+                self.parse_buffered(cx, connection);
+            }
+            if self.mode == Mode::Stopping {
+                connection.stop_reading();
+            }
+            if bytes_left == 0 || !connection.prepare_read(cx.now) {
+                break;
+            }
+            match connection.read(cx.now, &mut scratch) {
+                Ok([]) => {}
+                Ok(bytes) => {
+                    bytes_left = bytes_left.saturating_sub(bytes.len());
+                    let used =
+                        if connection.input.is_empty() { self.parse(cx, connection, bytes) } else { 0 };
+                    if used < bytes.len() {
+                        let is_next = connection.may_parse();
+                        connection.input.receive(&bytes[used..], is_next);
+                    }
+                }
+                Err(error) => {
+                    // Only TLS fails with this kind.
+                    if error.kind() == ErrorKind::InvalidData {
+                        let address = connection.session.info.addr.ip();
+                        let line = format!("no TLS connection with client {address}: {error}");
+                        cx.shared.settings.access.log_refusal(line);
+                    }
+                    connection.abort();
+                }
+            }
+        }
+        if connection.end_serving(&mut scratch, bytes_left) {
+            self.ready.add(connection.place());
+        }
+        // Also without an answer: the event may have said that the socket is writable again.
+        self.dirty.add(connection.place());
+        cx.scratch = scratch;
+    }
+
+    /// Parses the commands in the receive buffer.
+    pub fn parse_buffered(&mut self, cx: &mut Context<'_>, connection: &mut Connection) {
+        loop {
+            let (bytes, from) = connection.input.take_next();
+            let used = self.parse(cx, connection, &bytes[from..]);
+            connection.input.put_back(bytes, from + used);
+            if !(connection.may_parse() && connection.input.refill()) {
+                return;
+            }
+        }
+    }
+
+    /// Parses whole commands from the start of `bytes`. Returns how many bytes it has consumed.
+    fn parse(&mut self, cx: &mut Context<'_>, connection: &mut Connection, bytes: &[u8]) -> usize {
+        let mut at = 0;
+        while at < bytes.len() && connection.may_parse() {
+            let limits =
+                if connection.session.login().is_some() { &self.limits } else { &Limits::OF_STRANGERS };
+            match connection.parser.parse(&bytes[at..], limits) {
+                Step::More { consumed } => {
+                    at += consumed;
+                    break;
+                }
+                Step::Command { consumed } => {
+                    let arguments = connection.parser.lend();
+                    if self.mode != Mode::Loading {
+                        self.command(cx, connection, arguments.of(&bytes[at..]));
+                        at += consumed;
+                    } else if answer_while_loading(cx, connection, arguments.of(&bytes[at..])) {
+                        at += consumed;
+                    }
+                    connection.parser.take_back(arguments);
+                }
+                Step::Nothing { consumed } => at += consumed,
+                Step::Oversize { consumed, .. } if self.mode == Mode::Loading => {
+                    at += consumed;
+                    connection.say(&Stats::default(), |_, out| say_loading(out));
+                }
+                Step::Oversize { consumed, bytes, bytes_max } => {
+                    at += consumed;
+                    let why = format!(
+                        "not done: a command or argument of {bytes} bytes; at most {bytes_max} are taken"
+                    );
+                    connection.say(&cx.shared.stats, |_, out| out.error("ERR", &why));
+                }
+                Step::Malformed(why) => {
+                    connection.say(&cx.shared.stats, |_, out| out.error("ERR", &why));
+                    connection.drain(cx.now.mono);
+                    self.draining.push(connection.place());
+                    return bytes.len();
+                }
+            }
+        }
+        connection.session.info.note_command(connection.latest.verb, cx.now.wall);
+        at
+    }
+
+    fn command(&mut self, cx: &mut Context<'_>, connection: &mut Connection, args: Args<'_>) {
+        self.command_count += 1;
+        if let Some((verb, op, answer)) = plan_plain(args, &connection.session) {
+            bump(&cx.counters.commands[verb as usize], 1);
+            connection.latest.set(Some(verb), args);
+            return self.ask_or_defer(cx, connection, op, answer);
+        }
+        let (stats, now_ms) = (&cx.shared.stats, cx.now.wall.as_millis());
+        let (verb, what) = connection
+            .pipeline
+            .plan(&mut connection.session, stats, |session, out| plan(args, session, cx, now_ms, out));
+        bump(verb.map_or(&cx.counters.unknown, |verb| &cx.counters.commands[verb as usize]), 1);
+        connection.latest.set(verb, args);
+        connection.pipeline.set_gathered(connection.session.queued_answer_bytes());
+        match what {
+            Plan::Answered => self.answered.extend(verb.map(|_| connection.timing(cx.now, None))),
+            Plan::Wait(admin_call) => begin_admin_call(cx, connection, *admin_call),
+            Plan::AnsweredAndClose => connection.close(),
+            Plan::HangUp => {
+                connection.abort();
+                cx.notices.hung_up_on_http(cx.now.mono, connection.session.info.addr);
+            }
+            // Large writes take turns already, and hold room for their own value.
+            Plan::Ask { op, answer }
+                if connection.read_size.may_be_large() && Measured::is_for(&op) && large_bytes(&op) == 0 =>
+            {
+                let task = Task::new(TaskKind::Measured(Measured::new(op, answer).into()));
+                run_or_defer(cx, connection, task.into());
+            }
+            Plan::Ask { op, answer } => self.ask_or_defer(cx, connection, op, answer),
+            Plan::Run(task) => {
+                connection.count_task_arguments(args.len());
+                run_or_defer(cx, connection, task);
+            }
+        }
+    }
+
+    /// Starts the deferred command of a connection, if all commands before it are answered.
+    pub fn start_deferred(&mut self, cx: &mut Context<'_>, connection: &mut Connection) {
+        match connection.take_deferred() {
+            Some(Deferred::Request(op, answer)) => self.ask_or_defer(cx, connection, op, answer),
+            Some(Deferred::Task(task)) => run_or_defer(cx, connection, task),
+            None => {}
+        }
+    }
+
+    /// Starts a request, unless it has to wait for an earlier one of its key, or for its turn with a large value.
+    #[inline(always)] // Saves copies of the request.
+    fn ask_or_defer(&mut self, cx: &mut Context<'_>, connection: &mut Connection, op: Op, answer: Answer) {
+        let (place, hash) = (connection.place(), op.key().map_or(0, |key| hash_key(key) as u32));
+        let (effect, large) = (Effect::of(&op), large_bytes(&op));
+        if connection.pipeline.must_wait(effect, hash)
+            || large > 0 && !self.large.may_begin(cx.now.mono, place, large)
+        {
+            return connection.block(Blocked::Deferred(Deferred::Request(op, answer)));
+        }
+        connection.pipeline.begin(effect, hash);
+        if effect.writes() {
+            cx.recent_writes.add(place, hash);
+        }
+        let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
+        let is_silent = take_silence(&mut connection.session);
+        let timing = connection.timing(cx.now, Some(Family::of(&op)));
+        let read = match &op {
+            Op::Get { key, r } if r.is_some() || !connection.latest.has_key(key) => {
+                Some(Box::new(Op::Get { key: Bytes::copy_from_slice(key), r: *r }))
+            }
+            _ => None,
+        };
+        let pending = Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read };
+        let sequence = connection.pipeline.push(pending);
+        if connection.read_size.may_be_large() && matches!(op, Op::Get { .. }) {
+            connection.defer_read(sequence, 0);
+            return request_deferred_reads(cx, connection);
+        }
+        if large > 0 {
+            connection.pipeline.add_large(sequence, large);
+        }
+        let since =
+            connection.unread_since(cx.now).or_else(|| Some(connection.disconnect.as_ref()?.since(&op)));
+        cx.request(Waiter::Client { connection: place, sequence }, (keyspace, op), since);
+    }
+
+    /// Lists a connection that has got an answer for flushing, and for continuing if it waited for that.
+    #[inline(always)]
+    pub fn after_answer(&mut self, connection: &Connection) {
+        self.dirty.add(connection.place());
+        if connection.may_start_deferred() || connection.may_continue() {
+            self.ready.add(connection.place());
+        }
+    }
+
+    /// Closes a connection at the end of this turn, without its answers.
+    pub fn abort(&mut self, connection: &mut Connection) {
+        connection.abort();
+        self.dirty.add(connection.place());
+    }
+
+    /// Closes the connections that have had their time to read a protocol error.
+    pub fn end_drains(&mut self, now: Micros, connections: &mut Connections) {
+        self.draining.retain(|place| {
+            let Some(connection) = connections.get_mut(*place as usize) else { return false };
+            let is_draining = connection.continue_drain(now);
+            if !is_draining {
+                self.dirty.add(*place);
+            }
+            is_draining
+        });
+    }
+}
+
+/// Starts a task, unless it has to wait for earlier commands.
+fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box<Task>) {
+    if connection.pipeline.count() > 0 {
+        return connection.block(Blocked::Deferred(Deferred::Task(task)));
+    }
+    task.set_keyspace(connection.session.keyspace);
+    let (protocol, is_silent) = (connection.session.protocol, take_silence(&mut connection.session));
+    let timing = connection.timing(cx.now, Some(Family::Other));
+    let sequence = connection.pipeline.push(Pending::Task { timing, protocol, is_silent });
+    connection.block(Blocked::Task { paused: None });
+    let origin = TaskOrigin {
+        since: connection.unread_since(cx.now),
+        disconnect: connection.disconnect.clone(),
+        read_size: connection.read_size,
+    };
+    cx.out.tasks.push_back(TaskEvent::Start { task, connection: connection.place(), sequence, origin });
+}
+
+/// Hands an admin call to the admin thread. The client's next commands wait for its end.
+#[cold]
+fn begin_admin_call(cx: &Context<'_>, connection: &mut Connection, admin_call: AdminCall) {
+    let (place, id) = (connection.place(), connection.session.info.id);
+    connection.block(Blocked::AdminCall);
+    let caller = Caller { thread: cx.thread, place, id, since: cx.shared.clock.now() };
+    if cx.shared.admin_calls.send((caller, admin_call)).is_err() {
+        connection.abort();
+    }
+}
+
+/// Sends the deferred reads of a connection to their shards, as far as they have room or their turn.
+#[cold]
+pub fn request_deferred_reads(cx: &mut Context<'_>, connection: &mut Connection) {
+    let place = connection.place();
+    while let Some((sequence, bytes)) = connection.pipeline.next_deferred() {
+        let is_first = connection.read_size == ReadSize::UNKNOWN && connection.pipeline.count() == 1;
+        let may_begin = match bytes {
+            0 => cx.read_turns.may_begin(Reader::Client(place), is_first),
+            _ => connection.make_room(bytes, sequence == connection.pipeline.first_sequence()),
+        };
+        let Some(read) = may_begin.then(|| connection.pipeline.repeat(sequence)).flatten() else { return };
+        cx.request_deferred(Waiter::Client { connection: place, sequence }, read, connection.read_size);
+    }
+}
+
+/// Answers a command while the node reads its data; statistics do not count it. Returns false for a login that cannot be
+/// checked yet. That one waits for the node, because clients do not repeat a login.
+#[cold]
+#[inline(never)]
+fn answer_while_loading(cx: &Context<'_>, connection: &mut Connection, args: Args<'_>) -> bool {
+    // `PING` gets `-LOADING` too, because clients send it to learn whether the node can be used.
+    let needs_data =
+        find(args.get(0)).is_some_and(|spec| spec.verb == Verb::Ping || !spec.has_flag("loading"));
+    let ((), what) = connection.pipeline.plan(&mut connection.session, &Stats::default(), |session, out| {
+        if !needs_data || session.login().is_none() {
+            match plan(args, session, cx, cx.now.wall.as_millis(), out).1 {
+                Plan::Ask { .. } | Plan::Run(_) => {}
+                what => return ((), what),
+            }
+        }
+        (say_loading(out), Plan::Answered)
+    });
+    match what {
+        Plan::Wait(_) => connection.block(Blocked::Start),
+        Plan::AnsweredAndClose | Plan::HangUp => connection.close(),
+        _ => {}
+    }
+    !matches!(what, Plan::Wait(_))
+}
+
+/// In the words of Redis, by which clients know that it is worth waiting.
+fn say_loading(out: &mut Replies<'_>) {
+    out.error("LOADING", "Redis is loading the dataset in memory");
+}

@@ -1,0 +1,191 @@
+//! What all parts of a data thread need: the time, the view, the node, and an outbox for what they have for each other.
+//!
+//! Only the thread sets the time, the view and the pause. Any part may add to the outbox; the thread routes its content.
+
+use super::disconnect::{Disconnect, RecentWrites};
+use super::ids::{Waiter, pack};
+use super::large::transfer_time;
+use super::notices::ThreadNotices;
+use super::pause::PauseDetector;
+use super::read_turns::{ReadSize, ReadTurns};
+use super::shared::{Shared, ThreadCounters, bump};
+use super::shared_shard::ShardMail;
+use crate::command::{Moment, Task};
+use kvorum_core::base::{KeyspaceId, Micros, Now};
+use kvorum_core::control::Input as ControlInput;
+use kvorum_core::data::{Input, Op, Refusal, Reply, Request, RequestId};
+use kvorum_core::node::shard_of;
+use kvorum_core::ring::ClusterView;
+use mio::Poll;
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// Bytes read from a socket at once.
+const SCRATCH_BYTES: usize = 64 << 10;
+
+pub struct Context<'a> {
+    pub shared: &'a Arc<Shared>,
+    /// The number of this data thread.
+    pub thread: usize,
+    pub counters: &'a ThreadCounters,
+    pub poll: Poll,
+    /// When this turn began.
+    pub now: Now,
+    /// `None` until the node is a member.
+    pub view: Option<Arc<ClusterView>>,
+    pub view_version: u64,
+    pub pause: PauseDetector,
+    pub out: Outbox,
+    /// Connections and tasks both record their writes here.
+    pub recent_writes: RecentWrites,
+    /// They also share one limit for reads that may be large.
+    pub read_turns: ReadTurns,
+    pub notices: ThreadNotices,
+    /// The buffer for reading sockets.
+    pub scratch: Vec<u8>,
+    /// A cache: this node's wall clock, and the Unix millisecond that the members agreed on at that time.
+    agreed_time: Cell<(Micros, u64)>,
+}
+
+/// What parts have for each other.
+#[derive(Default)]
+pub struct Outbox {
+    /// One queue for each shard; none while the node starts.
+    pub shards: Vec<ShardQueue>,
+    pub control: Vec<ControlInput>,
+    pub tasks: VecDeque<TaskEvent>,
+    pub task_replies: Vec<(RequestId, Reply)>,
+}
+
+/// What a thread has for one shard. Requests have their own list, because other mail is several times their size.
+#[derive(Default)]
+pub struct ShardQueue {
+    pub mail: Vec<ShardMail>,
+    pub requests: Vec<(RequestId, Request)>,
+}
+
+impl ShardQueue {
+    pub fn is_empty(&self) -> bool {
+        self.mail.is_empty() && self.requests.is_empty()
+    }
+}
+
+/// What a connection has for the tasks.
+pub enum TaskEvent {
+    /// Start the task of a command.
+    Start { task: Box<Task>, connection: u32, sequence: u32, origin: TaskOrigin },
+    /// The client of this connection has hung up.
+    HangUp { connection: u32, disconnect: Arc<Disconnect> },
+    /// The task at this place may have room for its answer now.
+    Resume(u32),
+    /// The task at this place waited for room, and its connection is gone.
+    Orphaned(u32),
+}
+
+/// What a task inherits from its connection.
+#[derive(Default)]
+pub struct TaskOrigin {
+    /// Since when its command may have waited unread, on the wall clock.
+    pub since: Option<Micros>,
+    pub disconnect: Option<Arc<Disconnect>>,
+    pub read_size: ReadSize,
+}
+
+impl Outbox {
+    pub fn tell_shard(&mut self, shard: usize, input: Input) {
+        self.shards[shard].mail.push(ShardMail::Input(input));
+    }
+    pub fn tell_all_shards(&mut self, input: impl Fn() -> Input) {
+        self.shards.iter_mut().for_each(|queue| queue.mail.push(ShardMail::Input(input())));
+    }
+}
+
+impl<'a> Context<'a> {
+    pub fn new(shared: &'a Arc<Shared>, thread: usize, poll: Poll) -> Context<'a> {
+        Context {
+            shared,
+            thread,
+            counters: &shared.counters[thread],
+            poll,
+            now: shared.clock.now(),
+            view: None,
+            view_version: 0,
+            pause: PauseDetector::default(),
+            out: Outbox::default(),
+            recent_writes: RecentWrites::default(),
+            read_turns: ReadTurns::default(),
+            notices: ThreadNotices::default(),
+            scratch: vec![0; SCRATCH_BYTES],
+            agreed_time: Cell::default(),
+        }
+    }
+
+    /// Queues a request for its shard.
+    #[inline(always)] // Saves copies of the request.
+    pub fn request(&mut self, waiter: Waiter, (keyspace, op): (KeyspaceId, Op), since: Option<Micros>) {
+        let deadline = self.now.mono + self.shared.settings.tuning.request_time() + transfer_time(&op);
+        let request = Request { keyspace, deadline, since, op };
+        let shard = match self.out.shards.len() {
+            1 => 0,
+            count => {
+                let partition_count = self.view.as_ref().map(|view| view.topology.partition_count());
+                usize::from(shard_of(&request, partition_count, count as u8).0)
+            }
+        };
+        self.out.shards[shard].requests.push((pack(self.thread, waiter), request));
+    }
+
+    /// Queues a read that was deferred. It counts in `read_turns` until [`Context::end_read`].
+    pub fn request_deferred(&mut self, waiter: Waiter, read: (KeyspaceId, Op), size: ReadSize) {
+        self.read_turns.begin(self.now.mono, pack(self.thread, waiter), size);
+        self.request(waiter, read, None);
+    }
+
+    /// Ends the turn of a read, if it had one, and updates the size that is expected of the next.
+    pub fn end_read(&mut self, waiter: Waiter, size: &mut ReadSize, read_bytes: Option<usize>) {
+        self.read_turns.end(self.now.mono, pack(self.thread, waiter), size, read_bytes);
+    }
+
+    /// Tells all shards that nobody waits for this range of requests.
+    pub fn hang_up(&mut self, first: Waiter, last: Waiter) {
+        let (first, last) = (pack(self.thread, first), pack(self.thread, last));
+        self.out.tell_all_shards(|| Input::HungUp { first, last });
+    }
+
+    /// The time by which replies are encoded.
+    #[inline]
+    pub fn moment(&self) -> Moment {
+        let (now, view) = (self.now, self.view.as_deref());
+        // The replies of a turn share their time, and comparing clocks takes a step for each member.
+        if self.agreed_time.get().0 != now.wall {
+            let now_ms = view.map_or(now.wall.as_millis(), |view| view.agreed_wall_ms(now));
+            self.agreed_time.set((now.wall, now_ms));
+        }
+        Moment { now_ms: self.agreed_time.get().1, lineage: view.map_or(0, |view| view.topology.lineage) }
+    }
+
+    /// Counts a hit, a miss or a refusal. Not for the dropped reply of a read that will be repeated.
+    #[inline(always)] // Saves a call for each request.
+    pub fn count_reply(&mut self, reply: &Reply) {
+        match reply {
+            Reply::Refused(refusal) => self.count_refusal(refusal),
+            Reply::Read(read) => {
+                let now_ms = self.now.wall.as_millis();
+                let is_hit = read.cell.as_ref().is_some_and(|cell| cell.winner(now_ms).is_some());
+                bump(if is_hit { &self.counters.hits } else { &self.counters.misses }, 1);
+            }
+            _ => {}
+        }
+    }
+
+    #[cold]
+    fn count_refusal(&mut self, refusal: &Refusal) {
+        let (code, codes) = (refusal.code(), Refusal::CODES);
+        let index = codes.iter().position(|known| *known == code).unwrap_or(codes.len() - 1);
+        bump(&self.counters.refusals[index], 1);
+        if matches!(refusal, Refusal::Storage(_) | Refusal::DiskFull(_)) {
+            self.notices.refused_by_disk(self.now.mono, refusal);
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! Messages between nodes. This part owns a thread's outgoing links, its inbound connections, and the trace of their
+//! messages. It puts what it receives into the outbox, for control or for a shard.
+
+use super::context::Context;
+use super::ids::Source;
+use super::mailbox::{Mail, Mailbox};
+use super::notices::JoinNotices;
+use super::shared::bump;
+use super::work_list::WorkList;
+use crate::access::Port;
+use crate::keepalive::keep_alive;
+use crate::peer::{Greeting, Inbound, Links, Refusal};
+use crate::stream::Stream;
+use kvorum_core::base::trace::{Kind, Trace, split};
+use kvorum_core::base::{MemberId, Micros};
+use kvorum_core::control::{Destination, Input as ControlInput};
+use kvorum_core::data::Input;
+use kvorum_core::message::{ControlMessage, PeerMessage};
+use kvorum_core::node::{Addressee, addressee};
+use mio::Interest;
+use slab::Slab;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::time::Duration;
+
+pub struct Peers {
+    links: Links,
+    /// When the links' timers are due.
+    links_due: Micros,
+    inbounds: Slab<Inbound>,
+    /// Inbound connections that have more to read.
+    readable: WorkList,
+    message_count: u64,
+    trace: Trace,
+}
+
+impl Peers {
+    pub fn new(me: Greeting) -> Peers {
+        Peers {
+            links: Links::new(me, |place| Source::Link(place).token()),
+            links_due: Micros(0),
+            inbounds: Slab::new(),
+            readable: WorkList::default(),
+            message_count: 0,
+            trace: Trace::default(),
+        }
+    }
+
+    /// The node has opened its data folder, whose number it greets with. No peer is connected before that.
+    pub fn start(&mut self, cx: &Context<'_>) {
+        *self = Peers::new(Greeting { store: cx.shared.settings.store(), ..self.links.me().clone() });
+        self.on_view(cx);
+    }
+
+    pub fn on_view(&mut self, cx: &Context<'_>) {
+        if let Some(view) = &cx.view {
+            self.links.set_view(cx.now.mono, view);
+            self.trace.set_node(u32::from(view.me.0));
+            self.links_due = Micros(0);
+        }
+    }
+
+    pub fn is_busy(&self) -> bool {
+        self.readable.count() > 0
+    }
+
+    pub fn wake_at(&self) -> Micros {
+        self.links_due
+    }
+
+    pub fn add_inbound(&mut self, cx: &Context<'_>, mut stream: Stream, address: SocketAddr) {
+        let _ = stream.set_nodelay(true);
+        keep_alive(&stream);
+        let entry = self.inbounds.vacant_entry();
+        match stream.register(cx.poll.registry(), Source::Inbound(entry.key()).token(), Interest::READABLE) {
+            Ok(()) => _ = entry.insert(Inbound::new(stream, address)),
+            Err(error) => tracing::warn!("a peer could not be registered: {error}"),
+        }
+    }
+
+    /// Closes inbound connections that have sent no hello in time, because no limit counts them.
+    pub fn close_silent(&mut self, timeout: Duration) {
+        self.inbounds.retain(|_, inbound| !inbound.is_silent_for(timeout));
+    }
+
+    pub fn on_inbound_event(&mut self, cx: &mut Context<'_>, place: usize) {
+        if let Some(inbound) = self.inbounds.get_mut(place) {
+            inbound.stream.wake();
+            self.read_inbound(cx, place);
+        }
+    }
+
+    /// Continues with the connections that had more than one read takes.
+    pub fn read_more(&mut self, cx: &mut Context<'_>) {
+        for _ in 0..self.readable.count() {
+            let Some(place) = self.readable.pop() else { break };
+            self.read_inbound(cx, place as usize);
+        }
+    }
+
+    fn read_inbound(&mut self, cx: &mut Context<'_>, place: usize) {
+        let Some(inbound) = self.inbounds.get_mut(place) else { return };
+        let (view, access) = (cx.view.as_deref(), &cx.shared.settings.access);
+        let (shard_count, is_traced) = (cx.out.shards.len() as u8, cx.shared.is_listened_to());
+        let mut result =
+            inbound.read(self.links.me(), (view, cx.view_version), &mut cx.scratch, |received| {
+                bump(&cx.counters.peer_received, 1);
+                if is_traced {
+                    self.trace.set_on(true);
+                    let from = received.from.map_or(u32::MAX, |member| u32::from(member.0));
+                    let to = view.map_or(u32::MAX, |view| u32::from(view.me.0));
+                    let [kind, bytes, op_low, op_high] = received.message.traced();
+                    let [low, high] = split(received.id);
+                    let words = [low, high, from, to, kind, bytes, op_low, op_high];
+                    self.trace.emit(cx.now.mono, Kind::Received, &words);
+                }
+                match (addressee(&received.message, shard_count), received.message, received.from) {
+                    (Addressee::Control, PeerMessage::Control(message), from) => {
+                        cx.out.control.push(ControlInput::Message { from, message });
+                    }
+                    (Addressee::Shard(shard), PeerMessage::Data { partition, message }, Some(from)) => {
+                        cx.out.tell_shard(usize::from(shard.0), Input::Message { from, partition, message });
+                    }
+                    _ => {} // Only members may send data messages.
+                }
+            });
+        let (refusal, ip) = (inbound.take_refusal(), inbound.address.ip());
+        if let Some(Refusal { reason, request }) = refusal {
+            access.refuse_login(Port::Peer, format!("peer {ip} was not admitted: {reason}"));
+            if let Some(request) = request {
+                let refused = ControlMessage::Refused { store: request.store, reason };
+                self.send_control(cx, &Destination::Address(request.peer), refused);
+            }
+        }
+        let inbound = &mut self.inbounds[place];
+        if let (Some(view), Ok(())) = (view, &result) {
+            result = inbound.complain_if_unreached(&self.links, view);
+        }
+        if let Err(why) = result {
+            if !why.is_empty() {
+                access.log_refusal(format!("peer {ip} ({}) refused: {why}", inbound.name()));
+            }
+            self.inbounds.remove(place);
+        } else if inbound.stream.is_readable() {
+            self.readable.add(place as u32);
+        }
+    }
+
+    pub fn on_link_event(&mut self, cx: &mut Context<'_>, place: usize) {
+        self.links.ready(cx.now.mono, place, cx.view.as_deref(), &mut cx.scratch);
+        self.links_due = Micros(0);
+    }
+
+    pub fn on_resolved(&mut self, cx: &Context<'_>, address: &str, found: Vec<SocketAddr>) {
+        self.links.resolved(cx.now.mono, address, found, cx.poll.registry());
+        self.links_due = Micros(0);
+    }
+
+    /// Runs the timers of the links, if they are due.
+    pub fn wake_links(&mut self, cx: &Context<'_>) {
+        if self.links.has_new_addresses() {
+            // The links of the other threads need the new addresses too.
+            cx.shared.mailboxes.iter().for_each(Mailbox::notify);
+        } else if cx.now.mono < self.links_due {
+            return;
+        }
+        self.links.wake(cx.now.mono, cx.poll.registry()).into_iter().for_each(|address| resolve(cx, address));
+        self.links_due = self.links.wake_at().unwrap_or(Micros(u64::MAX));
+    }
+
+    /// Tells control of links that went down. Only its own thread also reports those that came up.
+    pub fn report_links(&mut self, cx: &mut Context<'_>, has_control: bool) {
+        for event in self.links.take_events().into_iter().filter(|event| has_control || !event.is_up) {
+            cx.out.control.push(ControlInput::Link { member: event.member, up: event.is_up });
+        }
+    }
+
+    /// Logs which seed a joining node waits for, and why.
+    pub fn log_joining(&self, cx: &Context<'_>, joining: &mut JoinNotices) {
+        let (is_up, problem) = (self.links.is_up(&joining.seed), self.links.problem_of(&joining.seed));
+        joining.waits(cx.now.mono, is_up, problem);
+    }
+
+    pub fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage) {
+        let id = self.next_message_id(cx);
+        let is_queued = self.links.send(cx.now.mono, to, id, message);
+        self.count_sent(cx, id, u32::from(to.0), message, is_queued);
+    }
+
+    pub fn send_control(&mut self, cx: &Context<'_>, to: &Destination, message: ControlMessage) {
+        match to {
+            Destination::Member(member) => self.send(cx, *member, &PeerMessage::Control(message)),
+            Destination::Address(address) => {
+                let id = self.next_message_id(cx);
+                self.links_due = Micros(0);
+                let is_queued = self.links.send_to_address(cx.now.mono, address, id, &message);
+                self.count_sent(cx, id, u32::MAX, &PeerMessage::Control(message), is_queued);
+            }
+        }
+    }
+
+    /// Unique in the cluster: member, thread, count.
+    fn next_message_id(&mut self, cx: &Context<'_>) -> u64 {
+        self.message_count += 1;
+        let me = cx.view.as_ref().map_or(u64::from(u16::MAX), |view| u64::from(view.me.0));
+        me << 48 | (cx.thread as u64) << 41 | self.message_count & ((1 << 41) - 1)
+    }
+
+    fn count_sent(&mut self, cx: &Context<'_>, id: u64, to: u32, message: &PeerMessage, is_queued: bool) {
+        bump(if is_queued { &cx.counters.peer_sent } else { &cx.counters.peer_dropped }, 1);
+        if cx.shared.is_listened_to() {
+            self.trace.set_on(true);
+            let me = cx.view.as_ref().map_or(u32::MAX, |view| u32::from(view.me.0));
+            let [low, high] = split(id);
+            if is_queued {
+                let [kind, bytes, op_low, op_high] = message.traced();
+                self.trace.emit(cx.now.mono, Kind::Sent, &[low, high, me, to, kind, bytes, op_low, op_high]);
+            } else {
+                self.trace.emit(cx.now.mono, Kind::Lost, &[low, high, me, to, 3]);
+            }
+        }
+    }
+
+    /// Writes to the links, and publishes the trace of this turn.
+    pub fn flush(&mut self, cx: &Context<'_>) {
+        self.links.flush(cx.now.mono, cx.view.as_deref());
+        let words = self.trace.take();
+        if cx.shared.is_listened_to() {
+            cx.shared.publish_trace(words);
+        } else if self.trace.on() {
+            self.trace.set_on(false);
+        }
+    }
+}
+
+/// Looks up a host name on a thread of its own, because that may take seconds. The result comes by mail.
+fn resolve(cx: &Context<'_>, address: String) {
+    let (shared, thread, name) = (Arc::downgrade(cx.shared), cx.thread, address.clone());
+    let started = std::thread::Builder::new().name("names".into()).spawn(move || {
+        let found = name.to_socket_addrs().map(Iterator::collect).unwrap_or_default();
+        if let Some(shared) = shared.upgrade() {
+            shared.mailboxes[thread].send(Mail::Resolved(name, found));
+        }
+    });
+    if started.is_err() {
+        // The link tries again soon.
+        cx.shared.mailboxes[thread].send(Mail::Resolved(address, Vec::new()));
+    }
+}
