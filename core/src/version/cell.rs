@@ -278,6 +278,7 @@ impl Cell {
         clock.observe(self.hlc_max());
     }
     /// The greatest stamp in it, expiry changes counted in.
+    #[inline]
     pub fn newest(&self) -> Stamp {
         let changes = self.siblings.iter().filter_map(|sibling| sibling.expiry).map(|mark| mark.stamp);
         changes.fold(self.stamp_max(), Stamp::max)

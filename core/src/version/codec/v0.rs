@@ -49,6 +49,7 @@ pub(super) fn encode(cell: &Cell, bytes: &mut Vec<u8>) {
 }
 
 /// Reads on behind the first byte; `r` reads `bytes`.
+#[inline]
 pub(super) fn decode(mut r: Reader<'_>, bytes: &Bytes) -> Result<Cell, DecodeError> {
     let mut cell = Cell { context: VersionVector::new(), siblings: SmallVec::new() };
     let Cell { context, siblings } = &mut cell;
