@@ -2,7 +2,7 @@
 
 use super::available::Available;
 use super::client::{Client, Op};
-use super::context::{Context, Part};
+use super::context::{Context, Envelope, Part};
 use super::gc::Gc;
 use super::pending::PartId;
 use super::repair::Repair;
@@ -50,45 +50,37 @@ impl Parts {
     #[inline]
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         match op {
-            Op::Scan { partition, from_hash, limit } => {
-                self.scans.start_scan(cx, client, partition, from_hash, limit)
-            }
-            Op::Count { partition } => self.scans.start_count(cx, client, partition),
+            Op::Scan { .. } | Op::Count { .. } => self.scans.on_request(cx, client, &op),
             _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
                 self.strong.on_request(cx, client, op)
             }
             _ => self.available.on_request(cx, client, op),
         }
     }
-    pub fn on_message(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        message: DataMessage,
-    ) {
+    pub fn handle(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, message: DataMessage) {
         use DataMessage::*;
         // Before the first view nothing is known, not even who this node is: peers ask again.
         if cx.try_view().is_none_or(|view| view.partition(partition).is_none()) {
             return;
         }
+        let head = Envelope { from, partition, op: message.op() };
         match message {
-            Write(write) => self.replica.on_peer_write(cx, from, partition, write),
-            Read(read) => self.replica.on_peer_read(cx, from, partition, &read),
+            Write(write) => self.replica.on_peer_write(cx, head, write),
+            Read(read) => self.replica.on_peer_read(cx, head, &read),
             WriteAnswer { op, answer } => self.on_write_answer(cx, from, op, answer),
             ReadAnswer { op, answer } => self.available.on_read_answer(cx, from, op, answer),
             // It would begin another operation. Its sender asks again.
             Forward(_) if self.op_count() >= IN_FLIGHT_MAX => {}
-            Forward(put) => self.available.on_forward(cx, from, partition, put),
+            Forward(put) => self.available.on_forward(cx, head, put),
             ForwardAnswer { op, answer } => self.available.on_forward_answer(cx, from, op, answer),
-            Strong(message) => self.strong.on_message(cx, from, partition, message),
+            Strong(message) => self.strong.on_message(cx, head, message),
             Scan(_) | ScanPage { .. } | Count { .. } | CountAnswer { .. } => {
-                self.scans.on_message(cx, from, partition, message)
+                self.scans.on_message(cx, head, message)
             }
             Round { .. } | RepairRound { .. } | RoundDone { .. } => {
-                self.gc.on_message(cx, &mut self.repair, from, partition, message)
+                self.gc.handle(cx, &mut self.repair, head, message)
             }
-            _ => self.repair.on_message(cx, from, partition, message),
+            _ => self.repair.on_message(cx, head, message),
         }
     }
     fn on_write_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: WriteAnswer) {

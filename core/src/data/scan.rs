@@ -8,8 +8,8 @@
 //! holds a long stretch of them says that instead of listing them, so a scan goes past them in one step. Only if another
 //! owner lists a living key must it tell whether it knows of its end.
 
-use super::client::{Client, Page, PageEntry, Refusal, Reply, RequestId};
-use super::context::{Context, Part};
+use super::client::{Client, Op, Page, PageEntry, Refusal, Reply, RequestId};
+use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::key::place_of;
 use super::store::{HashPage, HashRange, PageResult, Paging, Stored};
@@ -30,7 +30,7 @@ const NEXT_AFTER: Micros = Micros::from_millis(200);
 #[derive(Debug, Clone)]
 pub struct Scans {
     ops: Ops<ScanOp>,
-    pages: Continuations<(MemberId, PartitionId, OpId)>,
+    pages: Continuations<Envelope>,
 }
 
 /// Asks some owners of a partition, and another one where one of them does not answer.
@@ -90,25 +90,13 @@ impl ScanOp {
         if reachable < needed {
             return Err(Refusal::ClusterDown { reachable, needed });
         }
-        let Client { id: request, keyspace, .. } = client;
-        Ok(ScanOp {
-            id: 0,
-            request,
-            partition,
-            keyspace,
-            left,
-            awaiting: Members::new(),
-            answered: 0,
-            needed,
-            page: None,
-        })
+        let (Client { id: request, keyspace, .. }, awaiting) = (client, Members::new());
+        Ok(ScanOp { id: 0, request, partition, keyspace, left, awaiting, answered: 0, needed, page: None })
     }
     /// Asks as many owners as are missing.
     fn ask_enough(&mut self, cx: &mut Context) {
-        self.ask_next(
-            cx,
-            usize::from(self.needed.saturating_sub(self.answered)).saturating_sub(self.awaiting.len()),
-        );
+        let missing = usize::from(self.needed.saturating_sub(self.answered));
+        self.ask_next(cx, missing.saturating_sub(self.awaiting.len()));
     }
     fn ask_next(&mut self, cx: &mut Context, count: usize) {
         let owners: Members = self.left.drain(..count.min(self.left.len())).collect();
@@ -175,27 +163,21 @@ impl Scans {
     pub fn op_count(&self) -> usize {
         self.ops.len()
     }
-    pub fn start_scan(
-        &mut self,
-        cx: &mut Context,
-        client: Client,
-        partition: PartitionId,
-        from: u32,
-        limit: u32,
-    ) {
-        let page = Some(MergedPage { from, limit: limit.clamp(1, LIMIT_MAX), ..MergedPage::default() });
-        match ScanOp::new(cx, client, partition, cx.keyspace(client.keyspace).r) {
-            Ok(op) => self.start(cx, ScanOp { page, ..op }, client.deadline),
-            Err(refusal) => cx.refuse(client.id, refusal),
-        }
-    }
-    /// An estimate, for which the answer of one owner is enough.
-    pub fn start_count(&mut self, cx: &mut Context, client: Client, partition: PartitionId) {
-        let mut op = match ScanOp::new(cx, client, partition, 1) {
-            Ok(op) => op,
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: &Op) {
+        let (partition, needed, page) = match *op {
+            Op::Scan { partition, from_hash: from, limit } => {
+                let page = MergedPage { from, limit: limit.clamp(1, LIMIT_MAX), ..MergedPage::default() };
+                (partition, cx.keyspace(client.keyspace).r, Some(page))
+            }
+            // An estimate, for which the answer of one owner is enough.
+            Op::Count { partition } => (partition, 1, None),
+            _ => unreachable!("the shard hands other requests to other parts"),
+        };
+        let mut op = match ScanOp::new(cx, client, partition, needed) {
+            Ok(op) => ScanOp { page, ..op },
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
-        if op.left.first() == Some(&cx.me()) {
+        if op.page.is_none() && op.left.first() == Some(&cx.me()) {
             // A node that has just come back may have missed many writes.
             let is_stale = op.left.len() > 1 && (cx.is_refilling() || cx.status.is_behind(partition));
             if let Some(count) = live_keys(cx, partition, client.keyspace).filter(|_| !is_stale) {
@@ -209,24 +191,16 @@ impl Scans {
                 );
             }
         }
-        self.start(cx, op, client.deadline);
-    }
-    fn start(&mut self, cx: &mut Context, mut op: ScanOp, deadline: Micros) {
         op.id = cx.op_id();
-        cx.timers.set(deadline, Timer::Deadline(op.id, PartId::Scan));
+        cx.timers.set(client.deadline, Timer::Deadline(op.id, PartId::Scan));
         cx.arm_hedge(PartId::Scan, op.id, cx.now().mono + NEXT_AFTER);
         op.ask_enough(cx);
         self.ops.insert(op.id, op);
     }
-    pub fn on_message(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        message: DataMessage,
-    ) {
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: DataMessage) {
+        let Envelope { from, partition, .. } = head;
         match message {
-            DataMessage::Scan(scan) => self.on_scan(cx, from, partition, &scan),
+            DataMessage::Scan(scan) => self.on_scan(cx, head, &scan),
             DataMessage::ScanPage { op, keys, next, listing } => {
                 if let Some(end) =
                     self.ops.get_mut(op).and_then(|op| op.on_page(cx, from, keys, next, listing))
@@ -252,7 +226,8 @@ impl Scans {
         }
     }
     /// At an owner: a coordinator asks for a page.
-    fn on_scan(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, scan: &Scan) {
+    fn on_scan(&mut self, cx: &mut Context, head: Envelope, scan: &Scan) {
+        let Envelope { from, partition, .. } = head;
         let Scan { op, epoch, keyspace, from: hash, limit } = *scan;
         cx.saw_epoch(from, epoch);
         let (may_skip, limit) = (limit & OR_DEAD != 0, (limit & !OR_DEAD).clamp(1, LIMIT_MAX));
@@ -274,19 +249,16 @@ impl Scans {
         }
         let range =
             HashRange { partition, keyspace, from: hash, to: u32::MAX }.page(limit.min(cx.page_limit()));
-        cx.read_page(range, Paging::ByHash, self.pages.add((from, partition, op)));
+        cx.read_page(range, Paging::ByHash, self.pages.add(head));
     }
 }
 
 impl Part for Scans {
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
-        let (to, partition, op) = self.pages.take(token);
+        let Envelope { from: to, partition, op } = self.pages.take(token);
         let Ok(page) = page.map(HashPage::from) else {
-            return cx.send(
-                to,
-                partition,
-                DataMessage::ScanPage { op, keys: Vec::new(), next: None, listing: Listing::Refused },
-            );
+            let (keys, listing) = (Vec::new(), Listing::Refused);
+            return cx.send(to, partition, DataMessage::ScanPage { op, keys, next: None, listing });
         };
         let keys = page.entries.iter().filter_map(|(cell_key, bytes)| {
             let (place, held) = (place_of(cell_key)?, Stored::decode(bytes).ok()?);

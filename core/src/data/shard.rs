@@ -144,7 +144,7 @@ impl Shard {
         if self.gate.holds_messages() {
             self.gate.hold_message(from, partition, message);
         } else if self.gate.admits_peer(&self.cx, from) {
-            self.parts.on_message(&mut self.cx, from, partition, message);
+            self.parts.handle(&mut self.cx, from, partition, message);
         }
     }
     fn on_view(&mut self, view: Arc<ClusterView>) {
@@ -221,7 +221,7 @@ impl Shard {
             cx.repeat(timer);
         }
         while let Some((partition, message)) = cx.take_loopback() {
-            parts.on_message(cx, cx.me(), partition, message);
+            parts.handle(cx, cx.me(), partition, message);
         }
     }
 

@@ -2,19 +2,19 @@
 //!
 //! The result is that of a plan in which this node's vote is enough. Whatever cannot be decided at once goes to `put` or `get`.
 
-use super::dot::{Dotted, dot};
+use super::dot::{Dotted, Target, dot};
 use super::put::PutSpec;
 use super::{AfterRead, AfterSync, Available};
 use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, Micros, PartitionId};
 use crate::data::client::{ReadReply, Reply, RequestId, Requester, WriteReply};
 use crate::data::context::Context;
-use crate::data::store::StoredCell;
-use crate::data::store::key::place_of;
+use crate::data::store::{StoredCell, key};
+
 use crate::lsm::DiskState;
 use crate::message::{Before, OpId};
 use crate::quorum::Purpose;
-use crate::version::{Cell, Expiry};
+use crate::version::Cell;
 use bytes::Bytes;
 
 /// A put that this node decided alone.
@@ -39,7 +39,7 @@ impl DirectPut {
 }
 
 /// Whether this node's vote alone decides a request that needs `needed` votes, and nobody else is to be told.
-#[inline]
+#[inline(always)] // For each request, with `purpose` known.
 pub fn decides_alone(cx: &Context, partition: PartitionId, purpose: Purpose, needed: u8) -> bool {
     let state = cx.partition(partition);
     let is_enough = match purpose {
@@ -50,18 +50,13 @@ pub fn decides_alone(cx: &Context, partition: PartitionId, purpose: Purpose, nee
 }
 
 /// A read at a node whose answer is enough. `false` if it needs an operation.
-pub fn get_directly(
-    cx: &mut Context,
-    request: RequestId,
-    partition: PartitionId,
-    key: &Bytes,
-    cell_key: &Bytes,
-) -> bool {
+#[inline]
+pub fn get_directly(cx: &mut Context, request: RequestId, key: &Bytes, cell_key: &Bytes) -> bool {
     let Some(held) = cx.store.read_in_memory(cell_key) else { return false };
     cx.trace_memory_read();
     let Ok(cell) = held.as_ref().map(Cell::decode).transpose() else { return false };
     if cx.trace.on() {
-        let id = cx.op_id();
+        let (id, (partition, _)) = (cx.op_id(), key::place(key, cx.view().topology.partition_count()));
         cx.trace_started(id, Requester::Client(request), Verb::Read, partition, [1, 0], key);
         cx.trace_asked(id, cx.me(), false, None);
         cx.trace_answered(id, cx.me(), if cell.is_some() { Answered::Cell } else { Answered::Absent });
@@ -88,15 +83,12 @@ impl Available {
         };
         let (id, stamp, cell_key) = (cx.op_id(), spec.stamp, spec.cell_key.clone());
         cx.trace_started(id, Requester::Client(request), Verb::Write, spec.partition, [1, 0], &spec.key);
-        let existed = match dot(cx, spec, &cell_key, held, cx.now().mono <= spec.stamp_until) {
+        let may_stamp = cx.now().mono <= spec.stamp_until;
+        let existed = match dot(cx, spec, Target { key: &cell_key, held }, may_stamp) {
             Dotted::Duplicate => true,
             Dotted::Written { existed, .. } => existed,
             // Nothing was changed: an operation waits, or tells the client.
-            Dotted::Overloaded
-            | Dotted::NoSpace
-            | Dotted::Behind(_)
-            | Dotted::TooManySiblings(_)
-            | Dotted::Refused(_) => {
+            _ => {
                 cx.trace_ended(id, Ended::NotDone, 0, 0);
                 return false;
             }
@@ -132,26 +124,10 @@ impl Available {
     }
     /// A put that was this node's alone to decide, and is no more, goes to all holders with the dot it has.
     pub(super) fn replicate(&mut self, cx: &mut Context, put: DirectPut, cell: Option<Bytes>) {
-        let (Some(place), Some(cell), Some(stamp)) = (place_of(&put.cell_key), cell, put.reply.stamp) else {
-            return put.leave_in_doubt(cx);
-        };
+        let Some((cell, stamp)) = cell.zip(put.reply.stamp) else { return put.leave_in_doubt(cx) };
         cx.trace_ended(put.id, Ended::Unknown, 1, 0);
-        let spec = PutSpec {
-            partition: place.partition,
-            keyspace: place.keyspace,
-            key: place.key,
-            cell_key: put.cell_key,
-            stamp,
-            value: None,
-            context: None,
-            expiry: Expiry::Never,
-            w: cx.keyspace(place.keyspace).w.max(1),
-            is_final: true,
-            may_be_done: true,
-            before: Some(Before { stamp, was_there: put.reply.existed }),
-            stamp_until: Micros(0),
-            deadline: put.deadline,
-        };
-        self.write_cell(cx, put.request, spec, cell);
+        let spec =
+            PutSpec::of_cell(cx, put.cell_key, Before { stamp, was_there: put.reply.existed }, put.deadline);
+        self.write_cell(cx, put.request, PutSpec { may_be_done: true, ..spec }, cell);
     }
 }

@@ -5,12 +5,20 @@ use super::put::PutSpec;
 use crate::base::{Bug, MemberId};
 use crate::data::context::Context;
 use crate::data::store::StoredCell;
+use crate::data::store::key::is_hint;
 use crate::lsm::{self, Purpose};
 use crate::version::{
     Body, Cell, Cover, ExpiryMark, Merged, Resolve, SIBLING_COUNT_MAX, SIBLING_COUNT_WARN, Sibling, Stamp,
 };
 use alloc::string::{String, ToString};
 use bytes::Bytes;
+
+/// Where this node stores a put, as a cell or as a hint, and what is there.
+#[derive(Clone, Copy)]
+pub struct Target<'a> {
+    pub key: &'a Bytes,
+    pub held: Option<&'a StoredCell>,
+}
 
 /// What became of a put where it was to get its dot.
 pub enum Dotted {
@@ -31,14 +39,8 @@ pub enum Dotted {
 }
 
 /// With `may_stamp` the put takes another stamp where the one it has lies below something that hinders it.
-pub fn dot(
-    cx: &mut Context,
-    spec: &mut PutSpec,
-    engine_key: &Bytes,
-    held: Option<&StoredCell>,
-    may_stamp: bool,
-) -> Dotted {
-    let (partition, is_hint) = (spec.partition, *engine_key != spec.cell_key);
+pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool) -> Dotted {
+    let (partition, is_hint, held) = (spec.partition, is_hint(at.key), at.held);
     let resolve = cx.resolve(spec.keyspace);
     let held_cell = held.map(|held| &held.cell);
     let body = spec.value.clone().map_or(Body::Tombstone, Body::Value);
@@ -47,11 +49,11 @@ pub fn dot(
         // A second copy of the same put: the first one's dot serves.
         return Dotted::Duplicate;
     }
-    if let (Some(held), Some(seen), Resolve::Siblings) = (held, &spec.context, resolve)
-        && let Some(repeated) = held.cell.repeated_by(&body, seen)
+    if let (Some(cell), Some(seen), Resolve::Siblings) = (held_cell, &spec.context, resolve)
+        && let Some(repeated) = cell.repeated_by(&body, seen)
         && !cx.has_bug(Bug::RepeatedPutAddsSibling)
     {
-        return put_again(cx, spec, engine_key, held, repeated);
+        return put_again(cx, spec, at, cell, repeated);
     }
     let cover = spec.context.as_ref().map_or(Cover::Held, Cover::Context);
     // One stamp on two values: a clock went back over a restart before its ceiling was durable. The later put takes
@@ -62,7 +64,7 @@ pub fn dot(
     // What is as old as a promise of this node's would be taken for garbage that was removed.
     let promised = Stamp { hlc: cx.store.repaired().promised(partition), member: MemberId(u16::MAX) };
     let is_late = spec.stamp.hlc <= promised.hlc && !cx.has_bug(Bug::PromiseForgotten);
-    let hinted = is_hint.then(|| outruns_hint(cx, partition, &spec.cell_key, spec.stamp, resolve));
+    let hinted = is_hint.then(|| outruns_hint(cx, &spec.cell_key, spec.stamp));
     if let Some(above) = above.max(is_late.then_some(promised)).max(hinted.flatten()) {
         if !may_stamp {
             return Dotted::Behind(above);
@@ -90,7 +92,7 @@ pub fn dot(
     if after > SIBLING_COUNT_MAX && after > before && !cx.has_bug(Bug::SiblingBoundIgnored) {
         return Dotted::TooManySiblings(before.min(255) as u8);
     }
-    let dotted = write(cx, spec, engine_key, is_hint, held, merged.cell, winner.is_some());
+    let dotted = write(cx, spec, at, merged.cell, winner.is_some());
     if matches!(dotted, Dotted::Written { .. }) {
         cx.counters.crowded_puts += u64::from(after >= SIBLING_COUNT_WARN && after > before);
         cx.counters.lww_discarded += u64::from(merged.discarded);
@@ -103,8 +105,8 @@ pub fn dot(
 fn put_again(
     cx: &mut Context,
     spec: &mut PutSpec,
-    engine_key: &Bytes,
-    held: &StoredCell,
+    at: Target<'_>,
+    cell: &Cell,
     repeated: &Sibling,
 ) -> Dotted {
     let stamp = core::mem::replace(&mut spec.stamp, repeated.stamp);
@@ -112,28 +114,20 @@ fn put_again(
     if at_ms == repeated.expires_at_ms() {
         return Dotted::Duplicate;
     }
-    let mut cell = held.cell.clone();
+    let mut cell = cell.clone();
     cell.set_expiry(repeated.dot, ExpiryMark { stamp, at_ms });
-    write(cx, spec, engine_key, *engine_key != spec.cell_key, Some(held), cell, true)
+    write(cx, spec, at, cell, true)
 }
 
 #[inline(always)] // Of its two callers one does it for every put.
-fn write(
-    cx: &mut Context,
-    spec: &PutSpec,
-    engine_key: &Bytes,
-    is_hint: bool,
-    held: Option<&StoredCell>,
-    cell: Cell,
-    existed: bool,
-) -> Dotted {
-    let (new, held_bytes) = (StoredCell::of(cell), held.map(|held| &held.bytes));
-    let written = match is_hint {
-        true if !has_room_for_hint(cx, engine_key, held_bytes, &new.bytes) => {
+fn write(cx: &mut Context, spec: &PutSpec, at: Target<'_>, cell: Cell, existed: bool) -> Dotted {
+    let (new, held_bytes) = (StoredCell::of(cell), at.held.map(|held| &held.bytes));
+    let written = match is_hint(at.key) {
+        true if !has_room_for_hint(cx, at.key, held_bytes, &new.bytes) => {
             return Dotted::Refused("no room for more hints".to_string());
         }
-        true => cx.store.put_hint(engine_key, held_bytes, Some(&new.bytes)),
-        false => cx.store.put_cell(Purpose::Adding, cx.now(), engine_key, held, &new),
+        true => cx.store.put_hint(at.key, held_bytes, Some(&new.bytes)),
+        false => cx.store.put_cell(Purpose::Adding, cx.now(), at.key, at.held, &new),
     };
     match written {
         Ok(_) => {}

@@ -17,7 +17,6 @@ use bytes::Bytes;
 pub struct NewExpiry {
     expiry: Expiry,
     when: ExpireWhen,
-    w: u8,
     /// `Request::since`.
     since: Option<Micros>,
     /// As in [`PutSpec`].
@@ -34,21 +33,18 @@ impl Available {
         when: ExpireWhen,
     ) {
         cx.counters.puts += 1;
-        let (w, since) = (cx.keyspace(client.keyspace).w, client.since);
-        let new = NewExpiry { expiry, when, w, since, stamp_until: stamp_until(cx, since) };
+        let new = NewExpiry { expiry, when, since: client.since, stamp_until: stamp_until(cx, client.since) };
         self.begin_get(cx, client, ReadFor::Expire(new), key, None);
     }
     /// The value that was read gets its new expiry, if the condition holds.
     pub(super) fn change_expiry(&mut self, cx: &mut Context, op: &GetOp, cell: Option<Cell>, new: NewExpiry) {
-        let NewExpiry { expiry, when, w, since, stamp_until } = new;
+        let NewExpiry { expiry, when, since, stamp_until } = new;
         let winner =
             cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms())).map(|it| (it.dot, it.expires_at_ms()));
         let winner = winner.filter(|(_, old_ms)| when.allows(*old_ms, expiry.at_ms(*old_ms)));
         let Some((mut cell, (dot, old_ms))) = cell.zip(winner) else {
-            return cx.reply(
-                op.request,
-                Reply::Written(WriteReply { existed: false, acks: 0, hinted: 0, stamp: None }),
-            );
+            let unchanged = WriteReply { existed: false, acks: 0, hinted: 0, stamp: None };
+            return cx.reply(op.request, Reply::Written(unchanged));
         };
         let is_late = match since {
             // The client meant the value that the key had before the pause.
@@ -60,22 +56,7 @@ impl Available {
         }
         let stamp = self.hang_ups.first_stamp(cx, op.request, since);
         cell.set_expiry(dot, ExpiryMark { stamp, at_ms: expiry.at_ms(old_ms) });
-        let spec = PutSpec {
-            partition: op.partition,
-            keyspace: op.keyspace,
-            key: op.key.clone(),
-            cell_key: op.cell_key.clone(),
-            stamp,
-            value: None,
-            context: None,
-            expiry,
-            w,
-            is_final: true,
-            may_be_done: false,
-            before: Some(Before { stamp, was_there: true }),
-            stamp_until,
-            deadline: op.deadline,
-        };
+        let spec = PutSpec::of_cell(cx, op.cell_key.clone(), Before { stamp, was_there: true }, op.deadline);
         self.write_cell(cx, op.request, spec, cell.to_bytes());
     }
 }

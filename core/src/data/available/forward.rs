@@ -12,7 +12,7 @@ use super::{Available, ENDED, Flow, GOES_ON, PART};
 use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{MemberId, Members, Micros, Order, PartitionId};
 use crate::data::client::{Refusal, Reply, RequestId, Requester, WriteReply};
-use crate::data::context::Context;
+use crate::data::context::{Context, Envelope};
 use crate::data::timers::transfer_time;
 use crate::message::{DataMessage, Forward, ForwardAnswer, OpId, RefusedWhy};
 use crate::quorum::Plan;
@@ -133,19 +133,9 @@ impl Available {
         let lifetime_ms =
             (spec.deadline.since(cx.now().mono).as_millis() + age_ms).min(u64::from(u32::MAX)) as u32;
         let PutSpec { keyspace, key, stamp, value, context, expiry, w, is_final, .. } = spec;
-        let put = Forward {
-            op: op.id,
-            epoch: cx.epoch(),
-            keyspace,
-            key,
-            stamp,
-            value,
-            context,
-            expiry,
-            w,
-            lifetime_ms,
-            is_final,
-        };
+        let (id, epoch) = (op.id, cx.epoch());
+        let put =
+            Forward { op: id, epoch, keyspace, key, stamp, value, context, expiry, w, lifetime_ms, is_final };
         cx.trace_asked(op.id, to, false, None);
         cx.send(to, spec.partition, DataMessage::Forward(put));
         GOES_ON
@@ -238,29 +228,25 @@ impl Available {
         self.forward_to(cx, op, to)
     }
     /// At the owner: another node forwards a put.
-    pub fn on_forward(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, put: Forward) {
-        let op = put.op;
+    pub fn on_forward(&mut self, cx: &mut Context, head: Envelope, put: Forward) {
+        let Envelope { from, op, .. } = head;
         cx.saw_epoch(from, put.epoch);
         if self.forwarded.contains(from, op, put.stamp) {
             return; // A second copy: whatever was said to the first stands, and a refusal now would belie it.
         }
-        match accept(cx, from, partition, put) {
+        match accept(cx, head, put) {
             Ok(spec) => {
                 self.forwarded.add(from, op, spec.stamp);
                 self.coordinate_put(cx, Requester::Peer(from, op), spec);
             }
-            Err(answer) => cx.send(from, partition, DataMessage::ForwardAnswer { op, answer }),
+            Err(answer) => cx.answer(head, DataMessage::ForwardAnswer { op, answer }),
         }
     }
 }
 
 /// What a forwarded put is to do, or why this node does not take it.
-fn accept(
-    cx: &mut Context,
-    from: MemberId,
-    partition: PartitionId,
-    put: Forward,
-) -> Result<PutSpec, ForwardAnswer> {
+fn accept(cx: &mut Context, head: Envelope, put: Forward) -> Result<PutSpec, ForwardAnswer> {
+    let Envelope { from, partition, .. } = head;
     let Forward { epoch, keyspace, key, stamp, value, context, expiry, w, lifetime_ms, is_final, .. } = put;
     if epoch < cx.partition(partition).since {
         return Err(ForwardAnswer::Refused(RefusedWhy::StaleEpoch(cx.epoch())));
@@ -320,77 +306,5 @@ impl ForwardOp {
         cx.trace_ended(self.id, if refusal.is_in_doubt() { Ended::Unknown } else { Ended::NotDone }, 0, 0);
         cx.refuse(self.request, refusal);
         ENDED
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::base::{Epoch, KeyspaceId, Now, Sabotage, ShardIndex};
-    use crate::data::{Config, Expiry, Input, Output, Shard};
-    use crate::lsm::{BlockCache, Options};
-    use crate::ring::{View, fixture};
-    use crate::storage::MemoryDisk;
-    use crate::version::Hlc;
-    use alloc::sync::Arc;
-    use bytes::Bytes;
-
-    const NOW: Now = Now { mono: Micros::from_secs(100), wall: Micros::from_secs(1_000_000) };
-
-    #[test]
-    fn an_owner_tells_a_late_put_from_one_of_a_clock_that_is_ahead() {
-        let config = Config {
-            shard: ShardIndex(0),
-            shard_count: 1,
-            entropy: 1,
-            key_bytes_max: 100,
-            value_bytes_max: 100,
-            page_cells_max: 100,
-            cells_at_open: u32::MAX,
-            collect_after: None,
-            hint_bytes_max: 100,
-            engine: Options::default(),
-            sabotage: Sabotage::NONE,
-            trace: false,
-        };
-        let (mut disk, mut cache) = (MemoryDisk::default(), BlockCache::new(1 << 20));
-        let (mut shard, ..) = Shard::open(NOW, config, &mut disk, &mut cache).unwrap();
-        let wall = NOW.wall.as_millis();
-        let mut answer_to = |view: &View, op, millis| {
-            shard.handle(NOW, Input::View(Arc::new(crate::ring::ClusterView::plain(view.clone()))));
-            let key = Bytes::from_static(b"k");
-            let partition = crate::ring::partition_of_key(&key, view.topology.partition_count());
-            let stamp = Stamp { hlc: Hlc::from_millis(millis), member: MemberId(1) };
-            let put = Forward {
-                op,
-                epoch: Epoch(1),
-                keyspace: KeyspaceId(0),
-                key: key.clone(),
-                stamp,
-                value: Some(key),
-                context: None,
-                expiry: Expiry::Never,
-                w: 1,
-                lifetime_ms: 1_000,
-                is_final: false,
-            };
-            let message = DataMessage::Forward(put);
-            shard.handle(NOW, Input::Message { from: MemberId(1), partition, message });
-            core::iter::from_fn(|| shard.poll()).find_map(|output| match output {
-                Output::Send { message: DataMessage::ForwardAnswer { op: to, answer }, .. } if to == op => {
-                    Some(answer)
-                }
-                _ => None,
-            })
-        };
-        let late = fixture::view(2, 2);
-        assert_eq!(answer_to(&late, 1, wall - 5_300), Some(ForwardAnswer::Expired(300)));
-        assert_eq!(answer_to(&late, 2, wall - 4_000), None, "it is at work");
-        // A clock that was ahead once leaves stamps that are; one that is ahead now is refused.
-        assert_eq!(answer_to(&late, 3, wall + 3_600_000), None, "it is at work");
-        let ahead = View { clocks_ahead: alloc::vec![(MemberId(1), 10_700)], ..late };
-        let is_refused = matches!(answer_to(&ahead, 5, wall), Some(ForwardAnswer::Ahead(_)));
-        assert!(!is_refused, "it stamps by the others' clocks");
-        assert_eq!(answer_to(&ahead, 4, wall + 10_700), Some(ForwardAnswer::Ahead(10_700)));
     }
 }

@@ -101,7 +101,7 @@ impl Available {
         let (partition, cell_key) = cx.take_cell_key(keyspace, &key);
         if matches!(purpose, ReadFor::Client)
             && decides_alone(cx, partition, Purpose::Read, r)
-            && get_directly(cx, request, partition, &key, &cell_key)
+            && get_directly(cx, request, &key, &cell_key)
         {
             return;
         }

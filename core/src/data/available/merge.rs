@@ -7,35 +7,47 @@
 //! count as lost.
 
 use crate::base::trace::Kind;
-use crate::base::{Bug, PartitionId};
+use crate::base::{Bug, MemberId};
 use crate::data::context::{Ack, Context, Origin, refusal_of};
-use crate::data::store::StoredCell;
-use crate::data::store::key::{cell_of_hint, hint_key, place_of};
+use crate::data::store::key::{Place, cell_of_hint, hint_key, place_of};
+use crate::data::store::{ReadResult, StoredCell, Unreadable};
 use crate::message::{Before, RefusedWhy, WriteAnswer};
 use crate::version::{Cell, Collected, Hlc, Resolve, Stamp};
 use bytes::Bytes;
 
+/// Merges `cell` into what is stored under the engine key of a cell or of a hint.
+pub fn merge(cx: &mut Context, key: &Bytes, held: ReadResult, cell: Bytes, origin: Origin) -> Option<Ack> {
+    let hint = cell_of_hint(key);
+    let place = place_of(hint.as_ref().map_or(key, |(_, cell_key)| cell_key))?;
+    let is_stale = matches!(origin, Origin::Write(epoch) | Origin::Handoff(epoch) if epoch < cx.partition(place.partition).since);
+    let held = match (held, hint) {
+        (Ok(held), None) => held.map(StoredCell::decode).transpose().map_err(|_| RefusedWhy::Storage),
+        (Ok(held), Some((target, cell_key))) if !is_stale => {
+            return keep_hint(cx, target, &cell_key, held, cell);
+        }
+        (Ok(_), Some(_)) => Ok(None),
+        (Err(Unreadable), _) => Err(RefusedWhy::Storage),
+    };
+    match held {
+        Err(why) => Some(Ack::refused(why)),
+        Ok(_) if is_stale => Some(Ack::refused(RefusedWhy::StaleEpoch(cx.epoch()))),
+        Ok(_) if !cx.owns(place.partition) => Some(Ack::refused(RefusedWhy::NotOwner)),
+        Ok(held) => merge_cell(cx, key, &place, held, cell, origin),
+    }
+}
+
 /// What garbage collection has removed here does not come back, unless the sender is an owner that holds it alive although it
-/// is repaired at least as far (`through`).
-pub fn merge_cell(
+/// is repaired at least as far.
+fn merge_cell(
     cx: &mut Context,
     cell_key: &Bytes,
-    held: Option<Bytes>,
+    place: &Place,
+    held: Option<StoredCell>,
     mut cell: Bytes,
     origin: Origin,
-    through: Hlc,
 ) -> Option<Ack> {
-    let place = place_of(cell_key)?;
-    let partition = place.partition;
-    let Ok(held) = held.map(StoredCell::decode).transpose() else {
-        return Some(Ack::refused(RefusedWhy::Storage));
-    };
-    if is_stale(cx, partition, origin) {
-        return Some(Ack::refused(RefusedWhy::StaleEpoch(cx.epoch())));
-    }
-    if !cx.owns(partition) {
-        return Some(Ack::refused(RefusedWhy::NotOwner));
-    }
+    let (partition, through) =
+        (place.partition, if let Origin::Repair { through } = origin { through } else { Hlc(0) });
     let (mut incoming, held_cell) = (Cell::decode(&cell).ok()?, held.as_ref().map(|held| &held.cell));
     let fence = cx.store.repaired().through(partition);
     if origin != Origin::Transfer && !cx.has_bug(Bug::FenceSkipped) {
@@ -70,11 +82,8 @@ pub fn merge_cell(
             cx.counters.lww_discarded += u64::from(merged.discarded);
             cx.counters.dot_collisions += u64::from(merged.collisions);
             // Usually the old value is covered: then nothing has to be encoded, which counts for large ones.
-            if merged.cell == incoming {
-                StoredCell { bytes: cell, cell: incoming }
-            } else {
-                StoredCell::of(merged.cell)
-            }
+            let bytes = if merged.cell == incoming { cell } else { merged.cell.to_bytes() };
+            StoredCell { bytes, cell: merged.cell }
         }
         None => StoredCell { bytes: cell, cell: incoming },
     };
@@ -87,26 +96,20 @@ pub fn merge_cell(
     }
     cx.trace_merged(&place.key, partition, &new, is_new);
     let winner = new.cell.stamp_max();
-    Some(cx.ack(
-        place.keyspace,
-        if resolve == Resolve::Lww && winner > stamp { WriteAnswer::Outrun(winner) } else { answer },
-    ))
+    let is_outrun = resolve == Resolve::Lww && winner > stamp;
+    Some(cx.ack(place.keyspace, if is_outrun { WriteAnswer::Outrun(winner) } else { answer }))
 }
 
 /// Merges a hint with the one that is there. An empty `cell` only says that the target has missed a write.
-pub fn keep_hint(
+fn keep_hint(
     cx: &mut Context,
-    hint_key: &Bytes,
+    target: MemberId,
+    cell_key: &Bytes,
     held: Option<Bytes>,
     cell: Bytes,
-    origin: Origin,
 ) -> Option<Ack> {
-    let (target, cell_key) = cell_of_hint(hint_key)?;
-    let place = place_of(&cell_key)?;
+    let (place, hint_key) = (place_of(cell_key)?, &hint_key(target, cell_key));
     let (partition, resolve) = (place.partition, cx.resolve(place.keyspace));
-    if is_stale(cx, partition, origin) {
-        return Some(Ack::refused(RefusedWhy::StaleEpoch(cx.epoch())));
-    }
     let mut answer = WriteAnswer::Held;
     let new = match held.as_ref().filter(|bytes| !bytes.is_empty()) {
         None => cell.clone(),
@@ -128,7 +131,7 @@ pub fn keep_hint(
         cx.trace_key(Kind::HintStored, &[u32::from(target.0), u32::from(partition.0)], &place.key);
     }
     let stamp = Cell::decode(&cell).ok().map(|cell| cell.stamp_max());
-    let above = stamp.and_then(|stamp| outruns_hint(cx, partition, &cell_key, stamp, resolve));
+    let above = stamp.and_then(|stamp| outruns_hint(cx, cell_key, stamp));
     let ack = cx.ack(place.keyspace, above.map_or(answer, WriteAnswer::Outrun));
     Some(Ack { until: ack.until.filter(|_| !cx.has_bug(Bug::HintAckBeforeSync)), ..ack })
 }
@@ -141,28 +144,15 @@ pub fn has_room_for_hint(cx: &Context, hint_key: &Bytes, held: Option<&Bytes>, n
 
 /// The stamp that wins over `stamp` in what is or was kept here for any owner. Two sloppy quorums of one key need not
 /// meet in an owner. Where they meet in a fallback, the later write hears of the earlier one and goes above it.
-pub fn outruns_hint(
-    cx: &mut Context,
-    partition: PartitionId,
-    cell_key: &Bytes,
-    stamp: Stamp,
-    resolve: Resolve,
-) -> Option<Stamp> {
-    if resolve != Resolve::Lww {
-        return None;
-    }
-    let state = cx.partition(partition).clone();
+pub fn outruns_hint(cx: &mut Context, cell_key: &Bytes, stamp: Stamp) -> Option<Stamp> {
+    let place = place_of(cell_key).filter(|place| cx.resolve(place.keyspace) == Resolve::Lww)?;
+    let state = cx.partition(place.partition).clone();
     let kept = state.owners.iter().chain(&state.next).filter_map(|owner| {
         // One that lies on disk by now is not looked up: the answer does not wait for it.
         let bytes = cx.store.peek(&hint_key(*owner, cell_key)).ok()??;
         Cell::decode(&bytes).ok().map(|kept| kept.stamp_max())
     });
     kept.max().max(cx.store.delivered_stamp(cell_key)).filter(|above| *above > stamp)
-}
-
-/// Whether the owners have changed since the epoch of the write.
-fn is_stale(cx: &Context, partition: PartitionId, origin: Origin) -> bool {
-    matches!(origin, Origin::Peer { epoch: Some(epoch), .. } if epoch < cx.partition(partition).since)
 }
 
 /// The answer for a cell that is stored beside `held`: its coordinator may have to tell what was there before.

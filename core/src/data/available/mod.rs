@@ -19,10 +19,10 @@ mod abandoned;
 mod expire;
 mod get;
 
-pub use merge::{keep_hint, merge_cell};
+pub use merge::merge;
 
 use super::client::{Client, Op, Refusal, RequestId};
-use super::context::{Context, Part};
+use super::context::{Context, Origin, Part};
 use super::pending::{Continuations, Ops, PartId, SeenRequests, Token};
 use super::store::ReadResult;
 use crate::base::{MemberId, PartitionId};
@@ -50,7 +50,7 @@ enum AfterRead {
     /// Give a put its dot.
     GiveDot(OpId),
     /// Merge this node's own copy of a put into it.
-    KeepOwn { op: OpId, cell: Bytes, is_hint: bool },
+    KeepOwn(OpId, Bytes),
     /// Keep an empty hint, unless there is a hint already.
     KeepEmptyHint,
     /// Send a put that this node had decided alone to those who decide it now.
@@ -189,13 +189,13 @@ impl Part for Available {
     fn on_read(&mut self, cx: &mut Context, token: Token, engine_key: &Bytes, value: ReadResult) {
         match self.reads.take(token) {
             AfterRead::GiveDot(id) => self.with_put(id, |part, op| part.give_dot(cx, op, engine_key, value)),
-            AfterRead::KeepOwn { op, cell, is_hint } => {
-                let ack = put::merge_own(cx, engine_key, value, cell, is_hint);
+            AfterRead::KeepOwn(op, cell) => {
+                let ack = merge(cx, engine_key, value, cell, Origin::Own);
                 if let Some(answer) = ack.and_then(|ack| self.vote_when_durable(cx, op, ack)) {
                     self.on_own_vote(cx, op, answer);
                 }
             }
-            AfterRead::KeepEmptyHint => drop(put::merge_own(cx, engine_key, value, Bytes::new(), true)),
+            AfterRead::KeepEmptyHint => drop(merge(cx, engine_key, value, Bytes::new(), Origin::Own)),
             AfterRead::Replicate(put) => self.replicate(cx, put, value.ok().flatten()),
             AfterRead::Vote(id) => self.on_own_read(cx, id, value),
         }

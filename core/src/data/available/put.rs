@@ -9,19 +9,19 @@
 
 use super::abandoned::{WAITED_MAX, WAITED_TOO_LONG, WaitingPut, should_read_first, stamp_until};
 use super::direct::decides_alone;
-use super::dot::{Dotted, dot};
+use super::dot::{Dotted, Target, dot};
 use super::forward::has_other_coordinator;
-use super::{AfterRead, AfterSync, Available, ENDED, Flow, GOES_ON, PART, keep_hint, merge_cell};
+use super::{AfterRead, AfterSync, Available, ENDED, Flow, GOES_ON, PART, merge};
 use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::client::{Client, Refusal, Reply, RequestId, Requester, WriteReply};
 use crate::data::context::{Ack, Context, Origin};
-use crate::data::store::key::hint_key;
-use crate::data::store::{ReadResult, StoredCell, Unreadable};
+use crate::data::store::key::{Place, hint_key, place_of};
+use crate::data::store::{ReadResult, StoredCell};
 use crate::data::timers::transfer_time;
 use crate::message::{Before, DataMessage, ForwardAnswer, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use crate::quorum::{Plan, Purpose, Verdict};
-use crate::version::{Cell, Expiry, Hlc, Resolve, Stamp, VersionVector, decode_context};
+use crate::version::{Cell, Expiry, Resolve, Stamp, VersionVector, decode_context};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
@@ -61,6 +61,27 @@ pub struct PutSpec {
 }
 
 impl PutSpec {
+    /// For a cell that has its dot and its stamp.
+    pub fn of_cell(cx: &Context, cell_key: Bytes, before: Before, deadline: Micros) -> PutSpec {
+        let Place { partition, keyspace, key, .. } =
+            place_of(&cell_key).expect("a request's key is a cell's");
+        PutSpec {
+            partition,
+            keyspace,
+            key,
+            cell_key,
+            stamp: before.stamp,
+            value: None,
+            context: None,
+            expiry: Expiry::Never,
+            w: cx.keyspace(keyspace).w.max(1),
+            is_final: true,
+            may_be_done: false,
+            stamp_until: Micros(0),
+            deadline,
+            before: Some(before),
+        }
+    }
     /// What a client is told: a refusal, unless an earlier copy may have been taken.
     pub fn unless_done(&self, refusal: Refusal) -> Refusal {
         if self.may_be_done { Refusal::InDoubt { acks: 0, needed: self.w } } else { refusal }
@@ -111,21 +132,6 @@ pub fn gives_dots(cx: &Context, partition: PartitionId) -> bool {
         && Plan::fallbacks(view, partition).first() == Some(&view.me)
 }
 
-/// Merges this node's own copy of a put into its cell or its hint.
-pub fn merge_own(
-    cx: &mut Context,
-    engine_key: &Bytes,
-    held: ReadResult,
-    cell: Bytes,
-    is_hint: bool,
-) -> Option<Ack> {
-    match held {
-        Err(Unreadable) => Some(Ack::refused(RefusedWhy::Storage)),
-        Ok(held) if is_hint => keep_hint(cx, engine_key, held, cell, Origin::Own),
-        Ok(held) => merge_cell(cx, engine_key, held, cell, Origin::Own, Hlc(0)),
-    }
-}
-
 impl Available {
     /// A client puts a value, or deletes its key with `None`.
     pub(super) fn start_put(
@@ -168,10 +174,8 @@ impl Available {
             key,
         };
         let since = since.filter(|_| !self.hang_ups.is_gone(cx, id));
-        if since.is_some()
-            || spec.value.is_none() && should_read_first(cx, partition)
-            || spec.needs_context(cx)
-        {
+        let is_blind_delete = spec.value.is_none() && should_read_first(cx, partition);
+        if since.is_some() || is_blind_delete || spec.needs_context(cx) {
             return self.read_before_put(cx, client, WaitingPut { spec, since });
         }
         self.put(cx, id, spec);
@@ -221,29 +225,31 @@ impl Available {
         &mut self,
         cx: &mut Context,
         op: &mut PutOp,
-        engine_key: &Bytes,
-        value: ReadResult,
+        key: &Bytes,
+        held: ReadResult,
     ) -> Flow {
-        let Ok(Ok(held)) = value.map(|value| value.map(StoredCell::decode).transpose()) else {
+        let Ok(Ok(held)) = held.map(|value| value.map(StoredCell::decode).transpose()) else {
             return op.refuse(cx, Refusal::Storage("the cell cannot be read".into()));
         };
         let may_stamp = self.hang_ups.may_stamp(cx, op.requester, op.spec.stamp_until);
         let before = |was_there| held.as_ref().map(|held| Before { stamp: held.cell.stamp_max(), was_there });
         // A new stamp counts only if the put gets its cell.
         let old_stamp = op.spec.stamp;
-        let dotted = dot(cx, &mut op.spec, engine_key, held.as_ref(), may_stamp);
+        let dotted = dot(cx, &mut op.spec, Target { key, held: held.as_ref() }, may_stamp);
         let stamp = core::mem::replace(&mut op.spec.stamp, old_stamp);
         match dotted {
             Dotted::Duplicate => {
                 op.is_deleted_again = op.spec.value.is_none();
                 let before = before(true);
-                self.replicate_cell(cx, op, held.map(|held| held.bytes), before, stamp)
+                (op.cell, op.spec.stamp) = (held.map(|held| held.bytes), stamp);
+                self.replicate_cell(cx, op, before)
             }
             Dotted::Written { cell, existed } => {
                 if stamp > old_stamp {
                     cx.trace_op(Kind::Restamped, op.id, &split(op.id));
                 }
-                self.replicate_cell(cx, op, Some(cell), before(existed), stamp)
+                (op.cell, op.spec.stamp) = (Some(cell), stamp);
+                self.replicate_cell(cx, op, before(existed))
             }
             Dotted::Behind(above) => match op.requester {
                 Requester::Peer(to, id) => op.answer_peer(cx, to, id, ForwardAnswer::Behind(above)),
@@ -255,41 +261,27 @@ impl Available {
                 GOES_ON
             }
             Dotted::TooManySiblings(count) => op.refuse(cx, Refusal::TooManySiblings(count)),
-            Dotted::NoSpace => self.pass_on(cx, op, held.as_ref(), cx.disk_full(&[cx.me()])),
-            Dotted::Refused(why) => self.pass_on(cx, op, held.as_ref(), Refusal::Storage(why)),
+            Dotted::NoSpace => self.pass_on(cx, op, held, cx.disk_full(&[cx.me()])),
+            Dotted::Refused(why) => self.pass_on(cx, op, held, Refusal::Storage(why)),
         }
     }
     /// This node's disk takes no writes: another owner is asked to give the dot, as if this one could not be reached.
-    fn pass_on(
-        &mut self,
-        cx: &mut Context,
-        op: &mut PutOp,
-        held: Option<&StoredCell>,
-        refusal: Refusal,
-    ) -> Flow {
+    fn pass_on(&mut self, cx: &mut Context, op: &mut PutOp, held: Option<StoredCell>, why: Refusal) -> Flow {
         match op.requester {
             Requester::Client(request) if has_other_coordinator(cx, op.spec.partition) => {
-                op.spec.give_context(cx, held.map(|held| &held.cell));
-                self.forward_put(cx, request, op.spec.clone(), Some(&refusal));
+                op.spec.give_context(cx, held.as_ref().map(|held| &held.cell));
+                self.forward_put(cx, request, op.spec.clone(), Some(&why));
                 ENDED
             }
-            _ => op.refuse(cx, refusal),
+            _ => op.refuse(cx, why),
         }
     }
     /// The put has its cell: this node votes once it is durable, and the other holders are sent it.
-    fn replicate_cell(
-        &mut self,
-        cx: &mut Context,
-        op: &mut PutOp,
-        cell: Option<Bytes>,
-        before: Option<Before>,
-        stamp: Stamp,
-    ) -> Flow {
-        (op.cell, op.spec.stamp) = (cell, stamp);
+    fn replicate_cell(&mut self, cx: &mut Context, op: &mut PutOp, before: Option<Before>) -> Flow {
         if before.map(|before| before.stamp) != op.earlier_stamp {
             op.spec.before = op.spec.before.max(before);
         }
-        cx.trace_stamped(op.id, stamp);
+        cx.trace_stamped(op.id, op.spec.stamp);
         let ack = cx.ack(op.spec.keyspace, WriteAnswer::Held);
         if let Some(answer) = self.vote_when_durable(cx, op.id, ack) {
             self.on_put_answer(cx, op, cx.me(), answer)?;
@@ -316,7 +308,7 @@ impl Available {
         for target in &op.plan.vacant {
             let hint_key = hint_key(*target, &op.spec.cell_key);
             match cx.read(&hint_key) {
-                Ok(held) => drop(merge_own(cx, &hint_key, Ok(held), Bytes::new(), true)),
+                Ok(held) => drop(merge(cx, &hint_key, Ok(held), Bytes::new(), Origin::Own)),
                 Err(miss) => cx.read_later(&hint_key, miss, self.reads.add(AfterRead::KeepEmptyHint)),
             }
         }
@@ -439,19 +431,15 @@ impl Available {
             && !op.plan.tally.has_voted(cx.me());
         let Some(cell) = op.cell.clone().filter(|_| is_awaited) else { return GOES_ON };
         let engine_key = op.own_key(cx);
-        let is_hint = engine_key != op.spec.cell_key;
+
         match cx.read(&engine_key) {
             Ok(held) => {
-                let ack = merge_own(cx, &engine_key, Ok(held), cell, is_hint);
+                let ack = merge(cx, &engine_key, Ok(held), cell, Origin::Own);
                 if let Some(answer) = ack.and_then(|ack| self.vote_when_durable(cx, op.id, ack)) {
                     return self.on_put_answer(cx, op, cx.me(), answer);
                 }
             }
-            Err(miss) => cx.read_later(
-                &engine_key,
-                miss,
-                self.reads.add(AfterRead::KeepOwn { op: op.id, cell, is_hint }),
-            ),
+            Err(miss) => cx.read_later(&engine_key, miss, self.reads.add(AfterRead::KeepOwn(op.id, cell))),
         }
         GOES_ON
     }
@@ -498,7 +486,7 @@ impl PutOp {
         requester: Requester,
         spec: PutSpec,
         cell: Option<Bytes>,
-    ) -> Option<Box<PutOp>> {
+    ) -> Option<Box<Self>> {
         let plan = cx.plan(spec.partition, spec.w, Purpose::Write);
         if plan.tally.verdict() == Verdict::Lost || cell.is_none() && !plan.tally.is_holder(cx.me()) {
             let (reachable, needed) = (plan.tally.possible(), plan.tally.needed());
@@ -542,14 +530,8 @@ impl PutOp {
         for (to, fallback_for) in holders.chain(observers).filter(|(to, _)| *to != me) {
             let reason = fallback_for.map_or(Reason::Client, |target| Reason::Hint { target });
             cx.trace_asked(self.id, to, false, fallback_for);
-            let write = Write {
-                op: self.id,
-                epoch,
-                keyspace: *keyspace,
-                reason,
-                key: key.clone(),
-                cell: cell.clone(),
-            };
+            let (keyspace, key, cell) = (*keyspace, key.clone(), cell.clone());
+            let write = Write { op: self.id, epoch, keyspace, reason, key, cell };
             cx.send(to, *partition, DataMessage::Write(write));
         }
     }

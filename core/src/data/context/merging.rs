@@ -5,13 +5,17 @@ use crate::base::{Bug, Epoch, KeyspaceId, PartitionId};
 use crate::data::store::Until;
 use crate::lsm::{self, Purpose};
 use crate::message::{RefusedWhy, WriteAnswer};
+use crate::version::Hlc;
 
 /// Where a copy comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// A peer that wrote under this epoch (`None` for repair, which is welcome under any). No client waits for a write that
-    /// `is_repair`.
-    Peer { epoch: Option<Epoch>, is_repair: bool },
+    /// A peer's put of that epoch.
+    Write(Epoch),
+    /// A hint that a peer delivers in that epoch.
+    Handoff(Epoch),
+    /// Repair, which is welcome in any epoch. `through`: how far the sender knows the partition to be repaired, if it is an owner.
+    Repair { through: Hlc },
     /// An operation of this shard.
     Own,
     /// The transfer of its partition.
@@ -42,10 +46,10 @@ impl Context {
     #[inline]
     pub fn purpose_of(&mut self, partition: PartitionId, origin: Origin) -> Purpose {
         let is_repair = match origin {
-            Origin::Peer { is_repair, .. } => is_repair && self.store.may_repair(partition, self.now.mono),
+            Origin::Handoff(_) | Origin::Repair { .. } => self.store.may_repair(partition, self.now.mono),
             // An owner that takes in what only a leaving member has.
             Origin::Transfer => !self.status.is_filling(partition),
-            Origin::Own => false,
+            Origin::Write(_) | Origin::Own => false,
         };
         if is_repair { Purpose::Repair } else { Purpose::Adding }
     }

@@ -57,6 +57,15 @@ pub trait Part {
     }
 }
 
+/// Who sent a message, about which partition, and for which operation: what an answer needs.
+#[derive(Debug, Clone, Copy)]
+pub struct Envelope {
+    pub from: MemberId,
+    pub partition: PartitionId,
+    /// 0 if it wants no answer.
+    pub op: OpId,
+}
+
 #[derive(Debug, Clone)]
 pub struct Context {
     pub store: Store,
@@ -178,6 +187,9 @@ impl Context {
         } else if self.talks_to(to) {
             self.out.push(Output::Send { to, partition, message });
         }
+    }
+    pub fn answer(&mut self, asked: Envelope, message: DataMessage) {
+        self.send(asked.from, asked.partition, message);
     }
     #[inline]
     pub fn has_loopback(&self) -> bool {

@@ -59,15 +59,9 @@ impl Context {
     pub fn trace_answered(&mut self, id: OpId, member: MemberId, answer: Answered) {
         self.trace_op(Kind::ReplicaAnswered, id, &[u32::from(member.0), answer as u32]);
     }
-    /// `fallback_for`: the owner for which `member` is asked, if it is not one itself.
-    pub fn trace_asked(
-        &mut self,
-        id: OpId,
-        member: MemberId,
-        is_hedge: bool,
-        fallback_for: Option<MemberId>,
-    ) {
-        let owner = fallback_for.map_or(0, |owner| u32::from(owner.0) + 1);
+    /// `owner`: for whom `member` is asked, if it is a fallback.
+    pub fn trace_asked(&mut self, id: OpId, member: MemberId, is_hedge: bool, owner: Option<MemberId>) {
+        let owner = owner.map_or(0, |owner| u32::from(owner.0) + 1);
         self.trace_op(Kind::ReplicaAsked, id, &[u32::from(member.0), u32::from(is_hedge), owner]);
     }
     /// Tells of a put's stamp.

@@ -5,7 +5,7 @@
 //! costs a shard nothing that can be measured. The gauges are those of the last complete walk. Each expiry is counted
 //! once, by the walk or by the sweep, whichever comes to the key first.
 
-use crate::base::{BTreeMap, BTreeSet, KeyspaceId, PartitionId};
+use crate::base::{BTreeMap, BTreeSet, KeyspaceId};
 use crate::data::context::{Context, Part};
 use crate::data::io::KeyCount;
 use crate::data::pending::{PartId, Token};
@@ -53,16 +53,10 @@ impl Census {
         if is_passed { self.counting_ms } else { self.counted_ms }
     }
     /// Counts the expiry of a cell that is about to be removed, unless the walk has counted it. Only owners count keys.
-    pub fn count_expiry(
-        &mut self,
-        cx: &mut Context,
-        partition: PartitionId,
-        cell_key: &Bytes,
-        cell: Option<Cell>,
-    ) {
+    pub fn count_expiry(&mut self, cx: &mut Context, cell_key: &Bytes, cell: Option<Cell>) {
         let is_new = |end_ms| end_ms > self.counted_through(cell_key);
         let end_ms = cell.and_then(|cell| cell.expired_at_ms(cx.wall_ms()));
-        if cx.owns(partition) && end_ms.is_some_and(is_new) {
+        if place_of(cell_key).is_some_and(|place| cx.owns(place.partition)) && end_ms.is_some_and(is_new) {
             cx.counters.expirations += 1;
             if self.is_reading {
                 self.meanwhile.insert(cell_key.clone());

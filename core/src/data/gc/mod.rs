@@ -10,11 +10,11 @@ mod rounds;
 mod sweep;
 mod trusted_time;
 
-use super::context::{Context, Part};
+use super::context::{Context, Envelope, Part};
 use super::pending::{PartId, Token};
 use super::repair::Repair;
 use super::store::{PageResult, ReadResult};
-use crate::base::{Bug, MemberId, Micros, PartitionId};
+use crate::base::{Bug, Micros};
 use crate::message::DataMessage;
 use crate::version::Hlc;
 use bytes::Bytes;
@@ -50,27 +50,21 @@ impl Gc {
         if id == PartId::Census { &mut self.census } else { self }
     }
     /// One step of a round is anti-entropy, which `repair` does.
-    pub fn on_message(
-        &mut self,
-        cx: &mut Context,
-        repair: &mut Repair,
-        from: MemberId,
-        partition: PartitionId,
-        message: DataMessage,
-    ) {
-        let (step, purpose) = match message {
-            DataMessage::Round { op, epoch, step, through } => {
-                ((op, epoch, step), Purpose::Collect { through })
+    pub fn handle(&mut self, cx: &mut Context, repair: &mut Repair, head: Envelope, message: DataMessage) {
+        let (epoch, step, purpose) = match message {
+            DataMessage::Round { epoch, step, through, .. } => (epoch, step, Purpose::Collect { through }),
+            DataMessage::RepairRound { epoch, step, without, .. } => {
+                (epoch, step, Purpose::Repair { without })
             }
-            DataMessage::RepairRound { op, epoch, step, without } => {
-                ((op, epoch, step), Purpose::Repair { without })
-            }
-            DataMessage::RoundDone { op, step, life } => {
-                return self.rounds.on_step_done(cx, from, partition, op, step, life);
+            DataMessage::RoundDone { step, life, .. } => {
+                return self.rounds.on_step_done(cx, head, step, life);
             }
             _ => unreachable!("the shard hands other messages to other parts"),
         };
-        self.rounds.on_step(cx, repair, from, partition, step, purpose);
+        cx.saw_epoch(head.from, epoch);
+        if epoch == cx.epoch() {
+            self.rounds.on_step(cx, repair.anti_entropy(), head, step, purpose);
+        }
     }
     pub fn tick(&mut self, cx: &mut Context) {
         self.rounds.tick(cx);

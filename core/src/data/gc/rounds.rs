@@ -26,10 +26,10 @@
 //! owners have all of its writes, and it can be marked away (`control/away.rs`).
 
 use crate::base::{BTreeMap, Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex};
-use crate::data::context::Context;
+use crate::data::context::{Context, Envelope};
 use crate::data::io::ToControl;
 use crate::data::pending::{Continuations, PartId, Token};
-use crate::data::repair::Repair;
+use crate::data::repair::AntiEntropy;
 use crate::data::store::{Until, group_of, partitions_of};
 use crate::message::{DataMessage, OpId, RoundStep};
 use crate::ring::{Folder, Member};
@@ -70,8 +70,8 @@ pub struct Rounds {
     next: [Micros; ShardIndex::COUNT_MAX as usize],
     /// The number of the view's comparison, and a bit for each group whose repair round has ended since.
     compared: (u64, u16),
-    /// Reports of steps that wait for the log, each with its leader.
-    syncs: Continuations<(MemberId, PartitionId, DataMessage)>,
+    /// Reports of steps that wait for the log.
+    syncs: Continuations<(Envelope, DataMessage)>,
 }
 
 #[derive(Debug, Clone)]
@@ -175,16 +175,8 @@ impl Rounds {
         }
     }
     /// At the leader: a member has done a step.
-    pub fn on_step_done(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        op: OpId,
-        step: RoundStep,
-        incarnation: u64,
-    ) {
-        let group = group_of(partition);
+    pub fn on_step_done(&mut self, cx: &mut Context, head: Envelope, step: RoundStep, incarnation: u64) {
+        let (Envelope { from, op, .. }, group) = (head, group_of(head.partition));
         let Some(round) = self.led.get_mut(&group).filter(|round| round.op == op && round.step == step)
         else {
             return;
@@ -220,20 +212,18 @@ impl Rounds {
     pub fn on_step(
         &mut self,
         cx: &mut Context,
-        repair: &mut Repair,
-        from: MemberId,
-        partition: PartitionId,
-        (op, epoch, step): (OpId, Epoch, RoundStep),
+        anti_entropy: &mut AntiEntropy,
+        head: Envelope,
+        step: RoundStep,
         purpose: Purpose,
     ) {
-        cx.saw_epoch(from, epoch);
-        let group = group_of(partition);
+        let (Envelope { from, op, .. }, group) = (head, group_of(head.partition));
         let (pause, through) = match (purpose, cx.config().collect_after) {
             (Purpose::Collect { through }, Some(pause)) => (pause, through),
             (Purpose::Collect { .. }, None) => return,
             (Purpose::Repair { .. }, _) => (REPAIR_PAUSE, Hlc(0)),
         };
-        if epoch != cx.epoch() || cx.is_refilling() || !is_settled(cx, group) || !has_reached(cx, purpose) {
+        if cx.is_refilling() || !is_settled(cx, group) || !has_reached(cx, purpose) {
             return;
         }
         if from != cx.me() && self.led.contains_key(&group) {
@@ -253,8 +243,7 @@ impl Rounds {
             }
             RoundStep::Home => is_home(cx, group, purpose.without()),
             RoundStep::Agree => {
-                cx.has_bug(Bug::RoundWithoutComparison)
-                    || repair.agrees(cx, from, group, op, purpose.without())
+                cx.has_bug(Bug::RoundWithoutComparison) || anti_entropy.agrees(cx, head, purpose.without())
             }
             RoundStep::Know => {
                 cx.store.change_repaired(group, |repaired| repaired.know(group, through)).is_ok()
@@ -266,15 +255,15 @@ impl Rounds {
         };
         let done = DataMessage::RoundDone { op, step, life: cx.config().entropy };
         if is_done && cx.store.is_durable(Until::Synced) {
-            cx.send(from, partition, done);
+            cx.answer(head, done);
         } else if is_done {
-            cx.store.wait(Until::Synced, self.syncs.add((from, partition, done)), None);
+            cx.store.wait(Until::Synced, self.syncs.add((head, done)), None);
         }
     }
     pub fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
-        let (leader, partition, done) = self.syncs.take(token);
+        let (head, done) = self.syncs.take(token);
         if is_durable {
-            cx.send(leader, partition, done);
+            cx.answer(head, done);
         }
     }
 }

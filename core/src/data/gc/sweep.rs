@@ -49,12 +49,8 @@ impl Sweep {
         let Some((from, to)) = self.rest.clone() else { return self.begin(cx) };
         if self.reading.is_none() {
             self.reading = Some(cx.store.flushes());
-            let range = PageRange {
-                from,
-                to,
-                limit: PAGE_CELLS.min(cx.config().page_cells_max),
-                bytes_max: PAGE_BYTES,
-            };
+            let limit = PAGE_CELLS.min(cx.config().page_cells_max);
+            let range = PageRange { from, to, limit, bytes_max: PAGE_BYTES };
             cx.read_page(range, Paging::Plain, Token::of(PartId::Gc));
         }
     }
@@ -116,15 +112,8 @@ impl Sweep {
     fn collect(&mut self, cx: &mut Context, census: &mut Census, cell_key: &Bytes, held: Stored) {
         let Some(place) = place_in(cell_key) else { return };
         let replace = |cx: &mut Context, old: Cell, new: Cell| {
-            cx.store
-                .put_cell(
-                    Purpose::Adding,
-                    cx.now(),
-                    cell_key,
-                    Some(&StoredCell::of(old)),
-                    &StoredCell::of(new),
-                )
-                .map(|_| ())
+            let (old, new) = (StoredCell::of(old), StoredCell::of(new));
+            cx.store.put_cell(Purpose::Adding, cx.now(), cell_key, Some(&old), &new).map(|_| ())
         };
         let written = match (held.collected(free_through(cx, &place, &held)), held) {
             (Collected::Whole, Stored::Cell(cell)) if cx.has_bug(Bug::SeenForgottenEarly) => {
@@ -138,7 +127,7 @@ impl Sweep {
                 self.removed_end_ms =
                     self.removed_end_ms.max(held.weight(place.keyspace, place.key).until_ms);
                 let removed = cx.store.remove(cx.now(), cell_key, &held);
-                removed.map(|_| census.count_expiry(cx, place.partition, cell_key, held.into_cell()))
+                removed.map(|_| census.count_expiry(cx, cell_key, held.into_cell()))
             }
         };
         match written {

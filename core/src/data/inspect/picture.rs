@@ -136,12 +136,7 @@ pub struct Copies {
 }
 
 /// Reads blocks as a look-up does.
-pub fn picture(
-    cx: &Context,
-    key: Option<&[u8]>,
-    storage: &dyn Storage,
-    cache: &mut BlockCache,
-) -> ShardPicture {
+pub fn picture(cx: &Context, key: Option<&[u8]>, disk: &dyn Storage, cache: &mut BlockCache) -> ShardPicture {
     let partition_count = cx.try_view().map_or(1, |view| view.topology.partition_count());
     let engine_key = key.map(|key| cx.cell_key(KeyspaceId(0), key).1);
     let seen = cx.store.picture(engine_key.as_deref());
@@ -167,11 +162,7 @@ pub fn picture(
         .collect();
     let tables = || seen.levels.iter().flatten().flatten();
     let read = engine_key.as_ref().map_or_else(Vec::new, |key| {
-        cx.store
-            .read_path(key, storage, cache)
-            .into_iter()
-            .map(|(place, answer)| step(place, answer))
-            .collect()
+        cx.store.read_path(key, disk, cache).into_iter().map(|(place, answer)| step(place, answer)).collect()
     });
     let lsm::LogPicture { segment, segment_bytes, segment_bytes_max, issued, written, synced } = seen.log;
     ShardPicture {

@@ -13,7 +13,7 @@ use crate::base::trace::Kind;
 use crate::base::{
     BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId, checksum_seeded,
 };
-use crate::data::context::{Context, Part};
+use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::place_of;
 use crate::data::store::{
@@ -66,9 +66,21 @@ struct Question {
 #[derive(Debug, Clone)]
 enum AfterScan {
     /// Tell a peer the sums of these cells. For [`SumsOf::Range`], also up to which hash they go, if not to its `end`.
-    Tell { to: MemberId, partition: PartitionId, op: OpId, end: Option<u32> },
-    /// Send a peer those whose sums are not among `theirs`, which are sorted.
-    Send { descent: OpId, peer: MemberId, range: HashRange, theirs: Vec<u128> },
+    Tell {
+        asked: Envelope,
+        end: Option<u32>,
+    },
+    Send(Leaves),
+}
+
+/// Cells that a descent compares one by one.
+#[derive(Debug, Clone)]
+struct Leaves {
+    descent: OpId,
+    peer: MemberId,
+    range: HashRange,
+    /// The sums of the peer's cells there, sorted.
+    theirs: Vec<u128>,
 }
 
 impl AntiEntropy {
@@ -104,15 +116,8 @@ impl AntiEntropy {
     }
     /// Whether all other owners have what this node had when `round` first asked. Begins a descent if need be, which reports to
     /// the leader when it ends. The round may leave out a member.
-    pub fn agrees(
-        &mut self,
-        cx: &mut Context,
-        leader: MemberId,
-        group: u8,
-        round: OpId,
-        without: Option<MemberId>,
-    ) -> bool {
-        let wanted = Some((round, leader));
+    pub fn agrees(&mut self, cx: &mut Context, round: Envelope, without: Option<MemberId>) -> bool {
+        let (group, wanted) = (group_of(round.partition), Some((round.op, round.from)));
         if let Some(descent) = self.descents.values().find(|it| it.group == group && it.round == wanted) {
             return descent.awaited == 0;
         }
@@ -173,32 +178,22 @@ impl AntiEntropy {
             return self.end_step(cx, id, has_succeeded);
         };
         if let SumsOf::Range(keyspace, first, end) = question.of {
-            let last = sums
-                .pop()
-                .and_then(|last| u32::try_from(last).ok())
-                .filter(|last| (first..=end).contains(last));
+            let last = sums.pop().and_then(|last| u32::try_from(last).ok());
+            let last = last.filter(|last| (first..=end).contains(last));
             let Some(last) = last else { return self.end_step(cx, id, false) };
-            descent.todo.extend(
-                (last < end).then(|| Question { of: SumsOf::Range(keyspace, last + 1, end), ..question }),
-            );
+            let rest = (last < end).then(|| SumsOf::Range(keyspace, last + 1, end));
+            descent.todo.extend(rest.map(|of| Question { of, ..question }));
             range.to = last;
         }
         sums.order();
-        self.read(cx, range, AfterScan::Send { descent: id, peer: from, range, theirs: sums });
+        self.read(cx, range, AfterScan::Send(Leaves { descent: id, peer: from, range, theirs: sums }));
     }
     fn read(&mut self, cx: &mut Context, range: HashRange, after: AfterScan) {
         cx.read_page(range.page(cx.page_limit()), Paging::ByHash, self.pages.add(after));
     }
     /// Sends the peer each cell of a page that it lacks or holds differently.
-    fn send_cells(
-        &mut self,
-        cx: &mut Context,
-        id: OpId,
-        peer: MemberId,
-        range: HashRange,
-        theirs: Vec<u128>,
-        page: HashPage,
-    ) {
+    fn send_cells(&mut self, cx: &mut Context, leaves: Leaves, page: HashPage) {
+        let Leaves { descent: id, peer, range, ref theirs } = leaves;
         let Some(descent) = self.descents.get_mut(&id) else { return };
         let (HashRange { partition, keyspace, from, to }, epoch) = (range, cx.epoch());
         let through = cx.store.repaired().through(partition);
@@ -211,26 +206,19 @@ impl AntiEntropy {
                 descent.awaited += 1;
                 self.ops.insert(op, (id, None));
                 cx.arm_timeout(PART, op, ANSWER_TIMEOUT + transfer_time(Some(cell)));
-                cx.send(
-                    peer,
-                    partition,
-                    DataMessage::Write(Write { op, epoch, keyspace, reason, key, cell: cell.clone() }),
-                );
+                let write = Write { op, epoch, keyspace, reason, key, cell: cell.clone() };
+                cx.send(peer, partition, DataMessage::Write(write));
             }
             keys.push(digest);
         }
         if descent.round.is_none() && may_be_old(cx) {
-            let last = page.last(to);
-            cx.send(
-                peer,
-                partition,
-                DataMessage::TreeKeys { epoch, keyspace, from, to: last, end: last, keys },
-            );
+            let end = page.last(to);
+            cx.send(peer, partition, DataMessage::TreeKeys { epoch, keyspace, from, to: end, end, keys });
         }
         match page.next {
             Some(next) => {
                 let range = HashRange { from: next.hash, ..range };
-                self.read(cx, range, AfterScan::Send { descent: id, peer, range, theirs });
+                self.read(cx, range, AfterScan::Send(Leaves { range, ..leaves }));
             }
             None => self.end_step(cx, id, true),
         }
@@ -242,28 +230,18 @@ impl AntiEntropy {
         }
     }
     /// At the other owner.
-    pub fn on_sums_asked(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        op: OpId,
-        epoch: Epoch,
-        of: SumsOf,
-    ) {
+    pub fn on_sums_asked(&mut self, cx: &mut Context, head: Envelope, epoch: Epoch, of: SumsOf) {
+        let Envelope { from, partition, op } = head;
         cx.saw_epoch(from, epoch);
         let is_level = epoch == cx.epoch() && !cx.is_refilling();
         let sums = match cells_of(partition, of) {
             _ if !is_level || of != SumsOf::Roots && !is_comparable(cx, partition) => None,
-            None => Some(
-                own_sums(cx, Question { peer: from, partition, of })
-                    .into_iter()
-                    .map(|(sum, _)| sum)
-                    .collect(),
-            ),
+            None => {
+                Some(own_sums(cx, Question { peer: from, partition, of }).iter().map(|it| it.0).collect())
+            }
             Some(range) => {
                 let end = matches!(of, SumsOf::Range(..)).then_some(range.to);
-                return self.read(cx, range, AfterScan::Tell { to: from, partition, op, end });
+                return self.read(cx, range, AfterScan::Tell { asked: head, end });
             }
         };
         cx.send(from, partition, DataMessage::SumsTold { op, sums });
@@ -273,20 +251,16 @@ impl AntiEntropy {
 impl Part for AntiEntropy {
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
         match (self.pages.take(token), page.map(HashPage::from)) {
-            (AfterScan::Send { descent, peer, range, theirs }, Ok(page)) => {
-                self.send_cells(cx, descent, peer, range, theirs, page)
-            }
-            (AfterScan::Send { descent, .. }, Err(_)) => self.end_step(cx, descent, false),
-            (AfterScan::Tell { to, partition, op, end }, page) => {
+            (AfterScan::Send(leaves), Ok(page)) => self.send_cells(cx, leaves, page),
+            (AfterScan::Send(leaves), Err(_)) => self.end_step(cx, leaves.descent, false),
+            (AfterScan::Tell { asked, end }, page) => {
                 let sums = page.ok().map(|page| {
                     let digests =
                         page.entries.iter().filter_map(|(cell_key, cell)| digest_of(cell_key, cell));
-                    digests
-                        .map(|(_, digest)| sum_of(&digest))
-                        .chain(end.map(|end| u128::from(page.last(end))))
-                        .collect()
+                    let last = end.map(|end| u128::from(page.last(end)));
+                    digests.map(|(_, digest)| sum_of(&digest)).chain(last).collect()
                 });
-                cx.send(to, partition, DataMessage::SumsTold { op, sums });
+                cx.answer(asked, DataMessage::SumsTold { op: asked.op, sums });
             }
         }
     }
@@ -366,9 +340,8 @@ fn is_comparable(cx: &Context, partition: PartitionId) -> bool {
 /// The partitions of a group that both nodes own.
 fn shared(cx: &Context, peer: MemberId, group: u8) -> impl Iterator<Item = PartitionId> {
     let partitions = partitions_of(&cx.view().topology, group);
-    partitions
-        .filter(move |(_, state)| state.owners.contains(&cx.me()) && state.owners.contains(&peer))
-        .map(|it| it.0)
+    let both = [cx.me(), peer];
+    partitions.filter(move |(_, state)| both.iter().all(|id| state.owners.contains(id))).map(|it| it.0)
 }
 
 /// This node's roots, branches or leaves, each with the question for what lies below it.

@@ -9,7 +9,7 @@
 //! exclude it for good.
 
 use crate::base::{BTreeMap, Bug, MemberId, Micros, Now, PartitionId};
-use crate::data::context::Context;
+use crate::data::context::{Context, Envelope};
 use crate::data::store::group_of;
 use crate::message::{DataMessage, OpId};
 use crate::ring::{ClusterView, Liveness};
@@ -88,14 +88,8 @@ impl CatchUp {
             cx.send(*member, PartitionId(u16::from(*group)), DataMessage::HintsAsked { op: self.op });
         }
     }
-    pub fn on_hints_kept(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        op: OpId,
-        count: u64,
-    ) {
+    pub fn on_hints_kept(&mut self, cx: &mut Context, head: Envelope, count: u64) {
+        let Envelope { from, partition, op } = head;
         let place = (group_of(partition), from);
         let Some(hints) = self.awaited.get_mut(&place).filter(|_| op == self.op) else { return };
         match (*hints, count) {

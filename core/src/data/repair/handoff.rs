@@ -11,10 +11,10 @@
 //!   moves every hint goes to the new owners too.
 
 use crate::base::trace::Kind;
-use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, checksum};
-use crate::data::context::{Context, Part};
+use crate::base::{BTreeMap, MemberId, Members, Micros, Order, checksum};
+use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
-use crate::data::store::key::{cell_of_hint, hints_range, place_of};
+use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
 use crate::data::store::{PageRange, PageResult, Paging, ReadResult, group_of};
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use bytes::Bytes;
@@ -55,10 +55,10 @@ struct Delivery {
 
 #[derive(Debug, Clone)]
 enum AfterRead {
-    /// Send this node's own cell to the target of an empty hint.
-    Deliver { hint_key: Bytes, target: MemberId },
+    /// Send this node's own cell to the target of the empty hint under this key.
+    Deliver(Bytes),
     /// Drop a delivered hint, if it still has this checksum.
-    Drop { sent: u64 },
+    Drop(u64),
 }
 
 impl Handoff {
@@ -80,12 +80,10 @@ impl Handoff {
         }
     }
     /// A member that is back asks how many hints of a group this node keeps for it (`catch_up.rs`).
-    pub fn on_hints_asked(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, op: OpId) {
-        let counts = cx
-            .store
-            .hints()
-            .counts()
-            .filter(|(target, of, _)| *target == from && group_of(*of) == group_of(partition));
+    pub fn on_hints_asked(&mut self, cx: &mut Context, head: Envelope) {
+        let Envelope { from, partition, op } = head;
+        let counts = cx.store.hints().counts();
+        let counts = counts.filter(|(target, of, _)| *target == from && group_of(*of) == group_of(partition));
         let (kept, is_usable): (u64, _) = (counts.map(|(.., count)| count).sum(), cx.view().is_usable(from));
         if kept > 0 && is_usable {
             self.read_hints(cx, from);
@@ -101,12 +99,8 @@ impl Handoff {
         }
         progress.is_reading = true;
         let (first, to) = hints_range(Some(target));
-        let range = PageRange {
-            from: progress.next.take().unwrap_or(first),
-            to,
-            limit: IN_FLIGHT_MAX,
-            bytes_max: 1 << 20,
-        };
+        let from = progress.next.take().unwrap_or(first);
+        let range = PageRange { from, to, limit: IN_FLIGHT_MAX, bytes_max: 1 << 20 };
         cx.read_page(range, Paging::Plain, self.pages.add(target));
     }
     fn read(&mut self, cx: &mut Context, engine_key: &Bytes, after: AfterRead) {
@@ -117,28 +111,16 @@ impl Handoff {
     }
     fn resume(&mut self, cx: &mut Context, engine_key: &Bytes, value: Option<Bytes>, after: AfterRead) {
         match (after, value) {
-            (AfterRead::Deliver { hint_key, target }, Some(cell)) => {
-                self.deliver(cx, target, hint_key, engine_key, cell, checksum(&[]))
-            }
-            (AfterRead::Deliver { hint_key, .. }, None) => {
-                self.read(cx, &hint_key, AfterRead::Drop { sent: checksum(&[]) })
-            }
-            (AfterRead::Drop { sent }, Some(hint)) if checksum(&hint) == sent => {
+            (AfterRead::Deliver(hint_key), Some(cell)) => self.deliver(cx, hint_key, cell, checksum(&[])),
+            (AfterRead::Deliver(hint_key), None) => self.read(cx, &hint_key, AfterRead::Drop(checksum(&[]))),
+            (AfterRead::Drop(sent), Some(hint)) if checksum(&hint) == sent => {
                 drop_hint(cx, engine_key, &hint)
             }
-            (AfterRead::Drop { .. }, _) => {} // It has changed, and is sent again in its turn.
+            (AfterRead::Drop(_), _) => {} // It has changed, and is sent again in its turn.
         }
     }
-    fn deliver(
-        &mut self,
-        cx: &mut Context,
-        target: MemberId,
-        hint_key: Bytes,
-        cell_key: &Bytes,
-        cell: Bytes,
-        sent: u64,
-    ) {
-        let Some(place) = place_of(cell_key) else { return };
+    fn deliver(&mut self, cx: &mut Context, hint_key: Bytes, cell: Bytes, sent: u64) {
+        let Some((target, place)) = place_of_hint(&hint_key) else { return };
         let Some(state) = cx.view().partition(place.partition) else { return };
         let is_away = |id: &MemberId| cx.view().topology.is_away(*id);
         let is_owner = (state.owners.contains(&target) || state.next.contains(&target)) && !is_away(&target);
@@ -152,11 +134,8 @@ impl Handoff {
         let (op, epoch) = (cx.op_id(), cx.epoch());
         for to in &awaiting {
             let (keyspace, key, cell) = (place.keyspace, place.key.clone(), cell.clone());
-            cx.send(
-                *to,
-                place.partition,
-                DataMessage::Write(Write { op, epoch, keyspace, reason: Reason::Handoff, key, cell }),
-            );
+            let write = Write { op, epoch, keyspace, reason: Reason::Handoff, key, cell };
+            cx.send(*to, place.partition, DataMessage::Write(write));
         }
         self.targets.entry(target).or_default().in_flight += 1;
         self.deliveries.insert(op, Delivery { target, hint_key, sent, awaiting });
@@ -174,7 +153,7 @@ impl Handoff {
         progress.in_flight -= 1;
         let has_next_page = progress.next.is_some();
         if !is_refused {
-            self.read(cx, &delivery.hint_key, AfterRead::Drop { sent: delivery.sent });
+            self.read(cx, &delivery.hint_key, AfterRead::Drop(delivery.sent));
             // The next page at once: until all are delivered, their target's answers count in no read.
             if has_next_page {
                 self.read_hints(cx, delivery.target);
@@ -199,10 +178,10 @@ impl Part for Handoff {
         for (hint_key, hint) in page.entries {
             let Some((_, cell_key)) = cell_of_hint(&hint_key) else { continue };
             if hint.is_empty() {
-                self.read(cx, &cell_key, AfterRead::Deliver { hint_key, target });
+                self.read(cx, &cell_key, AfterRead::Deliver(hint_key));
             } else {
                 let sent = checksum(&hint);
-                self.deliver(cx, target, hint_key, &cell_key, hint, sent);
+                self.deliver(cx, hint_key, hint, sent);
             }
         }
     }
@@ -219,8 +198,7 @@ impl Part for Handoff {
 /// If the disk refuses that, the hint is sent again in its turn.
 fn drop_hint(cx: &mut Context, hint_key: &Bytes, hint: &Bytes) {
     if cx.store.drop_hint(hint_key, hint).is_ok()
-        && let Some((target, cell_key)) = cell_of_hint(hint_key)
-        && let Some(place) = place_of(&cell_key)
+        && let Some((target, place)) = place_of_hint(hint_key)
     {
         cx.counters.hints_delivered += 1;
         cx.trace_key(Kind::HintDelivered, &[u32::from(target.0), u32::from(place.partition.0)], &place.key);

@@ -12,13 +12,15 @@ mod handoff;
 mod release;
 mod transfer;
 
-use super::context::{Context, Part};
+pub use anti_entropy::AntiEntropy;
+
+use super::context::{Context, Envelope, Part};
 use super::pending::PartId;
-use crate::base::{MemberId, Now, PartitionId};
+use crate::base::{MemberId, Now};
 use crate::message::{DataMessage, OpId, WriteAnswer};
 use crate::ring::ClusterView;
 use alloc::vec::Vec;
-use anti_entropy::AntiEntropy;
+
 use catch_up::CatchUp;
 use handoff::Handoff;
 use transfer::Transfer;
@@ -52,27 +54,17 @@ impl Repair {
     pub fn op_count(&self) -> usize {
         self.handoff.op_count() + self.transfer.op_count() + self.anti_entropy.op_count()
     }
-    pub fn on_message(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        message: DataMessage,
-    ) {
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: DataMessage) {
         match message {
-            DataMessage::HintsAsked { op } => self.handoff.on_hints_asked(cx, from, partition, op),
-            DataMessage::HintsKept { op, count } => {
-                self.catch_up.on_hints_kept(cx, from, partition, op, count)
+            DataMessage::HintsAsked { .. } => self.handoff.on_hints_asked(cx, head),
+            DataMessage::HintsKept { count, .. } => self.catch_up.on_hints_kept(cx, head, count),
+            DataMessage::Pull(pull) => self.transfer.on_pull(cx, head, pull, Vec::new()),
+            DataMessage::PullRest(pull, held) => self.transfer.on_pull(cx, head, pull, held),
+            DataMessage::PullPage { page, through, .. } => {
+                self.transfer.on_pull_page(cx, head, page, through)
             }
-            DataMessage::Pull(pull) => self.transfer.on_pull(cx, from, partition, pull, Vec::new()),
-            DataMessage::PullRest(pull, held) => self.transfer.on_pull(cx, from, partition, pull, held),
-            DataMessage::PullPage { op, page, through } => {
-                self.transfer.on_pull_page(cx, from, op, page, through)
-            }
-            DataMessage::SumsAsked { op, epoch, of } => {
-                self.anti_entropy.on_sums_asked(cx, from, partition, op, epoch, of)
-            }
-            DataMessage::SumsTold { op, sums } => self.anti_entropy.on_sums_told(cx, from, op, sums),
+            DataMessage::SumsAsked { epoch, of, .. } => self.anti_entropy.on_sums_asked(cx, head, epoch, of),
+            DataMessage::SumsTold { op, sums } => self.anti_entropy.on_sums_told(cx, head.from, op, sums),
             _ => {} // Comparisons of protocol 3: the descents of this node do their work.
         }
     }
@@ -110,15 +102,8 @@ impl Repair {
             self.anti_entropy.on_timer(cx);
         }
     }
-    /// See [`AntiEntropy::agrees`].
-    pub fn agrees(
-        &mut self,
-        cx: &mut Context,
-        leader: MemberId,
-        group: u8,
-        round: OpId,
-        without: Option<MemberId>,
-    ) -> bool {
-        self.anti_entropy.agrees(cx, leader, group, round, without)
+    /// Garbage collection has it compare the owners.
+    pub fn anti_entropy(&mut self) -> &mut AntiEntropy {
+        &mut self.anti_entropy
     }
 }

@@ -14,7 +14,7 @@
 use super::release::{drop_if_released, sources};
 use crate::base::trace::Kind;
 use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
-use crate::data::context::{Context, Origin, Part};
+use crate::data::context::{Context, Envelope, Origin, Part};
 use crate::data::io::ToControl;
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::replica::merge;
@@ -38,6 +38,8 @@ const PAGE_BYTES: u32 = 256 << 10;
 
 /// The branches of the trees that a puller has of a partition.
 type HeldSums = Vec<(KeyspaceId, Box<TreeSums>)>;
+/// Copies, and where the next page starts.
+type Page = (Vec<PagedCell>, Option<Position>);
 
 #[derive(Debug, Clone)]
 pub struct Transfer {
@@ -48,9 +50,9 @@ pub struct Transfer {
     /// Pages that are waited for: of which partition, and from whom.
     pulls: Ops<(PartitionId, MemberId)>,
     /// Copies that wait for the stored one.
-    reads: Continuations<(PartitionId, Bytes)>,
+    reads: Continuations<Bytes>,
     /// Pulls of other nodes that wait for the disk.
-    pages: Continuations<(MemberId, PartitionId, OpId, HeldSums)>,
+    pages: Continuations<(Envelope, HeldSums)>,
     /// Merged partitions that wait for the log, with their `since`.
     syncs: Continuations<(PartitionId, Epoch)>,
 }
@@ -228,11 +230,9 @@ impl Transfer {
         let (pull, held) = (Pull { op, epoch: want.since, from }, held_sums(cx, partition));
         self.pulls.insert(op, (partition, source));
         cx.arm_timeout(PART, op, PULL_TIMEOUT);
-        cx.send(
-            source,
-            partition,
-            if held.is_empty() { DataMessage::Pull(pull) } else { DataMessage::PullRest(pull, held) },
-        );
+        let message =
+            if held.is_empty() { DataMessage::Pull(pull) } else { DataMessage::PullRest(pull, held) };
+        cx.send(source, partition, message);
     }
     /// Ends a pull. Says whether its partition was waiting for it.
     fn end_pull(&mut self, id: OpId) -> Option<(PartitionId, MemberId, bool)> {
@@ -240,16 +240,9 @@ impl Transfer {
         let want = self.wanted.get_mut(&partition);
         Some((partition, source, want.is_some_and(|want| want.pulling.take_if(|op| *op == id).is_some())))
     }
-    pub fn on_pull_page(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        id: OpId,
-        page: Option<(Vec<PagedCell>, Option<Position>)>,
-        through: Hlc,
-    ) {
-        let Some((partition, source, is_current)) = self.end_pull(id) else { return };
-        let Some((cells, next)) = page.filter(|_| source == from) else { return };
+    pub fn on_pull_page(&mut self, cx: &mut Context, head: Envelope, page: Option<Page>, through: Hlc) {
+        let Some((partition, source, is_current)) = self.end_pull(head.op) else { return };
+        let Some((cells, next)) = page.filter(|_| source == head.from) else { return };
         // This node keeps out what is older than the source's fence, as all others do. That is durable before the partition is
         // this node's: its merge waits for a later sync of the same log.
         let group = group_of(partition);
@@ -261,7 +254,10 @@ impl Transfer {
             return;
         }
         cx.counters.transferred_cells += cells.len() as u64;
-        cx.trace_event(Kind::TransferPage, &[u32::from(partition.0), u32::from(from.0), cells.len() as u32]);
+        cx.trace_event(
+            Kind::TransferPage,
+            &[u32::from(partition.0), u32::from(source.0), cells.len() as u32],
+        );
         let mut is_stored = true;
         for PagedCell { keyspace, key, cell } in cells {
             let (own_partition, cell_key) = cx.cell_key(keyspace, &key);
@@ -269,8 +265,8 @@ impl Transfer {
                 continue;
             }
             match cx.read(&cell_key) {
-                Ok(held) => is_stored &= self.merge(cx, partition, &cell_key, Ok(held), cell),
-                Err(miss) => cx.read_later(&cell_key, miss, self.reads.add((partition, cell))),
+                Ok(held) => is_stored &= self.merge(cx, &cell_key, Ok(held), cell),
+                Err(miss) => cx.read_later(&cell_key, miss, self.reads.add(cell)),
             }
         }
         match next {
@@ -285,17 +281,11 @@ impl Transfer {
         }
     }
     /// `false` if the copy could not be written: then the partition is merged from its beginning again.
-    fn merge(
-        &mut self,
-        cx: &mut Context,
-        partition: PartitionId,
-        cell_key: &Bytes,
-        held: ReadResult,
-        copy: Bytes,
-    ) -> bool {
-        let ack = merge(cx, cell_key, held, copy, Origin::Transfer, Hlc(0));
+    fn merge(&mut self, cx: &mut Context, cell_key: &Bytes, held: ReadResult, copy: Bytes) -> bool {
+        let ack = merge(cx, cell_key, held, copy, Origin::Transfer);
         let is_refused = ack.is_some_and(|ack| matches!(ack.answer, WriteAnswer::Refused(_)));
-        if is_refused && let Some(want) = self.wanted.get_mut(&partition) {
+        if is_refused && let Some(want) = place_of(cell_key).and_then(|at| self.wanted.get_mut(&at.partition))
+        {
             (want.done, want.pulling, want.is_syncing) = (Members::new(), None, false);
         }
         !is_refused
@@ -324,15 +314,8 @@ impl Transfer {
         }
     }
     /// At the source: another node asks for a page.
-    pub fn on_pull(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        pull: Pull,
-        held: HeldSums,
-    ) {
-        let Pull { op, epoch, from: mut position } = pull;
+    pub fn on_pull(&mut self, cx: &mut Context, head: Envelope, pull: Pull, held: HeldSums) {
+        let (Envelope { from, partition, op }, Pull { epoch, from: mut position, .. }) = (head, pull);
         cx.saw_epoch(from, epoch);
         let state = cx.partition(partition);
         let is_complete = state.owners.contains(&cx.me()) && !cx.is_refilling();
@@ -344,23 +327,19 @@ impl Transfer {
             position.keyspace = Default::default();
         }
         let (first, to) = range_from(partition, position);
-        let range = PageRange {
-            from: first,
-            to,
-            limit: PAGE_CELLS.min(cx.config().page_cells_max),
-            bytes_max: PAGE_BYTES,
-        };
-        cx.read_page(range, Paging::ByHash, self.pages.add((from, partition, op, held)));
+        let limit = PAGE_CELLS.min(cx.config().page_cells_max);
+        let range = PageRange { from: first, to, limit, bytes_max: PAGE_BYTES };
+        cx.read_page(range, Paging::ByHash, self.pages.add((head, held)));
     }
 }
 
 impl Part for Transfer {
     fn on_read(&mut self, cx: &mut Context, token: Token, cell_key: &Bytes, held: ReadResult) {
-        let (partition, copy) = self.reads.take(token);
-        self.merge(cx, partition, cell_key, held, copy);
+        let copy = self.reads.take(token);
+        self.merge(cx, cell_key, held, copy);
     }
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
-        let (to, partition, op, held) = self.pages.take(token);
+        let (Envelope { from: to, partition, op }, held) = self.pages.take(token);
         let Ok(HashPage { entries, next }) = page.map(HashPage::from) else { return }; // The puller asks again.
         let own = if held.is_empty() { Vec::new() } else { held_sums(cx, partition) };
         let cells = entries.into_iter().filter_map(|(cell_key, cell)| {

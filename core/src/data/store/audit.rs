@@ -1,7 +1,7 @@
 //! Reads everything that a shard's engine holds from its disk, without a running shard. The simulator's checkers
 //! compare it with what was promised.
 
-use super::key::{cell_of_hint, cells_range, hints_range, place_of};
+use super::key::{cells_range, hints_range, place_of, place_of_hint};
 use super::repaired::Repaired;
 use super::stored::Stored;
 use super::trees::Trees;
@@ -55,9 +55,7 @@ impl Audit {
                 let page = db.scan(range).run(storage, &mut cache)?;
                 for (engine_key, value) in page.entries {
                     if is_hints {
-                        let about = cell_of_hint(&engine_key);
-                        let place = about.and_then(|(target, key)| Some((target, place_of(&key)?)));
-                        audit.hints.extend(place.map(|(target, place)| {
+                        audit.hints.extend(place_of_hint(&engine_key).map(|(target, place)| {
                             ((target, place.partition, place.keyspace, place.key), value)
                         }));
                     } else if let Some(place) = place_of(&engine_key) {

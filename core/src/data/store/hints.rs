@@ -1,7 +1,7 @@
 //! The hints that this node keeps for others: writes them, counts them, and remembers the stamps of delivered ones.
 
 use super::Store;
-use super::key::{cell_of_hint, place_of};
+use super::key::{cell_of_hint, place_of_hint};
 use super::space::purpose_of_cell;
 use crate::base::{BTreeMap, BTreeSet, MemberId, PartitionId, checksum};
 use crate::lsm::{self, Purpose, Ticket};
@@ -31,9 +31,7 @@ impl Store {
             Some(Err(_)) => Purpose::Adding, // An empty hint. Anti-entropy does without it.
         })?;
         self.hidden_bytes += held.filter(|_| new.is_none()).map_or(0, Bytes::len) as u64;
-        if let Some((target, cell_key)) = cell_of_hint(hint_key)
-            && let Some(place) = place_of(&cell_key)
-        {
+        if let Some((target, place)) = place_of_hint(hint_key) {
             let size = |bytes: &Bytes| (hint_key.len() + bytes.len()) as u64;
             self.hints.change(target, place.partition, held.map(size), new.map(size));
         }

@@ -91,6 +91,10 @@ pub fn hint_key(target: MemberId, cell_key: &[u8]) -> Bytes {
     Bytes::from(bytes)
 }
 
+pub fn is_hint(engine_key: &[u8]) -> bool {
+    engine_key.first() == Some(&HINTS)
+}
+
 /// The engine key of the cell that a hint is about; `None` for bytes that are no hint's key.
 pub fn cell_of_hint(hint_key: &[u8]) -> Option<(MemberId, Bytes)> {
     if hint_key.len() < HINT_PREFIX_BYTES || hint_key[0] != HINTS {
@@ -110,6 +114,11 @@ pub struct Place<Key = Bytes> {
     pub keyspace: KeyspaceId,
     pub hash: u32,
     pub key: Key,
+}
+
+/// The target of a hint, and the place of its cell.
+pub fn place_of_hint(hint_key: &[u8]) -> Option<(MemberId, Place)> {
+    cell_of_hint(hint_key).and_then(|(target, cell_key)| Some((target, place_of(&cell_key)?)))
 }
 
 /// Reads a cell's engine key back; `None` for any other bytes.

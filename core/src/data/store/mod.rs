@@ -63,7 +63,7 @@ use actors::Actors;
 use bytes::Bytes;
 use durable::{Unsynced, Waiters};
 use hints::{DeliveredStamps, HintLedger};
-use key::{Place, SystemKey, cell_of_hint, place_in, place_of, system_key};
+use key::{Place, SystemKey, place_in, place_of_hint, system_key};
 use page::Scans;
 use prefetch::Prefetched;
 use reads::Reads;
@@ -226,9 +226,7 @@ impl Store {
         loop {
             let page = self.scan(from, to.clone(), OPEN_PAGE, OPEN_PAGE_BYTES).run(storage, cache)?;
             for (hint_key, value) in &page.entries {
-                let hint = cell_of_hint(hint_key);
-                let hint = hint.and_then(|(target, cell_key)| Some((target, place_of(&cell_key)?)));
-                let Some((target, place)) = hint else {
+                let Some((target, place)) = place_of_hint(hint_key) else {
                     return Err(self.locate(hint_key, no_cell(hint_key), storage, cache));
                 };
                 if !value.is_empty() {

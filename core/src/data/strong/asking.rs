@@ -378,10 +378,13 @@ impl Strong {
         match answer {
             ChangeAnswer::Done(outcomes) => {
                 let Some(op) = self.end_ask(cx, id) else { return };
-                cx.trace_ended(id, Ended::Done, votes_needed(cx, op.key.partition), 0);
+                let (acks, stamp) =
+                    (votes_needed(cx, op.key.partition), Some(Stamp { hlc: op.stamp, member: cx.me() }));
+                cx.trace_ended(id, Ended::Done, acks, 0);
                 for (client, outcome) in op.clients.into_iter().zip(outcomes) {
                     if let Some((request, _, worded)) = client {
-                        let reply = self.word(cx, worded, outcome, op.stamp, op.key.partition);
+                        let reply =
+                            word(worded, outcome, WriteReply { existed: false, acks, hinted: 0, stamp });
                         cx.reply(request, reply);
                     }
                 }
@@ -411,18 +414,6 @@ impl Strong {
                 cx.arm_hedge(PART, id, now + AGAIN_AFTER);
             }
         }
-    }
-    fn word(
-        &self,
-        cx: &Context,
-        worded: Worded,
-        outcome: Outcome,
-        stamp: Hlc,
-        partition: PartitionId,
-    ) -> Reply {
-        let acks = votes_needed(cx, partition);
-        let stamp = Some(Stamp { hlc: stamp, member: cx.me() });
-        word(worded, outcome, WriteReply { existed: false, acks, hinted: 0, stamp })
     }
     /// Tells all who wait for a request that it has failed.
     fn refuse_ask(&mut self, cx: &mut Context, id: OpId, why: impl Fn(u8) -> Refusal) {

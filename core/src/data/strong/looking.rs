@@ -6,7 +6,7 @@ use super::{PART, Running, Strong, StrongKey, Worded, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, Order};
 use crate::data::client::{Client, ReadReply, Refusal, Reply, Requester};
-use crate::data::context::Context;
+use crate::data::context::{Context, Envelope};
 use crate::data::store::cell_of;
 use crate::data::timers::transfer_time;
 use crate::message::{Ballot, DataMessage, Look, Looked, OpId, RefusedWhy, StrongMessage};
@@ -88,13 +88,8 @@ impl Strong {
         }
         cx.arm_hedge(PART, id, now + PATIENCE);
     }
-    pub(super) fn on_seen(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        id: OpId,
-        answer: Result<Looked, RefusedWhy>,
-    ) {
+    pub(super) fn on_seen(&mut self, cx: &mut Context, head: Envelope, answer: Result<Looked, RefusedWhy>) {
+        let Envelope { from, op: id, .. } = head;
         let is_gullible = cx.has_bug(Bug::ReadBelievesOneOwner);
         let now_ms = cx.wall_ms();
         let Some(Running::Look(op)) = self.ops.get_mut(id) else { return };

@@ -36,11 +36,11 @@ pub use draft::{Draft, Found};
 pub use voting::merge_record;
 
 use super::client::{Client, Op, Refusal};
-use super::context::{Context, Part};
+use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, SeenRequests, Token};
 use super::store::ReadResult;
-use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Random};
-use crate::message::{DataMessage, OpId, Question, RefusedWhy, StrongMessage};
+use crate::base::{BTreeMap, KeyspaceId, Micros, PartitionId, Random};
+use crate::message::{Answer, DataMessage, OpId, RefusedWhy, StrongMessage, Vote};
 use crate::value::{Update, When};
 use crate::version::Hlc;
 use alloc::vec::Vec;
@@ -51,6 +51,8 @@ use proposing::Proposing;
 use voting::tell_unseen;
 
 const PART: PartId = PartId::Strong;
+
+type VoteAnswer = Result<Answer<Bytes>, RefusedWhy>;
 
 /// An operation that waits for peers.
 #[derive(Debug, Clone)]
@@ -67,18 +69,11 @@ enum Running {
 #[derive(Debug, Clone)]
 enum AfterRead {
     /// Vote on its register, if its owners are still those since that epoch.
-    Vote {
-        to: MemberId,
-        partition: PartitionId,
-        op: OpId,
-        since: Epoch,
-        question: Question<Bytes>,
-        adds: Option<u32>,
-    },
+    Vote(Envelope, Vote),
     /// Propose what waits for the key, under the promises that its register shows this node to have.
     Propose,
     /// Tell a reader what is held.
-    Look { to: MemberId, partition: PartitionId, op: OpId, is_whole: bool },
+    Look { head: Envelope, is_whole: bool },
 }
 
 #[derive(Debug, Clone)]
@@ -86,7 +81,7 @@ pub struct Strong {
     ops: Ops<Running>,
     reads: Continuations<AfterRead>,
     /// Answers that wait for the log.
-    syncs: Continuations<(MemberId, PartitionId, StrongMessage)>,
+    syncs: Continuations<(Envelope, StrongMessage)>,
     asking: Asking,
     proposing: Proposing,
     /// Changes that were refused for good.
@@ -153,20 +148,14 @@ impl Strong {
         cx.counters.puts += 1;
         self.start_change(cx, client, key, update, worded);
     }
-    pub fn on_message(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        message: StrongMessage,
-    ) {
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: StrongMessage) {
         match message {
-            StrongMessage::Vote(vote) => self.on_vote(cx, from, partition, vote),
-            StrongMessage::Voted { op, answer, through } => self.on_voted(cx, from, op, answer, through),
-            StrongMessage::Look(look) => self.on_look(cx, from, partition, look),
-            StrongMessage::Seen { op, answer } => self.on_seen(cx, from, op, answer),
-            StrongMessage::Change(change) => self.on_change(cx, from, partition, change),
-            StrongMessage::Changed { op, answer } => self.on_changed(cx, from, op, answer),
+            StrongMessage::Vote(vote) => self.on_vote(cx, head, vote),
+            StrongMessage::Voted { answer, through, .. } => self.on_voted(cx, head, answer, through),
+            StrongMessage::Look(look) => self.on_look(cx, head, look),
+            StrongMessage::Seen { answer, .. } => self.on_seen(cx, head, answer),
+            StrongMessage::Change(change) => self.on_change(cx, head, change),
+            StrongMessage::Changed { op, answer } => self.on_changed(cx, head.from, op, answer),
         }
     }
     fn read(&mut self, cx: &mut Context, cell_key: &Bytes, after: AfterRead) {
@@ -176,20 +165,10 @@ impl Strong {
         }
     }
     fn resume(&mut self, cx: &mut Context, cell_key: &Bytes, value: ReadResult, after: AfterRead) {
-        match (after, value) {
-            (AfterRead::Propose, value) => self.resume_proposing(cx, cell_key, value.ok().flatten()),
-            (AfterRead::Vote { to, partition, op, since, question, adds }, Ok(value)) => {
-                self.vote(cx, cell_key, value, (to, partition, op, since), (question, adds));
-            }
-            (AfterRead::Vote { to, partition, op, .. }, Err(_)) => {
-                self.tell_vote(cx, to, partition, op, Err(RefusedWhy::Storage))
-            }
-            (AfterRead::Look { to, partition, op, is_whole }, Ok(value)) => {
-                self.show(cx, cell_key, value, (to, partition, op), is_whole)
-            }
-            (AfterRead::Look { to, partition, op, .. }, Err(_)) => {
-                tell_unseen(cx, to, partition, op, RefusedWhy::Storage)
-            }
+        match after {
+            AfterRead::Propose => self.resume_proposing(cx, cell_key, value.ok().flatten()),
+            AfterRead::Vote(head, vote) => self.vote(cx, cell_key, value, head, vote),
+            AfterRead::Look { head, is_whole } => self.show(cx, cell_key, value, head, is_whole),
         }
     }
 }
@@ -201,11 +180,9 @@ impl Part for Strong {
     }
     fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
         match self.syncs.take(token) {
-            (to, partition, message) if is_durable => cx.send(to, partition, DataMessage::Strong(message)),
-            (to, partition, StrongMessage::Voted { op, .. }) => {
-                self.tell_vote(cx, to, partition, op, Err(RefusedWhy::Storage))
-            }
-            (to, partition, message) => tell_unseen(cx, to, partition, message.op(), RefusedWhy::Storage),
+            (head, message) if is_durable => cx.answer(head, DataMessage::Strong(message)),
+            (head, StrongMessage::Voted { .. }) => self.tell_vote(cx, head, Err(RefusedWhy::Storage)),
+            (head, _) => tell_unseen(cx, head, RefusedWhy::Storage),
         }
     }
     fn has_op(&self, id: OpId) -> bool {

@@ -7,11 +7,11 @@
 use super::asking::votes_needed;
 use super::full::{added_by, adds_data};
 use super::voting::past;
-use super::{AfterRead, PART, Running, Strong, StrongKey, strong_key};
+use super::{AfterRead, PART, Running, Strong, StrongKey, VoteAnswer, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::data::client::Requester;
-use crate::data::context::Context;
+use crate::data::context::{Context, Envelope};
 use crate::data::store::{KeyMap, Record};
 use crate::data::timers::transfer_time;
 use crate::message::{
@@ -107,13 +107,8 @@ fn tell_change(cx: &mut Context, to: MemberId, partition: PartitionId, op: OpId,
 }
 
 impl Strong {
-    pub(super) fn on_change(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        partition: PartitionId,
-        change: Change,
-    ) {
+    pub(super) fn on_change(&mut self, cx: &mut Context, head: Envelope, change: Change) {
+        let Envelope { from, partition, .. } = head;
         let Change { op, since, keyspace, key, actor, stamp, lifetime_ms, updates } = change;
         let refuse = |cx: &mut Context, why| tell_change(cx, from, partition, op, ChangeAnswer::Refused(why));
         let known = cx.partition(partition).since;
@@ -336,15 +331,8 @@ impl Strong {
             cx.send(voter, partition, DataMessage::Strong(StrongMessage::Vote(vote)));
         }
     }
-    pub(super) fn on_voted(
-        &mut self,
-        cx: &mut Context,
-        from: MemberId,
-        op: OpId,
-        answer: Result<Answer<Bytes>, RefusedWhy>,
-        through: Hlc,
-    ) {
-        let now = cx.now().mono;
+    pub(super) fn on_voted(&mut self, cx: &mut Context, head: Envelope, answer: VoteAnswer, through: Hlc) {
+        let (Envelope { from, op, .. }, now) = (head, cx.now().mono);
         let Some(Running::Proposing(cell_key)) = self.ops.get(op) else { return };
         let cell_key = cell_key.clone();
         let answer = match answer {

@@ -2,15 +2,15 @@
 //! the keyspace asks.
 
 use super::asking::settle_key;
-use super::{AfterRead, Strong};
-use crate::base::{Bug, Epoch, KeyspaceId, MemberId, PartitionId};
-use crate::data::context::{Ack, Context, Origin, refusal_of};
+use super::{AfterRead, Strong, StrongKey, VoteAnswer, strong_key};
+use crate::base::{Bug, Epoch, PartitionId};
+use crate::data::context::{Ack, Context, Envelope, Origin, refusal_of};
 use crate::data::store::key::{place_in, place_of};
-use crate::data::store::{Record, Until};
+use crate::data::store::{ReadResult, Record, Until};
 use crate::data::timers::transfer_time;
 use crate::lsm::Purpose;
 use crate::message::{
-    Answer, Ballot, DataMessage, Look, Looked, OpId, Question, RefusedWhy, StrongMessage, Vote, WriteAnswer,
+    Answer, Ballot, DataMessage, Look, Looked, Question, RefusedWhy, StrongMessage, Vote, WriteAnswer,
 };
 use crate::register::{Acceptor, Needs, Proposal, Reply};
 use crate::version::Hlc;
@@ -19,17 +19,9 @@ use bytes::Bytes;
 /// Contents that take so long that a second proposer may come in between.
 const LARGE: usize = 16 << 10;
 
-/// The engine key of a key that a peer asks about, if it knows the owners as this node does.
-fn judged(
-    cx: &mut Context,
-    from: MemberId,
-    partition: PartitionId,
-    since: Epoch,
-    keyspace: KeyspaceId,
-    key: &Bytes,
-) -> Result<Bytes, RefusedWhy> {
-    let (own, cell_key) = cx.take_cell_key(keyspace, key);
-    let is_owner = cx.owns(partition);
+/// Whether this node answers a peer about a key: both have to know the same owners.
+fn judge(cx: &mut Context, head: Envelope, since: Epoch, key: &StrongKey) -> Result<(), RefusedWhy> {
+    let Envelope { from, partition, .. } = head;
     let known = cx.partition(partition).since;
     if since > known {
         // Its word would count among owners that it does not know yet.
@@ -39,7 +31,7 @@ fn judged(
     if since < known {
         return Err(RefusedWhy::StaleEpoch(cx.epoch()));
     }
-    if own != partition || !is_owner || !cx.is_strong(keyspace) {
+    if key.partition != partition || !cx.owns(partition) || !cx.is_strong(key.keyspace) {
         return Err(RefusedWhy::NotOwner);
     }
     if cx.is_new_to(partition) || cx.status.is_void {
@@ -48,7 +40,7 @@ fn judged(
     if cx.view().topology.is_away(cx.me()) {
         return Err(RefusedWhy::Overloaded); // It may hold values whose deletion the others have removed as garbage.
     }
-    Ok(cell_key)
+    Ok(())
 }
 
 /// What a ballot has to beat that is as old as a promise to garbage collection.
@@ -61,18 +53,8 @@ fn is_only_owner(cx: &Context, partition: PartitionId) -> bool {
     cx.partition(partition).owners.len() == 1 && cx.partition(partition).next.is_empty()
 }
 
-fn keep_record(
-    cx: &mut Context,
-    least: Purpose,
-    cell_key: &Bytes,
-    held: Option<&Record>,
-    new: &Record,
-) -> Result<(), RefusedWhy> {
-    cx.store.put_record(least, cx.now(), cell_key, held, new).map(|_| ()).map_err(|error| refusal_of(&error))
-}
-
-pub(super) fn tell_unseen(cx: &mut Context, to: MemberId, partition: PartitionId, op: OpId, why: RefusedWhy) {
-    cx.send(to, partition, DataMessage::Strong(StrongMessage::Seen { op, answer: Err(why) }));
+pub(super) fn tell_unseen(cx: &mut Context, head: Envelope, why: RefusedWhy) {
+    cx.answer(head, DataMessage::Strong(StrongMessage::Seen { op: head.op, answer: Err(why) }));
 }
 
 /// Another owner holds this: takes it if it is newer. In a transfer, this node takes over the promise too.
@@ -117,57 +99,52 @@ pub fn merge_record(
     let least = cx.purpose_of(partition, origin);
     if held.as_ref() != Some(&record)
         && record != Record::blank()
-        && let Err(why) = keep_record(cx, least, cell_key, held.as_ref(), &record)
+        && let Err(error) = cx.store.put_record(least, cx.now(), cell_key, held.as_ref(), &record)
     {
-        return Some(Ack::refused(why));
+        return Some(Ack::refused(refusal_of(&error)));
     }
     Some(cx.ack(place.keyspace, WriteAnswer::Held))
 }
 
 impl Strong {
-    pub(super) fn on_vote(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, vote: Vote) {
-        let Vote { op, since, keyspace, key, question, adds } = vote;
-        match judged(cx, from, partition, since, keyspace, &key) {
-            Ok(cell_key) => {
-                if let Question::Accept(Proposal { value, .. }) = &question
+    pub(super) fn on_vote(&mut self, cx: &mut Context, head: Envelope, vote: Vote) {
+        let key = strong_key(cx, vote.keyspace, vote.key.clone());
+        match judge(cx, head, vote.since, &key) {
+            Ok(()) => {
+                if let Question::Accept(Proposal { value, .. }) = &vote.question
                     && value.len() > LARGE
-                    && from != cx.me()
+                    && head.from != cx.me()
                 {
-                    self.heard.insert(cell_key.clone(), cx.now().mono + transfer_time(Some(value)));
+                    self.heard.insert(key.cell_key.clone(), cx.now().mono + transfer_time(Some(value)));
                 }
-                self.read(cx, &cell_key, AfterRead::Vote { to: from, partition, op, since, question, adds });
+                self.read(cx, &key.cell_key, AfterRead::Vote(head, vote));
             }
-            Err(why) => self.tell_vote(cx, from, partition, op, Err(why)),
+            Err(why) => self.tell_vote(cx, head, Err(why)),
         }
     }
-    pub(super) fn tell_vote(
-        &mut self,
-        cx: &mut Context,
-        to: MemberId,
-        partition: PartitionId,
-        op: OpId,
-        answer: Result<Answer<Bytes>, RefusedWhy>,
-    ) {
-        if answer.is_err() && to == cx.me() {
+    pub(super) fn tell_vote(&mut self, cx: &mut Context, head: Envelope, answer: VoteAnswer) {
+        if answer.is_err() && head.from == cx.me() {
             self.forget_promises(cx);
         }
-        let through = cx.store.repaired().through(partition);
-        cx.send(to, partition, DataMessage::Strong(StrongMessage::Voted { op, answer, through }));
+        let through = cx.store.repaired().through(head.partition);
+        cx.answer(head, DataMessage::Strong(StrongMessage::Voted { op: head.op, answer, through }));
     }
     /// What is held is known: promises or accepts.
     pub(super) fn vote(
         &mut self,
         cx: &mut Context,
         cell_key: &Bytes,
-        value: Option<Bytes>,
-        (to, partition, op, since): (MemberId, PartitionId, OpId, Epoch),
-        (question, adds): (Question<Bytes>, Option<u32>),
+        value: ReadResult,
+        head: Envelope,
+        vote: Vote,
     ) {
+        let (partition, Vote { op, since, question, adds, .. }) = (head.partition, vote);
+        let Ok(value) = value else { return self.tell_vote(cx, head, Err(RefusedWhy::Storage)) };
         if since != cx.partition(partition).since {
             return; // The owners changed while the disk was read.
         }
         let Ok(held) = value.as_ref().map(Record::decode).transpose() else {
-            return self.tell_vote(cx, to, partition, op, Err(RefusedWhy::Storage));
+            return self.tell_vote(cx, head, Err(RefusedWhy::Storage));
         };
         let mut record = held.clone().unwrap_or_else(Record::blank);
         let ballot = match &question {
@@ -179,54 +156,47 @@ impl Strong {
         }
         let takes_anything = held.is_none() && cx.has_bug(Bug::RemovedKeyTakesAnything);
         if let Some(promised) = past(cx, partition, ballot).filter(|_| !takes_anything) {
-            return self.tell_vote(cx, to, partition, op, Ok(Answer::Reject { ballot, promised }));
+            return self.tell_vote(cx, head, Ok(Answer::Reject { ballot, promised }));
         }
         let is_prepare = matches!(question, Question::Prepare(_));
         // Before anything is proposed, so that the client can be told that nothing was done.
         if is_prepare && adds != Some(0) && cx.store.lacks_space_for(adds.map_or(0, u64::from)) {
-            return self.tell_vote(cx, to, partition, op, Err(RefusedWhy::DiskFull));
+            return self.tell_vote(cx, head, Err(RefusedWhy::DiskFull));
         }
         let Reply { answer, needs } = match question {
             Question::Prepare(ballot) => record.0.on_prepare(ballot),
             Question::Accept(proposal) => record.0.on_accept(proposal),
         };
         // Nobody else proposes to the only owner, and its own proposer does not outlive it.
-        let is_alone = is_prepare && to == cx.me() && is_only_owner(cx, partition);
+        let is_alone = is_prepare && head.from == cx.me() && is_only_owner(cx, partition);
         if needs == Needs::Nothing || is_alone {
-            return self.tell_vote(cx, to, partition, op, Ok(answer));
+            return self.tell_vote(cx, head, Ok(answer));
         }
         // A read may have to store a value that only a minority holds.
         let least = if adds == Some(0) { Purpose::WriteBack } else { Purpose::Adding };
         if needs == Needs::Write
-            && let Err(why) = keep_record(cx, least, cell_key, held.as_ref(), &record)
+            && let Err(error) = cx.store.put_record(least, cx.now(), cell_key, held.as_ref(), &record)
         {
-            return self.tell_vote(cx, to, partition, op, Err(why));
+            return self.tell_vote(cx, head, Err(refusal_of(&error)));
         }
         let through = cx.store.repaired().through(partition);
         let message = StrongMessage::Voted { op, answer: Ok(answer), through };
-        self.say_when_durable(cx, to, partition, cell_key, message);
+        self.say_when_durable(cx, head, cell_key, message);
     }
     /// Sends it once the record under `cell_key` is as durable as its keyspace asks.
-    fn say_when_durable(
-        &mut self,
-        cx: &mut Context,
-        to: MemberId,
-        partition: PartitionId,
-        cell_key: &Bytes,
-        message: StrongMessage,
-    ) {
-        let until = place_in(cell_key).map_or(Until::Synced, |place| cx.until(place.keyspace));
-        if cx.store.is_record_durable(cell_key, until) || cx.has_bug(Bug::VoteBeforeSync) {
-            cx.send(to, partition, DataMessage::Strong(message));
+    fn say_when_durable(&mut self, cx: &mut Context, head: Envelope, key: &Bytes, message: StrongMessage) {
+        let until = place_in(key).map_or(Until::Synced, |place| cx.until(place.keyspace));
+        if cx.store.is_record_durable(key, until) || cx.has_bug(Bug::VoteBeforeSync) {
+            cx.answer(head, DataMessage::Strong(message));
         } else {
-            cx.store.wait(until, self.syncs.add((to, partition, message)), None);
+            cx.store.wait(until, self.syncs.add((head, message)), None);
         }
     }
-    pub(super) fn on_look(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, look: Look) {
-        let Look { op, since, keyspace, key, is_whole } = look;
-        match judged(cx, from, partition, since, keyspace, &key) {
-            Ok(cell_key) => self.read(cx, &cell_key, AfterRead::Look { to: from, partition, op, is_whole }),
-            Err(why) => tell_unseen(cx, from, partition, op, why),
+    pub(super) fn on_look(&mut self, cx: &mut Context, head: Envelope, look: Look) {
+        let key = strong_key(cx, look.keyspace, look.key);
+        match judge(cx, head, look.since, &key) {
+            Ok(()) => self.read(cx, &key.cell_key, AfterRead::Look { head, is_whole: look.is_whole }),
+            Err(why) => tell_unseen(cx, head, why),
         }
     }
     /// What is held is known: tells it.
@@ -234,17 +204,18 @@ impl Strong {
         &mut self,
         cx: &mut Context,
         cell_key: &Bytes,
-        value: Option<Bytes>,
-        (to, partition, op): (MemberId, PartitionId, OpId),
+        value: ReadResult,
+        head: Envelope,
         is_whole: bool,
     ) {
+        let Ok(value) = value else { return tell_unseen(cx, head, RefusedWhy::Storage) };
         let answer = value.as_ref().map_or(Ok(Record::blank()), Record::decode).map(|record| Looked {
             promised: record.0.promised(),
             accepted: record.accepted(),
             content: record.0.accepted().filter(|_| is_whole).map(|held| held.value.clone()),
-            through: cx.store.repaired().through(partition),
+            through: cx.store.repaired().through(head.partition),
         });
-        let message = StrongMessage::Seen { op, answer: answer.map_err(|_| RefusedWhy::Storage) };
-        self.say_when_durable(cx, to, partition, cell_key, message);
+        let message = StrongMessage::Seen { op: head.op, answer: answer.map_err(|_| RefusedWhy::Storage) };
+        self.say_when_durable(cx, head, cell_key, message);
     }
 }

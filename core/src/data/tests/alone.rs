@@ -39,7 +39,7 @@ pub(super) struct Alone {
 /// How long a request of these tests may take.
 pub(super) const TIME: Micros = Micros::from_millis(900);
 
-fn config() -> Config {
+pub(super) fn config() -> Config {
     Config {
         shard: ShardIndex(0),
         shard_count: 1,

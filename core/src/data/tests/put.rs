@@ -2,7 +2,7 @@
 
 use super::alone::{Alone, outrun, set, write};
 use super::world::{World, is_done};
-use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
+use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Input, Op, Refusal, Reply, WriteReply};
 use crate::message::{DataMessage, Forward, ForwardAnswer, ReadAnswer, RefusedWhy, WriteAnswer};
 use crate::version::{Cell, Hlc, Stamp};
@@ -186,4 +186,43 @@ fn restarts_of_the_only_member_leave_no_trace_in_a_key() {
     assert_eq!(actors(1), 1);
     // Another member may hold what one of these wrote.
     assert!(actors(3) >= 20);
+}
+
+#[test]
+fn an_owner_tells_a_late_put_from_one_of_a_clock_that_is_ahead() {
+    let mut node = Alone::new(2, &[]);
+    let (key, wall, mut op) = (node.key(), node.now.wall.as_millis(), 0);
+    let mut answer_to = |node: &mut Alone, millis| {
+        op += 1;
+        let put = Forward {
+            op,
+            epoch: Epoch(1),
+            keyspace: KeyspaceId(0),
+            key: key.clone(),
+            stamp: Stamp { hlc: Hlc::from_millis(millis), member: MemberId(1) },
+            value: Some(key.clone()),
+            context: None,
+            expiry: Expiry::Never,
+            w: 2,
+            lifetime_ms: 1_000,
+            is_final: false,
+        };
+        node.hear(1, PartitionId(0), DataMessage::Forward(put)).into_iter().find_map(
+            |message| match message {
+                DataMessage::ForwardAnswer { answer, .. } => Some(answer),
+                _ => None,
+            },
+        )
+    };
+    assert_eq!(answer_to(&mut node, wall - 5_300), Some(ForwardAnswer::Expired(300)));
+    assert_eq!(answer_to(&mut node, wall - 4_000), None, "it is at work");
+    // A clock that was ahead once leaves stamps that are; one that is ahead now is refused.
+    assert_eq!(answer_to(&mut node, wall + 3_600_000), None, "it is at work");
+    node.view.clocks_ahead = alloc::vec![(MemberId(1), 10_700)];
+    node.arrange(|_| {});
+    assert!(
+        !matches!(answer_to(&mut node, wall), Some(ForwardAnswer::Ahead(_))),
+        "it stamps by the others' clocks"
+    );
+    assert_eq!(answer_to(&mut node, wall + 10_700), Some(ForwardAnswer::Ahead(10_700)));
 }

@@ -1,11 +1,11 @@
 //! A small world of shards alone, one for each member: messages take a millisecond, disks none, and nothing happens by
 //! chance. A test says who is away and which messages are lost.
 
-use crate::base::{BTreeMap, KeyspaceId, MemberId, Micros, Now, PartitionId, Sabotage, ShardIndex, hash_key};
+use crate::base::{BTreeMap, KeyspaceId, MemberId, Micros, Now, PartitionId, hash_key};
 use crate::data::{
     Config, Expiry, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work, WorkDone,
 };
-use crate::lsm::{BlockCache, Options};
+use crate::lsm::BlockCache;
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
@@ -86,20 +86,7 @@ impl World {
             reports: Vec::new(),
         };
         for entropy in 1..=u64::from(members) {
-            let config = Config {
-                shard: ShardIndex(0),
-                shard_count: 1,
-                entropy,
-                key_bytes_max: 100,
-                value_bytes_max: 100,
-                page_cells_max: 4,
-                cells_at_open: u32::MAX,
-                collect_after,
-                hint_bytes_max: 1 << 20,
-                engine: Options::default(),
-                sabotage: Sabotage::NONE,
-                trace: false,
-            };
+            let config = Config { entropy, page_cells_max: 4, collect_after, ..super::alone::config() };
             let (mut disk, mut cache) = (MemoryDisk::default(), BlockCache::new(1 << 20));
             let (shard, ..) = Shard::open(world.clocks(), config, &mut disk, &mut cache).unwrap();
             world.members.push(Member { ahead: Micros(0), shard, disk, cache });
