@@ -17,7 +17,8 @@ KEYS, OPS = 20_000, 40_000
 
 
 class Counted(peers.Kvorum1Interval):
-    name, node_options = "kvorum-counted", ["--memory", "256M"]
+    # Under callgrind, how many commands count as slow would depend on the machine.
+    name, node_options = "kvorum-counted", ["--memory", "256M", "--slowlog-log-slower-than=-1"]
 
     def __init__(self, binary, profile):
         super().__init__()
