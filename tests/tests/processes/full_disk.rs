@@ -219,7 +219,7 @@ fn keys_that_expire_make_room_although_the_owners_filled_up_one_after_the_other(
     let (acked, not_done) = fill(&cluster.nodes, "0", 8_000);
     let mut client = cluster[0].client();
     for index in 0..=*acked.iter().chain(&not_done).max().unwrap() {
-        let expired = client.ask(&["PEXPIRE", &format!("k{index}"), "100"]).unwrap();
+        let expired = delete(&mut client, &["PEXPIRE", &format!("k{index}"), "100"]);
         assert!(expired.integer().is_some(), "{expired:?}");
     }
     cluster.nodes.iter().for_each(|node| wait_for_room(node, "0"));
