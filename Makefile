@@ -48,11 +48,11 @@ test-long: ## What only repeats a check: more seeds, browser matrices, kill loop
 # Process tests come last and on their own: they fill both cores, and some of them need a quiet machine.
 .PHONY: test-steps test-long-steps
 test-steps:
-	@$(SIDE_BY_SIDE) IN_ORDER=1 fmt tidy lint clippy no-std unit-core unit-server unit-wasm soak-short sabotage-recorded \
+	@$(SIDE_BY_SIDE) IN_ORDER=1 fmt tidy lint clippy no-std unit-core unit-server soak-short sabotage-recorded \
 		wasm-test page-test process-build
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long fuzz-short test-tools
+	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long unit-core-long fuzz-short unit-wasm test-tools
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
 	@$(MAKE) tarball-test
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
@@ -68,7 +68,6 @@ soak-short: | unit-server
 sabotage-recorded: | soak-short
 clippy: | soak-short
 no-std: | store-module unit-core
-unit-wasm: | no-std
 page-check: | server
 page-test-browser: | process-build
 fmt: | rust-tools
@@ -154,9 +153,11 @@ no-std: rust-tools ## The core compiles without std, for bare metal
 
 # ---- Rust tests
 
-.PHONY: unit-core unit-server unit-wasm process-build process-test fuzz-short miri
+.PHONY: unit-core unit-core-long unit-server unit-wasm process-build process-test fuzz-short miri
 unit-core:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
+unit-core-long:
+	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib -- one_topology_for_each_epoch voters_that_crash'
 unit-server:
 	$(STEP) '$(CARGO) test --quiet $(NATIVE) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
 unit-wasm:
@@ -182,18 +183,18 @@ KINDS := --many-pages --late-trees --collecting --leaving --strong --filling --c
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
 .PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-record
-soak-short: ## 50 seeds of the simulator, and 10 of each other kind
-	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && $(call seeds,target/debug/soak,0..50,0..10)'
+soak-short: ## 20 seeds of the simulator, and 3 of each other kind
+	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && $(call seeds,target/debug/soak,0..20,0..3)'
 soak-long: optimized-library ## The next seeds, optimized: up to 300, and up to 100 of each other kind
-	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,50..300,10..100)'
+	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,20..300,3..100)'
 seeds = $(1) seeds $(2) --twice 20 && for kind in $(KINDS); do $(1) seeds $(3) $$kind || exit 1; done
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
 
 sabotage: ## Every named bug is caught by its checker within WITHIN seeds
 	$(STEP) '$(SABOTAGE) sabotage --within $(WITHIN)'
-sabotage-recorded: ## Every named bug at its recorded seed, and 50 seeds without one
-	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt --more 50'
+sabotage-recorded: ## Every named bug at its recorded seed, and 10 seeds without one
+	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt --more 10'
 sabotage-record: ## Finds a new seed for each named bug that its recorded seed has stopped showing
 	$(STEP) '$(SABOTAGE) record tests/data/sabotage.txt --within $(WITHIN)'
 

@@ -3,7 +3,8 @@
 
 Most of them wait for nodes most of the time, so many run at once. tests/data/durations.txt says how long each takes and
 how much of a core it uses. That decides the order and the number at a time, never a result. A test whose name ends in
-`_on_a_quiet_machine` runs alone, after the others. No test runs twice.
+`_on_a_quiet_machine` runs alone, after the others. No test runs twice. Those of tests/data/repeats.txt run only if
+they are named, or with KVORUM_TESTS=long.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from typing import IO
 
 ROOT = Path(__file__).resolve().parents[2]
 DURATIONS = ROOT / "tests" / "data" / "durations.txt"
+REPEATS = ROOT / "tests" / "data" / "repeats.txt"
 QUIET_SUFFIX = "_on_a_quiet_machine"
 # A test that runs longer than this hangs.
 TIMEOUT_S = 900
@@ -196,6 +198,9 @@ def main() -> int:
     if options.record and (options.names or options.suite != "*"):
         parser.error("--record needs all tests")
     tests = [test for test in build(options.suite) if any(name in test.label for name in options.names or [""])]
+    if not (options.names or options.record or os.environ.get("KVORUM_TESTS") == "long"):
+        repeats = tuple(line for line in REPEATS.read_text().splitlines() if line and not line.startswith("#"))
+        tests = [test for test in tests if not test.label.startswith(repeats)]
     if not tests:
         parser.error(f"no test of the suite `{options.suite}` has {' or '.join(options.names)} in its name")
     results = run(tests, cores, options.jobs)

@@ -63,9 +63,14 @@ fn ordeal(seed: u64, sabotage: Sabotage) -> World {
     world
 }
 
+/// `make test` runs the first hundred, and `make test-long` the others.
+fn seeds() -> core::ops::Range<u64> {
+    if std::env::var_os("KVORUM_TESTS").is_some_and(|run| run == "long") { 100..500 } else { 0..100 }
+}
+
 #[test]
 fn one_topology_for_each_epoch_whatever_happens() {
-    for seed in 0..500 {
+    for seed in seeds() {
         let mut world = ordeal(seed, Sabotage::NONE);
         let took = world.run_while(8_000, |world| world.unsettled().is_some());
         let why = world.unsettled();
@@ -115,7 +120,7 @@ fn duel(formed: &World, seed: u64, sabotage: Sabotage) -> World {
 #[test]
 fn voters_that_crash_as_soon_as_they_have_spoken_keep_their_word() {
     let formed = World::formed(1, 3);
-    for seed in 0..500 {
+    for seed in seeds() {
         let world = duel(&formed, seed, Sabotage::NONE);
         assert!(world.violations.is_empty(), "seed {seed}: {}", world.violations[0]);
         assert_eq!(world.unsettled(), None, "seed {seed}");
