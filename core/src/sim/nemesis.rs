@@ -39,7 +39,11 @@ pub(super) fn usual_script(options: &Options) -> Script {
     nemesis.processes();
     nemesis.cuts();
     nemesis.disks();
-    nemesis.joiners();
+    if options.sabotage.is(Bug::HintsLeftBehind) {
+        nemesis.replace_fallback();
+    } else {
+        nemesis.joiners();
+    }
     if options.upgrades {
         nemesis.upgrades();
     }
@@ -240,6 +244,15 @@ impl Nemesis<'_> {
             let back = at + self.span(10, 6_000);
             self.script.push(back, Action::Start(node));
         }
+    }
+    /// A member is replaced while another one, for which it keeps hints, is back but cannot hear it.
+    fn replace_fallback(&mut self) {
+        let (at, joiner) = (FAULTS_AT + Micros(self.options.safety.0 / 2), NodeIndex(self.options.nodes));
+        self.script.push(FAULTS_AT, Action::Kill(NodeIndex(1)));
+        self.script.push(at - Micros::from_millis(1_000), Action::Cut(NodeIndex(2), NodeIndex(1)));
+        self.script.push(at - Micros::from_millis(900), Action::Start(NodeIndex(1)));
+        self.script.push(at, Action::Replace(NodeIndex(2), joiner));
+        self.script.push(at + Micros::from_millis(100), Action::Start(joiner));
     }
     /// Nodes are said to stand in two or three zones, one after the other.
     fn zones(&mut self) {

@@ -478,10 +478,9 @@ impl Options {
             }
             Bug::HintsLeftBehind => {
                 // Writes that nobody has but who stands in for the one owner.
-                (faults.kills, self.nodes) = (Level::High, 5);
+                (self.faults, self.nodes, self.joiners, self.keys) = (FaultLevels::NONE, 5, 1, 200);
+                self.resolve = Resolve::Siblings; // So that no later write hides the loss.
                 (self.n, self.r, self.w) = (1, 1, 1);
-                self.shrink();
-                (self.zones, self.joiners) = (false, 0);
             }
             Bug::LogNotRewritten => {
                 (faults.kills, faults.power) = (Level::High, Level::High);
