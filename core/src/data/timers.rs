@@ -12,6 +12,11 @@ pub fn transfer_time(value: Option<&Bytes>) -> Micros {
     Micros::from_millis(value.map_or(0, |bytes| (bytes.len() >> 20) as u64 * 100))
 }
 
+/// Repair sends no such value to a peer that has lately had no space for one.
+pub fn is_large(value: &Bytes) -> bool {
+    transfer_time(Some(value)) > Micros(0)
+}
+
 /// What a shard wants to be woken for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {

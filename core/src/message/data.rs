@@ -316,6 +316,8 @@ pub enum RoundStep {
 pub enum SumsOf {
     /// The roots of all partitions of this one's group that both nodes own: by partition, then by keyspace.
     Roots,
+    /// The same, but none if this is their digest.
+    RootsUnless(u128),
     /// The branches of a keyspace's tree.
     Branches(KeyspaceId),
     /// The leaves of one of its branches.

@@ -2,7 +2,7 @@
 //!
 //! - In `rounds` the members establish through which time each group of partitions is repaired. A node alone has only its
 //!   `trusted_time`.
-//! - `sweep` deletes from the store what was dead by then. It is the only place where a tombstone is removed.
+//! - `sweep` deletes from the store what was dead by then. Elsewhere a tombstone goes only with its whole partition.
 //! - `census` counts the keys that have expired or will.
 
 mod census;

@@ -11,7 +11,7 @@
 
 use crate::base::trace::Kind;
 use crate::base::{
-    BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId, checksum_seeded,
+    BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId, checksum_seeded, hash128,
 };
 use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
@@ -19,7 +19,7 @@ use crate::data::store::key::place_of;
 use crate::data::store::{
     HashPage, HashRange, PageResult, Paging, Stored, group_of, leaves_range, partitions_of,
 };
-use crate::data::timers::transfer_time;
+use crate::data::timers::{is_large, transfer_time};
 use crate::message::{
     DataMessage, KeyDigest, OpId, Reason, RefusedWhy, RoundStep, SumsOf, Write, WriteAnswer,
 };
@@ -41,7 +41,7 @@ pub struct AntiEntropy {
     /// For each group at most one of the timer, and one of a round. That one stays when it has ended.
     descents: BTreeMap<OpId, Descent>,
     /// Questions and cells in flight, each with its descent.
-    ops: Ops<(OpId, Option<Question>)>,
+    ops: Ops<(OpId, Awaited)>,
     pages: Continuations<AfterScan>,
 }
 
@@ -61,6 +61,12 @@ struct Question {
     peer: MemberId,
     partition: PartitionId,
     of: SumsOf,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Awaited {
+    Sums(Question),
+    Cell { is_large: bool },
 }
 
 #[derive(Debug, Clone)]
@@ -136,7 +142,16 @@ impl AntiEntropy {
     }
     fn begin(&mut self, cx: &mut Context, group: u8, round: Option<(OpId, MemberId)>, peers: &[MemberId]) {
         let (id, partition) = (cx.op_id(), PartitionId(u16::from(group)));
-        let todo = peers.iter().map(|peer| Question { peer: *peer, partition, of: SumsOf::Roots }).collect();
+        let mut ask = |peer: &MemberId| {
+            let roots = Question { peer: *peer, partition, of: SumsOf::Roots };
+            // Owners mostly agree, and then a digest saves sending the roots.
+            if may_be_old(cx) {
+                roots
+            } else {
+                Question { of: SumsOf::RootsUnless(digest(&own_sums(cx, roots))), ..roots }
+            }
+        };
+        let todo = peers.iter().map(&mut ask).collect();
         self.descents.insert(id, Descent { group, round, todo, awaited: 1, timeouts: 0 });
         self.end_step(cx, id, true);
     }
@@ -153,7 +168,7 @@ impl AntiEntropy {
         {
             descent.awaited += 1;
             let (op, Question { peer, partition, of }) = (cx.op_id(), question);
-            self.ops.insert(op, (id, Some(question)));
+            self.ops.insert(op, (id, Awaited::Sums(question)));
             cx.arm_timeout(PART, op, ANSWER_TIMEOUT);
             cx.send(peer, partition, DataMessage::SumsAsked { op, epoch: cx.epoch(), of });
         }
@@ -167,7 +182,7 @@ impl AntiEntropy {
         }
     }
     pub fn on_sums_told(&mut self, cx: &mut Context, from: MemberId, op: OpId, sums: Option<Vec<u128>>) {
-        let Some((id, Some(question))) = self.ops.remove(op).map(|op| *op) else { return };
+        let Some((id, Awaited::Sums(question))) = self.ops.remove(op).map(|op| *op) else { return };
         let Some(descent) = self.descents.get_mut(&id) else { return };
         let Some(mut sums) = sums.filter(|_| from == question.peer) else {
             return self.end_step(cx, id, false);
@@ -198,13 +213,16 @@ impl AntiEntropy {
         let (HashRange { partition, keyspace, from, to }, epoch) = (range, cx.epoch());
         let through = cx.store.repaired().through(partition);
         let reason = if through.0 == 0 { Reason::Repair } else { Reason::Owner { through } };
-        let mut keys = Vec::new();
+        let (mut keys, mut is_all_sent) = (Vec::new(), true);
         for (cell_key, cell) in &page.entries {
             let Some((key, digest)) = digest_of(cell_key, cell) else { continue };
-            if theirs.binary_search(&sum_of(&digest)).is_err() {
+            let (is_lacking, is_large) = (theirs.binary_search(&sum_of(&digest)).is_err(), is_large(cell));
+            if is_lacking && is_large && cx.peers.is_full(peer, cx.now().mono) {
+                is_all_sent = false;
+            } else if is_lacking {
                 let op = cx.op_id();
                 descent.awaited += 1;
-                self.ops.insert(op, (id, None));
+                self.ops.insert(op, (id, Awaited::Cell { is_large }));
                 cx.arm_timeout(PART, op, ANSWER_TIMEOUT + transfer_time(Some(cell)));
                 let write = Write { op, epoch, keyspace, reason, key, cell: cell.clone() };
                 cx.send(peer, partition, DataMessage::Write(write));
@@ -215,16 +233,22 @@ impl AntiEntropy {
             let end = page.last(to);
             cx.send(peer, partition, DataMessage::TreeKeys { epoch, keyspace, from, to: end, end, keys });
         }
-        match page.next {
+        match page.next.filter(|_| is_all_sent || descent.round.is_none()) {
             Some(next) => {
                 let range = HashRange { from: next.hash, ..range };
                 self.read(cx, range, AfterScan::Send(Leaves { range, ..leaves }));
             }
-            None => self.end_step(cx, id, true),
+            None => self.end_step(cx, id, is_all_sent),
         }
     }
-    pub fn on_cell_answer(&mut self, cx: &mut Context, op: OpId, answer: &WriteAnswer) {
+    pub fn on_cell_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: &WriteAnswer) {
         if let Some(op) = self.ops.remove(op) {
+            if matches!(
+                (op.1, answer),
+                (Awaited::Cell { is_large: true }, WriteAnswer::Refused(RefusedWhy::DiskFull))
+            ) {
+                cx.peers.note_full(from, cx.now().mono);
+            }
             // What is refused as too old lies behind the fence there: it was garbage, or never acknowledged.
             self.end_step(cx, op.0, !matches!(answer, WriteAnswer::Refused(why) if *why != RefusedWhy::Past));
         }
@@ -234,10 +258,14 @@ impl AntiEntropy {
         let Envelope { from, partition, op } = head;
         cx.saw_epoch(from, epoch);
         let is_level = epoch == cx.epoch() && !cx.is_refilling();
+        let is_of_group = matches!(of, SumsOf::Roots | SumsOf::RootsUnless(_));
         let sums = match cells_of(partition, of) {
-            _ if !is_level || of != SumsOf::Roots && !is_comparable(cx, partition) => None,
+            _ if !is_level || !(is_of_group || is_comparable(cx, partition)) => None,
             None => {
-                Some(own_sums(cx, Question { peer: from, partition, of }).iter().map(|it| it.0).collect())
+                let own = own_sums(cx, Question { peer: from, partition, of });
+                let is_equal =
+                    of == SumsOf::RootsUnless(digest(&own)) && own.iter().all(|it| it.0 != UNKNOWN_ROOT);
+                Some(own.iter().map(|it| it.0).filter(|_| !is_equal).collect())
             }
             Some(range) => {
                 let end = matches!(of, SumsOf::Range(..)).then_some(range.to);
@@ -278,6 +306,9 @@ impl Part for AntiEntropy {
 impl Descent {
     /// Compares roots, branches or leaves, and plans the questions below those that differ. `false` if they cannot be compared.
     fn descend(&mut self, cx: &mut Context, question: Question, theirs: &[u128]) -> bool {
+        if theirs.is_empty() && matches!(question.of, SumsOf::RootsUnless(_)) {
+            return true;
+        }
         let own = own_sums(cx, question);
         if own.len() != theirs.len()
             || self.round.is_some() && own.iter().any(|(sum, _)| *sum == UNKNOWN_ROOT)
@@ -366,12 +397,16 @@ fn own_sums(cx: &mut Context, question: Question) -> Vec<(u128, Question)> {
     sums.into_iter().zip(0..).map(|(sum, at)| (sum, below(question.partition, of(at)))).collect()
 }
 
+fn digest(sums: &[(u128, Question)]) -> u128 {
+    hash128(&sums.iter().flat_map(|(sum, _)| sum.to_le_bytes()).collect::<Vec<u8>>())
+}
+
 /// The cells that a question is about, if it is about single ones.
 fn cells_of(partition: PartitionId, of: SumsOf) -> Option<HashRange> {
     let (keyspace, (from, to)) = match of {
         SumsOf::Cells(keyspace, branch, leaf) => (keyspace, leaves_range(branch, leaf, leaf)),
         SumsOf::Range(keyspace, from, to) => (keyspace, (from, to)),
-        SumsOf::Roots | SumsOf::Branches(_) | SumsOf::Leaves(..) => return None,
+        SumsOf::Roots | SumsOf::RootsUnless(_) | SumsOf::Branches(_) | SumsOf::Leaves(..) => return None,
     };
     Some(HashRange { partition, keyspace, from, to })
 }

@@ -1,7 +1,8 @@
 //! Hinted handoff: delivers the hints that this node keeps for other owners when they are back.
 //!
 //! A delivery changes [`Handoff`]'s progress for its target, and deletes the hint from the store, which counts it out of its
-//! ledger and remembers its stamp. The receiver merges the cell like any other write (`replica.rs`).
+//! ledger and remembers its stamp, so that a later write through this fallback goes above it. The receiver merges the cell like
+//! any other write (`replica.rs`). It learns that all hints have come only by asking (`catch_up.rs`).
 //!
 //! Source: Dynamo (SOSP 2007), §4.6. Differs:
 //!
@@ -16,6 +17,7 @@ use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
 use crate::data::store::{PageRange, PageResult, Paging, ReadResult, group_of};
+use crate::data::timers::is_large;
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use bytes::Bytes;
 
@@ -51,6 +53,7 @@ struct Delivery {
     /// The checksum of the hint.
     sent: u64,
     awaiting: Members,
+    is_large: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -131,6 +134,10 @@ impl Handoff {
         awaiting.retain(|owner| !is_away(owner));
         awaiting.order();
         awaiting.dedup();
+        let is_large = is_large(&cell);
+        if is_large && awaiting.iter().any(|to| cx.peers.is_full(*to, cx.now().mono)) {
+            return;
+        }
         let (op, epoch) = (cx.op_id(), cx.epoch());
         for to in &awaiting {
             let (keyspace, key, cell) = (place.keyspace, place.key.clone(), cell.clone());
@@ -138,13 +145,16 @@ impl Handoff {
             cx.send(*to, place.partition, DataMessage::Write(write));
         }
         self.targets.entry(target).or_default().in_flight += 1;
-        self.deliveries.insert(op, Delivery { target, hint_key, sent, awaiting });
+        self.deliveries.insert(op, Delivery { target, hint_key, sent, awaiting, is_large });
         cx.arm_timeout(PartId::Handoff, op, DELIVERY_TIMEOUT);
     }
     pub fn on_answer(&mut self, cx: &mut Context, from: MemberId, id: OpId, answer: &WriteAnswer) {
         let Some(mut delivery) = self.deliveries.remove(id) else { return };
         // A hint that its target refuses as too old is not needed any more.
         let is_refused = matches!(answer, WriteAnswer::Refused(why) if *why != RefusedWhy::Past);
+        if delivery.is_large && *answer == WriteAnswer::Refused(RefusedWhy::DiskFull) {
+            cx.peers.note_full(from, cx.now().mono);
+        }
         delivery.awaiting.retain(|member| *member != from);
         if !is_refused && !delivery.awaiting.is_empty() {
             return self.deliveries.insert(id, delivery);

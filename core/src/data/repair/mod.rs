@@ -70,7 +70,7 @@ impl Repair {
     }
     pub fn on_write_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: &WriteAnswer) {
         self.handoff.on_answer(cx, from, op, answer);
-        self.anti_entropy.on_cell_answer(cx, op, answer);
+        self.anti_entropy.on_cell_answer(cx, from, op, answer);
     }
     /// The topology has changed from that of `old`.
     pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {

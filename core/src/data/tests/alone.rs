@@ -49,7 +49,7 @@ pub(super) fn config() -> Config {
         page_cells_max: 1_024,
         cells_at_open: u32::MAX,
         collect_after: None,
-        hint_bytes_max: 1 << 20,
+        hint_bytes_max: 2 << 20,
         engine: Options::default(),
         sabotage: Sabotage::NONE,
         trace: false,

@@ -41,14 +41,13 @@ fn each_owner_gives_what_the_other_lacks() {
 }
 
 #[test]
-fn owners_that_agree_do_not_go_into_their_trees() {
+fn owners_that_agree_send_no_sums() {
     let mut world = World::new(3, 3);
     assert!(is_done(&world.put(0, 0, "milk")) && is_done(&world.put(1, 0, "eggs")));
     world.holds_back = |sent| {
-        assert!(
-            !matches!(sent.message, DataMessage::SumsAsked { of: SumsOf::Branches(_), .. }),
-            "nothing differs"
-        );
+        let is_told =
+            matches!(&sent.message, DataMessage::SumsTold { sums: Some(sums), .. } if !sums.is_empty());
+        assert!(!is_told, "nothing differs");
         false
     };
     world.run(A_WHILE);

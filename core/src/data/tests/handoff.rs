@@ -109,3 +109,20 @@ fn a_hint_for_a_member_that_lost_the_partition_goes_to_its_owners() {
     assert_eq!(world.held(newcomer, "milk"), Some(Bytes::from_static(b"milk")));
     assert_eq!(world.held(owners[1], "milk"), None);
 }
+
+#[test]
+fn a_large_hint_is_not_sent_again_at_once_to_a_disk_that_has_no_space_for_it() {
+    let mut node = Alone::new(4, &[]);
+    let (key, value) = (node.key_of(PartitionId(1)), alloc::vec![7; 1 << 20].leak());
+    assert_eq!(
+        node.hold(Reason::Hint { target: MemberId(2) }, &key, &cell(Some(value))),
+        Some(WriteAnswer::Held)
+    );
+    let mut sent = 0;
+    for _ in 0..60 {
+        node.wait(Micros::from_millis(100));
+        sent += node.sent.iter().filter(|sent| matches!(sent.2, DataMessage::Write(_))).count();
+        node.answer(write(|_| Some(WriteAnswer::Refused(RefusedWhy::DiskFull))));
+    }
+    assert_eq!(sent, 2, "in six seconds");
+}

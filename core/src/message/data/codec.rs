@@ -63,7 +63,8 @@ impl DataMessage {
     /// The least peer protocol that knows it: it is not sent to a peer that speaks an older one.
     pub fn protocol(&self) -> u16 {
         match self {
-            DataMessage::RepairRound { .. } | DataMessage::SumsAsked { of: SumsOf::Range(..), .. } => 4,
+            DataMessage::RepairRound { .. } => 4,
+            DataMessage::SumsAsked { of: SumsOf::Range(..) | SumsOf::RootsUnless(_), .. } => 4,
             _ if self.tells_of_space() => 4,
             DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
             DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => 3,
@@ -288,10 +289,12 @@ impl DataMessage {
                     SumsOf::Leaves(keyspace, branch) => [2, keyspace.0, branch, 0],
                     SumsOf::Cells(keyspace, branch, leaf) => [3, keyspace.0, branch, leaf],
                     SumsOf::Range(keyspace, ..) => [4, keyspace.0, 0, 0],
+                    SumsOf::RootsUnless(_) => [5, 0, 0, 0],
                 });
-                if let SumsOf::Range(_, from, to) = *of {
-                    w.u32(from);
-                    w.u32(to);
+                match *of {
+                    SumsOf::Range(_, from, to) => [from, to].into_iter().for_each(|hash| w.u32(hash)),
+                    SumsOf::RootsUnless(digest) => w.u128(digest),
+                    _ => {}
                 }
             }
             DataMessage::SumsTold { op, sums } => {
@@ -498,6 +501,7 @@ impl DataMessage {
                         (from, to) if from <= to => SumsOf::Range(keyspace, from, to),
                         _ => return Err(r.error("a range of hashes")),
                     },
+                    (5, ..) => SumsOf::RootsUnless(r.u128()?),
                     _ => return Err(r.error("a known part of a tree")),
                 };
                 DataMessage::SumsAsked { op, epoch, of }

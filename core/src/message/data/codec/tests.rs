@@ -92,6 +92,7 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::RepairRound { op, epoch, step: RoundStep::Agree, without: MemberId(3) },
         DataMessage::RoundDone { op, step: RoundStep::Free, life: 8 },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Roots },
+        DataMessage::SumsAsked { op, epoch, of: SumsOf::RootsUnless(1 << 100) },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Range(KeyspaceId(1), 7, u32::MAX) },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Cells(KeyspaceId(1), 2, 31) },
         DataMessage::SumsTold { op, sums: None },
