@@ -16,7 +16,6 @@ use super::arguments::{CommandError, arity_of, err, integer};
 use super::{NodeFacts, Session, Spec, Verb};
 use crate::resp::{Args, Protocol, Replies};
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::ring::Keyspace;
 
 /// Whether a connection goes on after an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +71,8 @@ pub fn run(
             let id = u8::try_from(integer(args.get(1))?).ok().map(KeyspaceId);
             let is_there = |id: &KeyspaceId| match node.view() {
                 Some(view) => view.topology.keyspace(*id).is_some(),
-                None => id.0 <= Keyspace::STRONG.0,
+                // Not known yet. After a refusal, a client that goes on would write to database 0.
+                None => true,
             };
             let Some(id) = id.filter(is_there) else {
                 return Err(err(
