@@ -61,7 +61,7 @@ impl ThreadNotices {
     pub fn hung_up_on_http(&mut self, now: Micros, client: SocketAddr) {
         if self.http.is_due(now) {
             tracing::warn!(
-                "client {client} sent POST or Host: to the port for Redis clients and was hung up on; nothing behind that was run: a web \
+                "client {client} sent POST or Host: to the port for Redis clients and was disconnected; nothing after that was run: a web \
                  page may be trying to reach this node through a browser"
             );
         }
@@ -197,7 +197,7 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
         }
         Notice::WentDown(id, reporters) => {
             let reporters: Vec<_> = reporters.iter().map(|id| name(*id)).collect();
-            tracing::warn!("member {} is down, by the word of {}", name(*id), reporters.join(", "));
+            tracing::warn!("member {} is down, as reported by {}", name(*id), reporters.join(", "));
         }
         Notice::CameUp(id) => tracing::info!("member {} answers again", name(*id)),
         Notice::Adopted(epoch) => tracing::info!("topology {epoch} is in force"),

@@ -72,9 +72,10 @@ pub fn recover(options: &RecoverOptions) -> Result<String, Failure> {
         .into());
     }
     if !options.yes {
-        return Err(
-            format!("{what}. Nothing was changed: stop all nodes of the cluster, then say --yes").into()
-        );
+        return Err(format!(
+            "{what}. Nothing was changed: stop all nodes of the cluster, then repeat this with --yes"
+        )
+        .into());
     }
     data.upgrade()?;
     Keeper::open(&data)?.keep(founding.clone())?;

@@ -389,7 +389,7 @@ fn check_seed(options: &ServerOptions, addresses: Addresses) -> Result<(), Failu
 
 /// Neither flag nor folder says which cluster it is to be.
 fn homeless() -> Failure {
-    let message = "this data folder belongs to no cluster yet: say --bootstrap to begin one, or --join with the peer \
+    let message = "this data folder belongs to no cluster yet: pass --bootstrap to create one, or --join with the peer \
                    address of a node of one";
     Failure { message: message.into(), status: 2 }
 }
