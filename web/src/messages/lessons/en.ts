@@ -116,14 +116,14 @@ export const words: LessonWords = {
         {
           say: "A cable breaks: a and b are on one side, c, d and e on the other. Both sides go on working. A client on each side writes to the same cart, with W 2.",
           ask: "Who can write?",
-          choices: ["Both sides", "Only the larger side", "Nobody"],
+          choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
           close: "Both were served, and now there are {carts} different carts. The store stayed available and gave up consistency: AP.",
         },
         {
-          say: "The cable is still broken. The same again with W 3.",
+          say: "The same cut in a strong cluster: a majority of a key’s owners must agree to each read and write. The cart’s owners are a, b and d.",
           ask: "Who can write now?",
-          choices: ["Both sides", "Only the larger side", "Nobody"],
-          close: "{served} were enough for three answers. {refused} said no: consistency before availability, CP. While the network is cut, you cannot have both.",
+          choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
+          close: "{served} are a majority of this key’s owners, so their side goes on with “{value}”. {refused} refuse to write and to read it. The store stayed consistent and gave up availability: CP.",
         },
       ],
     },

@@ -71,6 +71,7 @@ export const heal = (ms: number): Move => ({ ms, fault: { kind: "heal", one: nul
 // --- what is read ---
 
 export const FIVE: WorldOptions = { seed: "7", nodes: 5, n: 3, r: 2, w: 2, resolve: "siblings" };
+export const STRONG: WorldOptions = { seed: "7", nodes: 5, n: 3, mode: "strong" };
 
 export const isDone = (request: RequestModel | undefined): request is RequestModel => request?.outcome === "done";
 

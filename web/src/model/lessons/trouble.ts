@@ -1,10 +1,11 @@
 /** The lessons behind the fourth: what is read while copies differ, cuts, conflicts, failures, and what heals them. */
 import {
-  A, B, C, D, E, FIVE, type Lesson, type Result, type Seen,
+  A, B, C, D, E, FIVE, type Lesson, type Result, STRONG, type Seen,
   crash, cut, get, heal, isDone, put, slow, start, valueOf, wait, wipe,
 } from "./step.ts";
 
-const [SMALL, LARGE] = [[A, B], [C, D, E]];
+const SMALL: number[] = [A, B];
+const LARGE: number[] = [C, D, E];
 
 export const consistency: Lesson = [
   {
@@ -27,13 +28,13 @@ export const consistency: Lesson = [
   },
 ];
 
-/** Who was served on the two sides: both, the larger one, nobody. */
+/** Who was served on the two sides: both, the larger one, the smaller one, nobody. */
 function servedOf({ requests: [small, large] }: Seen): number | null {
   if (small === undefined || large === undefined) return null;
   const [isSmall, isLarge] = [isDone(small), isDone(large)];
   // Whose outcome nobody knows was neither served nor refused.
   if ([small, large].some(({ outcome }) => outcome !== "done" && outcome !== "notDone")) return null;
-  return isSmall && isLarge ? 0 : isLarge ? 1 : isSmall ? null : 2;
+  return isSmall && isLarge ? 0 : isLarge ? 1 : isSmall ? 2 : 3;
 }
 
 export const cap: Lesson = [
@@ -48,11 +49,19 @@ export const cap: Lesson = [
     },
   },
   {
-    says: 1,
-    moves: [put(0, A, "only a", 3), put(1_300, D, "only d", 3), wait(1_300)],
+    world: { options: STRONG },
+    says: 2,
+    moves: [put(0, A, "milk"), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread"), put(100, D, "milk, cheese"), get(100, D), get(100, B), wait(300)],
     look: (seen) => {
-      const truth = servedOf(seen);
-      return truth === null ? null : { truth, facts: { refused: { nodes: SMALL }, served: { nodes: LARGE } } };
+      const [, small, large, refused, read] = seen.requests;
+      const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
+      const owners = seen.after.owners[seen.key?.partition ?? 0] ?? [];
+      const majority = owners.filter((owner) => SMALL.includes(owner));
+      const value = valueOf(read);
+      // Consistent: the key has one value, one side reads it, and the other side answers nothing.
+      const isConsistent = seen.key?.siblings.length === 1 && value === small?.value && large?.outcome === "notDone" && refused?.outcome === "notDone";
+      if (truth === null || value === null || !isConsistent || 2 * majority.length <= owners.length) return null;
+      return { truth, facts: { served: { nodes: majority }, refused: { nodes: LARGE }, value } };
     },
   },
 ];
