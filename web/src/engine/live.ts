@@ -5,7 +5,7 @@
 import { isRecord } from "./json.ts";
 import { NODE_COUNT_MAX } from "./limits.ts";
 import type { LiveParts, Socket } from "./live-parts.ts";
-import { type Pictures, type Rates, firstMessage, pictures, rates } from "./pictures.ts";
+import { type Pictures, type Rates, type Status, firstMessage, pictures, rates, status } from "./pictures.ts";
 import type { ClusterPicture } from "kvorum";
 
 const RETRY_MS_MIN = 250;
@@ -13,6 +13,10 @@ const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 2_000;
 const POLL_MS = 500;
 const ANSWER_MS_MAX = 2_000;
+/** Between an answer of `/status` and the next question. */
+const STATUS_MS = 1_000;
+/** The node waits for members that hang before it answers. */
+const STATUS_ANSWER_MS_MAX = 4_000;
 /** So long may an event stream take to begin: a policy of the page may keep it from ever doing so, without a word. */
 const OPENING_MS_MAX = 4_000;
 /** Bytes of a message: a snapshot of 16,384 partitions is under a megabyte. */
@@ -24,6 +28,9 @@ export type LivePost =
   | { kind: "rates"; address: string; rates: Rates; atMs: number }
   | { kind: "dropped"; address: string; count: number }
   | { kind: "pictures"; address: string; pictures: Pictures; key: string | null; atMs: number }
+  /** `null`: the member that was asked did not answer. */
+  | { kind: "status"; status: Status | null; atMs: number }
+  | { kind: "access"; isTls: boolean; needsLogin: boolean }
   | { kind: "lost"; address: string; atMs: number; retryAtMs: number }
   /** It is no member any more, or has another address now. */
   | { kind: "left"; address: string; atMs: number }
@@ -56,6 +63,11 @@ export class LiveEngine {
   readonly #members = new Map<string, Member>();
   #selected: { key: string | null; node: string | null } = { key: null, node: null };
   #cancelPoll: (() => void) | null = null;
+  /** When `/status` is asked next; `Infinity` while a question is open. */
+  #statusDueMs = 0;
+  /** Counts questions without an answer: after each, the next member is asked. */
+  #statusMisses = 0;
+  #isAccessKnown = false;
   #isClosed = false;
   /** The latest that a picture had: what an older one says of who is a member is not believed. */
   #epoch = 0;
@@ -231,8 +243,36 @@ export class LiveEngine {
   #pollLater(): void {
     this.#cancelPoll = this.#parts.later(POLL_MS, () => {
       for (const member of this.#members.values()) if (member.isAttached) void this.#poll(member);
+      void this.#pollStatus();
       if (!this.#isClosed) this.#pollLater();
     });
+  }
+
+  /** One member answers for all. No member relays `/status`, so it must be one that the browser reaches itself. */
+  async #pollStatus(): Promise<void> {
+    const direct = [...this.#members.values()].filter(({ isAttached, isRelayed }) => isAttached && !isRelayed);
+    const member = direct[this.#statusMisses % direct.length];
+    if (member === undefined || this.#parts.wallMs() < this.#statusDueMs) return;
+    this.#statusDueMs = Infinity;
+    const url = this.#urlOf(member, "http", "/status");
+    const found = await this.#parts
+      .fetchJson(url, STATUS_ANSWER_MS_MAX)
+      .then((answer) => (answer.kind === "json" ? status(answer.value, "status") : null))
+      .catch(() => null);
+    if (this.#isClosed) return;
+    const atMs = this.#parts.wallMs();
+    this.#statusDueMs = found === null ? 0 : atMs + STATUS_MS;
+    if (found === null) this.#statusMisses += 1;
+    this.#listener({ kind: "status", status: found, atMs });
+    if (found !== null && !this.#isAccessKnown) await this.#askAccess(url);
+  }
+
+  /** A browser does not tell a page whether it has logged in. A question without credentials shows it. */
+  async #askAccess(statusUrl: string): Promise<void> {
+    const answer = await this.#parts.fetchJson(`${statusUrl}?local=1`, ANSWER_MS_MAX, "omit").catch(() => null);
+    if (answer === null || this.#isClosed) return;
+    this.#isAccessKnown = true;
+    this.#listener({ kind: "access", isTls: this.#parts.isSecure, needsLogin: answer.kind === "refused" });
   }
 
   async #poll(member: Member): Promise<void> {

@@ -224,7 +224,26 @@ export interface Rates {
   sampled: number;
   ms: number;
   events: number;
-  writes: number;
 }
 
-export const rates = object<Rates>({ sampled: amount, ms: amount, events: amount, writes: amount });
+export const rates = object<Rates>({ sampled: amount, ms: amount, events: amount });
+
+/** An entry of the list that `kvorum status` prints. */
+export interface Problem {
+  code: string;
+  severity: string;
+  message: string;
+  next_step: string;
+}
+
+/** What the page uses of `GET /status`. */
+export interface Status {
+  /** The critical ones first. Older servers have no such list. */
+  problems?: Problem[];
+  nodes: { name: string; answers: boolean; leaving: boolean; refusing: string | null }[];
+}
+
+export const status = object<Status>({
+  problems: maybe(list(object<Problem>({ code: text, severity: text, message: text, next_step: text }))),
+  nodes: list(object<Status["nodes"][number]>({ name: text, answers: flag, leaving: flag, refusing: orNull(text) })),
+});

@@ -161,6 +161,7 @@ export const en = {
   "copy.same": "same",
   "copy.behind": "behind",
   "copy.missing": "no value",
+  "copy.silent": "no answer",
   "copy.skipped": "skipped",
   "copy.onItsWay": "on its way",
   "copy.unsynced": "not synced yet",
@@ -254,15 +255,6 @@ export const en = {
   "verdict.broken": "Promise broken",
   "verdict.bad": "Checker {checker} at {clock}: {text}",
   "verdict.waiting": "Nothing to judge yet",
-  "health.good": "Healthy",
-  "health.bad": "Degraded",
-  "health.lost": "Not known: the connection is lost",
-  "health.up": "{up} of {total} up",
-  "health.upSuspect": "{up} of {total} up, {suspects} suspect",
-  "health.hints.one": "{count} hint waiting",
-  "health.hints.other": "{count} hints waiting",
-  "health.keys": "{count} keys",
-  "health.checkers": "The checkers run in the simulator only",
 
   "requests.title": "Requests",
 

@@ -8,11 +8,13 @@
 import type { ClusterPicture, CopyPicture, KeyPicture, NodePicture, NodeSummary } from "kvorum";
 import { areSame } from "../engine/lists.ts";
 import type { LivePost } from "../engine/live.ts";
+import type { Status } from "../engine/pictures.ts";
 import { withoutStandIns } from "../engine/stand-ins.ts";
 import { flightOf } from "./flights.ts";
 import { History } from "./history.ts";
 import { MESSAGE, isBackground, lookOf } from "./message-kinds.ts";
 import type { News } from "./news.ts";
+import { RequestRate } from "./request-rate.ts";
 import type { Flight, Leg, LiveFacts, RequestModel, TimelineMark, Trouble } from "./scene.ts";
 import { type TraceEvent, events } from "./trace.ts";
 import { trim } from "./trim.ts";
@@ -21,6 +23,8 @@ import { trim } from "./trim.ts";
 const FLIGHT_MS = 250;
 /** Who has sent no picture for so long, while others have, is not who is believed. */
 const STALE_MS = 2_500;
+/** An answer of `/status` that is older says nothing about now. */
+const REPORT_MS_MAX = 6_000;
 const FLIGHT_COUNT_MAX = 300;
 const LANDED_MS = 1_000;
 const LANDED_COUNT_MAX = 500;
@@ -45,7 +49,7 @@ interface Member {
   /** The whole key that `keyPicture` is of: its own text is cut for display. */
   askedKey: string | null;
   eventsPerSecond: number;
-  writesPerSecond: number;
+  rate: RequestRate;
   sampledOneIn: number;
   retryAtMs: number | null;
 }
@@ -96,6 +100,8 @@ export class LiveModel {
   /** Reports of each member's latest life that was reported, by whom; when it comes up again, it has another. */
   readonly #reports = new Map<number, { incarnation: bigint; firstUs: Map<number, number> }>();
   #picture: ClusterPicture | null = null;
+  #report: { status: Status; atMs: number } | null = null;
+  #access: LiveFacts["access"] = null;
   #isHeld = false;
   #held: Held | null = null;
 
@@ -111,6 +117,9 @@ export class LiveModel {
     const members = [...this.#members.values()];
     const attached = members.filter((member) => member.isAttached);
     const retries = members.flatMap((member) => (member.retryAtMs === null ? [] : [member.retryAtMs]));
+    const fresh = new Map(this.#fresh().map((member) => [member.node, member]));
+    const nodes = this.picture()?.nodes ?? [];
+    const report = this.#report;
     return {
       address: this.#addressNow(),
       status: this.#status(attached.length),
@@ -118,14 +127,17 @@ export class LiveModel {
       retryInMs: attached.length > 0 || retries.length === 0 ? null : Math.max(0, Math.min(...retries) - this.#wallMs),
       eventsPerSecond: sum(attached, (member) => member.eventsPerSecond),
       sampledOneIn: Math.max(1, ...attached.map((member) => member.sampledOneIn)),
-      writesPerSecond: (this.picture()?.nodes ?? []).map((node) => this.#named(node.name)?.writesPerSecond ?? 0),
+      rates: nodes.map(({ name }) => fresh.get(name)?.rate.perSecond() ?? null),
+      silent: nodes.flatMap(({ name }, place) => (fresh.has(name) ? [] : [place])),
+      report: report !== null && attached.length > 0 && this.#wallMs - report.atMs <= REPORT_MS_MAX ? report.status : null,
+      access: this.#access,
       lastDown: this.#lastDown,
       ...(this.#held?.counted ?? this.#counted()),
     };
   }
 
   #counted(): Held["counted"] {
-    return { landed: this.#landed, density: this.#density, wallMs: this.#wallMs, keys: keyCount(this.#picture) };
+    return { landed: this.#landed, density: this.#density, wallMs: this.#wallMs, keys: keyCount(this.#picture, this.#heard().map(({ node }) => node)) };
   }
 
   /** Where the cluster can be found again: who answers now, then who may. */
@@ -145,29 +157,28 @@ export class LiveModel {
     return member?.nodePicture?.name === name ? (member?.nodePicture ?? null) : null;
   }
 
-  /** A member knows its own copy for sure: each copy is taken from its own node, the walk from whoever knows it. */
+  /**
+   * A member knows its own copy for sure, so each copy is taken from its own node. The value is taken from one picture only: those of
+   * different moments together would show an overwritten value as a sibling.
+   */
   keyPicture(key: string | null): KeyPicture | null {
     const places = placesOf(this.picture());
-    const known = [...this.#members.values()].flatMap((member) => {
+    const known = this.#heard().toSorted((one, other) => other.picturedMs - one.picturedMs).flatMap((member) => {
       if (key === null || member.askedKey !== key || member.keyPicture === null) return [];
       // Each member's places are those of its own picture.
       const placeOf = (place: number): number | undefined => places.get(member.picture?.nodes[place]?.name ?? "");
       return [{ place: places.get(member.node), picture: atPlaces(member.keyPicture, placeOf) }];
     });
-    const base = known[0]?.picture;
+    const base = known.toSorted((one, other) => other.picture.copies.length - one.picture.copies.length)[0]?.picture;
     if (base === undefined) return null;
     const copies = new Map<string, CopyPicture>();
-    const siblings = new Map(base.siblings.map((sibling) => [sibling.dot, sibling]));
-    const actors = new Set(base.actors);
     for (const { place, picture } of known) {
       for (const copy of picture.copies) {
         const name = `${copy.node} ${copy.hintFor ?? ""}`;
         if (copy.node === place || !copies.has(name)) copies.set(name, copy);
       }
-      for (const sibling of picture.siblings) siblings.set(sibling.dot, sibling);
-      for (const actor of picture.actors) actors.add(actor);
     }
-    return { ...base, copies: [...copies.values()], siblings: [...siblings.values()], actors: [...actors] };
+    return { ...base, copies: [...copies.values()].sort((one, other) => one.node - other.node) };
   }
 
   requests(): RequestModel[] {
@@ -264,6 +275,12 @@ export class LiveModel {
         return this.#onBatch(post);
       case "rates":
         return this.#onRates(post);
+      case "status":
+        this.#report = post.status === null ? null : { status: post.status, atMs: post.atMs };
+        return;
+      case "access":
+        this.#access = { isTls: post.isTls, needsLogin: post.needsLogin };
+        return;
       case "dropped":
         return;
       case "lost": {
@@ -272,7 +289,6 @@ export class LiveModel {
           member.isAttached = false;
           member.retryAtMs = post.retryAtMs;
           member.eventsPerSecond = 0;
-          member.writesPerSecond = 0;
           this.#compose();
         } else {
           this.#members.set(post.address, newMember("", post.retryAtMs));
@@ -284,7 +300,7 @@ export class LiveModel {
         return this.#compose();
       case "refused": {
         const member = this.#members.get(post.address);
-        if (member !== undefined) Object.assign(member, { isAttached: false, retryAtMs: null, eventsPerSecond: 0, writesPerSecond: 0 });
+        if (member !== undefined) Object.assign(member, { isAttached: false, retryAtMs: null, eventsPerSecond: 0 });
         this.#isRefused ||= post.address === this.#address;
         return this.#compose();
       }
@@ -294,7 +310,7 @@ export class LiveModel {
   #onAttached(post: Extract<LivePost, { kind: "attached" }>): void {
     const member = this.#members.get(post.address) ?? newMember(post.node, null);
     // It may have started anew, and its clock with it.
-    Object.assign(member, { node: post.node, isAttached: true, offsetUs: null, latest: null, retryAtMs: null });
+    Object.assign(member, { node: post.node, isAttached: true, offsetUs: null, latest: null, retryAtMs: null, keyPicture: null, rate: new RequestRate() });
     this.#members.set(post.address, member);
     this.#isRefused = false;
     this.#heardMs = post.atMs;
@@ -316,6 +332,7 @@ export class LiveModel {
   #onMemberPicture(member: Member, picture: ClusterPicture, atMs: number): void {
     member.picture = picture;
     member.picturedMs = atMs;
+    member.rate.add(picture);
     this.#setClock(member, picture.nowUs, atMs);
   }
 
@@ -323,7 +340,6 @@ export class LiveModel {
     const member = this.#members.get(post.address);
     if (member === undefined || post.rates.ms <= 0) return;
     member.eventsPerSecond = Math.round((post.rates.events * 1_000) / post.rates.ms);
-    member.writesPerSecond = Math.round((post.rates.writes * 1_000) / post.rates.ms);
     member.sampledOneIn = Math.max(1, post.rates.sampled);
     this.#events += post.rates.events;
     this.#heardMs = post.atMs;
@@ -442,12 +458,25 @@ export class LiveModel {
 
   // --- private parts ---
 
+  /** Members whose pictures are as new as the others'. One that hangs keeps its connection, and goes on believing what it last said. */
+  #heard(): Member[] {
+    const pictured = [...this.#members.values()].filter((member) => member.picture !== null);
+    const attached = pictured.filter((member) => member.isAttached);
+    // With all connections lost, the last picture stays.
+    const members = attached.length > 0 ? attached : pictured;
+    const latest = Math.max(...members.map((member) => member.picturedMs));
+    return members.filter((member) => latest - member.picturedMs <= STALE_MS);
+  }
+
+  /** Members that answer now. */
+  #fresh(): Member[] {
+    return this.#heard().filter((member) => member.isAttached && this.#wallMs - member.picturedMs <= STALE_MS);
+  }
+
   /** One picture of all: what one attached member believes, with what each attached one says of itself. */
   #compose(): void {
     const attached = [...this.#members.values()].filter((member) => member.isAttached && member.picture !== null);
-    // One that hangs keeps its connection, and goes on believing what it last said.
-    const latest = Math.max(...attached.map((member) => member.picturedMs));
-    const fresh = attached.filter((member) => latest - member.picturedMs <= STALE_MS);
+    const fresh = this.#heard().filter((member) => member.isAttached);
     // Who knows the latest topology; before that, who was attached first.
     const base = fresh.reduce<ClusterPicture | null>(
       (best, { picture }) => (picture !== null && (best === null || picture.epoch > best.epoch) ? picture : best),
@@ -591,7 +620,7 @@ function newMember(node: string, retryAtMs: number | null): Member {
     keyPicture: null,
     askedKey: null,
     eventsPerSecond: 0,
-    writesPerSecond: 0,
+    rate: new RequestRate(),
     sampledOneIn: 1,
     retryAtMs,
   };
@@ -620,8 +649,8 @@ function sum<T>(items: readonly T[], of: (item: T) => number): number {
   return items.reduce((total, item) => total + of(item), 0);
 }
 
-/** Each key is held by N members, or by all while they are fewer. */
-function keyCount(picture: ClusterPicture | null): number {
-  const copies = Math.min(picture?.keyspace.n ?? 1, picture?.nodes.length ?? 1);
-  return Math.round(sum(picture?.nodes ?? [], (node) => node.keys) / Math.max(1, copies));
+/** The named members hold a share of all copies of partitions, and about that share of the copies of keys. */
+function keyCount(picture: ClusterPicture | null, names: readonly string[]): number {
+  const nodes = (picture?.nodes ?? []).filter(({ name }) => names.includes(name));
+  return Math.round((sum(nodes, (node) => node.keys) * (picture?.owners.length ?? 0)) / Math.max(1, sum(nodes, (node) => node.partitions)));
 }

@@ -291,7 +291,9 @@ export class Requests {
     if (begun.length === 0) {
       const verb = event.verb === "read" ? "get" : "put";
       const { partition, us: startedUs, needed } = event;
-      const tracked = this.#add({ verb, key: this.#strings.text(event.key), value: null, entry: node, partition, startedUs, needed });
+      // The entry's own events may come later, or may have been sampled away.
+      const entry = event.handedBy === null ? node : this.#around.placeOf(event.handedBy);
+      const tracked = this.#add({ verb, key: this.#strings.text(event.key), value: null, entry, partition, startedUs, needed });
       begun.push(tracked);
       if (event.handedBy !== null) this.#early.set(nameOf(this.#around.placeOf(event.handedBy), event.asker), tracked);
       trim(this.#early, EARLY_COUNT_MAX);
@@ -440,8 +442,8 @@ export class Requests {
   #onEnded(event: Of<"requestEnded">, { tracked, course }: Named): void {
     if (course !== null && event.outcome === "done") course.decidedUs ??= event.us;
     if (tracked.course !== null) tracked.model.decidedUs = tracked.course.decidedUs;
-    // The owner's end is not the client's: the answer still has to travel to the entry.
-    if (this.#around.placeOf(event.node) !== tracked.model.entry) return this.#mark(tracked);
+    // The owner's end is not the client's: the answer still has to travel to the entry. If that was not heard, it is all that is known.
+    if (this.#around.placeOf(event.node) !== tracked.model.entry && tracked.client !== null) return this.#mark(tracked);
     this.#end(tracked, event.us, event.outcome);
   }
 

@@ -6,6 +6,8 @@
  */
 import type { ClusterPicture, KeyPicture, NodePicture, Resolve, Verdict } from "kvorum";
 import type { LessonName } from "./lesson-names.ts";
+import type { Status } from "../engine/pictures.ts";
+import type { Rate } from "./request-rate.ts";
 import type { Fault, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
 
 export type { LessonName };
@@ -116,7 +118,14 @@ export interface LiveFacts {
   eventsPerSecond: number;
   /** One of so many events is drawn. */
   sampledOneIn: number;
-  writesPerSecond: number[];
+  /** Requests of clients a second, by the node that they asked; `null` where that is not known. */
+  rates: (Rate | null)[];
+  /** Members from which no recent picture has come. */
+  silent: number[];
+  /** The latest answer of `/status`; `null` if there is no recent one. */
+  report: Status | null;
+  /** What a client needs to connect; `null` until that is known. */
+  access: { isTls: boolean; needsLogin: boolean } | null;
   /** Partitions of keys written in the last second. */
   landed: { partition: number; atMs: number }[];
   /** Events in each second of the last minute, the latest last; fewer when it was not attached so long. */
@@ -124,6 +133,7 @@ export interface LiveFacts {
   lastDown: { node: number; reporters: number[]; atMs: number; apartMs: number; backAfterMs: number | null } | null;
   /** Unix milliseconds of now. */
   wallMs: number;
+  /** Estimated from the copies of the members that answer. */
   keys: number;
 }
 

@@ -13,6 +13,9 @@ const BINARY = process.env.KVORUM_BIN ?? fileURLToPath(new URL("../../../target/
 /** No test here is about time-outs, and a busy machine can take longer than the default of 0.9 seconds. */
 const PATIENT = ["--request-time", "60000"];
 
+/** What the page shows of a sound cluster. The disk of the machine may be low, which nodes rightly report. */
+export const HEALTHY = "[data-health=healthy], [data-problem=disk-low]";
+
 export class Node {
   constructor(name, folder, [listen, admin, peer], first, flags = []) {
     Object.assign(this, { name, folder, first, flags, listen: `127.0.0.1:${listen}`, admin: `127.0.0.1:${admin}`, peer: `127.0.0.1:${peer}` });

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as after_ms } from "node:timers/promises";
-import { threeGuarded } from "./cluster.mjs";
-import { HANG_MS, PATIENCE_MS, fixture, open, shows, withPatience } from "./harness.mjs";
+import { HEALTHY, threeGuarded } from "./cluster.mjs";
+import { HANG_MS, NODE_FLAGS, PATIENCE_MS, act, fixture, open, shows, withDist, withPatience } from "./harness.mjs";
 
-const stand = fixture();
+const stand = fixture({ flags: NODE_FLAGS });
 const PASSWORD = "open: sesame";
 let folder;
 let nodes = [];
@@ -32,7 +32,11 @@ describe("a page behind a password", { timeout: HANG_MS }, () => {
     await assert.rejects(asked.goto(`https://${admin}/`), /INVALID_AUTH_CREDENTIALS/);
     await stranger.close();
     const heard = new Set();
-    const before = (page) => withPatience(page.on("websocket", (socket) => socket.once("framereceived", () => heard.add(socket.url()))));
+    const before = async (page) => {
+      page.on("websocket", (socket) => socket.once("framereceived", () => heard.add(socket.url())));
+      await withPatience(page);
+      await withDist(page, `https://${admin}`);
+    };
     const { page, close } = await open(stand.browser, `https://${admin}/`, { context, before });
     await shows(page, () => window.kvorum.scene.live?.status === "attached" && window.kvorum.scene.picture?.nodes.length === 3);
     const relayed = ["events", "members/n2/events", "members/n3/events"].map((path) => `wss://${admin}/${path}`);
@@ -41,6 +45,10 @@ describe("a page behind a password", { timeout: HANG_MS }, () => {
       assert(Date.now() < deadline, `heard only ${[...heard].join(", ")}`);
       await after_ms(100);
     }
+    await page.locator(HEALTHY).first().waitFor();
+    await act(page, "selectKey", "price:$HOME");
+    await page.getByRole("textbox", { name: "user" }).fill("ann");
+    assert.match(await page.locator("code").innerText(), /^redis-cli -p \d+ --tls --cacert ca\.crt --user ann --askpass get 'price:\$HOME'$/);
     await close();
   });
 });

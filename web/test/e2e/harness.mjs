@@ -10,7 +10,7 @@ import { extname, join, normalize } from "node:path";
 import { after, before } from "node:test";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
-import { PATIENCE_MS, QUIET, executable } from "../../../wasm/npm/test/chromium.mjs";
+import { FEATURES_OFF, PATIENCE_MS, QUIET, executable } from "../../../wasm/npm/test/chromium.mjs";
 
 export const DIST = fileURLToPath(new URL("../../dist/", import.meta.url));
 export const PACKAGE = fileURLToPath(new URL("../../../wasm/npm/", import.meta.url));
@@ -240,6 +240,23 @@ export function withPatience(page) {
   return page.addInitScript(() => {
     const { fetch } = window;
     window.fetch = (url, options) => fetch(url, String(url).includes("/status") ? { ...options, signal: null } : options);
+  });
+}
+
+/** A binary that carries another page than `web/dist`, or none, is given this one: for work on the page alone. */
+const IS_DIST_SERVED = process.env.KVORUM_PAGE === "dist";
+
+/** Flags of a browser that opens a node's page. A page that is put in comes from no address, and such a one may not ask this machine. */
+export const NODE_FLAGS = IS_DIST_SERVED ? [`--disable-features=${FEATURES_OFF.join(",")},LocalNetworkAccessChecks`] : [];
+
+/** For `before` of `open`: with `KVORUM_PAGE=dist`, the page at this origin is the one in `web/dist`. */
+export async function withDist(page, origin) {
+  if (!IS_DIST_SERVED) return;
+  const isPart = (url) => url.origin === origin && (url.pathname === "/" || url.pathname.startsWith("/assets/"));
+  await page.route(isPart, async (route) => {
+    const file = new URL(route.request().url()).pathname.slice(1) || "index.html";
+    const headers = { "content-type": TYPES[extname(file)] ?? "text/plain", "content-security-policy": POLICY };
+    await route.fulfill({ headers, body: await readFile(join(DIST, file)) });
   });
 }
 

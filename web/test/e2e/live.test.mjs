@@ -1,19 +1,16 @@
 /** Three native processes, and the page that one of them serves. */
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { extname, join } from "node:path";
+import { join } from "node:path";
 import { after, before, describe } from "node:test";
-import { FEATURES_OFF } from "../../../wasm/npm/test/chromium.mjs";
 import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
-import { threeNodes } from "./cluster.mjs";
-import { DIST, HANG_MS, POLICY, TYPES, act, crowded, fixture, open, sceneOf, shows, withPatience } from "./harness.mjs";
+import { HEALTHY, Node, threeNodes } from "./cluster.mjs";
+import { HANG_MS, NODE_FLAGS, act, crowded, fixture, open, sceneOf, shows, violations, withDist, withPatience } from "./harness.mjs";
+import { freePorts } from "./ports.mjs";
 
-/** A binary that carries another page than `web/dist`, or none, is given this one: for work on the page alone. */
-const IS_DIST_SERVED = process.env.KVORUM_PAGE === "dist";
-
-// A page that is put in comes from no address, and such a one may not ask this machine.
-const stand = fixture({ flags: IS_DIST_SERVED ? [`--disable-features=${FEATURES_OFF.join(",")},LocalNetworkAccessChecks`] : [] });
+const stand = fixture({ flags: NODE_FLAGS });
 let folder;
 let nodes = [];
 
@@ -29,15 +26,7 @@ after(async () => {
 async function attached(options = {}) {
   const { admin } = nodes[0];
   await nodes[0].knowsAll(3);
-  const serveDist = (page) =>
-    page.route(`http://${admin}/**`, async (route) => {
-      const path = new URL(route.request().url()).pathname;
-      if (path !== "/" && !path.startsWith("/assets/")) return route.continue();
-      const file = path === "/" ? "index.html" : path.slice(1);
-      const headers = { "content-type": TYPES[extname(file)] ?? "text/plain", "content-security-policy": POLICY };
-      await route.fulfill({ headers, body: await readFile(join(DIST, file)) });
-    });
-  const before = (page) => Promise.all([withPatience(page), IS_DIST_SERVED && serveDist(page)]);
+  const before = (page) => Promise.all([withPatience(page), withDist(page, `http://${admin}`)]);
   const tab = await open(stand.browser, `http://${admin}/`, { ...options, before });
   await shows(tab.page, () => window.kvorum.scene.live?.status === "attached" && window.kvorum.scene.picture?.nodes.length === 3);
   // The test before may have started one again a moment ago.
@@ -81,7 +70,7 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("says beside its field what is wrong with a key that is looked up", async () => {
+  it("says beside its field what is wrong with a key that is looked up, and is read only in the request view too", async () => {
     const { page, close } = await attached();
     const field = page.locator("#live-key");
     await field.fill("k".repeat(65_536));
@@ -94,6 +83,10 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     await field.fill("k");
     await field.press("Enter");
     await said.waitFor({ state: "detached" });
+    await act(page, "setView", "request");
+    await page.getByRole("heading", { level: 1 }).first().waitFor();
+    if ((await sceneOf(page)).requests.length === 0) await page.getByText("This page only reads.").waitFor();
+    assert.equal(await page.getByRole("button", { name: "Go to the composer" }).count(), 0);
     await close();
   });
 
@@ -115,12 +108,15 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     await shows(page, () => window.kvorum.scene.requests.some((request) => request.outcome === "done" && request.votes.length >= 2));
     await shows(page, () => window.kvorum.scene.flights.some((flight) => flight.label === "flight.write"));
     await shows(page, () => window.kvorum.scene.live.landed.length > 0 && window.kvorum.scene.live.eventsPerSecond > 0);
-    await shows(page, () => window.kvorum.scene.live.writesPerSecond.some((rate) => rate > 0));
+    await shows(page, () => window.kvorum.scene.live.rates.some((rate) => rate?.asked > 0));
     isWriting = false;
     await writing;
     await act(page, "selectKey", "city:0");
     await shows(page, () => window.kvorum.scene.keyPicture?.key === "city:0" && window.kvorum.scene.keyPicture.copies.length === 3);
     assert((await sceneOf(page)).keyPicture.copies.every((copy) => copy.isCurrent));
+    assert.match(await page.locator("[data-value]").innerText(), /database 0: Seoul\s+does not expire/);
+    await page.locator("code", { hasText: /^redis-cli -p \d+ get city:0$/ }).waitFor();
+    await page.locator(HEALTHY).first().waitFor();
     await act(page, "selectNode", scene.picture.nodes.findIndex((node) => node.name === "n3"));
     await shows(page, () => window.kvorum.scene.nodePicture?.name === "n3");
     await close();
@@ -174,7 +170,7 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
 
   it("goes back to the cluster by another member when the one that served it is gone", async () => {
     const { page, close } = await attached({ allow: LOST });
-    await shows(page, () => window.kvorum.scene.live.status === "attached" && window.kvorum.scene.live.writesPerSecond.length === 3);
+    await shows(page, () => window.kvorum.scene.live.status === "attached" && window.kvorum.scene.live.rates.length === 3);
     await nodes[0].stop("SIGKILL");
     await shows(page, (admin) => window.kvorum.scene.live.status === "attached" && window.kvorum.scene.live.address !== admin, nodes[0].admin);
     await act(page, "setMode", "simulated");
@@ -190,7 +186,12 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     const { page, close } = await attached({ allow: LOST });
     // Who serves the page is about to be gone: its parts are there before they are wanted.
     await shows(page, () => performance.getEntriesByType("resource").some((one) => /RequestView.*\.js/.test(one.name)));
-    await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
+    await act(page, "selectKey", "city:0");
+    await Promise.all(nodes.slice(1).map((node) => node.stop("SIGKILL")));
+    await page.locator("[data-health=notServing]").waitFor();
+    await page.locator("[data-problem=no-quorum]").waitFor();
+    await page.locator("ol .row", { hasText: "no answer" }).nth(1).waitFor();
+    await nodes[0].stop("SIGKILL");
     await shows(page, () => window.kvorum.scene.live.status === "lost");
     const { trouble, picture } = await sceneOf(page);
     assert.equal(trouble.code, "connectionLost");
@@ -239,13 +240,30 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     assert.equal(await link.getAttribute("href"), `http://${admin}/`);
     await tab.close();
   });
+});
 
-  it("is read only in the request view too", async () => {
-    const { page, close } = await attached();
-    await act(page, "setView", "request");
-    await page.getByRole("heading", { level: 1 }).first().waitFor();
-    if ((await sceneOf(page)).requests.length === 0) await page.getByText("This page only reads.").waitFor();
-    assert.equal(await page.getByRole("button", { name: "Go to the composer" }).count(), 0);
+describe("a node whose disk is full", { timeout: HANG_MS }, () => {
+  matrix({ long: ["8M"] }, (size) => `is shown with the words of its status, and its refused writes as failing: a disk of ${size}`, async (size) => {
+    const node = new Node("alone", folder, await freePorts(3), null, ["--disk-max", size]);
+    nodes.push(node);
+    node.start();
+    await node.knowsAll(1);
+    const { page, close } = await open(stand.browser, `http://${node.admin}/?live=${node.admin}`, { before: (page) => withDist(page, `http://${node.admin}`) });
+    await page.locator("[data-health]", { hasText: /Healthy|Degraded/ }).waitFor();
+    let isWriting = true;
+    const writing = (async () => {
+      for (let number = 0; isWriting; number++) await (await node.put(`large:${number}`, randomBytes(100_000))).text();
+    })();
+    try {
+      await page.locator("[data-health=noWrites]").waitFor();
+      await page.locator("[data-rate]", { hasText: "fail each second" }).waitFor();
+    } finally {
+      isWriting = false;
+      await writing;
+    }
+    const { message, next_step } = (await node.status()).problems.find(({ code }) => code === "disk-full");
+    await page.locator("[data-problem=disk-full]", { hasText: message }).filter({ hasText: next_step }).waitFor();
+    assert.deepEqual(await violations(page), []);
     await close();
   });
 });

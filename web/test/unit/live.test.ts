@@ -121,7 +121,7 @@ describe("connections to live members", () => {
     net.to(A).ears.onMessage(JSON.stringify({ dropped: 3 }));
     expect(net.posts.slice(1)).toMatchObject([
       { kind: "batch", words: Uint32Array.of(1, 256) },
-      { kind: "rates", rates: { sampled: 20, writes: 100 } },
+      { kind: "rates", rates: { sampled: 20, events: 500 } },
       { kind: "dropped", count: 3 },
     ]);
   });
@@ -493,13 +493,38 @@ describe("a live scene", () => {
     expect(model.keyPicture(key.slice(0, 64))).toBe(null);
   });
 
+  it("shows neither an overwritten value nor the copy of a member that is gone", () => {
+    const model = attached();
+    const post = (address: string, value: string, holders: number[], atMs: number): void => {
+      const copies = holders.map((node) => ({ node, hintFor: null, siblings: 1, isCurrent: true, isSynced: true }));
+      const siblings = [{ value, dot: value, actor: "n1", counter: 1, stampMs: 0, expiresAtMs: null }];
+      const key = { key: "k", slot: 1, partition: 0, walk: [], copies, siblings, common: [], actors: [] };
+      model.on({ kind: "pictures", address, pictures: { cluster: picture(), node: null, key }, key: "k", atMs });
+    };
+    post(B, "old", [0, 1, 2], 50_100);
+    post(A, "new", [0, 1, 2], 50_200);
+    expect(model.keyPicture("k")?.siblings.map(({ value }) => value)).toEqual(["new"]);
+    model.on({ kind: "lost", address: B, atMs: 50_300, retryAtMs: 50_550 });
+    post(A, "new", [0, 2], 50_700);
+    expect(model.keyPicture("k")?.copies.map(({ node }) => node)).toEqual([0, 2]);
+    expect(model.facts()).toMatchObject({ silent: [1], keys: 10 });
+  });
+
+  it("forgets a status that is old", () => {
+    const model = attached();
+    model.on({ kind: "status", status: { problems: [], nodes: [] }, atMs: 50_000 });
+    expect(model.facts().report).not.toBeNull();
+    model.tick(57_000);
+    expect(model.facts().report).toBeNull();
+  });
+
   it("counts by second, and shows where keys landed", () => {
     const model = attached();
     const atMs = 50_000;
     for (const address of [A, B, C]) {
-      model.on({ kind: "rates", address, rates: { sampled: 8, ms: 1_000, events: 900, writes: 100 }, atMs });
+      model.on({ kind: "rates", address, rates: { sampled: 8, ms: 1_000, events: 900 }, atMs });
     }
-    expect(model.facts()).toMatchObject({ eventsPerSecond: 2_700, sampledOneIn: 8, writesPerSecond: [100, 100, 100] });
+    expect(model.facts()).toMatchObject({ eventsPerSecond: 2_700, sampledOneIn: 8 });
     model.on({ kind: "batch", address: A, words: new Words().string(5, "foo").record("cellMerged", 1, 1_500_000, 37, 5, 1, 1).array, atMs });
     expect(model.facts().landed).toEqual([{ partition: 37, atMs }]);
     model.tick(52_500);

@@ -223,7 +223,8 @@ describe("requests for a strong key", () => {
       .record("replicaAnswered", 1, 190, 70, 0, 1, 0)
       .record("replicaAnswered", 1, 200, 70, 0, 2, 0)
       .record("requestEnded", 1, 200, 70, 0, 0, 2, 0);
-    expect(run.feed(owner)).toMatchObject([{ entry: 1, outcome: "done", endedUs: 200 }]);
+    // The client asked the node that handed it over, even if that node's own events never come.
+    expect(run.feed(owner)).toMatchObject([{ entry: 0, coordinator: 1, outcome: "done", endedUs: 200 }]);
     const entry = new Words();
     for (const client of [1, 2]) entry.record("requestStarted", 0, 100, 900, 0, 2, 5, KEY, 2, 0, 0, client, 0);
     entry.record("replicaAsked", 0, 100, 900, 0, 1, 0, 0).record("replicaAnswered", 0, 250, 900, 0, 1, 0).record("requestEnded", 0, 250, 900, 0, 0, 2, 0);

@@ -1,31 +1,22 @@
 <!-- What the checkers say: never scrolls away, and a violation takes the whole line. -->
 <script lang="ts">
-  import { t, tn } from "../../messages/index.svelte.ts";
+  import { t } from "../../messages/index.svelte.ts";
   import { useView } from "../context.ts";
-  import { brokenPromise, clock, healthOf } from "../names.ts";
+  import { brokenPromise, clock } from "../names.ts";
   import Icon from "../parts/Icon.svelte";
 
   const { scene } = useView();
   const verdict = $derived(scene.verdict);
   const violation = $derived(verdict?.violations[0] ?? null);
   const nodes = $derived(scene.picture?.nodes ?? []);
-  const health = $derived(healthOf(nodes));
-  const hints = $derived(nodes.reduce((sum, node) => sum + node.hints, 0));
   const isDue = $derived(verdict !== null && verdict.hintsWaiting === 0 && verdict.partitionsDiffering === 0);
 </script>
 
 <div class="verdict t12 m" role="group" aria-label={t("verdict.label")} data-verdict>
   {#if scene.mode === "live" && nodes.length === 0}
     <span>{t("verdict.waiting")}</span>
-  {:else if scene.live?.status === "lost"}
-    <span class="chk c-down"><Icon name="down" role="down" />{t("health.lost")}</span>
-    <span class="last">{t("health.checkers")}</span>
   {:else if scene.mode === "live"}
-    <span class="chk"><Icon name={health.icon} role={health.isGood ? "ink" : "down"} /><b>{t(health.isGood ? "health.good" : "health.bad")}</b></span>
-    <span>{health.text}</span>
-    <span>{tn("health.hints", hints)}</span>
-    {#if scene.live}<span>{t("health.keys", { count: scene.live.keys })}</span>{/if}
-    <span class="last">{t("health.checkers")}</span>
+    {#await import("../live/HealthLine.svelte") then { default: HealthLine }}<HealthLine />{:catch}<span>{t("error.part")}</span>{/await}
   {:else if violation}
     <span class="chk c-down b"><Icon name="down" role="down" />{brokenPromise(violation.checker)}</span>
     <span class="whole">{t("verdict.bad", { checker: violation.checker, clock: clock(violation.atUs), text: violation.text })}</span>

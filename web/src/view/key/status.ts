@@ -21,6 +21,8 @@ export function statusOf(scene: Scene, key: KeyPicture, step: WalkStep, request:
     const role = isDown(scene.picture?.nodes[step.node]?.state) ? "down" : "hint";
     return owner === null ? NOTHING : { text: t("copy.hintFor", { node: nameIn(scene, owner) }), role };
   }
+  // What a live node stored in an earlier request may have been overwritten since.
+  if (scene.live !== null && isDown(scene.picture?.nodes[step.node]?.state)) return { text: t("copy.silent"), role: "down" };
   const leg = request?.legs.find((one) => one.node === step.node && one.role === "owner");
   const hasVoted = request?.verb !== "get" && request?.votes.some((vote) => vote.node === step.node && !vote.hinted) === true;
   // A leg whose message was lost stays open for ever.
@@ -37,7 +39,7 @@ export function statusOf(scene: Scene, key: KeyPicture, step: WalkStep, request:
     return { text: t("copy.onItsWay"), role: "flight" };
   }
   if (copy === undefined) {
-    return { text: t("copy.missing"), role: "muted" };
+    return { text: t(scene.live?.silent.includes(step.node) === true ? "copy.silent" : "copy.missing"), role: "muted" };
   }
   if (!copy.isCurrent) {
     return { text: t("copy.behind"), role: "conflict" };

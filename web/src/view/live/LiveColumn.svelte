@@ -1,6 +1,6 @@
 <!-- The left column of a live cluster: its members, what lands, the key that is looked at, the last that was Down. -->
 <script lang="ts">
-  import { decimal, list, number } from "../../messages/index.svelte.ts";
+  import { decimal, list, number, shown } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
   import { nameIn, namesIn } from "../names.ts";
@@ -8,6 +8,7 @@
   import Siblings from "../key/Siblings.svelte";
   import WalkList from "../key/WalkList.svelte";
   import MemberList from "./MemberList.svelte";
+  import Problems from "./Problems.svelte";
 
   let { isRoomy = false }: {
     /** In a phone's sheet, where members have a tab of their own and little is in sight at once. */
@@ -17,7 +18,14 @@
   const live = $derived(scene.live);
   const space = $derived(scene.picture?.keyspace ?? null);
   const key = $derived(scene.keyPicture);
-  const rate = $derived((live?.writesPerSecond ?? []).reduce((sum, one) => sum + one, 0));
+  const rates = $derived((live?.rates ?? []).filter((one) => one !== null));
+  const total = (part: "asked" | "failed"): number => Math.round(rates.reduce((sum, one) => sum + one[part], 0));
+  const value = $derived(key?.siblings.length === 1 ? key.siblings[0] : undefined);
+  const expiry = $derived.by(() => {
+    const ms = value?.expiresAtMs ?? null;
+    if (ms === null) return t("live.noExpiry");
+    return t(ms <= (live?.wallMs ?? 0) ? "live.expired" : "live.expires", { time: new Date(ms).toLocaleString(shown.language) });
+  });
   /** Of the key that was asked for. */
   const trouble = $derived(scene.fieldTrouble?.trouble ?? null);
   const seconds = (ms: number): string => decimal(ms / 1000, 1);
@@ -53,7 +61,12 @@
       <h2>{t("live.keys")}</h2>
       <div class="rows count">
         <span class="t28 b">{number(live.keys)}</span><span class="m t12">{t("live.keysHeld")}</span>
-        <div class="m t12 rate">{t("live.rate", { rate: Math.round(rate) })}</div>
+        {#if rates.length > 0}
+          <div class="m t12 rate" data-rate>
+            {t("live.rate", { rate: total("asked") })}
+            {#if total("failed") > 0}<div class="c-down">{t("live.failing", { rate: total("failed") })}</div>{/if}
+          </div>
+        {/if}
       </div>
     </section>
   {/if}
@@ -64,6 +77,14 @@
       {#if key}
         <h2><span class="name">{key.key}</span><span class="end">{t("key.slot", { slot: key.slot })}</span></h2>
         <WalkList {key} />
+        <div class="t12 value" data-value>
+          {#if value?.value != null}
+            <span class="m">{t("live.value")}</span> <span class="b">{value.value}</span>
+            <div class="m">{expiry}</div>
+          {:else if key.siblings.length <= 1}
+            <span class="m">{t(value === undefined ? "live.noValue" : "live.deleted")}</span>
+          {/if}
+        </div>
       {:else}
         <h2>{t("live.sibling")}</h2>
       {/if}
@@ -108,6 +129,7 @@
     <button type="submit" class="ul">{t("live.attach")}</button>
   </form>
 {/if}
+<Problems />
 {#if isRoomy}
   {#if lastDown?.isStill}{@render fallen()}{/if}
   {@render looked()}
@@ -117,7 +139,7 @@
 {:else}
   {#if scene.picture}
     <section>
-      <h2>{t("live.members")}<span class="end">{t("live.writes")}</span></h2>
+      <h2>{t("live.members")}<span class="end">{t("live.requests")}</span></h2>
       <MemberList />
     </section>
   {/if}
@@ -158,7 +180,11 @@
   .wrong {
     width: 100%;
   }
-  .name {
+  .value {
+    margin-top: 4px;
+  }
+  .name,
+  .value {
     overflow-wrap: anywhere;
   }
 </style>

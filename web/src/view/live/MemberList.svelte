@@ -1,5 +1,7 @@
 <script lang="ts">
+  import type { NodeSummary } from "kvorum";
   import { number } from "../../messages/index.svelte.ts";
+  import { t } from "../../messages/later.ts";
   import { chooseNode } from "../choose.ts";
   import { useView } from "../context.ts";
   import { isDown, nameIn, stateName } from "../names.ts";
@@ -9,16 +11,26 @@
   const view = useView();
   const { scene } = view;
   const nodes = $derived(scene.picture?.nodes ?? []);
+  const reportOf = ({ name }: NodeSummary) => scene.live?.report?.nodes.find((one) => one.name === name);
+
+  /** A live member that is simply up shows its address. */
+  function stateOf(node: NodeSummary): string {
+    const report = reportOf(node);
+    if (node.state !== "up" || node.listen === "") return stateName(node);
+    if (report?.answers === false) return t("copy.silent");
+    return report?.refusing != null ? t("live.refusing") : report?.leaving === true ? t("live.leaving") : node.listen;
+  }
 </script>
 
 <ul class="rows" class:roomy={isRoomy}>
   {#each nodes as node, index (node.name)}
-    {@const bad = isDown(node.state) || node.state === "suspect"}
+    {@const bad = isDown(node.state) || node.state === "suspect" || reportOf(node)?.answers === false || reportOf(node)?.refusing != null}
+    {@const rate = scene.live?.rates[index] ?? null}
     <li class="row">
-      <Icon name={isDown(node.state) ? "down" : node.state === "suspect" ? "unknown" : "check"} role={bad ? "down" : "ink"} size={14} />
+      <Icon name={isDown(node.state) ? "down" : bad ? "unknown" : "check"} role={bad ? "down" : "ink"} size={14} />
       <button type="button" class="b" aria-pressed={scene.selectedNode === index} onclick={() => chooseNode(view, index)}>{nameIn(scene, index)}</button>
-      <span class={bad ? "c-down" : "m"}>{scene.mode === "live" && !bad && node.listen ? node.listen : stateName(node)}</span>
-      <span>{scene.live ? number(Math.round(scene.live.writesPerSecond[index] ?? 0)) : number(node.partitions)}</span>
+      <span class={bad ? "c-down" : "m"}>{stateOf(node)}</span>
+      <span>{scene.live === null ? number(node.partitions) : rate === null ? "?" : number(Math.round(rate.asked))}</span>
     </li>
   {/each}
 </ul>

@@ -2,7 +2,8 @@
   import { languages, shown } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
-  import { brokenPromise, healthOf } from "../names.ts";
+  import { healthLook } from "../live/health.ts";
+  import { brokenPromise } from "../names.ts";
   import Icon from "../parts/Icon.svelte";
   import Logo from "../parts/Logo.svelte";
   import { ui } from "../ui.svelte.ts";
@@ -13,7 +14,7 @@
   const names = { en: "EN", ko: "한국어" } as const;
   const violation = $derived(scene.verdict?.violations[0] ?? null);
   const nodes = $derived(scene.picture?.nodes ?? []);
-  const health = $derived(healthOf(nodes));
+  const health = $derived(healthLook(scene));
 
   function close(): void {
     isOpen = false;
@@ -41,7 +42,8 @@
   <Logo /><b class="t15" lang="en">{t("app.name")}</b>
   <span class="grow"></span>
   {#if scene.mode === "live" && nodes.length > 0}
-    <span class="chk t12" class:c-down={scene.live?.status === "lost"}><Icon name={health.icon} role={health.isGood ? "ink" : "down"} size={14} />{health.text}</span>
+    <span class="chk t12 c-{health.role}" data-health={health.health}><Icon name={health.icon} role={health.role} size={14} />{health.word}</span>
+    {#if scene.live?.status === "attached"}<span class="t12 m members">{health.members}</span>{/if}
   {:else if violation}
     <span class="chk t12 c-down"><Icon name="down" role="down" size={14} />{brokenPromise(violation.checker)}</span>
   {:else if scene.mode === "simulated" && scene.verdict}
@@ -83,7 +85,12 @@
     white-space: nowrap;
     min-width: 0;
   }
+  .members {
+    overflow: hidden;
+    text-overflow: ellipsis;
+  }
   .menu {
+    flex: none;
     margin-right: -14px;
     position: relative;
     z-index: 6;

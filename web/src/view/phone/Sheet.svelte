@@ -85,7 +85,7 @@
       <NodeColumn />
     {:else if tab === "members"}
       <h1 class="hidden-text">{t("sheet.members")}</h1>
-      <h2>{t("sheet.members")}<span class="end">{t(scene.mode === "live" ? "live.writes" : "table.partitions")}</span></h2>
+      <h2>{t("sheet.members")}<span class="end">{t(scene.mode === "live" ? "live.requests" : "table.partitions")}</span></h2>
       <MemberList isRoomy />
       {#if scene.mode === "simulated" && (scene.picture?.nodes.length ?? 0) <= 12}<section><Matrix /></section>{/if}
       <section class="quorum"><Quorum isRoomy /></section>

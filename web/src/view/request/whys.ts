@@ -23,15 +23,15 @@ function coordinator(scene: Scene, { coordinator: node, entry, partition, verb, 
   }
   const name = nameIn(scene, node);
   const owners = scene.picture?.owners[partition] ?? [];
-  // An owner keeps what it is asked, unless the key is a strong one.
-  if (ballot !== null || (node !== entry && owners.includes(entry))) {
+  const isHandedByOwner = node !== entry && owners.includes(entry);
+  if (ballot !== null || (isHandedByOwner && scene.picture?.keyspace.mode === "strong")) {
     return [{ title: t("why.proposed", { node: name }), text: t("why.proposedText") }];
   }
   const isOwner = owners.includes(node);
   const text =
     node === entry
       ? t(isOwner ? "why.coordinatedSelf" : verb === "get" ? "why.coordinatedRead" : "why.coordinatedAlone", { node: name, partition })
-      : t("why.coordinatedText", { entry: nameIn(scene, entry), partition, verb: verbName(verb), node: name });
+      : t(isHandedByOwner ? "why.coordinatedOther" : "why.coordinatedText", { entry: nameIn(scene, entry), partition, verb: verbName(verb), node: name });
   return [{ title: t("why.coordinated", { node: name }), text }];
 }
 

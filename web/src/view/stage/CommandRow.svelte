@@ -1,39 +1,39 @@
-<!-- A live cluster is looked at, not written to: instead of the composer, the command that writes. -->
+<!-- A live cluster is looked at, not written to: instead of the composer, the command that reads the selected key. -->
 <script lang="ts">
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
+  import { readCommand } from "../live/command.ts";
   import { isDown } from "../names.ts";
 
   let { isCompact = false }: { isCompact?: boolean } = $props();
   const { scene } = useView();
-  let isCopied = $state(false);
+  let copied = $state<string | null>(null);
   const known = $derived(scene.picture?.nodes.filter((node) => node.listen !== "") ?? []);
   const listen = $derived((known.find((node) => !isDown(node.state)) ?? known[0])?.listen ?? "127.0.0.1:7379");
-  const key = $derived(scene.selectedKey ?? "city:KR:Seoul");
-  const command = $derived.by(() => {
-    const at = listen.lastIndexOf(":");
-    const [host, port] = [listen.slice(0, at), listen.slice(at + 1)];
-    const where = host === "127.0.0.1" || host === "" ? `-p ${port}` : `-h ${host} -p ${port}`;
-    return `redis-cli ${where} set ${/^[\w:.-]+$/.test(key) ? key : JSON.stringify(key)} ${scene.draft.value || "9411260"}`;
-  });
+  const access = $derived(scene.live?.access ?? null);
+  /** A browser does not tell a page which user has logged in, so the reader names it. */
+  let user = $state("default");
+  const command = $derived(
+    readCommand({ listen, isTls: access?.isTls === true, user: access?.needsLogin === true ? user || "default" : null }, scene.selectedKey ?? "KEY"),
+  );
 
   async function copy(): Promise<void> {
     try {
       await navigator.clipboard.writeText(command);
-      isCopied = true;
+      copied = command;
     } catch {
       // Without leave to use the clipboard, the text can still be selected.
-      isCopied = false;
+      copied = null;
     }
   }
 </script>
 
 <div class="row-command" class:compact={isCompact}>
-  <span class="b">{t("command.readOnly")}</span>
-  {#if !isCompact}<span class="m">{t("command.toWrite")}</span>{/if}
+  {#if !isCompact || access?.needsLogin !== true}<span class="b">{t("command.readOnly")}</span>{/if}
+  {#if access?.needsLogin === true}<label class="m">{t("command.user")} <input class="field-in c-ink" bind:value={user} autocomplete="off" spellcheck="false" /></label>{/if}
   <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
-  <code class="mono" lang="en" tabindex="0">{command}</code>
-  <button type="button" class="ul" onclick={() => void copy()}>{t(isCopied ? "command.copied" : "command.copy")}</button>
+  <code class="mono" lang="en" tabindex="0">{access === null ? "" : command}</code>
+  <button type="button" class="ul" disabled={access === null} onclick={() => void copy()}>{t(copied === command ? "command.copied" : "command.copy")}</button>
 </div>
 
 <style>
@@ -54,8 +54,11 @@
     line-height: 18px;
     overflow-y: auto;
     overflow-wrap: anywhere;
-    white-space: normal;
+    white-space: pre-wrap;
     user-select: all;
+  }
+  input {
+    max-width: 80px;
   }
   .compact {
     height: 60px;

@@ -1,0 +1,56 @@
+import { execFileSync } from "node:child_process";
+import { describe, expect, it } from "vitest";
+import type { Status } from "../../src/engine/pictures.ts";
+import { healthOf } from "../../src/model/health.ts";
+import { RequestRate } from "../../src/model/request-rate.ts";
+import { readCommand } from "../../src/view/live/command.ts";
+import { cluster } from "./pictures.ts";
+
+const problem = (code: string, severity: string) => ({ code, severity, message: "", next_step: "" });
+const nodes = (...parts: Partial<Status["nodes"][number]>[]): Status["nodes"] =>
+  [0, 1, 2].map((place) => ({ name: `n${String(place)}`, answers: true, leaving: false, refusing: null, ...parts[place] }));
+const FULL = { refusing: "the disk is full" };
+
+describe("the health of three members that are all up", () => {
+  it.each<[string, Status | null]>([
+    ["unknown", null],
+    ["healthy", { problems: [], nodes: nodes() }],
+    ["moving", { problems: [], nodes: nodes({ leaving: true }) }],
+    ["degraded", { problems: [problem("a-later-code", "warning")], nodes: nodes() }],
+    ["degraded", { problems: [], nodes: nodes({ answers: false }) }],
+    ["critical", { problems: [problem("clock", "critical")], nodes: nodes() }],
+    ["critical", { nodes: nodes(FULL) }],
+    ["noWrites", { problems: [problem("disk-full", "critical")], nodes: nodes(FULL, FULL) }],
+    ["notServing", { problems: [problem("no-quorum", "critical")], nodes: nodes() }],
+  ])("is %s by their status (%#)", (health, status) => {
+    expect(healthOf(cluster(3), status)).toBe(health);
+  });
+});
+
+describe("the rate of requests", () => {
+  it("follows the counters, and begins anew when the node does", () => {
+    const rate = new RequestRate();
+    const add = (seconds: number, asked: number, done: number): void => rate.add({ nowUs: seconds * 1e6, requests: { asked, done } });
+    add(10, 5_000, 5_000);
+    expect(rate.perSecond()).toBeNull();
+    add(10.5, 5_050, 5_010);
+    expect(rate.perSecond()).toEqual({ asked: 100, failed: 80 });
+    add(13, 5_050, 5_010);
+    expect(rate.perSecond()).toEqual({ asked: 0, failed: 0 });
+    add(1, 3, 3);
+    expect(rate.perSecond()).toBeNull();
+  });
+});
+
+describe("the command to copy", () => {
+  it("gives a shell the very key, user and host", () => {
+    const key = "price:$HOME `id` it's \"a\" \\ * !";
+    const command = readCommand({ listen: "[::1]:7379", isTls: true, user: "a b" }, key);
+    const words = execFileSync("sh", ["-c", `printf '%s\\n' ${command}`], { encoding: "utf8" }).trimEnd().split("\n");
+    expect(words).toEqual(["redis-cli", "-h", "::1", "-p", "7379", "--tls", "--cacert", "ca.crt", "--user", "a b", "--askpass", "get", key]);
+  });
+
+  it("is short for a plain cluster on this machine", () => {
+    expect(readCommand({ listen: "127.0.0.1:7389", isTls: false, user: null }, "cart:42")).toBe("redis-cli -p 7389 get cart:42");
+  });
+});
