@@ -201,6 +201,7 @@ export class Host {
   // --- worlds ---
 
   async #open(command: Extract<Command, { kind: "open" }>): Promise<void> {
+    if (this.#life > 0) this.#shell.post({ kind: "left" }, []);
     const life = ++this.#life;
     this.#cluster?.close();
     this.#cluster = null;
@@ -389,7 +390,8 @@ export class Host {
     const passed = this.#turnAt === null ? FRAME_MS : Math.min(CATCH_UP_MS, wall - this.#turnAt);
     this.#turnAt = wall;
     const isFollowed = this.#isSlow && this.#asks.size > 0;
-    const speed = isFollowed ? Math.min(this.#speed, this.#slowMotion.speed(cluster.flights(), cluster.now)) : this.#speed;
+    const paced = this.#speed * (this.#score?.pace ?? 1);
+    const speed = isFollowed ? Math.min(paced, this.#slowMotion.speed(cluster.flights(), cluster.now)) : paced;
     this.#dueUs += passed * 1_000 * speed;
     const whole = Math.floor(this.#dueUs);
     this.#dueUs -= whole;

@@ -147,6 +147,8 @@ export interface Ask {
 /** Something that is done so long after what was done before it; `null`: nothing, time goes by. */
 export interface Note {
   afterUs: number;
+  /** Real time that this pause takes at speed 1; without it, as long as it lasts in the cluster. */
+  showMs?: number | undefined;
   act: Ask | { kind: "fault"; fault: Fault } | null;
 }
 
@@ -254,6 +256,8 @@ export interface PicturesPost {
 }
 
 export type Post =
+  /** The worker has left its world for the next one. All posts before this were of the old one. */
+  | { kind: "left" }
   | Opened
   | Frame
   | Owners

@@ -20,6 +20,12 @@ export class Score {
     return this.#dueUs;
   }
 
+  /** Virtual time to real time, until the next note. */
+  get pace(): number {
+    const note = this.#notes[0];
+    return note?.showMs === undefined ? 1 : note.afterUs / 1_000 / note.showMs;
+  }
+
   /** The note whose time has come, and is then over; `null` behind the last. */
   next(): Note["act"] | null {
     const note = this.#notes.shift();

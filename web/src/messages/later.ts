@@ -9,7 +9,7 @@ export const later = {
   "nav.menu": "Menu",
   "nav.close": "Close",
 
-  "lesson.about": "Twelve short lessons and a last challenge. Each asks what will happen, and the real store shows it.",
+  "lesson.about": "Short lessons and a last challenge. Each asks what will happen, and the real store shows it.",
   "lesson.open": "Open the lessons",
 
   "command.readOnly": "Read only",
@@ -46,6 +46,7 @@ export const later = {
   "siblings.hasSeen": "has seen",
   "siblings.table": "What each version has seen",
   "siblings.common": "common past",
+  "siblings.actors": "A column counts the writes of one node. A node begins a new count, such as {actor}, when it starts or gains the partition.",
   "siblings.merge": "Merge with a put that has seen both",
   "siblings.mergeAll": "Merge with a put that has seen all",
   "siblings.mergedValue": "merged value",

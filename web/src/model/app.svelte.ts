@@ -102,6 +102,7 @@ class PageApp implements App {
   #isToKeep = false;
   /** Loaded with the first lesson that is opened. */
   #lessons = $state.raw<Lessons | null>(null);
+  #isLessonComing = $state(false);
   #lessonsDone = $state.raw<readonly LessonName[]>([]);
 
   readonly scene: Scene;
@@ -393,6 +394,7 @@ class PageApp implements App {
     this.#toSimulated();
     const generation = this.#generation;
     this.#view = "cluster";
+    this.#isLessonComing = true;
     try {
       const { Lessons } = await import("./lessons/lessons.svelte.ts");
       if (generation !== this.#generation) return;
@@ -401,6 +403,8 @@ class PageApp implements App {
       if (generation !== this.#generation) return;
       if (!this.#simulated.hasBegun) this.#open(DEFAULT_WORLD);
       return this.#simulated.fail({ code: "part", holes: {} });
+    } finally {
+      this.#isLessonComing = false;
     }
     await this.#lessons.open(name);
   }
@@ -537,6 +541,7 @@ class PageApp implements App {
       get view() { return app.#view; },
       get isSlowMotion() { return app.#session.shown.isSlowMotion; },
       get lesson() { return app.#attached === null ? (app.#lessons?.shown ?? null) : null; },
+      get isLessonComing() { return app.#isLessonComing; },
       get twin() { return app.#twin; },
       get lessonsDone() { return app.#lessonsDone; },
     };

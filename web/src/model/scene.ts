@@ -6,6 +6,8 @@
  */
 import type { ClusterPicture, KeyPicture, NodePicture, Resolve, Verdict } from "kvorum";
 import type { LessonName } from "./lesson-names.ts";
+import type { Caption } from "./lessons/captions.ts";
+import type { Part } from "./lessons/step.ts";
 import type { Status } from "../engine/pictures.ts";
 import type { Rate } from "./request-rate.ts";
 import type { Fault, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
@@ -144,6 +146,16 @@ export interface LessonResult {
   facts: Readonly<Record<string, string | number | { nodes: readonly number[] }>>;
 }
 
+/** A step that is running, or has run. */
+export interface LessonRun {
+  /** The cluster at the question, and at each moment at which the step has looked since. */
+  before: ClusterPicture;
+  trail: readonly ClusterPicture[];
+  captions: readonly Caption[];
+  /** Numbers of the requests that the step is about, including those still to come. */
+  requests: readonly number[];
+}
+
 export interface LessonScene {
   name: LessonName;
   /** Counted from 1; steps from 0. */
@@ -152,6 +164,10 @@ export interface LessonScene {
   steps: number;
   /** The step shows the inside of a node. */
   isAboutNode: boolean;
+  /** The figures that the step needs. All else is hidden. */
+  parts: readonly Part[];
+  /** `null` until the step is run. */
+  run: LessonRun | null;
   /** `playing`: somebody did something else; `unexpected`: the cluster did not do what the closing sentence says. */
   phase: "opening" | "asked" | "running" | "answered" | "playing" | "unexpected";
   prediction: number | null;
@@ -162,7 +178,7 @@ export interface LessonScene {
 export type LessonAct =
   | { kind: "open"; name: LessonName | null }
   | { kind: "predict"; choice: number }
-  | { kind: "close" | "run" | "next" | "back" | "again" };
+  | { kind: "close" | "run" | "next" | "back" | "again" | "explore" };
 
 export interface Scene {
   mode: Mode;
@@ -198,6 +214,8 @@ export interface Scene {
   /** While a client waits for its answer, time goes so slowly that messages can be followed. */
   isSlowMotion: boolean;
   lesson: LessonScene | null;
+  /** A lesson was asked for, and its code is on its way. */
+  isLessonComing: boolean;
   /** A second cluster beside this one, with actions of its own. */
   twin: { readonly scene: Scene; readonly actions: Actions } | null;
   /** Those that were seen to their end. */

@@ -35,6 +35,8 @@ type Draft = Scene["draft"];
 /** What is done so many milliseconds after what was done before it; nothing, if time is only to pass. */
 export interface Move {
   ms: number;
+  /** See `Note`. */
+  showMs?: number;
   /** Of the key that all is about, if it names none. */
   ask?: Pick<Ask, "verb" | "value" | "through" | "r" | "w"> & { key?: string };
   fault?: Fault;
@@ -365,7 +367,8 @@ export class Simulated implements Session {
   perform(key: string, moves: readonly Move[], isQuick = false): Promise<boolean> {
     this.#forgive();
     this.#followsLatest = true;
-    const notes = moves.map(({ ms, ask, fault }): Note => ({
+    const notes = moves.map(({ ms, showMs, ask, fault }): Note => ({
+      showMs,
       afterUs: ms * 1_000,
       act: ask !== undefined ? { kind: "ask", ask: ++this.#ask, key, ...ask } : fault !== undefined ? { kind: "fault", fault } : null,
     }));

@@ -92,6 +92,7 @@ export class WorldModel {
       case "stopped":
         this.isPlaying = false;
         return;
+      case "left":
       case "ran":
       case "running":
       case "replay":

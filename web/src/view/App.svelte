@@ -9,6 +9,7 @@
   import Desktop from "./Desktop.svelte";
   import { hearSample, SAMPLE } from "./geometry/measured.svelte.ts";
   import { onKey } from "./keyboard.ts";
+  import { isInLesson } from "./lesson/shown.ts";
   import { sentenceOf } from "./news.ts";
   import { remembering } from "./remember.ts";
   import { ui } from "./ui.svelte.ts";
@@ -52,7 +53,8 @@
 <svelte:window onkeydown={(event) => onKey(view, event)} />
 
 <!-- Parts that most visits never open come when they are opened. -->
-{#if ui.isPhone}{#await import("./phone/Phone.svelte") then { default: Phone }}<Phone />{:catch}<PartMissing />{/await}{:else}<Desktop />{/if}
+{#if isInLesson(scene)}{#await import("./lesson/LessonPage.svelte") then { default: LessonPage }}<LessonPage />{:catch}<PartMissing />{/await}
+{:else if ui.isPhone}{#await import("./phone/Phone.svelte") then { default: Phone }}<Phone />{:catch}<PartMissing />{/await}{:else}<Desktop />{/if}
 {#if ui.areWordsMissing}<PartMissing />{/if}
 {#if ui.isHelpOpen}{#await import("./Help.svelte") then { default: Help }}<Help />{:catch}<PartMissing />{/await}{/if}
 <div class="measured sample" aria-hidden="true" bind:clientWidth={sample}>{SAMPLE}</div>

@@ -30,7 +30,6 @@
     ...(ui.isShort ? [{ id: "time" as const, name: t("time.label") }] : []),
   ]);
   const isLecture = $derived(ui.isLecture && !ui.isShort);
-  const isNarrow = $derived(ui.isNarrow || (scene.lesson !== null && ui.isLowForLesson && !isLecture));
   const usualTab = $derived(scene.lesson?.isAboutNode === true && scene.selectedNode !== null ? "node" : "key");
   const tab = $derived(tabs.some((one) => one.id === ui.tab) ? ui.tab : usualTab);
   const notPossible = $derived(scene.trouble && isPassing(scene.trouble) ? scene.trouble : null);
@@ -44,7 +43,7 @@
   {#if scene.selectedNode === null}<NoNode />{:else}{#await import("./node/NodeColumn.svelte") then { default: NodeColumn }}<NodeColumn />{:catch}<PartMissing />{/await}{/if}
 {/snippet}
 
-<div class="app" class:narrow={isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null} class:twofold={isTwofold}>
+<div class="app" class:narrow={ui.isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null} class:twofold={isTwofold}>
   <Header />
   <main class="main" class:request={isRequest}>
     {#if isRequest}
@@ -62,7 +61,7 @@
   {#if isTwofold}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="right" aria-label={t("compare.hand")} tabindex="0">{#await import("./compare/BothHands.svelte") then { default: BothHands }}<BothHands />{:catch}<PartMissing />{/await}</aside>
-  {:else if !isNarrow}
+  {:else if !ui.isNarrow}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="left" aria-label={t(isRequest ? "requests.title" : "sheet.key")} tabindex="0">{@render keyColumn()}</aside>
     {#if !isRequest}
@@ -81,7 +80,7 @@
         {:else if tab === "node"}
           {@render nodeColumn()}
         {:else if tab === "lesson" && scene.lesson !== null}
-          {#await import("./lesson/LessonPanel.svelte") then { default: LessonPanel }}<LessonPanel lesson={scene.lesson} isStacked />{:catch}<PartMissing />{/await}
+          {#await import("./lesson/LessonNote.svelte") then { default: LessonNote }}<LessonNote lesson={scene.lesson} />{:catch}<PartMissing />{/await}
         {:else if tab === "time"}
           <h1 class="hidden-text">{t("time.label")}</h1>
           {#await import("./dock/TimeLanes.svelte") then { default: TimeLanes }}<TimeLanes />{:catch}<PartMissing />{/await}
@@ -118,8 +117,6 @@
     grid-template-columns: 0 minmax(0, 1fr) var(--right);
   }
   .lecture {
-    --lesson-size: 21px;
-    --lesson-height: 236px;
     grid-template-columns: 0 minmax(0, 1fr) auto;
   }
   .lecture > .left,

@@ -4,6 +4,7 @@ import type { Verb } from "../model/scene.ts";
 import { chooseNode } from "./choose.ts";
 import type { ViewContext } from "./context.ts";
 import { faultsOf } from "./faults.ts";
+import { isInLesson } from "./lesson/shown.ts";
 import { changeSpeed, step, toggle } from "./time.ts";
 import { stepBack, toEnd } from "./travel.ts";
 import { ui } from "./ui.svelte.ts";
@@ -37,6 +38,10 @@ function act(view: ViewContext, event: KeyboardEvent): boolean {
   const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
   const isLive = scene.mode === "live";
   if (isLive && TIME_KEYS.includes(key)) {
+    return false;
+  }
+  // A lesson hides the controls, and their keys with them.
+  if (isInLesson(scene) && key !== "f" && key !== "?") {
     return false;
   }
   switch (key) {

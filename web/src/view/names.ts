@@ -109,3 +109,8 @@ export function shortDigest(digest: string): string {
 export function brokenPromise(checker: string): string {
   return t(checker === "C2" || checker === "C7" ? "verdict.lost" : "verdict.broken");
 }
+
+/** A checker's sentence with the page's names of nodes, and without the numbers that only the checker gives to writes and keys. */
+export function violationText(scene: Scene, text: string): string {
+  return text.replace(/ \d+ of key k\d+/, "").replace(/\bn(\d+)\b/g, (_, place: string) => nameIn(scene, Number(place)));
+}

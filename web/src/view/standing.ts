@@ -46,8 +46,8 @@ export function asItIs(picture: ClusterPicture, marks: readonly TimelineMark[]):
   return { ...picture, nodes: picture.nodes.map((node, place) => (node.isRunning && !paused.has(place) ? { ...node, state: stateOf(node, place) } : node)) };
 }
 
-/** Somewhere an owner is not reached, or has not had back yet what others keep for it: then stand-ins vote. */
+/** Somewhere an owner is not reached: then stand-ins vote. */
 export function areOwnersAway(picture: ClusterPicture): boolean {
   const isAway = (node: NodeSummary): boolean => node.partitions > 0 && (!node.isRunning || node.state === "down");
-  return picture.nodes.some((node) => isAway(node) || node.hints > 0) || sideOfEach(picture).some((side) => side !== null);
+  return picture.nodes.some(isAway) || sideOfEach(picture).some((side) => side !== null);
 }

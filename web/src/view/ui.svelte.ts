@@ -24,8 +24,6 @@ class Ui {
   isMerging = $state(false);
   tab = $state<SheetTab>("key");
   isNarrow = $state(false);
-  /** Too low for both a lesson and the instruments beside the ring. */
-  isLowForLesson = $state(false);
   isPhone = $state(false);
   isWide = $state(true);
   isLow = $state(false);
@@ -46,7 +44,6 @@ class Ui {
       this.isPhone = innerWidth < 900;
       // Beside the ring of a lower or narrower stage there is no room for its instruments: they are under a tab.
       this.isNarrow = innerWidth < 1276 || innerHeight < 710;
-      this.isLowForLesson = innerHeight < 760;
       this.isWide = innerWidth >= 1400;
       this.isLow = innerHeight <= 840;
       this.isShort = innerHeight < 640;

@@ -1,8 +1,8 @@
-/** The lessons in a real browser: played in both languages, left and gone back to, opened by their address, on a phone. */
+/** The lessons in a real browser: played in both languages and three windows, left and gone back to, opened by their address, on a phone. */
 import assert from "node:assert/strict";
 import { describe } from "node:test";
 import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
-import { HANG_MS, act, crowded, fixture, open, sceneOf, shows, violations, withOnPost } from "./harness.mjs";
+import { HANG_MS, act, crowded, fixture, open, resize, sceneOf, shows, violations, withOnPost } from "./harness.mjs";
 
 const stand = fixture();
 
@@ -15,77 +15,102 @@ async function hurry(page) {
   await act(page, "setSpeed", 100);
 }
 
-/** The hash tree is in sight. If it differs, one branch and one leaf are marked. */
-async function checkTree(page, differs) {
-  const tree = page.locator(`[data-tree=${differs ? "differs" : "same"}]`);
-  await tree.locator("[data-level]").first().waitFor();
-  assert.deepEqual(await tree.locator(".differs[data-level]").evaluateAll((all) => all.map((one) => one.dataset.level)), differs ? ["branches", "leaves"] : []);
-  const isInSight = await tree.locator("svg").evaluate((svg) => {
-    const { x, y, width, height } = svg.getBoundingClientRect();
-    return svg.contains(document.elementFromPoint(x + width / 2, y + height / 2));
-  });
-  assert(isInSight);
-  if (differs) assert.deepEqual(await violations(page), []);
-}
+/** What the last picture of a step must say, in English: the subject of its closing sentence. */
+const LAST_PICTURES = {
+  server: [/Memtable.*cart:42 = “milk”.*Commit log.*put cart:42 “milk” synced.*stored/, /replayed from the log.*refused.*“milk”/],
+  ring: [/17% moved Consistent hashing 83% moved Hash modulo n.*cart:42.*f 32/, /17% moved.*b 0/],
+  clockwise: [/cart:42 . → . → ./, /cart:42 . → . → ./, /partition 61: a, b, d.*fallback c/],
+  copies: [/coordinator “milk”/, /a owner stopped b owner stopped.*stood in.*“milk”$/],
+  quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],
+  consistency: [/“old”, stale.*“new”$/, /W 2 stored stored.*R 2 answered answered/],
+  cap: [/a owner “milk, bread”.*d owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*d owner “milk” .*stored.*refused.*refused/],
+  conflict: [/“milk, bread” vector \[a: 2, d: 0\] “milk, cheese” vector \[a: 1, d: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
+  failure: [/a no link to b b counts as up c reaches b/, /b declared down.*reports b/],
+  gossip: [/19 \/ 19/],
+  hint: [/c hint for b “milk”/, /b owner “milk” c d owner/],
+  repair: [/c hint for b “bread”/, /b owner “milk” c disk lost.*first difference/, /b owner “bread”.*roots are equal/],
+  power: [/replayed from the log.*“milk”$/],
+  bloom: [/SSTable.*Found/, /certainly absent [01 ]+.*though it is absent/, /Read in vain/],
+  promise: [/stored A write was lost/, /No acknowledged write was lost/],
+};
 
-/** Plays the open lesson to its end with the controls that a reader has. */
-async function play(page, name, predictsLast) {
-  const { steps } = (await sceneOf(page)).lesson;
-  for (let step = 0; step < steps; step++) {
-    await phase(page, "asked", step);
-    const panel = page.locator("[data-lesson]");
-    const choices = panel.getByRole("radio");
-    const count = await choices.count();
-    const choice = predictsLast ? count - 1 : 0;
-    if (count > 0) await choices.nth(choice).check();
-    await panel.locator("[data-act=run]").click();
-    await phase(page, "answered", step);
-    const { result, prediction } = (await sceneOf(page)).lesson;
-    assert.equal(prediction, count > 0 ? choice : null, name);
-    await panel.locator("[data-act=next]").waitFor();
-    // What comes next is in sight without scrolling, on a phone too.
-    await shows(page, () => {
-      const button = document.querySelector("[data-act=next]");
-      const { x, y, width, height } = button.getBoundingClientRect();
-      return document.elementFromPoint(x + width / 2, y + height / 2) === button;
-    });
-    // What is said has no holes left, and says whether the prediction came true.
-    const text = await panel.innerText();
-    assert.doesNotMatch(text, /\{\w+\}/, name);
-    if (prediction !== null) assert.match(text, prediction === result.truth ? /You were right|맞았어요/ : /You said|예상:/, name);
-    if (name === "repair" && step > 0) await checkTree(page, step === 1);
-    if (name === "promise" && step === 0) {
-      await page.getByText(/^(A write was lost|쓰기 유실)$/).first().waitFor();
-      assert.equal(await page.getByText("on its way", { exact: true }).count(), 0);
+/** What is wrong with the layout: labels on each other or outside their boxes, and a button or a result that is out of sight. */
+async function flaws(page) {
+  const more = () => {
+    const found = [];
+    const cards = [...document.querySelectorAll("[data-node]")];
+    for (const card of cards) {
+      const box = card.getBoundingClientRect();
+      if ([...card.children].some((line) => line.getBoundingClientRect().width > box.width)) found.push(`"${card.textContent}" is wider than its card`);
+      const meets = (other) => other.left < box.right && box.left < other.right && other.top < box.bottom && box.top < other.bottom;
+      if (cards.some((other) => other !== card && meets(other.getBoundingClientRect()))) found.push(`"${card.textContent}" lies on another card`);
     }
-    if (step + 1 < steps) await panel.locator("[data-act=next]").click();
-  }
+    const [button, ...others] = document.querySelectorAll(".primary");
+    if (others.length > 0) found.push("more than one button is prominent");
+    if (button.getBoundingClientRect().bottom > innerHeight) found.push("the button is out of sight");
+    const text = document.querySelector(".came-out p, fieldset");
+    if (text !== null && text.getBoundingClientRect().bottom > text.closest(".text").getBoundingClientRect().bottom + 1) found.push("the text is cut");
+    return found;
+  };
+  return [...(await crowded(page)), ...(await page.evaluate(more))];
 }
 
-describe("lessons", { timeout: HANG_MS }, () => {
-  // From a lesson to the last one. That each of them comes out as it says is a unit test too.
-  const COURSES = { short: [["en", 1440, 900, "promise", 1]], long: [["en", 1440, 900, "server", 13], ["ko", 390, 844, "server", 13]] };
-  matrix(COURSES, ([language, width, , first]) => `are played from "${first}" to their end in ${language}, ${width} wide`, async ([language, width, height, first, count]) => {
-    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=${first}`, { language, width, height });
+const TITLES = { en: /^[ -~]+$/, ko: /[가-힣]/ };
+
+async function speak(page, language) {
+  const button = page.locator(`header button[lang=${language}]`);
+  if ((await button.count()) > 0) await button.click();
+  await page.locator("h1", { hasText: TITLES[language] }).waitFor();
+}
+
+describe("every step of every lesson", { timeout: HANG_MS }, () => {
+  const SIZES = [[360, 640], [1366, 650], [1440, 900]];
+  const COURSES = { short: [{ sizes: SIZES.slice(0, 1), languages: ["en"], isAxed: false }], long: [{ sizes: SIZES, languages: ["ko", "en"], isAxed: true }] };
+  matrix(COURSES, ({ sizes, languages }) => `ends on its subject, with no label on another: ${sizes.join("; ")} in ${languages}`, async ({ sizes, languages, isAxed }) => {
+    const [[width, height]] = sizes;
+    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=server`, { width, height });
     await hurry(page);
-    for (;;) {
-      const { name } = (await sceneOf(page)).lesson;
-      // The first choice in one language, the last in the other: right and wrong answers.
-      await play(page, name, language === "en");
-      if (name === "promise") break;
-      await page.locator("[data-act=next]").click();
-      await shows(page, (name) => window.kvorum.scene.lesson?.name !== name, name);
+    const wrong = [];
+    for (const [name, pictures] of Object.entries(LAST_PICTURES)) {
+      for (const [step, picture] of pictures.entries()) {
+        const at = `[data-lesson=${name}][data-step="${step}"]`;
+        await page.locator(`${at}[data-phase=asked]`).waitFor();
+        wrong.push(...(await flaws(page)).map((flaw) => `${name} ${step}, asked: ${flaw}`));
+        // From within the page: a click from here waits for several frames.
+        await page.evaluate(() => ["input[type=radio]", "[data-act=run]"].forEach((control) => document.querySelector(control)?.click()));
+        await page.locator(`${at}:is([data-phase=answered], [data-phase=unexpected]) .came-out p`).first().waitFor();
+        const { phase, prediction, result } = await page.evaluate(() => JSON.parse(JSON.stringify({ ...window.kvorum.scene.lesson, run: null, parts: null })));
+        assert.equal(phase, "answered", `${name} ${step}`);
+        for (const size of sizes) {
+          if (sizes.length > 1) await resize(page, ...size);
+          for (const language of languages) {
+            if (languages.length > 1) await speak(page, language);
+            wrong.push(...(await flaws(page)).map((flaw) => `${name} ${step}, ${size} ${language}: ${flaw}`));
+          }
+        }
+        const [drawn, said] = await page.evaluate(() => [".stage", ".came-out"].map((part) => document.querySelector(part).innerText.replace(/\s+/g, " ").trim()));
+        assert.match(drawn, picture);
+        assert.doesNotMatch(`${drawn} ${said}`, /\{\w+\}/);
+        if (prediction !== null) assert.match(said, prediction === result.truth ? /^You were right/ : /^Not quite/);
+        if (isAxed) wrong.push(...(await violations(page)).map((flaw) => `${name} ${step}: ${flaw}`));
+        if (sizes.length > 1) await resize(page, width, height);
+        await page.evaluate(() => document.querySelector("[data-act=next]").click());
+      }
     }
-    assert.equal((await sceneOf(page)).lessonsDone.length, count);
+    assert.deepEqual(wrong, []);
+    await shows(page, () => window.kvorum.scene.lesson === null);
+    assert.deepEqual((await sceneOf(page)).lessonsDone, Object.keys(LAST_PICTURES));
     await close();
   });
 });
 
-describe("the first visit", { timeout: HANG_MS }, () => {
-  it("opens lesson 1, and who closes it never sees it again unasked", async () => {
-    const { page, close } = await open(stand.browser, stand.site.page, { isNew: true });
-    await phase(page, "asked", 0);
-    assert.equal((await sceneOf(page)).lesson.name, "server");
+describe("the first lesson", { timeout: HANG_MS }, () => {
+  it("has at most 10 controls, and who closes it never sees it again unasked", async () => {
+    const { page, close } = await open(stand.browser, stand.site.page, { isNew: true, theme: "light" });
+    await page.locator("[data-lesson=server] [data-act=run]").waitFor();
+    const controls = await page.locator("a[href], button, input, select, textarea, [tabindex]").count();
+    assert(controls <= 10, `${controls} controls`);
+    assert.deepEqual(await violations(page), []);
     await page.keyboard.press("Escape");
     await shows(page, () => window.kvorum.scene.lesson === null && window.kvorum.scene.picture?.nodes.length === 5);
     await page.goto(stand.site.page);
@@ -96,58 +121,32 @@ describe("the first visit", { timeout: HANG_MS }, () => {
 });
 
 describe("an open lesson", { timeout: HANG_MS }, () => {
-  const LOOKS = { short: [["en", "light", 1440, 900]], long: [["ko", "dark", 1440, 900], ["ko", "light", 1280, 720], ["en", "dark", 390, 844]] };
-  matrix(LOOKS, ([language, theme, width]) => `can be read by everybody: ${language}, ${theme}, ${width} wide`, async ([language, theme, width, height]) => {
-    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=quorum`, { language, theme, width, height });
-    await hurry(page);
-    await phase(page, "asked", 0);
-    await page.locator("[data-act=run]").waitFor();
-    assert.deepEqual(await violations(page), [], "asked");
-    assert.deepEqual(await crowded(page), [], "asked");
-    await page.locator("[data-act=run]").click();
-    await phase(page, "answered", 0);
-    await page.locator("[data-act=next]").waitFor();
-    assert.deepEqual(await violations(page), [], "answered");
-    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), true, "scrolls sideways");
-    assert((await page.locator("[data-fault], #tab-members").count()) > 0, "faults are beside the ring or under a tab");
-    await close();
-  });
-
-  it("keeps what it asks to try, and the way on, in sight in a low window", async () => {
+  it("has a caption for each move, gives all controls to who asks, and leads back", async () => {
     const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=copies`, { width: 1280, height: 720 });
     await hurry(page);
-    for (const [shown, step, act] of [["asked", 0, "run"], ["answered", 0, "next"], ["asked", 1, "run"]]) {
-      await phase(page, shown, step);
-      await page.locator(`[data-act=${act}]`).click();
-    }
+    await page.locator("[data-act=run]").click();
+    await page.locator("[data-act=next]").click();
+    await phase(page, "asked", 1);
+    const question = await page.evaluate(() => window.kvorum.reproduction());
+    await page.evaluate(() => {
+      const caption = document.querySelector("[data-caption] b");
+      window.captions = new Set();
+      new MutationObserver(() => window.captions.add(caption.textContent)).observe(caption, { subtree: true, childList: true, characterData: true });
+    });
+    await page.locator("[data-act=run]").click();
     await phase(page, "answered", 1);
+    assert.deepEqual(await page.evaluate(() => [...window.captions]), ["b crashes.", "a crashes.", "A client asks c to read the key (R\u00a02).", ""]);
+    await page.getByRole("button", { name: "All controls" }).click();
+    await page.getByText("Then choose get and press Send.").waitFor();
     await page.locator("button.node").nth(3).click();
     await page.locator("[data-fault=crash]").click();
-    await phase(page, "playing", 1);
-    await page.getByText("Then choose get and press Send.").waitFor();
-    assert.deepEqual(await violations(page), []);
     const { nowUs } = await sceneOf(page);
     await shows(page, (us) => window.kvorum.scene.nowUs > us + 5_000_000, nowUs);
     await act(page, "setDraft", { verb: "get" });
     await page.getByRole("button", { name: "Send" }).click();
     await page.getByText("Nodes that stand in cannot know that a key is absent.").waitFor();
-    await page.getByRole("button", { name: "Next lesson" }).click();
-    await phase(page, "asked", 0);
-    await close();
-  });
-
-  it("is left to play, and goes back to its question and a step back", async () => {
-    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=copies`);
-    await hurry(page);
-    await phase(page, "asked", 0);
-    await page.locator("[data-act=run]").click();
-    await phase(page, "answered", 0);
-    await page.locator("[data-act=next]").click();
-    await phase(page, "asked", 1);
-    const question = await page.evaluate(() => window.kvorum.reproduction());
-    await page.getByRole("button", { name: "Send" }).click();
-    await phase(page, "playing", 1);
-    await page.getByText("You are on your own now.").waitFor();
+    await act(page, "pause");
+    assert.deepEqual(await violations(page), []);
     await page.getByRole("button", { name: "Back to the question" }).click();
     await phase(page, "asked", 1);
     assert.deepEqual(await page.evaluate(() => window.kvorum.reproduction()), question);
@@ -190,6 +189,7 @@ describe("a read that misses the last write", { timeout: HANG_MS }, () => {
     const { requests } = await sceneOf(page);
     const old = requests.find((request) => request.received?.isOld);
     assert.deepEqual([old?.received.values, old?.received.newest], [["old"], ["new"]]);
+    await page.locator("[data-act=explore]").click();
     await act(page, "follow", old.number);
     assert.match(await page.locator("[data-received=old]").innerText(), /received: old\s+Old: the cluster already had: new/);
     // The figure shows the lesson's R 1 and W 1, until they are changed there.

@@ -34,6 +34,7 @@ describe("a lesson", () => {
       expect(truth === null).toBe(step.choices === undefined);
       // Each hole of the sentence is filled with what the cluster says.
       expect(holesIn(step.close).filter((hole) => facts[hole] === undefined)).toEqual([]);
+      expect(step.during !== undefined || scene.lesson?.run?.captions.length !== 0, "it has a caption").toBe(true);
       if (index + 1 < steps.length) actions.lesson({ kind: "next" });
     }
     expect(scene.lessonsDone).toContain(name);
@@ -68,13 +69,13 @@ describe("the words of lessons", () => {
     expect(Object.keys(en.lessons)).toEqual([...LESSON_NAMES]);
     for (const [name, text] of Object.entries(en.frame)) expect(holesIn(Object.entries(ko.frame).find(([one]) => one === name)?.[1] ?? ""), name).toEqual(holesIn(text));
     for (const name of LESSON_NAMES) {
-      const shape = (words: typeof en): unknown => words.lessons[name]?.steps.map(({ close, choices, ask, more }) => [holesIn(close), choices?.length, ask !== undefined, more !== undefined]);
+      const shape = (words: typeof en): unknown => words.lessons[name]?.steps.map(({ close, choices, ask, during, more }) => [holesIn(close), choices?.length, ask !== undefined, during !== undefined, more !== undefined]);
       expect(shape(ko), name).toEqual(shape(en));
     }
   });
 
   it("put no particle behind a hole in Korean, and speak politely", () => {
-    const texts = Object.values(ko.lessons).flatMap(({ steps }) => steps.flatMap(({ say, ask, close, more }) => [say, ask ?? "", close, more ?? ""]));
+    const texts = Object.values(ko.lessons).flatMap(({ steps }) => steps.flatMap(({ say, ask, during, close, more }) => [say, ask ?? "", during ?? "", close, more ?? ""]));
     for (const text of [...texts, ...Object.values(ko.frame)]) {
       expect(text).not.toMatch(/\}(?:은|는|이|가|을|를|와|과|으로|로)(?=[\s.,:]|$)/u);
       expect(text).not.toMatch(/(?:다|까|시오|하라)(?=[.:!?]|$)/u);

@@ -1,20 +1,19 @@
 /** The words of lessons, by language; loaded with the first lesson. */
 import type { Language } from "../index.svelte.ts";
+import type { frame } from "./en.ts";
 
 export interface StepWords {
   say: string;
   ask?: string;
   choices?: readonly string[];
+  /** The caption while it runs, if its moves do not say what happens. */
+  during?: string;
   close: string;
   more?: string;
 }
 
-type Frame =
-  | "number" | "step" | "predict" | "run" | "show" | "next" | "nextLesson" | "end" | "back" | "again" | "repeat" | "close" | "list" | "done"
-  | "opening" | "running" | "right" | "wrong" | "playing" | "unexpected";
-
 export interface LessonWords {
-  frame: Readonly<Record<Frame, string>>;
+  frame: Readonly<Record<keyof typeof frame, string>>;
   lessons: Readonly<Record<string, { title: string; steps: readonly StepWords[] }>>;
 }
 

@@ -1,17 +1,20 @@
-/** Lessons 1 to 4: a server, a ring of them, copies, quorums. */
-import { A, B, C, F, FIVE, type Lesson, crash, drain, get, isDone, msOf, put, slow, start, valueOf, wait } from "./step.ts";
+/** The first lessons: a server, a ring of them, copies, quorums. */
+import { A, B, C, F, FIVE, KEY, type Lesson, crash, drain, get, isDone, msOf, put, quorumOf, show, slow, start, valueOf, wait } from "./step.ts";
+import { type TokenRing, tokenRing } from "./textbook.ts";
 
 const ONE = { seed: "7", nodes: 1, n: 1, r: 1, w: 1, resolve: "siblings" } as const;
 
 /** A server that says "stored" has it on its disk; but while it is away, nobody can read it. */
 export const server: Lesson = [
   {
+    parts: show("engine", "requests"),
     world: { options: ONE },
     node: A,
     moves: [put(0, A, "milk"), wait(50)],
     look: ({ requests: [stored] }) => (isDone(stored) ? { truth: null, facts: { ms: msOf(stored).toFixed(1) } } : null),
   },
   {
+    parts: show("engine", "requests"),
     node: A,
     says: 2,
     moves: [crash(0, A), get(400, A), start(400, A), get(800, A), wait(50)],
@@ -42,6 +45,7 @@ function moduloPercent(slots: number): number {
 
 export const ring: Lesson = [
   {
+    parts: show("modulo", "shares"),
     world: { options: { ...FIVE, nodes: 6 }, script: FIVE_OF_SIX },
     node: F,
     says: 0,
@@ -54,6 +58,7 @@ export const ring: Lesson = [
     },
   },
   {
+    parts: show("moved", "shares"),
     node: B,
     says: 0,
     moves: [drain(0, B), wait(6_000)],
@@ -66,16 +71,47 @@ export const ring: Lesson = [
   },
 ];
 
+const ONE_TOKEN = tokenRing(5, 1, KEY);
+const MANY_TOKENS = tokenRing(5, 100, KEY);
+
+/** Even: no node has twice the share of another. */
+function spreadOf(shares: readonly number[]): { isEven: boolean; least: number; most: number } {
+  const [least, most] = [Math.min(...shares), Math.max(...shares)];
+  return { isEven: most < 2 * least, least, most };
+}
+
+function lookAtTokens({ shares, walk }: TokenRing): ReturnType<Lesson[number]["look"]> {
+  const { isEven, least, most } = spreadOf(shares);
+  return { truth: isEven ? 0 : 1, facts: { least, most, nodes: { nodes: walk.slice(0, 3) } } };
+}
+
+export const clockwise: Lesson = [
+  { parts: [{ kind: "tokens", before: null, after: ONE_TOKEN }], world: { options: FIVE }, says: 1, moves: [wait(10)], look: () => lookAtTokens(ONE_TOKEN) },
+  { parts: [{ kind: "tokens", before: ONE_TOKEN, after: MANY_TOKENS }], says: 0, moves: [wait(10)], look: () => lookAtTokens(MANY_TOKENS) },
+  {
+    parts: show("partitions", "shares"),
+    moves: [put(0, A, "milk", 3), wait(50)],
+    look: ({ after, key }) => {
+      const { least, most } = spreadOf(after.nodes.map(({ partitions }) => partitions));
+      const fallback = key?.walk.find(({ role }) => role === "fallback");
+      if (key === null || fallback === undefined || most - least > 1) return null;
+      return { truth: null, facts: { least, most, owners: { nodes: after.owners[key.partition] ?? [] }, fallback: { nodes: [fallback.node] } } };
+    },
+  },
+];
+
 export const copies: Lesson = [
   {
+    parts: show("nodes", "requests"),
     world: { options: FIVE },
     moves: [put(0, C, "milk", 3), wait(50)],
     look: ({ requests: [stored], key }) => {
       const nodes = (key?.copies ?? []).filter((copy) => copy.hintFor === null && copy.isCurrent).map((copy) => copy.node);
-      return isDone(stored) && nodes.length === 3 ? { truth: null, facts: { nodes: { nodes } } } : null;
+      return isDone(stored) && stored.coordinator !== null && nodes.length === 3 ? { truth: null, facts: { nodes: { nodes }, coordinator: { nodes: [stored.coordinator] } } } : null;
     },
   },
   {
+    parts: show("nodes", "requests"),
     says: 0,
     moves: [crash(0, B), wait(2_500), crash(0, A), get(2_500, C), wait(1_200)],
     look: ({ requests: [read], key, after }) => {
@@ -91,17 +127,19 @@ const LATE_MS = 100;
 
 export const quorum: Lesson = [
   {
+    parts: show("nodes", "times"),
     world: { options: FIVE },
     says: 0,
     moves: [slow(0, B, LATE_MS), put(100, A, "bread", 2), wait(1_000)],
     look: ({ requests: [two] }) => {
       if (!isDone(two)) return null;
       const ms = msOf(two);
-      const nodes = two.votes.slice(0, two.needed).map((vote) => vote.node);
+      const nodes = quorumOf(two);
       return { truth: ms < LATE_MS / 2 ? 0 : ms < 1.5 * LATE_MS ? 1 : 2, facts: { ms: ms.toFixed(1), nodes: { nodes } } };
     },
   },
   {
+    parts: show("nodes", "times"),
     says: 2,
     moves: [put(0, A, "milk", 3), wait(1_000)],
     look: ({ requests: [three] }) => {

@@ -1,21 +1,22 @@
 /**
  * Plays lessons on the simulated cluster of the page.
  *
- * There is no mode: the ring stays usable, and whoever touches it is playing. Then the lesson waits, and leads back to the moment
+ * Whoever asks for all controls, or does something to the cluster, is playing. Then the lesson waits, and leads back to the moment
  * of its question, which is made again as any link's is.
  */
 import type { Goal, LookedUp, Reproduction } from "../../engine/protocol.ts";
 import type { Link } from "../link.ts";
 import { LESSON_NAMES, type LessonName } from "../lesson-names.ts";
-import type { Actions, LessonScene, Scene } from "../scene.ts";
+import type { Actions, LessonRun, LessonScene, Scene } from "../scene.ts";
 import type { Beginning } from "../simulated.svelte.ts";
-import { copies, quorum, ring, server } from "./beginning.ts";
+import { clockwise, copies, quorum, ring, server } from "./beginning.ts";
+import { captionsOf, paced } from "./captions.ts";
 import { bloom } from "./storage.ts";
-import { cap, conflict, consistency, failure, hint, power, promise, repair } from "./trouble.ts";
+import { cap, conflict, consistency, failure, gossip, hint, power, promise, repair } from "./trouble.ts";
 import { KEY, type Lesson, type Move, type Seen, type Step } from "./step.ts";
 
 const LESSONS: Readonly<Record<LessonName, Lesson>> = {
-  server, ring, copies, quorum, consistency, cap, conflict, failure, hint, repair, power, bloom, promise,
+  server, ring, clockwise, copies, quorum, consistency, cap, conflict, failure, gossip, hint, repair, power, bloom, promise,
 };
 
 /** By then nodes have met, and clocks are asked less often. */
@@ -80,14 +81,20 @@ export class Lessons {
     if (this.#world.shown.events !== this.#starts[this.#step]?.events && !(await this.#goTo(this.#step, turn))) return;
     const { picture: before, requests, nowUs: sinceUs } = this.#world.shown;
     if (before === null) return;
-    this.#show("running", prediction);
-    const isWhole = (await this.#world.perform(KEY, step.moves, step.isQuick)) && (step.isJudged !== true || (await this.#judge()));
-    const lookedUp = isWhole && step.lookUp !== undefined ? await this.#world.lookUp(step.lookUp.node, step.lookUp.keys) : null;
+    const lastBefore = requests.at(-1)?.number ?? 0;
+    const numbers = step.moves.filter(({ ask }) => ask !== undefined).flatMap(({ isSetup }, index) => (isSetup === true ? [] : [lastBefore + 1 + index]));
+    const begun = { before, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers };
+    this.#show("running", prediction, begun);
+    const isPlayed = await this.#world.perform(KEY, step.isQuick === true ? step.moves : paced(step.moves), step.isQuick);
+    const run = isPlayed ? await this.#watch(step, begun, turn) : null;
+    if (turn !== this.#turn) return;
+    const isWhole = run !== null && (step.isJudged !== true || (await this.#judge()));
+    const lookedUp = isWhole ? await this.#lookUp(step, turn) : null;
     if (turn !== this.#turn) return;
     if (!isWhole) return this.#show("playing", prediction);
-    const result = step.look(this.#seen(before, requests.at(-1)?.number ?? 0, sinceUs, lookedUp));
+    const result = step.look(this.#seen(run, lastBefore, sinceUs, lookedUp));
     const isExpected = result !== null && result.truth === (step.says ?? null);
-    this.#show(isExpected ? "answered" : "unexpected", prediction, result);
+    this.#show(isExpected ? "answered" : "unexpected", prediction, run, result);
     if (!isExpected) return;
     const next = this.#lesson[this.#step + 1];
     if (next === undefined) this.#onChange(this.#name, this.#name);
@@ -113,6 +120,11 @@ export class Lessons {
     return this.#pose(this.#step);
   }
 
+  /** The reader wants all controls, on the cluster as it is. */
+  explore(): void {
+    this.touch(false);
+  }
+
   /** Somebody did something to the cluster: from here on it is theirs. `goesOn`: they want to see what comes of it. */
   touch(goesOn: boolean): void {
     if (this.shown === null || this.shown.phase === "playing") return;
@@ -131,9 +143,10 @@ export class Lessons {
     return this.#lesson[this.#step];
   }
 
-  #show(phase: LessonScene["phase"], prediction: number | null, result: LessonScene["result"] = null): void {
+  #show(phase: LessonScene["phase"], prediction: number | null, run: LessonRun | null = null, result: LessonScene["result"] = null): void {
     const number = LESSON_NAMES.indexOf(this.#name) + 1;
-    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: this.#current()?.node !== undefined, phase, prediction, result };
+    const { node, parts = [] } = this.#current() ?? {};
+    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, run, phase, prediction, result };
   }
 
   async #pose(index: number): Promise<void> {
@@ -165,15 +178,40 @@ export class Lessons {
     return true;
   }
 
+  /** Lets time pass in slices, and keeps a picture of each. `null` if somebody did something else meanwhile. */
+  async #watch({ watch }: Step, begun: LessonRun, turn: number): Promise<LessonRun | null> {
+    let run = begun;
+    while (watch !== undefined && run.trail.length < watch.countMax) {
+      if (turn !== this.#turn || !(await this.#world.perform(KEY, [watch.every]))) return null;
+      const { picture } = this.#world.shown;
+      if (turn !== this.#turn || picture === null || this.shown === null) return null;
+      run = { ...run, trail: [...run.trail, picture] };
+      this.shown = { ...this.shown, run };
+      if (watch.until(picture)) break;
+    }
+    return run;
+  }
+
+  async #lookUp({ lookUp }: Step, turn: number): Promise<LookedUp | null> {
+    if (lookUp === undefined) return null;
+    const found = await this.#world.lookUp(lookUp.node, lookUp.keys);
+    if (found?.fooledBy == null || turn !== this.#turn) return found;
+    this.#world.select(found.fooledBy, lookUp.node);
+    // The worker answers in order, so the picture of that key is there after this.
+    await this.#world.reproduction();
+    return found;
+  }
+
   async #judge(): Promise<boolean> {
     await this.#world.run({ until: "end" });
     return this.#world.shown.verdict !== null;
   }
 
-  #seen(before: Seen["before"], lastBefore: number, sinceUs: number, lookedUp: LookedUp | null): Seen {
+  #seen({ before, trail }: LessonRun, lastBefore: number, sinceUs: number, lookedUp: LookedUp | null): Seen {
     const { picture, keyPicture: key, nodePicture: inside, requests, verdict, marks } = this.#world.shown;
     return {
       before,
+      trail,
       after: picture ?? before,
       key,
       inside,

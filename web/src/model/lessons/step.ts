@@ -6,7 +6,8 @@
 import type { ClusterPicture, KeyPicture, NodePicture } from "kvorum";
 import type { LookedUp, WorldOptions } from "../../engine/protocol.ts";
 import type { LessonResult, RequestModel } from "../scene.ts";
-import type { Move } from "../simulated.svelte.ts";
+import type { Move as Played } from "../simulated.svelte.ts";
+import type { SmallFilter, TokenRing } from "./textbook.ts";
 
 export const KEY = "cart:42";
 /** By their letters on the ring. */
@@ -25,6 +26,8 @@ export interface Seen {
   requests: readonly RequestModel[];
   /** Checkers that say a promise is broken. */
   violations: readonly string[];
+  /** The cluster at each look of `watch`. */
+  trail: readonly ClusterPicture[];
   /** When the demonstration began. */
   sinceUs: number;
   downs: readonly { atUs: number; of: number; reporters: readonly number[] }[];
@@ -32,7 +35,19 @@ export interface Seen {
 
 export type Result = LessonResult;
 
+/** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
+export type Part =
+  | { kind: "nodes" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" }
+  | { kind: "engine" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
+  | { kind: "tokens"; before: TokenRing | null; after: TokenRing }
+  | { kind: "filter"; filter: SmallFilter };
+
+type PlainKind = Exclude<Part["kind"], "tokens" | "filter">;
+
+export const show = (...kinds: PlainKind[]): Part[] => kinds.map((kind) => ({ kind }));
+
 export interface Step {
+  parts: readonly Part[];
   /** Another cluster; without it the step goes on where the one before ended. */
   world?: { options: WorldOptions; script?: string };
   /** Whose inside is looked at. */
@@ -42,7 +57,9 @@ export interface Step {
   moves: readonly Move[];
   /** Too many requests to follow each of them. */
   isQuick?: boolean;
-  /** After the moves, that node is asked how it would read these. */
+  /** After the moves, the cluster is looked at again and again, and time stops as soon as `until` holds. */
+  watch?: { every: Move; countMax: number; until(picture: ClusterPicture): boolean };
+  /** After the moves, that node is asked how it would read these. The first that fools a filter is selected. */
   lookUp?: { node: number; keys: string[] };
   /** Of the choices, the one that the closing sentence speaks of: if another comes true, it is not said. */
   says?: number;
@@ -51,7 +68,10 @@ export interface Step {
   look(seen: Seen): Result | null;
 }
 
-export type { Move };
+export interface Move extends Played {
+  /** A request that only prepares the step: it has a caption, and is not listed. */
+  isSetup?: boolean;
+}
 
 export type Lesson = readonly Step[];
 
@@ -59,6 +79,7 @@ export type Lesson = readonly Step[];
 
 export const put = (ms: number, through: number, value: string, w: number | null = null): Move => ({ ms, ask: { verb: "put", value, through, r: null, w } });
 export const get = (ms: number, through: number, r: number | null = null): Move => ({ ms, ask: { verb: "get", value: "", through, r, w: null } });
+export const setup = (move: Move): Move => ({ ...move, isSetup: true });
 export const wait = (ms: number): Move => ({ ms });
 export const crash = (ms: number, node: number, power = false): Move => ({ ms, fault: { kind: "crash", node, power } });
 export const wipe = (ms: number, node: number): Move => ({ ms, fault: { kind: "wipe", node } });
@@ -83,3 +104,12 @@ export function valueOf(request: RequestModel | undefined): string | null {
 
 /** How long its client waited. */
 export const msOf = (request: RequestModel): number => ((request.endedUs ?? request.startedUs) - request.startedUs) / 1_000;
+
+/** The nodes whose answers made up its quorum. */
+export const quorumOf = ({ votes, needed }: RequestModel): number[] => votes.slice(0, needed).map(({ node }) => node);
+
+/** The nodes that have a link to this one, and do not suspect it. */
+export function reachersOf({ nodes, cuts, suspicions }: ClusterPicture, target: number): number[] {
+  const isApart = (node: number): boolean => cuts.some(([from, to]) => from === node && to === target) || suspicions.some(({ by, of }) => by === node && of === target);
+  return nodes[target]?.isRunning === true ? nodes.flatMap(({ isRunning }, node) => (node !== target && isRunning && !isApart(node) ? [node] : [])) : [];
+}

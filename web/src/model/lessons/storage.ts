@@ -1,6 +1,7 @@
 /** The lesson about the inside of a server: tables, and the filters that say what is not in them. */
 import type { WorldOptions } from "../../engine/protocol.ts";
-import { A, type Lesson, type Move, isDone, wait } from "./step.ts";
+import { A, type Lesson, type Move, isDone, show, wait } from "./step.ts";
+import { smallFilter } from "./textbook.ts";
 
 /** One server whose memtable is full after a few dozen keys. */
 const SMALL_MEMTABLE: WorldOptions = { seed: "7", nodes: 1, n: 1, r: 1, w: 1, resolve: "lww", memtableBytes: 4_096 };
@@ -17,8 +18,12 @@ const FILL = Array.from({ length: KEY_COUNT }, (_, at): Move => ({
 /** Nobody has put them, and they lie between keys that were put. */
 const UNKNOWN = Array.from({ length: 1_000 }, (_, at) => `${nameOf(at)}:${String(at)}`);
 
+const NAMES = Array.from({ length: KEY_COUNT }, (_, at) => nameOf(at));
+const FILTER = smallFilter(NAMES.slice(0, 4), NAMES.slice(4));
+
 export const bloom: Lesson = [
   {
+    parts: show("tables"),
     world: { options: SMALL_MEMTABLE },
     node: A,
     key: nameOf(0),
@@ -30,6 +35,17 @@ export const bloom: Lesson = [
     },
   },
   {
+    parts: [{ kind: "filter", filter: FILTER }],
+    node: A,
+    says: 0,
+    moves: [wait(10)],
+    look: () => {
+      const { absent, falsePositive } = FILTER;
+      return absent === undefined || falsePositive === undefined ? null : { truth: 0, facts: { absent: absent.key, fooled: falsePositive.key } };
+    },
+  },
+  {
+    parts: show("tables"),
     node: A,
     key: UNKNOWN[0] ?? "",
     says: 2,
@@ -39,7 +55,7 @@ export const bloom: Lesson = [
       if (lookedUp === null || lookedUp.fooledBy === null) return null;
       const { skipped, fooled, fooledBy } = lookedUp;
       const percent = (100 * fooled) / (skipped + fooled);
-      return { truth: percent > 50 ? 0 : percent > 5 ? 1 : 2, facts: { skipped, fooled, key: fooledBy } };
+      return { truth: percent > 50 ? 0 : percent > 5 ? 1 : 2, facts: { asked: skipped + fooled, fooled, key: fooledBy } };
     },
   },
 ];

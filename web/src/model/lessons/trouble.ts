@@ -1,7 +1,8 @@
-/** The lessons behind the fourth: what is read while copies differ, cuts, conflicts, failures, and what heals them. */
+/** The lessons about trouble: what is read while copies differ, cuts, conflicts, failures, and what heals them. */
+import type { ClusterPicture } from "kvorum";
 import {
   A, B, C, D, E, FIVE, type Lesson, type Result, STRONG, type Seen,
-  crash, cut, get, heal, isDone, put, slow, start, valueOf, wait, wipe,
+  crash, cut, get, heal, isDone, put, quorumOf, reachersOf, setup, show, slow, start, valueOf, wait, wipe,
 } from "./step.ts";
 
 const SMALL: number[] = [A, B];
@@ -9,9 +10,10 @@ const LARGE: number[] = [C, D, E];
 
 export const consistency: Lesson = [
   {
+    parts: show("nodes", "requests"),
     world: { options: FIVE },
     says: 2,
-    moves: [put(0, A, "old", 3), slow(200, B, 300), put(50, A, "new", 1), get(20, B, 1), get(1_500, B, 1), wait(700)],
+    moves: [setup(put(0, A, "old", 3)), slow(200, B, 300), put(50, A, "new", 1), get(20, B, 1), get(1_500, B, 1), wait(700)],
     look: ({ requests: [, , early, late] }) => {
       const [first, last] = [valueOf(early), valueOf(late)];
       if (first === null || last === null) return null;
@@ -19,11 +21,14 @@ export const consistency: Lesson = [
     },
   },
   {
+    parts: show("nodes", "overlap"),
     says: 1,
     moves: [put(0, A, "newest", 2), get(20, B, 2), wait(1_500)],
     look: ({ requests: [stored, read], after: { keyspace } }) => {
       const value = valueOf(read);
-      return isDone(stored) && value !== null ? { truth: value === "newest" ? 1 : 0, facts: { r: 2, w: 2, n: keyspace.n, value } } : null;
+      if (!isDone(stored) || !isDone(read) || value === null) return null;
+      const both = quorumOf(read).filter((node) => quorumOf(stored).includes(node));
+      return both.length === 0 ? null : { truth: value === "newest" ? 1 : 0, facts: { r: read.needed, w: stored.needed, n: keyspace.n, value, both: { nodes: both } } };
     },
   },
 ];
@@ -39,9 +44,10 @@ function servedOf({ requests: [small, large] }: Seen): number | null {
 
 export const cap: Lesson = [
   {
+    parts: show("nodes", "requests"),
     world: { options: FIVE },
     says: 0,
-    moves: [put(0, A, "milk", 3), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, D, "milk, cheese", 2), wait(300)],
+    moves: [setup(put(0, A, "milk", 3)), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, D, "milk, cheese", 2), wait(300)],
     look: (seen) => {
       const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
       const carts = seen.key?.siblings.length ?? 0;
@@ -49,9 +55,10 @@ export const cap: Lesson = [
     },
   },
   {
+    parts: show("nodes", "requests"),
     world: { options: STRONG },
     says: 2,
-    moves: [put(0, A, "milk"), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread"), put(100, D, "milk, cheese"), get(100, D), get(100, B), wait(300)],
+    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread"), put(100, D, "milk, cheese"), get(100, D), get(100, B), wait(300)],
     look: (seen) => {
       const [, small, large, refused, read] = seen.requests;
       const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
@@ -67,33 +74,36 @@ export const cap: Lesson = [
 ];
 
 /** Both sides of a cut write, and the cable is mended. */
-const TWO_CARTS = [put(0, A, "milk", 3), cut(200, SMALL, LARGE), put(2_500, A, "milk, bread"), put(100, D, "milk, cheese"), heal(300), get(3_000, C, 3), wait(300)];
+const TWO_CARTS = [setup(put(0, A, "milk", 3)), cut(200, SMALL, LARGE), put(2_500, A, "milk, bread"), put(100, D, "milk, cheese"), heal(300), get(3_000, C, 3), wait(300)];
 
 function cartsOf({ requests }: Seen): Result | null {
   const read = requests.at(-1);
   const values = isDone(read) ? read.received?.values : undefined;
   if (values === undefined || requests.filter(({ verb }) => verb === "put").some((one) => !isDone(one))) return null;
   const [hasBread, hasCheese] = ["bread", "cheese"].map((what) => values.some((value) => value.includes(what)));
-  return { truth: hasBread && hasCheese ? 2 : hasBread ? 0 : 1, facts: { count: values.length, values: values.join(" | ") } };
+  return { truth: hasBread && hasCheese ? 2 : hasBread ? 0 : 1, facts: { count: values.length, first: values[0] ?? "", second: values[1] ?? "" } };
 }
 
 export const conflict: Lesson = [
-  { world: { options: FIVE }, says: 2, moves: TWO_CARTS, look: cartsOf },
-  { world: { options: { ...FIVE, resolve: "lww" } }, says: 1, moves: TWO_CARTS, look: cartsOf },
+  { parts: show("nodes", "versions"), world: { options: FIVE }, says: 2, moves: TWO_CARTS, look: cartsOf },
+  { parts: show("nodes", "versions"), world: { options: { ...FIVE, resolve: "lww" } }, says: 1, moves: TWO_CARTS, look: cartsOf },
 ];
 
 export const failure: Lesson = [
   {
+    parts: show("probes"),
     world: { options: FIVE },
     node: B,
     says: 1,
     moves: [cut(0, [A], [B]), wait(6_000)],
     look: ({ after, downs }) => {
       const isDown = after.nodes[B]?.state === "down" || downs.length > 0;
-      return { truth: isDown ? 0 : 1, facts: { seconds: 6 } };
+      const nodes = reachersOf(after, B);
+      return nodes.length === 0 ? null : { truth: isDown ? 0 : 1, facts: { seconds: 6, nodes: { nodes } } };
     },
   },
   {
+    parts: show("probes"),
     node: B,
     moves: [heal(0), crash(500, B), wait(3_000)],
     look: ({ downs, sinceUs }) => {
@@ -103,11 +113,36 @@ export const failure: Lesson = [
   },
 ];
 
+/** Above 16 members a node tells its news to 8 others only. */
+const MANY = Array.from({ length: 20 }, (_, node) => node);
+const newsOfB = ({ suspicions }: ClusterPicture): ClusterPicture["suspicions"] => suspicions.filter(({ of }) => of === B);
+const doAllKnow = (picture: ClusterPicture): boolean => newsOfB(picture).length === MANY.length - 1;
+
+export const gossip: Lesson = [
+  {
+    parts: show("gossip"),
+    world: { options: { ...FIVE, nodes: MANY.length } },
+    node: B,
+    says: 2,
+    // After a power cut no connection is closed, so only a probe finds out.
+    moves: [...MANY.map((node) => slow(0, node, 25)), crash(10, B, true), wait(10)],
+    watch: { every: { ms: 60, showMs: 300 }, countMax: 100, until: doAllKnow },
+    look: ({ after, trail }) => {
+      const first = trail.find((picture) => newsOfB(picture).length > 0);
+      if (first === undefined || !doAllKnow(after)) return null;
+      const probed = newsOfB(after).filter(({ own }) => own).length;
+      const heard = newsOfB(after).length - probed;
+      return { truth: heard > probed ? 2 : 1, facts: { heard, seconds: ((after.nowUs - first.nowUs) / 1e6).toFixed(1) } };
+    },
+  },
+];
+
 const keepersOf = ({ key }: Seen): number[] => (key?.copies ?? []).filter((copy) => copy.hintFor === B).map((copy) => copy.node);
 const hasB = ({ key }: Seen): boolean => key?.copies.some((copy) => copy.node === B && copy.hintFor === null && copy.isCurrent) === true;
 
 export const hint: Lesson = [
   {
+    parts: show("nodes", "requests"),
     world: { options: FIVE },
     node: C,
     says: 1,
@@ -120,6 +155,7 @@ export const hint: Lesson = [
     },
   },
   {
+    parts: show("nodes"),
     node: C,
     moves: [start(0, B), wait(2_500)],
     look: (seen) => (hasB(seen) && keepersOf(seen).length === 0 && seen.after.nodes.every((node) => node.hints === 0) ? { truth: null, facts: {} } : null),
@@ -128,15 +164,17 @@ export const hint: Lesson = [
 
 export const repair: Lesson = [
   {
+    parts: show("nodes", "requests"),
     world: { options: FIVE },
     node: C,
-    moves: [put(0, A, "milk", 3), crash(200, B), put(2_500, A, "bread", 3), wait(100)],
+    moves: [setup(put(0, A, "milk", 3)), crash(200, B), put(2_500, A, "bread", 3), wait(100)],
     look: (seen) => {
       const nodes = keepersOf(seen);
       return isDone(seen.requests[1]) && nodes.length > 0 ? { truth: null, facts: { nodes: { nodes } } } : null;
     },
   },
   {
+    parts: show("nodes", "tree"),
     node: B,
     // It ends after b has rebuilt its trees, and before the owners next compare them.
     moves: [wipe(0, C), start(500, B), wait(550)],
@@ -148,6 +186,7 @@ export const repair: Lesson = [
     },
   },
   {
+    parts: show("nodes", "tree"),
     node: B,
     says: 2,
     moves: [wait(8_000)],
@@ -163,6 +202,7 @@ const ALL = [A, B, C, D, E];
 
 export const power: Lesson = [
   {
+    parts: show("engine", "requests"),
     world: { options: FIVE },
     node: A,
     says: 1,
@@ -176,18 +216,20 @@ export const power: Lesson = [
 ];
 
 /** A write that one node alone has acknowledged, and then that node loses its disk. */
-const lose = (w: number): Lesson[number]["moves"] => [cut(0, [A], [B, C, D, E]), put(100, A, "milk", w), wipe(1_900, A), heal(1_000), start(0, A), wait(500)];
+const lose = (w: number): Lesson[number]["moves"] => [cut(0, [A], [B, C, D, E]), put(100, A, "milk", w), wipe(1_900, A), heal(1_000), start(10, A), wait(500)];
 
 export const promise: Lesson = [
   {
+    parts: show("nodes", "requests", "verdict"),
     world: { options: FIVE },
     says: 0,
     moves: lose(1),
     isJudged: true,
     look: ({ requests: [stored], violations }) =>
-      isDone(stored) ? { truth: violations.includes("C2") ? 0 : 1, facts: { checkers: violations.join(", ") } } : null,
+      isDone(stored) ? { truth: violations.includes("C2") ? 0 : 1, facts: {} } : null,
   },
   {
+    parts: show("nodes", "requests", "verdict"),
     world: { options: FIVE },
     says: 1,
     moves: lose(2),

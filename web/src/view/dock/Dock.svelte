@@ -14,7 +14,7 @@
   {#if ui.isShort}
     <!-- Both are under a tab. -->
   {:else if scene.lesson !== null}
-    <div class="body lesson">{#await import("../lesson/LessonPanel.svelte") then { default: LessonPanel }}<LessonPanel lesson={scene.lesson} />{:catch}<PartMissing />{/await}</div>
+    <div class="body">{#await import("../lesson/LessonNote.svelte") then { default: LessonNote }}<LessonNote lesson={scene.lesson} />{:catch}<PartMissing />{/await}</div>
   {:else}
     <div class="body">{#await import("./TimeLanes.svelte") then { default: TimeLanes }}<TimeLanes />{:catch}<PartMissing />{/await}</div>
   {/if}
@@ -40,10 +40,5 @@
     padding: 14px 24px 0;
     height: 103px;
     flex: none;
-  }
-  .lesson {
-    --lesson-left: max(168px, var(--left) - 24px);
-    height: var(--lesson-height, 152px);
-    padding: 4px 24px 8px;
   }
 </style>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { t } from "../../messages/index.svelte.ts";
   import { useView } from "../context.ts";
-  import { brokenPromise, clock } from "../names.ts";
+  import { brokenPromise, clock, violationText } from "../names.ts";
   import Icon from "../parts/Icon.svelte";
 
   const { scene } = useView();
@@ -19,7 +19,7 @@
     {#await import("../live/HealthLine.svelte") then { default: HealthLine }}<HealthLine />{:catch}<span>{t("error.part")}</span>{/await}
   {:else if violation}
     <span class="chk c-down b"><Icon name="down" role="down" />{brokenPromise(violation.checker)}</span>
-    <span class="whole">{t("verdict.bad", { checker: violation.checker, clock: clock(violation.atUs), text: violation.text })}</span>
+    <span class="whole">{t("verdict.bad", { checker: violation.checker, clock: clock(violation.atUs), text: violationText(scene, violation.text) })}</span>
   {:else if verdict}
     <span class="chk"><Icon name="check" role="ink" /><b>{t("verdict.good")}</b></span>
     {#if verdict.isLossJudged}

@@ -1,10 +1,10 @@
 <!-- What the client of a read was given; beside it what was newest, if that is something else. -->
 <script lang="ts">
-  import { list, t } from "../../messages/index.svelte.ts";
+  import { t } from "../../messages/index.svelte.ts";
   import type { Received } from "../../model/scene.ts";
 
   let { received }: { received: Received } = $props();
-  const words = (values: readonly string[]): string => (values.length === 0 ? t("tally.nothing") : list(values));
+  const words = (values: readonly string[]): string => (values.length === 0 ? t("tally.nothing") : values.length === 1 ? values.join("") : values.map((value) => `“${value}”`).join(" | "));
 </script>
 
 <p class="received" data-received={received.isOld ? "old" : "newest"}>

@@ -11,6 +11,7 @@
   let { key }: { key: KeyPicture } = $props();
   const { scene, actions, say } = useView();
   const table = $derived(seenBy(key));
+  const laterActor = $derived(key.actors.find((actor) => /\.\d+$/.test(actor)));
   const rowHeight = 22;
   let value = $state("");
   let input = $state<HTMLInputElement>();
@@ -67,6 +68,7 @@
       </table>
     </div>
   </div>
+  {#if laterActor !== undefined}<p class="t12 m">{t("siblings.actors", { actor: actorName(scene, laterActor) })}</p>{/if}
   {#if scene.mode === "simulated"}
     {#if ui.isMerging}
       <form onsubmit={merge} class="merge">

@@ -70,7 +70,7 @@
   <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-{tab}" tabindex="0">
     {#if tab === "lesson"}
       {#if scene.lesson !== null}
-        {#await import("../lesson/LessonPanel.svelte") then { default: LessonPanel }}<LessonPanel lesson={scene.lesson} isStacked />{:catch}<PartMissing />{/await}
+        {#await import("../lesson/LessonNote.svelte") then { default: LessonNote }}<LessonNote lesson={scene.lesson} />{:catch}<PartMissing />{/await}
       {:else}
         <h1>{t("nav.lessons")}</h1>
         <p class="m">{t("lesson.about")}</p>

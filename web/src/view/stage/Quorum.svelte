@@ -27,6 +27,8 @@
    * of a strong key.
    */
   const isStoodIn = $derived(rule !== "strong" && scene.picture !== null && areOwnersAway(scene.picture));
+  const isHinted = $derived(scene.picture?.nodes.some(({ hints }) => hints > 0) === true);
+  const meaning = $derived(!meets ? "misses" : isStoodIn ? "stoodIn" : isHinted && rule !== "strong" ? "hinted" : "meets");
   const width = $derived(52 + (seats - 1) * gap + 8);
   const x = $derived(width - 8 - (seats - 1) * gap);
   const seatX = (index: number): number => x + index * gap;
@@ -69,7 +71,7 @@
     </svg>
   </div>
   <div class="r" style:margin-right="{(width - seatX(Math.max(0, seats - space.r)) + 8) / 2 - half}px">{@render choice("r", t("quorum.r", { count: space.r }), t("quorum.reads"), space.n)}</div>
-  <div class="meaning {meets && !isStoodIn ? "m" : "c-hint"}" data-meaning>{t(!meets ? "quorum.misses" : isStoodIn ? "quorum.stoodIn" : "quorum.meets")}</div>
+  <div class="meaning {meaning === "meets" ? "m" : "c-hint"}" data-meaning>{t(`quorum.${meaning}`)}</div>
   {#if isFixed}
     <div class="m">{t(`resolve.${rule}`)}</div>
   {:else}

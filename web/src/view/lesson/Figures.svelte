@@ -1,0 +1,87 @@
+<!-- The figures that a step names, one under the other. -->
+<script lang="ts">
+  import type { LessonScene } from "../../model/scene.ts";
+  import { useView } from "../context.ts";
+  import { brokenPromise } from "../names.ts";
+  import HashTree from "../node/HashTree.svelte";
+  import Engine from "./figures/Engine.svelte";
+  import Filter from "./figures/Filter.svelte";
+  import Gossip from "./figures/Gossip.svelte";
+  import Moved from "./figures/Moved.svelte";
+  import Nodes from "./figures/Nodes.svelte";
+  import Overlap from "./figures/Overlap.svelte";
+  import Partitions from "./figures/Partitions.svelte";
+  import Requests from "./figures/Requests.svelte";
+  import Shares from "./figures/Shares.svelte";
+  import Tables from "./figures/Tables.svelte";
+  import Times from "./figures/Times.svelte";
+  import Tokens from "./figures/Tokens.svelte";
+  import Versions from "./figures/Versions.svelte";
+  import { w } from "./text.svelte.ts";
+
+  let { lesson }: { lesson: LessonScene } = $props();
+  const { scene } = useView();
+  const { picture } = $derived(scene);
+  const { run } = $derived(lesson);
+  /** Those still to come are `undefined`: their rows are kept free, so that nothing jumps. */
+  const requests = $derived((run?.requests ?? []).map((number) => scene.requests.find((one) => one.number === number)));
+  const violation = $derived(scene.verdict?.violations[0]);
+</script>
+
+{#if picture !== null}
+  {#each lesson.parts as part (part.kind)}
+    {#if part.kind === "nodes" || part.kind === "probes"}
+      <Nodes {picture} watched={part.kind === "probes" ? scene.selectedNode : null} isMoving={lesson.phase === "running"} />
+    {:else if part.kind === "requests" && run !== null}
+      <Requests {requests} />
+    {:else if part.kind === "times" && run !== null}
+      <Times />
+    {:else if part.kind === "overlap" && run !== null}
+      <Overlap {requests} />
+    {:else if part.kind === "versions" && run !== null}
+      <Versions />
+    {:else if part.kind === "verdict" && run !== null}
+      <p class="verdict b {violation === undefined ? 'c-owner' : 'c-down'}" data-figure="verdict">
+        {#if lesson.result !== null}{violation === undefined ? w("nothingLost") : brokenPromise(violation.checker)}{/if}
+      </p>
+    {:else if part.kind === "engine"}
+      <Engine />
+    {:else if part.kind === "tables"}
+      <Tables isRead={lesson.result !== null} />
+    {:else if part.kind === "filter"}
+      <Filter filter={part.filter} isAsked={run !== null} />
+    {:else if part.kind === "tree" && scene.nodePicture?.tree !== undefined && scene.selectedNode !== null}
+      <div class="tree"><HashTree tree={scene.nodePicture.tree} node={scene.selectedNode} /></div>
+    {:else if part.kind === "moved" || part.kind === "modulo"}
+      <Moved {picture} before={run?.before ?? picture} withModulo={part.kind === "modulo" && lesson.result !== null} />
+    {:else if part.kind === "partitions"}
+      <Partitions {picture} isWalked={run !== null} />
+    {:else if part.kind === "shares"}
+      <Shares title={w("copiesHeld")} amounts={picture.nodes.map(({ partitions }) => partitions)} />
+    {:else if part.kind === "tokens"}
+      <Tokens ring={run === null ? (part.before ?? part.after) : part.after} isWalked={run !== null || part.before !== null} />
+    {:else if part.kind === "gossip"}
+      <Gossip {picture} {run} isMoving={lesson.phase === "running"} />
+    {/if}
+  {/each}
+{/if}
+
+<style>
+  .verdict {
+    min-height: 1.45em;
+    text-align: center;
+    font-size: 1.15em;
+  }
+  .tree {
+    width: min(100%, 480px);
+    align-self: center;
+  }
+  .tree :global(section) {
+    margin: 0;
+  }
+  @container lesson (width >= 1200px) and (height >= 560px) {
+    .tree {
+      zoom: 1.4;
+    }
+  }
+</style>

@@ -1,0 +1,92 @@
+<!-- The copies of all partitions as a ring, with those marked that have moved. Beside it, what hash modulo n would move. -->
+<script lang="ts">
+  import type { ClusterPicture } from "kvorum";
+  import { useView } from "../../context.ts";
+  import { namesIn } from "../../names.ts";
+  import { w } from "../text.svelte.ts";
+  import Area from "./Area.svelte";
+  import { arc, pointAt } from "./shapes.ts";
+
+  let { picture, before, withModulo }: { picture: ClusterPicture; before: ClusterPicture; withModulo: boolean } = $props();
+  const { scene } = useView();
+  const key = $derived(scene.keyPicture);
+  const holders = ({ nodes }: ClusterPicture): number => nodes.filter(({ partitions }) => partitions > 0).length;
+  /** For each place on the ring, whether each of its copies has moved. */
+  const rings = $derived.by(() => {
+    const real = picture.owners.map((owners, partition) => owners.map((node) => before.owners[partition]?.includes(node) !== true));
+    const [from, to] = [holders(before), holders(picture)];
+    // The pattern repeats after `from * to` hashes.
+    const modulo = Array.from({ length: 2 * from * to }, (_, hash) => [hash % from !== hash % to]);
+    return [{ name: "ringMoved", cells: real } as const, ...(withModulo ? [{ name: "moduloMoved", cells: modulo } as const] : [])];
+  });
+</script>
+
+<Area name="moved">
+  {#snippet children({ width, height, em })}
+    {@const size = Math.min(width / rings.length - em, height - 1.6 * em)}
+    {@const [outer, band] = [size / 2 - 0.8 * em, size * 0.15]}
+    <div class="rings">
+      {#each rings as { name, cells } (name)}
+        {@const all = cells.flat()}
+        <div class="ring">
+          <svg width={size} height={size} viewBox="{-size / 2} {-size / 2} {size} {size}" aria-hidden="true">
+            {#each [false, true] as isMoved (isMoved)}
+              {@const thickness = band / (cells[0]?.length ?? 1)}
+              {@const arcs = cells.flatMap((copies, at) => copies.map((one, track) => (one === isMoved ? arc((at + 0.08) / cells.length, (at + 0.92) / cells.length, outer - (track + 0.5) * thickness) : "")))}
+              <path class:moved={isMoved} d={arcs.join("")} stroke-width={thickness - 1} />
+            {/each}
+            {#if name === "ringMoved" && key !== null}
+              {@const { x, y } = pointAt((key.partition + 0.5) / cells.length, outer + 0.45 * em)}
+              <circle cx={x} cy={y} r={0.3 * em} />
+            {/if}
+          </svg>
+          <div class="middle" style:top="{size / 2}px"><b>{Math.round((100 * all.filter(Boolean).length) / Math.max(1, all.length))}%</b>{w("moved")}</div>
+          <div class="b">{w(name)}</div>
+        </div>
+      {/each}
+    </div>
+  {/snippet}
+</Area>
+{#if key !== null}<p class="key m"><span class="dot"></span> {w("keyPlace", { key: key.key, partition: key.partition, nodes: namesIn(scene, picture.owners[key.partition] ?? []).join(", ") })}</p>{/if}
+
+<style>
+  .rings {
+    height: 100%;
+    display: flex;
+    justify-content: space-evenly;
+    align-items: center;
+  }
+  .ring {
+    position: relative;
+    display: grid;
+    justify-items: center;
+  }
+  .middle {
+    position: absolute;
+    translate: 0 -50%;
+    display: grid;
+    line-height: 1.2;
+  }
+  .middle,
+  .key {
+    text-align: center;
+  }
+  b {
+    font-size: 1.6em;
+  }
+  path {
+    fill: none;
+    stroke: var(--hair);
+  }
+  .moved {
+    stroke: var(--flight);
+  }
+  circle {
+    fill: var(--ink);
+  }
+  .dot {
+    display: inline-block;
+    border: 0.3em solid var(--ink);
+    border-radius: 50%;
+  }
+</style>
