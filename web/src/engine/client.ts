@@ -56,6 +56,8 @@ export class Engine {
   #worker: WorkerLike | null = null;
   #isStopped = false;
   #id = 0;
+  /** Worlds that the page has left, and whose last posts may still come. */
+  #leaving = 0;
   readonly #runs = new Map<number, (reached: boolean) => void>();
   readonly #links = new Map<number, (reproduction: Reproduction | null) => void>();
   readonly #lookUps = new Map<number, (found: LookedUp | null) => void>();
@@ -79,7 +81,10 @@ export class Engine {
         return this.#stop({ code: "noWorker", holes: { what: String(error) } });
       }
       this.#isStopped = false;
+      this.#leaving = 0;
       this.#listen(this.#worker);
+    } else {
+      this.#leaving += 1;
     }
     this.#worker.postMessage({ kind: "open", ...world });
   }
@@ -141,6 +146,8 @@ export class Engine {
   }
 
   #on(post: Post, worker: WorkerLike): void {
+    if (post.kind === "left") return void (this.#leaving -= 1);
+    if (this.#leaving > 0 && post.kind !== "stopped") return;
     switch (post.kind) {
       case "ran":
         if (post.id === 0) return this.#listener(post);

@@ -46,6 +46,17 @@ const WORLD = { world: { seed: "7" }, script: null, goal: null, isPlaying: true,
 const troubles = (heard: Post[]) => heard.flatMap((post) => (post.kind === "stopped" ? [post.trouble.code] : []));
 
 describe("the page's end of the worker", () => {
+  it("hears nothing more of a world that it has left", () => {
+    const { engine, heard, last } = desk();
+    engine.open(WORLD);
+    engine.open(WORLD);
+    last().say({ kind: "ran", id: 0, reached: true });
+    expect(heard).toEqual([]);
+    last().say({ kind: "left" });
+    last().say({ kind: "ran", id: 0, reached: true });
+    expect(heard.map(({ kind }) => kind)).toEqual(["ran"]);
+  });
+
   it("says what this browser lacks, and starts nothing", () => {
     for (const [parts, code] of [
       [{ hasWasm: false }, "noWasm"],
