@@ -198,7 +198,7 @@ describe("a link into a drawn run", { timeout: HANG_MS }, () => {
 });
 
 describe("a seed", { timeout: HANG_MS }, () => {
-  matrix({ short: [1], long: [2] }, (rounds) => `makes the native trace in a worker, in a page and in Node, ${rounds === 1 ? "once" : "twice"}`, async (rounds) => {
+  matrix({ long: [2] }, (rounds) => `makes the native trace in a worker, in a page and in Node, ${rounds} times`, async (rounds) => {
     const { Cluster } = await import(new URL("../../../wasm/npm/index.js", import.meta.url).href);
     const digests = {};
     for (let round = 1; round <= rounds; round++) {
@@ -265,12 +265,8 @@ describe("time", { timeout: HANG_MS }, () => {
     await page.getByRole("button", { name: "Default script" }).click();
     await shows(page, () => window.wasPartShown);
     await shows(page, () => window.kvorum.scene.running === null && window.kvorum.scene.verdict?.isFinal === true);
-    const { Cluster } = await import(new URL("../../../wasm/npm/index.js", import.meta.url).href);
-    const cluster = await Cluster.create({ seed: 7n });
-    while (!cluster.run({ until: "end" }).reached);
     const { digest, isPlaying, trouble } = await sceneOf(page);
-    assert.deepEqual([digest, isPlaying, trouble], [cluster.digest(), false, null]);
-    cluster.close();
+    assert.deepEqual([digest, isPlaying, trouble], [native("--seed", "7").trace_hash, false, null]);
     assert.equal(await page.locator("[data-digest]").getAttribute("data-digest"), digest);
     await close();
   });
