@@ -1,4 +1,4 @@
-/** Mounts the view on the model: the only place that knows both. */
+/** Mounts the view on the model: with `figure.ts`, the only place that knows both. */
 import { mount } from "svelte";
 import { createApp } from "./model/app.svelte.ts";
 import { expose } from "./model/debug.ts";
@@ -9,7 +9,9 @@ import "./styles/base.css";
 import App from "./view/App.svelte";
 
 const target = document.getElementById("app");
-if (target !== null) {
+if (target !== null && new URLSearchParams(location.search).has("embed")) {
+  void import("./figure.ts").then(({ embed }) => embed(target));
+} else if (target !== null) {
   const app = createApp();
   // A link that is pasted into an open page is opened as in a new one.
   addEventListener("hashchange", () => {

@@ -13,6 +13,8 @@ export const en = {
   "nav.language": "Language",
   "nav.theme": "Change theme",
   "nav.help": "Help",
+  "nav.essay": "How it works",
+  "nav.essayFile": "./essay.html",
   "lesson.label": "Lesson",
 
   "verb.put": "put",

@@ -32,6 +32,8 @@ export const ko = translated({
   "nav.language": "언어",
   "nav.theme": "테마 바꾸기",
   "nav.help": "도움말",
+  "nav.essay": "동작 원리",
+  "nav.essayFile": "./essay-ko.html",
   "nav.menu": "메뉴",
   "nav.close": "닫기",
   "lesson.label": "강의",

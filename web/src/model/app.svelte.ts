@@ -38,6 +38,8 @@ export interface AppParts {
   servingNode(): Promise<string | null>;
   /** Without it, no lesson opens by itself. */
   lessons?: LessonMemory;
+  /** Leaves the page for the essay. Without it, a first visit begins with a lesson. */
+  toEssay?(): void;
   /** Without it, Back leaves the page and a reload begins anew. */
   trail?: Trail;
 }
@@ -67,6 +69,7 @@ function browserAppParts(): AppParts {
     copy: (text) => navigator.clipboard.writeText(text),
     servingNode: () => servingNode(location),
     lessons: browserLessonMemory(),
+    toEssay: () => location.replace(navigator.language.startsWith("ko") ? "./essay-ko.html" : "./essay.html"),
   };
 }
 
@@ -130,9 +133,17 @@ class PageApp implements App {
     void linkCode();
     void recorded();
     const asked = await startOf(this.#parts.address);
-    const kept = asked.kind === "default" ? (this.#parts.trail?.kept() ?? null) : null;
+    const language = new URLSearchParams(this.#parts.address.search).get("lang");
+    if (language === "en" || language === "ko") this.#language = language;
+    const kept = asked.kind === "default" || asked.kind === "play" ? (this.#parts.trail?.kept() ?? null) : null;
     const start = kept === null ? asked : await startOf({ hash: kept, search: "" });
     const lesson = start.kind === "default" ? (this.#parts.lessons?.first() ?? null) : null;
+    // A static host greets a first visit with the essay.
+    if (lesson !== null && this.#parts.toEssay !== undefined && this.#parts.lessons?.isNew() === true) {
+      this.#isLessonComing = true;
+      if ((await this.#parts.servingNode()) === null) return this.#parts.toEssay();
+      this.#isLessonComing = false;
+    }
     if (lesson !== null && generation === this.#generation) return this.#openLesson(lesson);
     const address = start.kind === "default" ? await this.#parts.servingNode() : null;
     if (generation !== this.#generation) return;
@@ -179,10 +190,11 @@ class PageApp implements App {
         return this.#attach(start.address);
       case "lesson":
         return void this.#openLesson(start.name);
+      case "play":
       case "default":
         return this.#open(DEFAULT_WORLD);
       case "world":
-        this.#language = start.link.language;
+        this.#language = start.link.language ?? this.#language;
         this.#view = start.link.view ?? "cluster";
         this.#generation += 1;
         return this.#simulated.open(start.link.world, start.link);

@@ -4,6 +4,8 @@ import { type LessonName, lessonNamed } from "./lesson-names.ts";
 export interface LessonMemory {
   /** To begin with on a visit: the first for who was never here, none for who has closed them. */
   first(): LessonName | null;
+  /** Nobody has opened or closed a lesson in this browser. */
+  isNew(): boolean;
   done(): readonly LessonName[];
   /** `null`: closed. */
   onOpen(name: LessonName | null): void;
@@ -28,6 +30,7 @@ export function browserLessonMemory(): LessonMemory {
       const open = localStorage.getItem(OPEN);
       return open === CLOSED ? null : (lessonNamed(open ?? "") ?? "server");
     }, null),
+    isNew: () => tried(() => localStorage.getItem(OPEN) === null, false),
     done: () => tried(() => (localStorage.getItem(DONE) ?? "").split(" ").flatMap((name) => lessonNamed(name) ?? []), []),
     onOpen: (name) => tried(() => localStorage.setItem(OPEN, name ?? CLOSED), undefined),
     onDone: (names) => tried(() => localStorage.setItem(DONE, names.join(" ")), undefined),

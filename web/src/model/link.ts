@@ -27,6 +27,8 @@ export type Start =
   | { kind: "live"; address: string }
   | { kind: "lesson"; name: LessonName }
   | { kind: "trouble"; trouble: Trouble }
+  /** The simulated cluster, whoever serves the page and whatever it remembers. */
+  | { kind: "play" }
   /** The address says nothing. */
   | { kind: "default" };
 
@@ -60,7 +62,7 @@ export async function startOf(location: { hash: string; search: string }): Promi
     return parsed.ok ? { kind: "live", address: parsed.value } : badLink(parsed.reason);
   }
   const seed = query.get("seed");
-  if (seed === null) return { kind: "default" };
+  if (seed === null) return { kind: query.has("play") ? "play" : "default" };
   const parsed = parseSeed(seed);
   if (!parsed.ok) return { kind: "trouble", trouble: { code: "badSeed", holes: { seed: seed.slice(0, 40) } } };
   return { kind: "world", link: { ...EMPTY, world: { seed: parsed.value } } };

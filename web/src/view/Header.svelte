@@ -12,7 +12,7 @@
 </script>
 
 <header class="top">
-  <div class="brand"><Logo /><b lang="en">{t("app.name")}</b></div>
+  <a class="brand" href={t("nav.essayFile")} title={t("nav.essay")}><Logo /><b lang="en">{t("app.name")}</b></a>
   <nav class="tabs" aria-label={t("nav.views")}>
     <button type="button" class:on={scene.view === "cluster"} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
     <button type="button" class:on={scene.view === "request"} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
@@ -62,6 +62,9 @@
     gap: 10px;
     width: calc(var(--left) - 24px);
     flex: none;
+    min-height: 24px;
+    color: inherit;
+    text-decoration: none;
   }
   .brand b {
     font-size: 15px;

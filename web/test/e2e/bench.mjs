@@ -118,7 +118,7 @@ async function firstPut(isNew) {
         return performance.now();
       })();
     }, isNew);
-  const { page, close } = await open(browser, site.page, { motion: "no-preference", isNew, before });
+  const { page, close } = await open(browser, isNew ? `${site.page}#lesson=server` : site.page, { motion: "no-preference", isNew, before });
   const ms = await page.evaluate(() => window.firstPut);
   await close();
   return Math.round(ms);

@@ -80,7 +80,7 @@ export async function serve(folders = { "/some/folder/": DIST, "/npm/": PACKAGE 
 }
 
 async function answer(folders, url, response) {
-  const path = decodeURIComponent(new URL(url, "http://host").pathname);
+  const path = decodeURIComponent(new URL(url, "http://host").pathname).replace(/\/$/, "/index.html");
   const prefix = Object.keys(folders).find((one) => path.startsWith(one));
   const file = prefix === undefined ? null : normalize(join(folders[prefix], path.slice(prefix.length)));
   try {
@@ -152,19 +152,19 @@ export async function resize(page, width, height) {
 }
 
 /**
- * Opens a page in a profile of its own and waits until it shows something: a picture, or what is wrong. Unless `isNew`, it is
- * that of somebody who has closed the lessons.
+ * An empty tab in a profile of its own. Unless `isNew`, it is that of somebody who has closed the lessons.
  * @param {import("playwright-core").Browser} browser
- * @param {string} url
  * @param {{ language?: string, theme?: string, width?: number, height?: number, motion?: "reduce" | "no-preference", allow?: RegExp, font?: keyof FONTS, isNew?: boolean,
  *   before?: (page: import("playwright-core").Page) => Promise<unknown> }} [options]
  */
-export async function open(browser, url, options = {}) {
+export async function tabOf(browser, options = {}) {
   const { language = "en", theme = "dark", width = 1440, height = 900, motion = "reduce", font = "own", isNew = false } = options;
   const context = await browser.newContext({ viewport: { width, height }, reducedMotion: motion, ...options.context });
   context.setDefaultTimeout(PATIENCE_MS);
   await context.addInitScript(
     ([language, theme, lesson]) => {
+      // Blank pages, and frames in other sites, have no storage.
+      if (window !== window.top || location.protocol === "about:") return;
       if (lesson !== null) localStorage.setItem("kvorum.lesson", lesson);
       localStorage.setItem("kvorum.language", language);
       localStorage.setItem("kvorum.theme", theme);
@@ -173,8 +173,6 @@ export async function open(browser, url, options = {}) {
   );
   const page = await context.newPage();
   await shrinkWindow(page);
-  // A lesson makes one move a frame.
-  if (unseen.has(browser) && !url.includes("#lesson=")) page.on("worker", calm);
   /** @type {string[]} */
   const complaints = [];
   page.on("pageerror", (error) => complaints.push(`error: ${error.stack ?? error.message}`));
@@ -184,12 +182,6 @@ export async function open(browser, url, options = {}) {
   });
   await options.before?.(page);
   if (font !== "own") await page.route("**/*.woff2", FONTS[font]);
-  await page.goto(url);
-  await page.waitForFunction(() => window.kvorum !== undefined && !window.kvorum.scene.isLoading);
-  // Its first picture is of nodes that have not met yet, and a quick test would send to those.
-  if (url.endsWith("/index.html") && !isNew) await shows(page, (us) => window.kvorum.scene.trouble !== null || window.kvorum.scene.nowUs >= us, FORMED_US);
-  await page.evaluate(() => document.fonts.ready);
-  await drawn(page);
   return {
     page,
     /** What the page complained of. */
@@ -199,6 +191,21 @@ export async function open(browser, url, options = {}) {
       assert.deepEqual([...new Set(complaints)].filter((text) => !(options.allow ?? /$^/).test(text)), []);
     },
   };
+}
+
+/** Opens the page in such a tab, and waits until it shows something: a picture, or what is wrong. */
+export async function open(browser, url, options = {}) {
+  const tab = await tabOf(browser, options);
+  const { page } = tab;
+  // A lesson makes one move a frame.
+  if (unseen.has(browser) && !url.includes("#lesson=")) page.on("worker", calm);
+  await page.goto(url);
+  await page.waitForFunction(() => window.kvorum !== undefined && !window.kvorum.scene.isLoading);
+  // Its first picture is of nodes that have not met yet, and a quick test would send to those.
+  if (url.endsWith("/index.html") && options.isNew !== true) await shows(page, (us) => window.kvorum.scene.trouble !== null || window.kvorum.scene.nowUs >= us, FORMED_US);
+  await page.evaluate(() => document.fonts.ready);
+  await drawn(page);
+  return tab;
 }
 
 /** Two frames: what has changed its size is heard of in one, and what follows from it is drawn in the next. */

@@ -106,7 +106,7 @@ describe("every step of every lesson", { timeout: HANG_MS }, () => {
 
 describe("the first lesson", { timeout: HANG_MS }, () => {
   it("has at most 10 controls, and who closes it never sees it again unasked", async () => {
-    const { page, close } = await open(stand.browser, stand.site.page, { isNew: true, theme: "light" });
+    const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=server`, { isNew: true, theme: "light" });
     await page.locator("[data-lesson=server] [data-act=run]").waitFor();
     const controls = await page.locator("a[href], button, input, select, textarea, [tabindex]").count();
     assert(controls <= 10, `${controls} controls`);

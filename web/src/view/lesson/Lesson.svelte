@@ -1,6 +1,5 @@
 <!-- One step of a lesson: its text, its figures with a caption, and one prominent button. It fills the box that it is put in. -->
 <script lang="ts">
-  import type { Snippet } from "svelte";
   import { t } from "../../messages/index.svelte.ts";
   import { LESSON_NAMES } from "../../model/lesson-names.ts";
   import type { LessonAct } from "../../model/scene.ts";
@@ -10,13 +9,14 @@
   import Question from "./Question.svelte";
   import { captionOf, closingOf, text, w } from "./text.svelte.ts";
 
-  let { link }: {
-    /** Makes it a figure in another text: it has no title and no question, stays in its lesson, and ends in this link. */
-    link?: Snippet;
+  let { isFigure = false, href = null }: {
+    /** In another text it has no title and no question, and stays in its lesson. */
+    isFigure?: boolean;
+    /** Of the full lesson, for a figure that links to it. */
+    href?: string | null;
   } = $props();
   const { scene, actions, say } = useView();
   const lesson = $derived(scene.lesson);
-  const isFigure = $derived(link !== undefined);
   const step = $derived(lesson === null ? undefined : text.stepOf(lesson));
   const phase = $derived(lesson?.phase);
   const isOver = $derived(phase === "answered");
@@ -94,9 +94,9 @@
         {:else if lesson.step > 0 || (lesson.number > 1 && !isFigure)}
           <button type="button" class="quiet" data-act="back" onclick={() => actions.lesson({ kind: "back" })}>{w("back")}</button>
         {/if}
-        {#if link !== undefined}
-          {@render link()}
-        {:else}
+        {#if href !== null}
+          <a {href} target="_blank" rel="noopener">{w("full")}</a>
+        {:else if !isFigure}
           <button type="button" class="quiet" data-act="explore" onclick={() => actions.lesson({ kind: "explore" })}>{w("explore")}</button>
         {/if}
       </div>
@@ -182,7 +182,7 @@
     align-content: start;
     gap: 0 1.1em;
   }
-  .buttons > :global(*) {
+  .buttons > * {
     min-height: 44px;
   }
   .primary {
@@ -193,7 +193,8 @@
     opacity: 0.4;
     cursor: default;
   }
-  .buttons > :global(:is(.quiet, a)) {
+  .quiet,
+  a {
     display: flex;
     align-items: center;
     min-width: 24px;

@@ -20,7 +20,7 @@
 
 <div class="page" class:lecture={ui.isLecture}>
   <header>
-    <span class="brand"><Logo /><b lang="en">{t("app.name")}</b></span>
+    <a class="brand" href={t("nav.essayFile")} aria-label="{t("app.name")} {t("nav.essay")}"><Logo /><b lang="en">{t("app.name")}</b> <span class="wide essay">{t("nav.essay")}</span></a>
     {#if scene.lesson !== null && text.words !== null}
       <!-- The list shows whole titles when it is open, and only the number while it is closed. -->
       <span class="which">
@@ -77,6 +77,12 @@
   b {
     font-weight: 600;
   }
+  .essay {
+    font-size: 13px;
+    color: var(--muted);
+    text-decoration: underline;
+    text-underline-offset: 4px;
+  }
   button {
     min-width: 40px;
     padding: 0 8px;
@@ -98,7 +104,7 @@
     opacity: 0;
     cursor: pointer;
   }
-  @media (max-width: 559px) {
+  @media (max-width: 639px) {
     .wide {
       display: none;
     }

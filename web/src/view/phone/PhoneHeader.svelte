@@ -69,6 +69,7 @@
         <button type="button" onclick={() => ui.toggleTheme()}>{t("nav.theme")}</button>
         <button type="button" aria-pressed={ui.isTable} onclick={() => choose(() => (ui.isTable = !ui.isTable))}>{t(ui.isTable ? "stage.asRing" : "stage.asTable")}</button>
         <button type="button" onclick={() => choose(() => (ui.isHelpOpen = !ui.isHelpOpen))}>{t("nav.help")}</button>
+        <a href={t("nav.essayFile")}>{t("nav.essay")}</a>
       </div>
     </nav>
   {/if}
@@ -125,6 +126,10 @@
   .list button {
     min-height: 44px;
     min-width: 44px;
+  }
+  a {
+    line-height: 44px;
+    color: inherit;
   }
   .on {
     color: var(--ink);
