@@ -14,6 +14,7 @@ export const frame = {
   repeat: "Once more",
   close: "Close the lesson",
   explore: "All controls",
+  full: "Open in Kvorum",
   live: "Live cluster",
   list: "All lessons",
   done: "{title}, done",
@@ -208,7 +209,7 @@ export const words: LessonWords = {
       title: "Eventual and strong consistency",
       steps: [
         {
-          say: "The cart says “old”. b is slow again. A client writes “new” with W 1, so one copy is enough. Another client reads through b with R 1: the first answer counts.",
+          say: "The cart says “old”. Owner b is slow. A client writes “new” with W 1, so one copy is enough. Another client reads through b with R 1: the first answer counts.",
           ask: "Can that client still receive “old”?",
           choices: ["No", "Yes, and it stays so", "Yes, for a while"],
           close: "First the client received “{first}”: under weak consistency a read may miss a write. A moment later it received “{last}”. All copies become equal in the end: that is eventual consistency.",
@@ -225,7 +226,7 @@ export const words: LessonWords = {
       title: "CAP theorem",
       steps: [
         {
-          say: "A network partition: a and b are on one side, c, d and e on the other. Both sides go on working. A client on each side writes to the same cart, with W 2.",
+          say: "A network partition will leave a and b on one side, and c, d and e on the other. Both sides go on working. A client on each side writes to the same cart, with W 2.",
           ask: "Who can write?",
           choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
           close: "Both were served, and now there are {carts} different carts. The store stayed available and gave up consistency: AP.",
@@ -242,7 +243,7 @@ export const words: LessonWords = {
       title: "Conflicts and version vectors",
       steps: [
         {
-          say: "The network is cut. One client adds bread to the cart, another one, on the other side, adds cheese. Then the cable is mended.",
+          say: "The network breaks in two. One client adds bread to the cart, another one, on the other side, adds cheese. Then the cable is mended.",
           ask: "What is in the cart?",
           choices: ["Bread", "Cheese", "Both, side by side"],
           close: "The reader received {count} versions, “{first}” and “{second}”. A version vector counts the writes that a version has seen, by node. Each is ahead of the other in one place, so the store keeps both until a client merges them.",
@@ -285,7 +286,7 @@ export const words: LessonWords = {
       title: "Sloppy quorum and hinted handoff",
       steps: [
         {
-          say: "Owner b is dead. A client writes with W 3, so three nodes have to store the value.",
+          say: "Owner b dies. A client writes with W 3, so three nodes have to store the value.",
           ask: "Does the write succeed?",
           choices: ["No", "Yes"],
           close: "{nodes} took b’s place: that is a sloppy quorum. It keeps the write for b, as a hint.",
@@ -300,7 +301,7 @@ export const words: LessonWords = {
       title: "Anti-entropy with Merkle trees",
       steps: [
         {
-          say: "As before: b is dead, and a write for it is kept by another node.",
+          say: "Owner b dies, and a write for it is kept by another node.",
           close: "{nodes} keeps the hint for b.",
         },
         {
@@ -331,7 +332,7 @@ export const words: LessonWords = {
       title: "Read path: SSTables and Bloom filters",
       steps: [
         {
-          say: "One server again, with a very small memtable. 120 customers are stored in it. Whenever the memtable is full, it is flushed to a sorted file on the disk, an SSTable.",
+          say: "One server with a very small memtable. 120 customers are stored in it. Whenever the memtable is full, it is flushed to a sorted file on the disk, an SSTable.",
           during: "A client writes 120 keys.",
           close: "There are {tables} SSTables now. A read looks in the memtable first, and then in the SSTables, from the newest to the oldest.",
         },

@@ -46,6 +46,8 @@ export class Lessons {
   #starts: (Reproduction | undefined)[] = [];
   /** Counts what was asked for: what was begun for something earlier is dropped. */
   #turn = 0;
+  /** The reader has all controls and has done nothing yet: time stands still until they do. */
+  #isExploring = false;
 
   constructor(world: World, onChange: (open: LessonName | null, done: LessonName | null) => void, setDraft: Actions["setDraft"]) {
     this.#world = world;
@@ -123,11 +125,13 @@ export class Lessons {
   /** The reader wants all controls, on the cluster as it is. */
   explore(): void {
     this.touch(false);
+    this.#isExploring = true;
   }
 
   /** Somebody did something to the cluster: from here on it is theirs. `goesOn`: they want to see what comes of it. */
   touch(goesOn: boolean): void {
-    if (this.shown === null || this.shown.phase === "playing") return;
+    if (this.shown === null || (this.shown.phase === "playing" && !this.#isExploring)) return;
+    this.#isExploring = false;
     this.#turn += 1;
     this.shown = { ...this.shown, phase: "playing" };
     if (goesOn && !this.#world.shown.isPlaying) this.#world.play();
