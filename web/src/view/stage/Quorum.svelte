@@ -22,11 +22,13 @@
   const gap = $derived(seatGap(space.n));
   const seats = $derived(Math.min(space.n, SEATS_MAX));
   const meets = $derived(space.r + space.w > space.n);
+  /** Of a live member, only what the others believe is known. */
+  const isLiveMemberMissing = $derived(scene.mode === "live" && scene.picture?.nodes.some(({ state }) => state === "suspect") === true);
   /**
    * Votes of stand-ins may miss those of owners: what R and W promise holds while none is needed. Nobody stands in for the owner
    * of a strong key.
    */
-  const isStoodIn = $derived(rule !== "strong" && scene.picture !== null && areOwnersAway(scene.picture));
+  const isStoodIn = $derived(rule !== "strong" && scene.picture !== null && (areOwnersAway(scene.picture) || isLiveMemberMissing));
   const isHinted = $derived(scene.picture?.nodes.some(({ hints }) => hints > 0) === true);
   const meaning = $derived(!meets ? "misses" : isStoodIn ? "stoodIn" : isHinted && rule !== "strong" ? "hinted" : "meets");
   const width = $derived(52 + (seats - 1) * gap + 8);
