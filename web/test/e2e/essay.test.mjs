@@ -27,15 +27,15 @@ describe("the essay", { timeout: HANG_MS }, () => {
     await page.goto(stand.site.page, { waitUntil: "commit" });
     await page.waitForURL(address("essay.html"));
     assert.deepEqual([page.workers().length, await page.locator("section.lesson").count()], [0, 0]);
-    const figure = page.locator("[data-lesson-figure=power]");
+    const figure = page.locator("[data-lesson-figure=server]");
     await figure.evaluate((element) => element.scrollIntoView());
     await figure.locator("[data-act=run]").click();
-    await figure.locator("[data-phase=answered]", { hasText: "replayed from the log" }).waitFor();
-    assert.equal(await page.locator("[data-lesson-figure=cap] section").count(), 0);
+    await figure.locator("[data-phase=answered]", { hasText: "synced" }).waitFor();
+    assert.equal(await page.locator("[data-lesson-figure=bloom] section").count(), 0);
     assert.deepEqual(await violations(page), []);
     assert.deepEqual(await page.evaluate(() => [location.hash, localStorage.getItem("kvorum.lesson")]), ["", null]);
     await figure.getByRole("link", { name: "Open the full lesson" }).click();
-    await page.getByRole("heading", { name: "Durability: a power cut" }).waitFor();
+    await page.getByRole("heading", { name: "Write path: commit log and memtable" }).waitFor();
     await close();
   });
 

@@ -173,7 +173,7 @@ describe("a link", { timeout: HANG_MS }, () => {
 });
 
 describe("a link into a drawn run", { timeout: HANG_MS }, () => {
-  it("brings its faults, its clients and what was done to it", async () => {
+  matrix({ long: ["drawn"] }, () => "brings its faults, its clients and what was done to it", async () => {
     const first = await open(stand.browser, `${stand.site.page}?seed=11`);
     await act(first.page, "pause");
     await pass(first.page, 3_000_000);

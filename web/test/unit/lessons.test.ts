@@ -1,5 +1,6 @@
 /** Every lesson on the real core, as the page plays it: its closing sentence has to be true there. */
 import { beforeAll, describe, expect, it } from "vitest";
+import { cellsOf } from "../../../wasm/npm/test/matrix.mjs";
 import { words as en } from "../../src/messages/lessons/en.ts";
 import { words as ko } from "../../src/messages/lessons/ko.ts";
 import { holesIn } from "../../src/messages/holes.ts";
@@ -16,8 +17,11 @@ async function lesson(hash: string): Promise<{ app: App; phase: (phase: string) 
 
 beforeAll(() => import("../../src/model/lessons/lessons.svelte.ts"), PATIENCE_MS);
 
+/** The short run plays these in the browser only. */
+const COSTLY: LessonName[] = ["ring", "gossip", "bloom"];
+
 describe("a lesson", () => {
-  it.each(LESSON_NAMES)("%s: does what its closing sentences say", async (name: LessonName) => {
+  it.each(cellsOf({ short: LESSON_NAMES.filter((name) => !COSTLY.includes(name)), long: COSTLY }))("%s: does what its closing sentences say", async (name: LessonName) => {
     const { app, shown } = await lesson(`#lesson=${name}`);
     const { scene, actions } = app;
     actions.setSlowMotion(false);
