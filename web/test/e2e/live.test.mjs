@@ -38,7 +38,7 @@ async function attached(options = {}) {
 const LOST = /WebSocket|ERR_CONNECTION|Failed to load resource|Failed to fetch/i;
 
 describe("a page that a node serves", { timeout: HANG_MS }, () => {
-  const LOOKS = { short: [["own", 1440, 900]], long: [["own", 1280, 800], ["own", 1100, 700], ["wide", 1440, 900], ["wide", 1280, 800], ["wide", 1100, 700]] };
+  const LOOKS = { long: [["own", 1440, 900], ["own", 1280, 800], ["own", 1100, 700], ["wide", 1440, 900], ["wide", 1280, 800], ["wide", 1100, 700]] };
   matrix(LOOKS, ([font, width, height]) => `keeps the name of a key off the words in its corners, wherever the key is, in its ${font} font: ${width} × ${height}`, async ([font, width, height]) => {
     const { page, close } = await attached({ width, height, font });
     assert.equal(await page.evaluate(() => [...document.fonts].every(({ status }) => status === "loaded")), true, "the policy of the node lets it in");

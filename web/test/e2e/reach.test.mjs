@@ -328,7 +328,7 @@ describe("on the stage", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("fifty nodes stand apart, are named where it matters, and are walked through by keys", async () => {
+  matrix({ long: [50] }, () => "fifty nodes stand apart, are named where it matters, and are walked through by keys", async () => {
     const { page, close } = await open(stand.browser, linked({ nodes: 50 }));
     await act(page, "pause");
     await formed(page);
