@@ -1,7 +1,11 @@
 //! The disk of a shard: a folder of files, which can tell its free space. Each thread that works for the shard has a handle of its
 //! own.
 
-use kvorum_core::storage::{FileId, FileStorage, Space, Storage, StorageError};
+mod tables;
+
+pub use tables::{Reach, Tables};
+
+use kvorum_core::storage::{FileId, FileKind, FileStorage, Space, Storage, StorageError};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -51,12 +55,13 @@ impl Usage {
 pub struct Disk {
     files: FileStorage,
     usage: Option<Arc<Usage>>,
+    tables: Option<Arc<Tables>>,
 }
 
 impl Disk {
     /// The files of `folder`, which is made if it is not there.
     pub fn open(folder: impl AsRef<Path>) -> Result<Disk, StorageError> {
-        Ok(Disk { files: FileStorage::open(folder)?, usage: None })
+        Ok(Disk { files: FileStorage::open(folder)?, usage: None, tables: None })
     }
     /// Counts its files against a quota; so do clones that are made from now on.
     pub fn count_against(&mut self, quota: Arc<Quota>) -> Result<(), StorageError> {
@@ -68,6 +73,11 @@ impl Disk {
         self.usage = Some(Arc::new(usage));
         Ok(())
     }
+    /// Its tables, for threads that read them side by side. This handle, and clones that are made from now on, close what
+    /// they remove.
+    pub fn share_tables(&mut self, open_max: usize) -> Arc<Tables> {
+        self.tables.insert(Arc::new(Tables::new(self.files.directory().to_owned(), open_max))).clone()
+    }
     /// See [`FileStorage::set_open_max`].
     pub fn set_open_max(&mut self, count: usize) {
         self.files.set_open_max(count);
@@ -75,6 +85,10 @@ impl Disk {
     /// See [`FileStorage::close_removed`].
     pub fn close_removed(&self) {
         self.files.close_removed();
+    }
+    /// Closes the files of this handle.
+    pub fn close_all(&mut self) {
+        self.files.close_all();
     }
     fn resize(&self, file: FileId, change: impl FnOnce(u64) -> u64) -> u64 {
         self.usage.as_ref().map_or(0, |usage| usage.resize(file, change))
@@ -115,6 +129,9 @@ impl Storage for Disk {
     }
     fn remove(&mut self, file: FileId) -> Result<(), StorageError> {
         self.files.remove(file)?;
+        if let (Some(tables), FileKind::Table) = (&self.tables, file.kind) {
+            tables.close(file.number);
+        }
         self.resize(file, |_| 0);
         Ok(())
     }

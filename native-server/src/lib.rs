@@ -31,7 +31,6 @@ mod glob;
 mod hex;
 pub mod keepalive;
 pub mod log;
-pub mod readers;
 pub mod stream;
 
 // A bug that can be switched on has no place in anything that is shipped.

@@ -221,16 +221,25 @@ pub enum ToControl {
 /// Work on the disk.
 #[derive(Debug, Clone)]
 pub enum Work {
-    /// A point read: short, a client waits.
-    Read(lsm::TableRead),
-    /// A range read: a page.
-    Scan(lsm::Scan),
+    /// A point read. Many may run at once, and end in any order.
+    Read(lsm::TableRead, Priority),
+    /// A range read of one page, likewise.
+    Scan(lsm::Scan, Priority),
     /// A flush or compaction: long, in steps.
     Job(lsm::Job),
     /// A write of what control must not forget: it waits for a sync.
     Keep(KeptWrite),
     /// A look at the free space: short.
     Measure,
+}
+
+/// Who waits for a read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Priority {
+    /// A client, here or at another node.
+    Foreground,
+    /// Repair, garbage collection or the rebuild of trees. Together they get only a share of the disk.
+    Background,
 }
 
 /// How work ended.
@@ -252,8 +261,8 @@ impl Work {
     /// Runs to the end; a driver that wants a job in slices steps it itself.
     pub fn run(self, storage: &mut dyn Storage, cache: &mut lsm::BlockCache) -> WorkDone {
         match self {
-            Work::Read(read) => WorkDone::Read(read.run(storage, cache)),
-            Work::Scan(scan) => WorkDone::Scan(scan.run(storage, cache)),
+            Work::Read(read, _) => WorkDone::Read(read.run(storage, cache)),
+            Work::Scan(scan, _) => WorkDone::Scan(scan.run(storage, cache)),
             Work::Job(job) => WorkDone::Job(job.run(storage, cache)),
             Work::Keep(write) => WorkDone::Kept(write.run(storage)),
             Work::Measure => WorkDone::Measured(storage.space()),

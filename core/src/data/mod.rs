@@ -50,8 +50,8 @@ pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
 pub use io::{
-    Config, Counters, DiskReport, Input, KeyCount, Output, Snapshot, ToControl, Work, WorkDone, wanted_by,
-    wanted_by_input,
+    Config, Counters, DiskReport, Input, KeyCount, Output, Priority, Snapshot, ToControl, Work, WorkDone,
+    wanted_by, wanted_by_input,
 };
 pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;

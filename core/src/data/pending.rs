@@ -3,6 +3,7 @@
 //! Each part keeps both in tables of its own. Timers and the store hold only a [`PartId`] or a [`Token`], by which the
 //! shard finds the part again.
 
+use super::io::Priority;
 use crate::base::{BTreeSet, MemberId};
 use crate::message::OpId;
 use crate::version::Stamp;
@@ -39,6 +40,13 @@ impl Token {
     /// For a part that has only one thing to do with the result.
     pub const fn of(part: PartId) -> Token {
         Token { part, index: 0 }
+    }
+    /// Of the read that it waits for.
+    pub fn priority(self) -> Priority {
+        match self.part {
+            PartId::Available | PartId::Strong | PartId::Replica | PartId::Scan => Priority::Foreground,
+            _ => Priority::Background,
+        }
     }
 }
 

@@ -84,20 +84,15 @@ impl Shard {
         self.cx.timers.next_at().into_iter().chain(self.cx.store.next_deadline()).min()
     }
     /// To be called before each input of a turn is handled: `done` were before it, and it is the first of the `rest`. Every so
-    /// often, prefetches what the next ones need. Changes no outcome. True if [`Shard::read_ahead`] is worth calling now.
+    /// often, prefetches what the next ones need. Changes no outcome.
     #[inline]
     pub fn look_ahead<'a, T>(
         &mut self,
         done: usize,
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
-    ) -> bool {
-        self.cx.prefetch(done, rest, key_of)
-    }
-    /// Reads from the tables what was just prefetched in vain. Performs IO itself: it is for a driver that would run
-    /// [`super::Work::Read`] on the same thread. Changes no outcome.
-    pub fn read_ahead(&mut self, storage: &dyn Storage, cache: &mut BlockCache) {
-        self.cx.store.read_ahead(storage, cache);
+    ) {
+        self.cx.prefetch(done, rest, key_of);
     }
     /// Gives `cache` the room that filters and indexes need: see [`lsm::Db::share_memory`].
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
@@ -323,6 +318,11 @@ impl Shard {
         cache: &mut BlockCache,
     ) -> Result<Copies, lsm::Error> {
         picture::copies(&self.cx, key, disk, cache)
+    }
+    /// The reads of tables that [`Shard::picture`] and [`Shard::copies`] do for a key. A driver that must not wait for the disk
+    /// runs them elsewhere first, so that their blocks are cached.
+    pub fn table_reads(&self, key: &[u8]) -> Vec<lsm::TableRead> {
+        picture::table_reads(&self.cx, key)
     }
     /// Hints that it holds, by target and partition; at most a listful.
     pub fn hint_counts(&self) -> Vec<HintCount> {

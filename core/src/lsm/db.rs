@@ -2,7 +2,7 @@
 //! disk is due.
 //!
 //! A driver calls `write`, then takes `log_write`, `log_sync` and `job` until each returns `None`, and hands the
-//! finished work back to `on_log`, `on_log_sync` and `on_job`. Only `format`, `open`, `close`, `verify` and `read_ahead`
+//! finished work back to `on_log`, `on_log_sync` and `on_job`. Only `format`, `open`, `close` and `verify`
 //! do IO themselves. A write is visible at once; its [`Ticket`] says when it survives the death of the process and when
 //! a power cut.
 //!
@@ -18,17 +18,14 @@
 use super::{
     Batch, Error, Event, Job, JobDone, LogDone, LogPicture, LogSync, LogSyncDone, LogWrite, Lookup, Options,
     ReadDone, Recovery, Scan, ScanRange, TableRead, Ticket,
-    cache::{BlockCache, Cache},
+    cache::BlockCache,
     entry::{Kind, LARGE_BYTES},
     event::Events,
-    fetched::Fetched,
     log::{self, Log},
     memtable::{Frozen, Memtable},
-    read::look_up_together,
     recover::{self, Recovered},
     reserve::{DiskState, Purpose, Reserve},
     rows::Rows,
-    table::Loader,
     upkeep::{Counts, Upkeep},
     version::{LEVEL_LAST, Version},
 };
@@ -114,8 +111,6 @@ pub struct Db {
     log: Log,
     /// What the manifest names: the tables that reads ask.
     version: Arc<Version>,
-    /// Read ahead from these tables.
-    fetched: Fetched,
     /// Bytes that rows have given up for the block cache.
     given_to_cache: u64,
     upkeep: Upkeep,
@@ -157,7 +152,6 @@ impl Db {
             frozen: frozen.into(),
             log: Log::new(options.segment_bytes(), last, ready, segments),
             version: Arc::new(state.version.clone()),
-            fetched: Fetched::default(),
             given_to_cache: 0,
             upkeep: Upkeep::new(options.clone(), state, place, ready, trash_logs),
             options,
@@ -454,7 +448,7 @@ impl Db {
             None => Lookup::OnDisk(self.table_read(key)),
         }
     }
-    /// The value of a key, if no table has to be read for it.
+    /// The value of a key, if rows or memtables know it, or it lies in no table's bounds.
     pub(crate) fn get_in_memory(&mut self, key: &[u8]) -> Option<Option<Bytes>> {
         let hash = self.active.hash(key);
         if let Some(value) = self.active.with_rows(|rows| rows.get(key, hash)) {
@@ -463,13 +457,13 @@ impl Db {
         if let Some(known) = self.get_in_memtables(key, hash) {
             return Some(known);
         }
-        let Some(value) = self.fetched.get(key, hash) else {
-            return (!self.version.may_know(key)).then_some(None);
-        };
-        if let Some(value) = value {
-            self.active.with_rows(|rows| rows.remember(key, hash, value));
-        }
-        Some(value.clone())
+        (!self.version.may_know(key)).then_some(None)
+    }
+    /// The same, and `Some(None)` if the filters that are in memory deny the key. A listener is shown filters with a read.
+    #[inline]
+    pub(crate) fn get_without_read(&mut self, key: &[u8]) -> Option<Option<Bytes>> {
+        let known = self.get_in_memory(key);
+        known.or_else(|| (!self.events.is_listened() && self.version.denies(key)).then_some(None))
     }
     /// For a key that has no row.
     fn get_in_memtables(&self, key: &[u8], hash: u64) -> Option<Option<Bytes>> {
@@ -483,33 +477,7 @@ impl Db {
         }
         None
     }
-    /// A quick test for [`Db::read_ahead`]: true if the key with this [`Db::hash`] surely has no row.
-    #[inline]
-    pub(crate) fn lacks_row(&self, hash: u64) -> bool {
-        !self.active.rows().may_hold(hash)
-    }
-    /// Reads from the tables those of a few keys that memory does not know, so that their look-ups are answered at once.
-    /// Performs IO itself, and changes no outcome: a read that fails is left to the look-up.
-    pub(crate) fn read_ahead<'a>(
-        &mut self,
-        keys: impl Iterator<Item = &'a [u8]>,
-        storage: &dyn Storage,
-        cache: &mut BlockCache,
-    ) {
-        self.fetched.clear();
-        let mut loader = Loader { storage, cache: Cache::Own(cache), space: self.options.cache_space };
-        let row_bytes_max = self.active.rows().record_bytes_max();
-        let is_unknown = |key: &&[u8]| {
-            let hash = self.hash(key);
-            !self.active.rows().holds(key, hash) && self.get_in_memtables(key, hash).is_none()
-        };
-        let keys: Vec<&[u8]> = keys.filter(is_unknown).collect();
-        look_up_together(&self.version, &mut loader, &keys, row_bytes_max, |key, value| {
-            self.fetched.add(key, self.active.hash(key), value);
-            !self.fetched.is_full()
-        });
-    }
-    pub(super) fn table_read(&self, key: &[u8]) -> TableRead {
+    pub(crate) fn table_read(&self, key: &[u8]) -> TableRead {
         TableRead {
             key: Bytes::copy_from_slice(key),
             version: self.version.clone(),
@@ -594,7 +562,6 @@ impl Db {
             Ok(None) => {}
             Ok(Some(installed)) => {
                 self.version = installed.version;
-                self.fetched.clear();
                 self.frozen.retain(|frozen| frozen.last > installed.flushed);
             }
             Err(error) => self.poison(error),

@@ -53,7 +53,6 @@ mod v0;
 mod version;
 
 mod cache;
-mod fetched;
 mod merge;
 mod read;
 mod scan;

@@ -1,11 +1,10 @@
 //! Point reads. A look-up is answered from memory, or becomes a [`TableRead`] that any thread can run.
 
 use super::{
-    Error, Event, ReadStep,
+    Error, Event,
     cache::{BlockCache, Cache, CacheShards},
-    entry::{Kind, TOUCH_COUNT, key_hash},
-    filter,
-    table::{self, Loader, Table},
+    entry::{Kind, key_hash},
+    table::{self, Loader},
     version::Version,
 };
 use crate::storage::Storage;
@@ -84,69 +83,11 @@ fn look_up(
     for run in version.runs() {
         let Some(table) = run.table_of(key) else { continue };
         let note = |step| note(Event::Read { step, table: table.number });
-        if let Some(found) = ask_table(loader, table, (key, hash), row_bytes_max, note)? {
-            return Ok(found);
+        match table::get(loader, table, key, hash, row_bytes_max, note)? {
+            Some((kind, value)) => return Ok((kind != Kind::Deleted).then_some(value)),
+            None if table.ranges.covers(key) => break,
+            None => {}
         }
     }
     Ok(None)
-}
-
-/// The same for up to [`TOUCH_COUNT`] keys, run by run, so that the waits for their filters overlap. `take` gets each result with
-/// its key, and says whether to go on. It gets none for a key whose read fails.
-pub(super) fn look_up_together(
-    version: &Version,
-    loader: &mut Loader<'_>,
-    keys: &[&[u8]],
-    row_bytes_max: usize,
-    mut take: impl FnMut(&[u8], Option<Bytes>) -> bool,
-) {
-    let mut open: Vec<(&[u8], u64)> =
-        keys.iter().take(TOUCH_COUNT).map(|key| (*key, key_hash(key))).collect();
-    let mut goes_on = true;
-    for run in version.runs() {
-        if open.is_empty() {
-            return;
-        }
-        // An empty filter allows every key.
-        let mut places = [(None, &[][..]); TOUCH_COUNT];
-        for (place, (key, _)) in places.iter_mut().zip(&open) {
-            let table = run.table_of(key);
-            *place = (table, table.and_then(|table| table.kept_filter(key)).unwrap_or_default());
-        }
-        let seen = places
-            .iter()
-            .zip(&open)
-            .fold(0, |seen, ((_, bits), (_, hash))| seen ^ filter::touch(bits, *hash));
-        core::hint::black_box(seen);
-        let mut places = places.into_iter();
-        open.retain(|&(key, hash)| {
-            let Some((Some(table), bits)) = places.next() else { return goes_on };
-            if !goes_on || (table.ranges.is_empty() && !filter::may_hold(bits, hash)) {
-                return goes_on;
-            }
-            match ask_table(loader, table, (key, hash), row_bytes_max, |_| {}) {
-                Ok(None) => return true,
-                Ok(Some(found)) => goes_on = take(key, found),
-                Err(_) => {}
-            }
-            false
-        });
-    }
-    if goes_on {
-        open.into_iter().all(|(key, _)| take(key, None));
-    }
-}
-
-/// What a table says of a key; `None` if older ones have to be asked.
-fn ask_table(
-    loader: &mut Loader<'_>,
-    table: &Table,
-    (key, hash): (&[u8], u64),
-    row_bytes_max: usize,
-    note: impl FnMut(ReadStep),
-) -> Result<Option<Option<Bytes>>, Error> {
-    Ok(match table::get(loader, table, key, hash, row_bytes_max, note)? {
-        Some((kind, value)) => Some((kind != Kind::Deleted).then_some(value)),
-        None => table.ranges.covers(key).then_some(None),
-    })
 }

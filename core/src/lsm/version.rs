@@ -10,7 +10,8 @@
 //! Within a run tables do not overlap. What lies above, or further to the front of a level, is newer.
 
 use super::{
-    entry::compare,
+    entry::{compare, key_hash},
+    filter,
     ranges::Ranges,
     table::{Table, table_file},
 };
@@ -74,6 +75,12 @@ impl Version {
     #[inline]
     pub(super) fn may_know(&self, key: &[u8]) -> bool {
         self.runs().any(|run| run.table_of(key).is_some())
+    }
+    /// Whether filters that are in memory show that no table holds `key`.
+    pub(super) fn denies(&self, key: &[u8]) -> bool {
+        let hash = key_hash(key);
+        let mut tables = self.runs().filter_map(|run| run.table_of(key));
+        tables.all(|table| table.kept_filter(key).is_some_and(|bits| !filter::may_hold(bits, hash)))
     }
     pub(super) fn level_bytes(&self, level: u8) -> u64 {
         self.level(level).iter().flat_map(|run| &run.tables).map(|table| table.file_bytes).sum()

@@ -41,6 +41,8 @@ pub(super) enum DiskCall {
     Log(ShardIndex, lsm::LogWrite),
     Sync(ShardIndex, lsm::LogSync),
     Work(ShardIndex, u64, Work),
+    /// A read that was done at once, and whose answer is late.
+    Late(ShardIndex, u64, WorkDone),
 }
 
 /// A machine: a disk for each shard, a clock, and, while it runs, a node.
@@ -80,6 +82,8 @@ pub(super) struct Host {
     pub offset_ms: i32,
     pub mood: DiskMood,
     filling: Filling,
+    /// Not in a world that somebody watches.
+    has_late_reads: bool,
     pub wake: Option<Micros>,
     pub calls: BTreeMap<u64, DiskCall>,
     next_call: u64,
@@ -112,6 +116,7 @@ impl Host {
             offset_ms: 0,
             mood: DiskMood::Ok,
             filling,
+            has_late_reads: options.events_max.is_some(),
             wake: None,
             calls: BTreeMap::new(),
             next_call: 0,
@@ -178,14 +183,26 @@ impl Host {
     }
     /// Asks the disk for something and says when it will be done.
     pub fn call(&mut self, call: DiskCall) -> (u64, Micros) {
+        let call = match call {
+            DiskCall::Work(shard, id, work @ (Work::Read(..) | Work::Scan(..)))
+                if self.has_late_reads && self.random.chance(1, 8) =>
+            {
+                let index = usize::from(shard.0);
+                DiskCall::Late(shard, id, work.run(&mut self.disks[index], &mut self.caches[index]))
+            }
+            call => call,
+        };
         let micros = match &call {
             DiskCall::Log(..) | DiskCall::Sync(..) | DiskCall::Work(_, _, Work::Keep(_)) => {
                 self.random.between(60, 600)
             }
             DiskCall::Work(_, _, Work::Job(_)) => self.random.between(1_000, 6_000),
             DiskCall::Work(..) => self.random.between(20, 150),
+            // Long enough for a flush and a compaction to overtake it.
+            DiskCall::Late(..) => self.random.between(200, 15_000),
         };
-        let slowness = if self.mood == DiskMood::Slow { self.random.between(20, 120) } else { 1 };
+        let is_slow = self.mood == DiskMood::Slow && !matches!(call, DiskCall::Late(..));
+        let slowness = if is_slow { self.random.between(20, 120) } else { 1 };
         self.next_call += 1;
         self.calls.insert(self.next_call, call);
         (self.next_call, Micros(micros * slowness))
@@ -209,6 +226,7 @@ impl Host {
                 let done = work.run(&mut self.disks[index], &mut self.caches[index]);
                 Input::Work(shard, id, done)
             }
+            DiskCall::Late(shard, id, done) => Input::Work(shard, id, done),
         }
     }
     /// The process ends. Calls that were out are done, undone or half done; a power cut then takes what was not synced.

@@ -89,6 +89,10 @@ impl FileStorage {
             self.open.borrow_mut().clear();
         }
     }
+    /// Closes its files. Each is opened again when it is needed.
+    pub fn close_all(&mut self) {
+        self.open.get_mut().clear();
+    }
 
     fn path(&self, file: FileId) -> PathBuf {
         self.directory.join(file.to_string())

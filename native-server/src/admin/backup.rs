@@ -4,7 +4,7 @@
 use super::Admin;
 use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
 use crate::disk::Disk;
-use crate::reactor::ShardMail;
+use crate::reactor::{ShardMail, ShardTables};
 use axum::extract::{Query, State};
 use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
 use kvorum_core::data::{BackupKey, BackupRange, Shard};
@@ -74,7 +74,7 @@ async fn at_shard<T: Send + 'static>(
     look: impl FnOnce(&mut Shard, &Disk) -> T + Send + 'static,
 ) -> Result<(Arc<ClusterView>, T), String> {
     let (sender, receiver) = oneshot::channel();
-    let look = move |shard: &mut Shard, disk: &Disk, _: &mut BlockCache| {
+    let look = move |shard: &mut Shard, disk: &Disk, _: &Arc<ShardTables>| {
         let _ = sender.send(shard.backup_view().map(|view| (view, look(shard, disk))));
     };
     admin.shared.tell_shard(index, ShardMail::Look(Box::new(look)));

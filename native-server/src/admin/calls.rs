@@ -4,14 +4,15 @@
 
 use super::Admin;
 use crate::disk::Disk;
-use crate::reactor::{Calls, Mail, NOT_BEGUN, ShardMail, unanswered};
+use crate::reactor::{Calls, Mail, NOT_BEGUN, ShardMail, ShardTables, unanswered};
 use crate::stream::AsyncStream;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::control::Snapshot as ControlSnapshot;
 use kvorum_core::data::{Copies, HintCount, Op, Reply, Shard, ShardPicture, Snapshot};
-use kvorum_core::lsm::{BlockCache, Error as EngineError};
+use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::ring::View;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -59,14 +60,14 @@ impl Admin {
     /// What is seen of each shard, by its number, on whichever thread drives it.
     async fn look<T: Send + 'static>(
         &self,
-        look: impl Fn(&Shard, &Disk, &mut BlockCache) -> T + Clone + Send + 'static,
+        look: impl Fn(&Shard, &Disk, &Arc<ShardTables>) -> T + Clone + Send + 'static,
     ) -> Vec<T> {
         let mut receivers = Vec::new();
         for shard in 0..self.shared.shards().len() {
             let (sender, receiver) = oneshot::channel();
             let look = look.clone();
-            let look = Box::new(move |shard: &mut Shard, disk: &Disk, cache: &mut BlockCache| {
-                let _ = sender.send(look(shard, disk, cache));
+            let look = Box::new(move |shard: &mut Shard, disk: &Disk, tables: &Arc<ShardTables>| {
+                let _ = sender.send(look(shard, disk, tables));
             });
             self.shared.tell_shard(shard, ShardMail::Look(look));
             receivers.push(receiver);
@@ -88,18 +89,29 @@ impl Admin {
     /// A picture of each shard, with a key's way through it, and the hints that it keeps.
     pub async fn pictures(&self, key: Option<&[u8]>) -> Vec<(ShardPicture, Vec<HintCount>)> {
         let key = key.map(Bytes::copy_from_slice);
-        let draw = move |shard: &Shard, disk: &Disk, cache: &mut BlockCache| {
-            (shard.picture(key.as_deref(), disk, cache), shard.hint_counts())
+        if let Some(key) = &key {
+            self.load_blocks(key.clone()).await;
+        }
+        let draw = move |shard: &Shard, disk: &Disk, tables: &Arc<ShardTables>| {
+            (shard.picture(key.as_deref(), disk, &mut tables.cache()), shard.hint_counts())
         };
         self.look(draw).await
     }
     /// What this node holds of a key; shards that hold nothing are left out.
     pub async fn copies(&self, key: &[u8]) -> Result<Vec<Copies>, EngineError> {
         let key = Bytes::copy_from_slice(key);
-        let found = self.look(move |shard, disk, cache| shard.copies(&key, disk, cache)).await;
+        self.load_blocks(key.clone()).await;
+        let found = self.look(move |shard, disk, tables| shard.copies(&key, disk, &mut tables.cache())).await;
         let mut held = found.into_iter().collect::<Result<Vec<_>, _>>()?;
         held.retain(|copies| copies.own.is_some() || !copies.hints.is_empty());
         Ok(held)
+    }
+    /// Brings the blocks of a key into the caches, so that no data thread waits for the disk when it looks at them.
+    async fn load_blocks(&self, key: Bytes) {
+        let reads = self.look(move |shard, _, tables| (shard.table_reads(&key), tables.clone())).await;
+        let load =
+            move || reads.iter().for_each(|(reads, tables)| reads.iter().for_each(|read| tables.load(read)));
+        let _ = tokio::task::spawn_blocking(load).await;
     }
     /// A picture of the control plane; `None` if the node is stopping.
     pub async fn control_snapshot(&self) -> Option<ControlSnapshot> {

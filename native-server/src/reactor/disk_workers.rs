@@ -1,18 +1,18 @@
-//! The threads that wait for a shard's disk: one writes and syncs the log, the other runs flushes and compactions. The
-//! thread that drives the shard never waits for a sync; finished work comes back through the shard's inbox.
+//! The threads that write a shard's files: one for the log, one for flushes and one for compactions. The thread that
+//! drives the shard never waits for a sync; finished work comes back through the shard's inbox.
 
 use super::ShardMail;
 use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
 use crate::disk::Disk;
 use kvorum_core::data::{Input, KeptWrite, WorkDone};
-use kvorum_core::lsm::{BlockCache, Job, LogSync, LogWrite};
+use kvorum_core::lsm::{BlockCache, Job, JobKind, LogSync, LogWrite};
 use std::collections::VecDeque;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
-/// A job goes on after about so many bytes, so that a flush does not wait for a compaction.
+/// After about so many bytes of a job, the short ones of its thread have their turn.
 const SLICE_BYTES: u64 = 1 << 20;
 /// Blocks a job thread keeps: it reads each once.
 const JOB_CACHE_BYTES: u64 = 1 << 20;
@@ -25,22 +25,28 @@ enum SyncWork {
     CloseRemoved,
 }
 
-/// The channels to both threads.
+/// The channels to the threads.
 pub struct DiskWorkers {
     syncs: Sender<SyncWork>,
-    jobs: Sender<(u64, Job)>,
+    /// Flushes, and the short jobs that writes wait for.
+    flushes: Sender<(u64, Job)>,
+    /// Compactions, and the removal of files.
+    compactions: Sender<(u64, Job)>,
 }
 
 impl DiskWorkers {
     /// Starts the threads for the shard of that index. They end when the node is dropped.
     pub fn start(shared: &Arc<Shared>, shard: usize, disk: &Disk) -> std::io::Result<DiskWorkers> {
-        let ((syncs, sync_works), (jobs, job_works)) = (channel(), channel());
+        let ((syncs, sync_works), (flushes, flush_works)) = (channel(), channel());
+        let (compactions, compaction_works) = channel();
         let named = |name: &str| std::thread::Builder::new().name(format!("{name}-{shard}"));
         let (own, node) = (disk.clone(), Arc::downgrade(shared));
         named("sync").spawn(move || sync_loop(shard, own, &sync_works, &node))?;
-        let (own, node, to_sync) = (disk.clone(), Arc::downgrade(shared), syncs.clone());
-        named("job").spawn(move || job_loop(shard, own, &job_works, &to_sync, &node))?;
-        Ok(DiskWorkers { syncs, jobs })
+        for (name, works) in [("flush", flush_works), ("compact", compaction_works)] {
+            let (own, node, to_sync) = (disk.clone(), Arc::downgrade(shared), syncs.clone());
+            named(name).spawn(move || job_loop(shard, own, &works, &to_sync, &node))?;
+        }
+        Ok(DiskWorkers { syncs, flushes, compactions })
     }
     /// Writes and syncs the log on the sync thread. If that thread has ended, the node is stopping, and no result comes.
     pub fn write(&self, write: LogWrite) {
@@ -54,9 +60,13 @@ impl DiskWorkers {
     pub fn keep(&self, id: u64, write: KeptWrite) {
         let _ = self.syncs.send(SyncWork::Keep(id, write));
     }
-    /// Runs a job on the job thread.
+    /// Runs a job on the thread for its kind.
     pub fn run(&self, id: u64, job: Job) {
-        let _ = self.jobs.send((id, job));
+        let thread = match job.kind() {
+            JobKind::Flush | JobKind::Install | JobKind::Prepare => &self.flushes,
+            JobKind::Compaction | JobKind::Remove => &self.compactions,
+        };
+        let _ = thread.send((id, job));
     }
 }
 
@@ -115,6 +125,10 @@ fn job_loop(
         match job.step(&mut disk, &mut cache, SLICE_BYTES) {
             None => running.push_back((id, job)),
             Some(done) => {
+                // The other thread may remove what this one has open.
+                if running.is_empty() {
+                    disk.close_all();
+                }
                 let _ = syncs.send(SyncWork::CloseRemoved);
                 if !hand_back(shared, shard, Input::Work { id, done: WorkDone::Job(done) }) {
                     return;

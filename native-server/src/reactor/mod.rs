@@ -15,7 +15,8 @@
 //! | `control_driver` | the control plane, on thread 0 | no |
 //!
 //! All parts get a `context`, whose outbox takes what they have for each other. `shared` is what all threads see, and
-//! `mailbox` is how other threads reach a data thread. `disk_workers` has the sync and job threads of a shard.
+//! `mailbox` is how other threads reach a data thread. `disk_workers` has the threads that write a shard's files, and
+//! `readers` those that read tables.
 
 mod context;
 mod thread;
@@ -30,6 +31,7 @@ mod tasks;
 
 mod disk_workers;
 mod mailbox;
+mod readers;
 mod scheduling;
 mod shared;
 mod shared_shard;
@@ -54,6 +56,7 @@ pub use ids::{THREAD_COUNT_MAX, WAKER};
 pub use listeners::Listeners;
 pub use mailbox::{AdminCallReceiver, AdminCallSender, Caller, Calls, ControlStart, Mail, Mailbox};
 pub use pause::{PausedSince, Watch};
+pub use readers::{Readers, ShardTables};
 pub use shared::{Events, LISTENING, READING, Shared, Stage, ThreadCounters};
 pub use shared_shard::{ShardDriver, ShardMail, SharedShard};
 pub use stats::{Family, Stats};

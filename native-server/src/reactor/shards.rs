@@ -2,16 +2,19 @@
 //! written, so that one write covers the turn.
 //!
 //! This part changes a shard only while it holds its lock. It empties the shards' queues in the outbox, and hands their
-//! outputs on: to [`Outputs`], to the outbox, to the disk workers, or by mail to the thread that asked.
+//! outputs on: to [`Outputs`], to the outbox, to the disk workers and readers, or by mail to the thread that asked.
 
 use super::context::Context;
 use super::ids::{Waiter, thread_of, waiter_of};
 use super::mailbox::Mail;
+use super::readers::{Query, Read};
 use super::shared_shard::{ShardDriver, ShardMail, SharedShard};
 use super::transit::COUNTED_BYTES;
 use crate::command::reply_bytes;
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::data::{Input, Output, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input};
+use kvorum_core::data::{
+    Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
+};
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::message::{DataMessage, PeerMessage};
 use kvorum_core::node::told;
@@ -26,6 +29,8 @@ const TRACE_EVERY: usize = 64;
 const INLINE_BYTES_MAX: u64 = 1 << 20;
 /// Replies and messages are encoded after so many inputs, while they are still in the processor's nearest cache.
 const OUTPUTS_EVERY: usize = 32;
+/// Reads go to the reader threads in batches of at most so many.
+const MISSES_MAX: usize = 32;
 
 /// Takes the outputs that are encoded while the shard is locked. They are large, so the outbox would cost a copy.
 pub trait Outputs {
@@ -41,12 +46,14 @@ pub struct Shards {
     has_replied: bool,
     /// Empty between turns; kept for its capacity.
     spare_mail: Vec<ShardMail>,
+    /// Reads for the reader threads; empty between turns.
+    misses: Vec<Read>,
 }
 
 impl Shards {
     pub fn new(thread_count: usize) -> Shards {
         let remote_replies = (0..thread_count).map(|_| Vec::new()).collect();
-        Shards { remote_replies, has_replied: false, spare_mail: Vec::new() }
+        Shards { remote_replies, has_replied: false, spare_mail: Vec::new(), misses: Vec::new() }
     }
 
     /// Tells the thread's own shards that it sleeps until then. Returns an earlier time if one of them needs it.
@@ -112,9 +119,7 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
         self.feed_mail(driver, &mut queue.mail);
         let mut requests = queue.requests.drain(..);
         for number in 0.. {
-            if driver.shard.look_ahead(number, requests.as_slice(), |(_, request)| wanted_by(request)) {
-                driver.shard.read_ahead(&driver.disk, &mut driver.cache);
-            }
+            driver.shard.look_ahead(number, requests.as_slice(), |(_, request)| wanted_by(request));
             let Some((id, request)) = requests.next() else { break };
             driver.shard.request(now, id, request);
             self.after_input(driver, number);
@@ -131,17 +136,14 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
     fn feed_mail(&mut self, driver: &mut ShardDriver, mail: &mut Vec<ShardMail>) {
         let mut mail = mail.drain(..);
         for number in 0.. {
-            let lacks_some = driver.shard.look_ahead(number, mail.as_slice(), |mail| match mail {
+            driver.shard.look_ahead(number, mail.as_slice(), |mail| match mail {
                 ShardMail::Input(input) => wanted_by_input(input),
                 _ => None,
             });
-            if lacks_some {
-                driver.shard.read_ahead(&driver.disk, &mut driver.cache);
-            }
             match mail.next() {
                 None => return,
                 Some(ShardMail::Input(input)) => driver.shard.handle(self.cx.now, input),
-                Some(ShardMail::Look(look)) => look(&mut driver.shard, &driver.disk, &mut driver.cache),
+                Some(ShardMail::Look(look)) => look(&mut driver.shard, &driver.disk, &driver.tables),
                 Some(ShardMail::Trace(on)) => {
                     driver.is_traced = on;
                     driver.shard.set_trace(on);
@@ -215,8 +217,8 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                     }
                 }
                 Output::Unreadable { engine_key, error } => {
-                    let ShardDriver { shard, disk, cache, notices, .. } = &mut *driver;
-                    let error = shard.locate(engine_key.as_ref(), error, disk, cache);
+                    let ShardDriver { shard, disk, tables, notices, .. } = &mut *driver;
+                    let error = shard.locate(engine_key.as_ref(), error, disk, &mut tables.cache());
                     notices.unreadable(now.mono, &error);
                     // A value that is intact but cannot be decoded may be the same on every replica.
                     if matches!(error, EngineError::Corruption { .. }) {
@@ -230,16 +232,27 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                     let done = WorkDone::Measured(driver.disk.space());
                     driver.shard.handle(now, Input::Work { id, done });
                 }
-                Output::Work { id, work: Work::Read(read) } => {
-                    let done = WorkDone::Read(read.run(&driver.disk, &mut driver.cache));
-                    driver.shard.handle(now, Input::Work { id, done });
+                Output::Work { id, work: Work::Read(read, priority) } => {
+                    self.read(driver, id, Query::Key(read), priority);
                 }
-                Output::Work { id, work: Work::Scan(scan) } => {
-                    let done = WorkDone::Scan(scan.run(&driver.disk, &mut driver.cache));
-                    driver.shard.handle(now, Input::Work { id, done });
+                Output::Work { id, work: Work::Scan(scan, priority) } => {
+                    self.read(driver, id, Query::Range(scan), priority);
                 }
                 Output::Control(word) => self.cx.out.control.push(told(word)),
             }
+        }
+        if !self.shards.misses.is_empty() {
+            driver.readers.submit(self.shards.misses.drain(..));
+        }
+    }
+
+    fn read(&mut self, driver: &mut ShardDriver, id: u64, query: Query, priority: Priority) {
+        match driver.tables.try_read(id, query, priority) {
+            Ok(done) => driver.shard.handle(self.cx.now, done),
+            Err(read) => self.shards.misses.push(read),
+        }
+        if self.shards.misses.len() >= MISSES_MAX {
+            driver.readers.submit(self.shards.misses.drain(..));
         }
     }
 }
@@ -256,7 +269,7 @@ fn publish(cx: &Context<'_>, index: usize, shard: &SharedShard, driver: &mut Sha
     if driver.published_at + PUBLISH_EVERY <= now {
         driver.published_at = now;
         driver.disk.close_removed();
-        driver.shard.share_memory(&mut driver.cache);
+        driver.shard.share_memory(&mut driver.tables.cache());
         let counters = driver.shard.gauged();
         let refusing = driver.shard.refuses_writes();
         driver.notices.crowded(now, counters.crowded_puts);

@@ -1,17 +1,17 @@
 //! A shard that all data threads can use. Its machine lies behind a lock, with all that it is driven with, and the thread
 //! that holds the lock drives it. No thread waits for the lock: if it is taken, requests go into the shard's inbox.
 
-use super::DiskWorkers;
 use super::notices::ShardNotices;
+use super::{DiskWorkers, Readers, ShardTables};
 use crate::disk::Disk;
 use kvorum_core::base::Micros;
 use kvorum_core::data::{Counters, Input, Shard};
-use kvorum_core::lsm::{BlockCache, Error as EngineError};
+use kvorum_core::lsm::Error as EngineError;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 /// Looks at a shard on the thread that drives it: it must not block, and must not change its data.
-pub type Look = Box<dyn FnOnce(&mut Shard, &Disk, &mut BlockCache) + Send>;
+pub type Look = Box<dyn FnOnce(&mut Shard, &Disk, &Arc<ShardTables>) + Send>;
 
 /// What is left for whoever drives a shard next.
 pub enum ShardMail {
@@ -27,10 +27,12 @@ pub enum ShardMail {
 pub struct ShardDriver {
     /// The machine.
     pub shard: Shard,
-    /// For inline log writes and reads.
+    /// For small log writes that need no sync.
     pub disk: Disk,
-    /// Blocks for inline reads.
-    pub cache: BlockCache,
+    /// For reads that the caches can answer.
+    pub tables: Arc<ShardTables>,
+    /// For the other reads.
+    pub readers: Arc<Readers>,
     /// For syncs and jobs.
     pub workers: DiskWorkers,
     /// Whether somebody listens to its events.

@@ -18,7 +18,7 @@ use crate::command::local::new_lineage;
 use crate::disk::{Disk, Quota};
 use crate::reactor::{
     ClientSockets, ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING,
-    ShardDriver, ShardMail, Shared, SharedShard, Stage, WAKER,
+    Readers, ShardDriver, ShardMail, ShardTables, Shared, SharedShard, Stage, WAKER,
 };
 use crate::tuning::Tuning;
 use crate::unusable::Unusable;
@@ -114,8 +114,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let sockets = Sockets::bind(addresses)?;
     let shard_count = early.as_ref().map_or(options.shards.unwrap_or(1), |data| data.shard_count);
     let shares = share_files(options, open_max, shard_count);
-    let connections_limit = FileShares::of(open_max, shard_count, u32::MAX).clients;
-    let settings = settings(options, &sockets, shard_count, connections_limit, (access, certificates));
+    let settings = settings(options, &sockets, shard_count, shares.clients_max, (access, certificates));
     let (clock, (admin_call_sender, admin_calls)) = (Clock::start(), tokio::sync::mpsc::unbounded_channel());
     let (hub, (polls, mailboxes)) = (Hub::new(clock), event_queues(shard_count)?);
     let shared = Arc::new(Shared::new(clock, settings, mailboxes, admin_call_sender, Box::new(hub.clone())));
@@ -128,7 +127,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
         Some(data) => data,
         None => open_new_data(options, &shared, &sockets.peers)?,
     };
-    let (shards, kept) = open_shards(&mut data, &shared, shares.per_disk, options)?;
+    let (shards, kept) = open_shards(&mut data, &shared, shares, options)?;
     shared.settings.store.get_or_init(|| data.store);
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
         heed_members(options, &shared, &sockets.peers, "no cluster was begun")?;
@@ -296,7 +295,7 @@ fn settings(
 fn open_shards(
     data: &mut DataDir,
     shared: &Arc<Shared>,
-    open_max: usize,
+    files: FileShares,
     options: &ServerOptions,
 ) -> Result<(Vec<SharedShard>, Kept), String> {
     let shard_count = u64::from(data.shard_count);
@@ -315,6 +314,8 @@ fn open_shards(
     }
     data.upgrade()?;
     let quota = options.disk_max.map(Quota::new);
+    let no_thread = |error| format!("a thread cannot be started: {error}");
+    let readers = Readers::start(shared).map_err(no_thread)?;
     let mut shards = Vec::new();
     let mut first_kept = Kept::default();
     for index in 0..data.shard_count {
@@ -325,7 +326,8 @@ fn open_shards(
         let folder = data.shard(index);
         let broken = |error: &EngineError| cannot_open(&folder, error);
         let mut disk = Disk::open(&folder).map_err(|error| broken(&EngineError::Io(error)))?;
-        disk.set_open_max(open_max);
+        disk.set_open_max(files.per_disk);
+        let tables = disk.share_tables(files.tables);
         if let Some(quota) = &quota {
             disk.count_against(quota.clone()).map_err(|error| broken(&EngineError::Io(error)))?;
         }
@@ -362,11 +364,12 @@ fn open_shards(
                 bytes => format!(", a torn tail of {bytes} bytes cut"),
             }
         );
-        let workers = DiskWorkers::start(shared, usize::from(index), &disk);
-        let workers = workers.map_err(|error| format!("a thread cannot be started: {error}"))?;
+        disk.close_all();
+        let workers = DiskWorkers::start(shared, usize::from(index), &disk).map_err(no_thread)?;
+        let (tables, readers) = (ShardTables::new(usize::from(index), tables, cache), readers.clone());
         let published_at = Micros(0);
         let (is_traced, notices) = Default::default();
-        let driver = ShardDriver { shard, disk, cache, workers, is_traced, published_at, notices };
+        let driver = ShardDriver { shard, disk, tables, readers, workers, is_traced, published_at, notices };
         shards.push(SharedShard::new(driver, usize::from(index)));
     }
     data.note_whole()?;
@@ -502,8 +505,8 @@ fn close_shards(shared: &Arc<Shared>) {
                     driver.shard.handle(shared.clock.now(), input);
                 }
             }
-            let ShardDriver { shard, disk, cache, .. } = &mut *driver;
-            if shard.close(disk, cache) {
+            let ShardDriver { shard, disk, tables, .. } = &mut *driver;
+            if shard.close(disk, &mut tables.cache()) {
                 break;
             }
             if Instant::now() >= until {

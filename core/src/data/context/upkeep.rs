@@ -92,16 +92,17 @@ impl Context {
     pub fn tick_store(&mut self) {
         self.store.tick(&mut self.out, self.now.mono);
     }
-    /// See [`Store::prefetch`]. With a listener nothing is read ahead: it is shown the steps of each read with its request.
+    /// See [`Store::prefetch`].
     #[inline]
     pub fn prefetch<'a, T>(
         &mut self,
         done: usize,
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
-    ) -> bool {
-        self.view.as_ref().is_some_and(|view| self.store.prefetch(view, done, rest, key_of))
-            && !self.trace.on()
+    ) {
+        if let Some(view) = &self.view {
+            self.store.prefetch(view, done, rest, key_of);
+        }
     }
     pub fn rebuild_next(&mut self) {
         self.store.rebuild_next(&mut self.out, self.config.page_cells_max);

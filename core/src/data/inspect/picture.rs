@@ -182,6 +182,13 @@ pub fn picture(cx: &Context, key: Option<&[u8]>, disk: &dyn Storage, cache: &mut
     }
 }
 
+pub fn table_reads(cx: &Context, key: &[u8]) -> Vec<lsm::TableRead> {
+    let (partition, cell_key) = cx.cell_key(KeyspaceId(0), key);
+    let hint_keys = cx.store.hints().targets().map(|target| key::hint_key(target, &cell_key));
+    let keys = hint_keys.chain([cell_key.clone()]).filter(|_| cx.serves(partition));
+    keys.map(|key| cx.store.table_read(&key)).collect()
+}
+
 pub fn copies(
     cx: &Context,
     key: &[u8],

@@ -118,6 +118,9 @@ impl Store {
     ) -> Vec<(ReadPlace, ReadAnswer)> {
         self.db.read_path(engine_key, storage, cache)
     }
+    pub fn table_read(&self, engine_key: &[u8]) -> lsm::TableRead {
+        self.db.table_read(engine_key)
+    }
     /// Reads a value here and now, and changes nothing.
     pub fn read_now(
         &self,

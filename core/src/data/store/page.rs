@@ -77,7 +77,7 @@ impl Store {
     pub fn read_page(&mut self, out: &mut Outbox, range: PageRange, paging: Paging, token: Token) {
         let scan = self.scan(range.from.clone(), range.to.clone(), range.limit, range.bytes_max);
         let scan = if paging == Paging::Uncached { scan.uncached() } else { scan };
-        self.scans.insert(out.start(Work::Scan(scan)), (range, paging, token));
+        self.scans.insert(out.start(Work::Scan(scan, token.priority())), (range, paging, token));
     }
     /// Takes the result of a range read. `None` if it is read again.
     pub fn on_page(
@@ -93,7 +93,7 @@ impl Store {
                 Ok(page) => return Some((token, Ok(page))),
                 Err(longer) => longer,
             },
-            result => return Some((token, result.map_err(|_| Unreadable))),
+            result => return Some((token, result.map_err(|error| self.on_unreadable(out, error)))),
         };
         self.read_page(out, again, paging, token);
         None

@@ -3,17 +3,13 @@
 //! Most of a small request's time is spent waiting for memory: the index, the cached row, the record and the tree of a key that
 //! was not used lately are each a miss of the CPU's caches, and one leads to the next. Those of different keys do not depend on
 //! each other, so here they overlap. The engine keys that this takes are kept for the requests.
-//!
-//! Keys that memory lacks can be read from the tables at the same time. Their requests then need no operation that waits for
-//! the disk.
 
 use super::Store;
 use super::key::{place, place_in, push_cell_key};
 use crate::base::{KeyspaceId, PartitionId};
 use crate::data::io::Wanted;
-use crate::lsm::{BlockCache, TOUCH_COUNT};
+use crate::lsm::TOUCH_COUNT;
 use crate::ring::View;
-use crate::storage::Storage;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -30,22 +26,10 @@ pub struct Prefetched {
     /// Their lengths, and 0 behind the last one.
     lengths: [u8; TOUCH_COUNT],
     taken: usize,
-    /// A bit for each key that this node owns and does not have in the row cache.
-    lacking: u32,
 }
 
 impl Store {
-    /// Reads from the tables the prefetched keys that memory lacks.
-    pub fn read_ahead(&mut self, storage: &dyn Storage, cache: &mut BlockCache) {
-        let Prefetched { keys, lengths, taken, lacking } = &self.prefetched;
-        let mut rest = &keys[..];
-        let keys = (*taken..TOUCH_COUNT).filter_map(|index| {
-            let key = rest.split_off(..usize::from(lengths[index]))?;
-            (lacking >> index & 1 == 1).then_some(key)
-        });
-        self.db.read_ahead(keys, storage, cache);
-    }
-    /// Prefetches for input number `done` of a turn and those behind it, if it is time. Says whether memory lacks any.
+    /// Prefetches for input number `done` of a turn and those behind it, if it is time.
     #[inline]
     pub fn prefetch<'a, T>(
         &mut self,
@@ -53,15 +37,15 @@ impl Store {
         done: usize,
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
-    ) -> bool {
-        done.is_multiple_of(TOUCH_COUNT)
-            && rest.len() >= WORTH_COUNT
-            && self.touch(view, rest.iter().take(TOUCH_COUNT).filter_map(key_of))
+    ) {
+        if done.is_multiple_of(TOUCH_COUNT) && rest.len() >= WORTH_COUNT {
+            self.touch(view, rest.iter().take(TOUCH_COUNT).filter_map(key_of));
+        }
     }
-    fn touch<'a>(&mut self, view: &View, wanted: impl Iterator<Item = Wanted<'a>>) -> bool {
+    fn touch<'a>(&mut self, view: &View, wanted: impl Iterator<Item = Wanted<'a>>) {
         let (mut found, mut written, mut lengths) = ([0; TOUCH_COUNT], [0; TOUCH_COUNT], [0; TOUCH_COUNT]);
         let mut places = [(PartitionId(0), KeyspaceId(0), 0); TOUCH_COUNT];
-        let (mut count, mut written_count, mut owned) = (0, 0, 0);
+        let (mut count, mut written_count) = (0, 0);
         let mut keys = Vec::with_capacity(32 * TOUCH_COUNT);
         for (keyspace, key, is_write) in wanted.filter(|(_, key, _)| key.len() <= KEY_BYTES_MAX) {
             let ((partition, hash), start) = (place(key, view.topology.partition_count()), keys.len());
@@ -72,11 +56,10 @@ impl Store {
                 (written[written_count], places[written_count]) = (found[count], (partition, keyspace, hash));
                 written_count += 1;
             }
-            owned |= u32::from(view.owns(partition)) << count;
             count += 1;
         }
         if count == 0 {
-            return false;
+            return;
         }
         let mut seen = self.db.touch(&found[..count], &written[..written_count]);
         for (partition, keyspace, hash) in &places[..written_count] {
@@ -84,15 +67,12 @@ impl Store {
         }
         // The compiler would leave out loads whose result is not used.
         core::hint::black_box(seen);
-        let lacks = |index: usize| u32::from(self.db.lacks_row(found[index])) << index;
-        let lacking = owned & (0..count).fold(0, |lacking, index| lacking | lacks(index));
-        self.prefetched = Prefetched { keys: keys.into(), lengths, taken: 0, lacking };
-        lacking != 0
+        self.prefetched = Prefetched { keys: keys.into(), lengths, taken: 0 };
     }
     /// The partition and the engine key for the input that is being handled, if it was prefetched.
     #[inline]
     pub fn take_prefetched(&mut self, keyspace: KeyspaceId, key: &[u8]) -> Option<(PartitionId, Bytes)> {
-        let Prefetched { keys, lengths, taken, .. } = &mut self.prefetched;
+        let Prefetched { keys, lengths, taken } = &mut self.prefetched;
         let length = usize::from(*lengths.get(*taken)?);
         let partition =
             place_in(&keys[..length]).filter(|it| it.keyspace == keyspace && it.key == key)?.partition;

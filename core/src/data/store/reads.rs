@@ -6,9 +6,9 @@
 use super::key_map::KeyMap;
 use super::{Store, key};
 use crate::base::{BTreeMap, PartitionId};
-use crate::data::io::{Outbox, Output, Work};
+use crate::data::io::{Outbox, Output, Priority, Work};
 use crate::data::pending::Token;
-use crate::lsm::{self, Lookup};
+use crate::lsm;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -28,6 +28,8 @@ pub struct FinishedRead {
     pub engine_key: Bytes,
     pub waiters: Vec<Token>,
     value: ReadResult,
+    /// The last write before it ended.
+    last: lsm::Ticket,
 }
 
 /// Reads that wait for the disk.
@@ -58,16 +60,12 @@ impl Store {
     /// The same, even if others wait for it.
     #[inline]
     pub fn peek(&mut self, engine_key: &[u8]) -> Result<Option<Bytes>, Miss> {
-        match self.db.get(engine_key) {
-            Lookup::Found(bytes) => Ok(Some(bytes)),
-            Lookup::Absent => Ok(None),
-            Lookup::OnDisk(read) => Err(Miss(Some(read))),
-        }
+        self.db.get_without_read(engine_key).ok_or_else(|| Miss(Some(self.db.table_read(engine_key))))
     }
     /// [`Store::read`] for those who will not wait: it does not prepare a disk read.
     #[inline]
     pub fn read_in_memory(&mut self, engine_key: &[u8]) -> Option<Option<Bytes>> {
-        if self.reads.waiting.contains_key(engine_key) { None } else { self.db.get_in_memory(engine_key) }
+        if self.reads.waiting.contains_key(engine_key) { None } else { self.db.get_without_read(engine_key) }
     }
     /// Whether only the tables know a key, and nobody is reading it there.
     pub fn is_only_on_disk(&mut self, engine_key: &[u8]) -> bool {
@@ -78,33 +76,42 @@ impl Store {
         self.reads.waiting.get_or_insert(engine_key, || Vec::with_capacity(1)).push(token);
         self.reads.count += 1;
         if let Miss(Some(read)) = miss {
-            self.reads.running.insert(out.start(Work::Read(read)), engine_key.clone());
+            self.reads.running.insert(out.start(Work::Read(read, token.priority())), engine_key.clone());
         }
     }
     /// Takes the result of a disk read. `None` if the tables have changed meanwhile, and it is read again.
     pub fn on_read(&mut self, out: &mut Outbox, id: u64, done: lsm::ReadDone) -> Option<FinishedRead> {
         let engine_key = self.reads.running.remove(&id)?;
-        if !self.db.is_current(&done)
-            && let Lookup::OnDisk(read) = self.db.get(&engine_key)
-        {
-            self.reads.running.insert(out.start(Work::Read(read)), engine_key);
-            return None;
-        }
-        let value = done.result.map_err(|error| {
-            out.push(Output::Unreadable { engine_key: None, error });
-            Unreadable
-        });
-        if let Ok(Some(value)) = &value
-            && self.db.get_in_memory(&engine_key).is_none()
-        {
-            self.db.remember(&engine_key, value);
-        }
+        let value = match self.db.get_in_memory(&engine_key) {
+            Some(known) => Ok(known),
+            None if self.db.is_current(&done) => {
+                if let Ok(Some(value)) = &done.result {
+                    self.db.remember(&engine_key, value);
+                }
+                done.result.map_err(|error| self.on_unreadable(out, error))
+            }
+            None => {
+                let first = self.reads.waiting.get(&engine_key).and_then(|waiters| waiters.first());
+                let priority = first.map_or(Priority::Foreground, |token| token.priority());
+                let read = self.db.table_read(&engine_key);
+                self.reads.running.insert(out.start(Work::Read(read, priority)), engine_key);
+                return None;
+            }
+        };
         let waiters = self.reads.waiting.remove(&engine_key).unwrap_or_default();
         self.reads.count -= waiters.len();
-        Some(FinishedRead { engine_key, waiters, value })
+        Some(FinishedRead { engine_key, waiters, value, last: self.last })
     }
-    /// The value for the next waiter of a read. If the one before it has written the key, memory knows better than the disk.
+    /// Tells the operator why a read has failed.
+    pub(super) fn on_unreadable(&mut self, out: &mut Outbox, error: lsm::Error) -> Unreadable {
+        out.push(Output::Unreadable { engine_key: None, error });
+        Unreadable
+    }
+    /// The value for the next waiter of a read. If one before it has written the key, memory knows better than the disk.
     pub fn value_of(&mut self, read: &FinishedRead) -> ReadResult {
+        if read.last == self.last {
+            return read.value.clone();
+        }
         self.db.get_in_memory(&read.engine_key).map_or_else(|| read.value.clone(), Ok)
     }
     /// Whether anybody waits for a cell of `partition`.

@@ -16,7 +16,7 @@ use super::key::{self, Bound, bound_of, place_in};
 use super::page::PageRange;
 use super::tree::Weight;
 use crate::base::{BTreeSet, Micros, PartitionId, Sabotage};
-use crate::data::io::{Outbox, Output, Work};
+use crate::data::io::{Outbox, Output, Priority, Work};
 use crate::lsm::{self, BlockCache, ScanPage};
 use crate::storage::Storage;
 use alloc::vec::Vec;
@@ -169,7 +169,7 @@ impl Store {
     pub fn rebuild_next(&mut self, out: &mut Outbox, cells_max: u32) {
         if let Some(range) = self.rebuild.begin(cells_max) {
             let scan = self.scan(range.from, range.to, range.limit, range.bytes_max);
-            self.rebuild.work = out.start(Work::Scan(scan.uncached()));
+            self.rebuild.work = out.start(Work::Scan(scan.uncached(), Priority::Background));
         }
     }
     pub fn on_rebuild_page(&mut self, out: &mut Outbox, now: Micros, result: Result<ScanPage, lsm::Error>) {

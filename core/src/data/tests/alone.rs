@@ -132,7 +132,7 @@ impl Alone {
             Output::Log { .. } | Output::LogSync(_) if self.is_disk_busy => {
                 return self.disk_queue.push(output);
             }
-            Output::Work { work: Work::Scan(_), .. } if self.reads_slowly => {
+            Output::Work { work: Work::Scan(..), .. } if self.reads_slowly => {
                 return self.disk_queue.push(output);
             }
             Output::Unreadable { error, .. } => return self.unreadable.push(error),

@@ -2,9 +2,7 @@
 
 use super::alone::Alone;
 use crate::base::{KeyspaceId, Random};
-use crate::data::{Expiry, Input, Op, Output, Reply, Request, RequestId, wanted_by};
-use alloc::{format, vec, vec::Vec};
-use bytes::Bytes;
+use alloc::{vec, vec::Vec};
 
 #[test]
 fn an_input_gets_its_own_engine_key_whichever_inputs_were_expected() {
@@ -24,38 +22,5 @@ fn an_input_gets_its_own_engine_key_whichever_inputs_were_expected() {
                 assert_eq!(cx.take_cell_key(*keyspace, key), cx.cell_key(*keyspace, key));
             }
         }
-    }
-}
-
-#[test]
-fn requests_whose_keys_were_read_ahead_wait_for_no_read() {
-    let mut alone = Alone::new(1, &[]);
-    let key = |number: u64| Bytes::from(format!("k{number}"));
-    for number in (0..100).step_by(2) {
-        alone.ask(Op::Put {
-            key: key(number),
-            value: key(number),
-            context: None,
-            expiry: Expiry::Never,
-            w: None,
-        });
-    }
-    alone.shard.context().store.db().freeze();
-    alone.tell(Input::Wake);
-    let Alone { shard, disk, cache, now, .. } = &mut alone;
-    assert_eq!(shard.engine().flushes, 1);
-    let (keyspace, deadline) = (KeyspaceId(0), now.mono + super::alone::TIME);
-    let get = |number| Request { keyspace, deadline, since: None, op: Op::Get { key: key(number), r: None } };
-    let requests: Vec<Request> = (0..100).map(get).collect();
-    for (done, request) in requests.iter().enumerate() {
-        if shard.look_ahead(done, &requests[done..], wanted_by) {
-            shard.read_ahead(disk, cache);
-        }
-        shard.request(*now, RequestId(done as u64), request.clone());
-        let Some(Output::Reply { reply: Reply::Read(read), .. }) = shard.poll() else {
-            panic!("{done} waits")
-        };
-        let value = read.cell.and_then(|cell| cell.winner(0)?.value().cloned());
-        assert_eq!(value, done.is_multiple_of(2).then(|| key(done as u64)));
     }
 }

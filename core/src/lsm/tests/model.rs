@@ -88,7 +88,7 @@ fn random_options_and_operations_agree_with_a_map() {
         let mut options = options(&mut random);
         let (style, count) = (seed % 3, *random.pick(&[20, 200, 3000]).unwrap());
         let (mut rig, _) = Rig::open(MemoryDisk::new(), &options).unwrap();
-        let (mut model, mut ahead) = (Model::new(), Vec::<Vec<u8>>::new());
+        let mut model = Model::new();
         let mut compactions = 0;
         for step in 0..random.between(10, 1500) {
             let note = alloc::format!("seed {seed} step {step}");
@@ -116,18 +116,6 @@ fn random_options_and_operations_agree_with_a_map() {
                     assert_eq!(recovery.bytes_cut, 0, "{note} {old:?}");
                     rig = opened;
                     compare(&mut rig, &model, &mut random, style, count, &note);
-                }
-                15 => {
-                    // What was read ahead has met writes, flushes and compactions by now.
-                    for key in &ahead {
-                        assert_eq!(
-                            rig.get(key).unwrap().as_deref(),
-                            model.get(key).map(|v| &v[..]),
-                            "{note} {key:?}"
-                        );
-                    }
-                    ahead = (0..random.below(33)).map(|_| key(&mut random, style, count)).collect();
-                    rig.db.read_ahead(ahead.iter().map(|key| &key[..]), &rig.disk, &mut rig.cache);
                 }
                 _ => {}
             }

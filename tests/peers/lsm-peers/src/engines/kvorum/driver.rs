@@ -5,6 +5,9 @@
 //! share syncs: a thread that finds no sync under way leads one for all that wait, and the queue stays open meanwhile.
 //! Flushes and compactions run on threads of their own.
 
+#[path = "readers.rs"]
+mod readers;
+
 use bytes::Bytes;
 use kvorum_core::base::Sabotage;
 use kvorum_core::lsm::{
@@ -12,7 +15,7 @@ use kvorum_core::lsm::{
 };
 use kvorum_core::storage::StorageError;
 use kvorum_server::disk::Disk;
-use kvorum_server::readers::Readers;
+use readers::Readers;
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
