@@ -14,6 +14,8 @@ struct Conn {
     pending: usize,
     t0: Instant,
     due: Instant,
+    /// When the last reply came.
+    answered: Instant,
 }
 
 fn crc16(d: &[u8]) -> u16 {
@@ -114,7 +116,7 @@ pub fn run(o: &Opt) -> Report {
     let mut rng = Rng::new(std::process::id() as u64);
     let mut kg = KeyGen::new(o.keys, o.dist);
     // values: a ring of distinct random bodies
-    let vals: Vec<Vec<u8>> = (0..64).map(|_| value(o.value, &mut rng)).collect();
+    let vals: Vec<Vec<u8>> = (0..o.values).map(|_| value(o.value, &mut rng)).collect();
     let tls = o.cacert.as_deref().map(stream::trust);
     let mut poll = Poll::new().unwrap();
     let start = Instant::now();
@@ -126,7 +128,7 @@ pub fn run(o: &Opt) -> Report {
                 std::process::exit(1)
             });
             poll.registry().register(&mut s.tcp, Token(i), Interest::READABLE | Interest::WRITABLE).unwrap();
-            Conn { s, node, out: vec![], off: 0, inb: vec![], pos: 0, pending: 0, t0: start, due: start }
+            Conn { s, node, out: vec![], off: 0, inb: vec![], pos: 0, pending: 0, t0: start, due: start, answered: start }
         })
         .collect();
     if tls.is_some() {
@@ -214,7 +216,7 @@ pub fn run(o: &Opt) -> Report {
                 if o.mix == Mix::Incr {
                     c.out.extend_from_slice(b"*2\r\n$4\r\nINCR\r\n$4\r\nhits\r\n");
                 } else if set {
-                    let v = &vals[(issued & 63) as usize];
+                    let v = &vals[issued as usize % vals.len()];
                     let _ = write!(c.out, "*3\r\n$3\r\nSET\r\n$16\r\n");
                     c.out.extend_from_slice(&k);
                     let _ = write!(c.out, "\r\n${}\r\n", v.len());
@@ -235,14 +237,25 @@ pub fn run(o: &Opt) -> Report {
             c.t0 = if let Some(g) = gap {
                 let d = c.due;
                 c.due += g;
-                d
+                // If the connection was free in time, the delay is the client's own.
+                if o.sleeps && c.answered <= d {
+                    Instant::now()
+                } else {
+                    d
+                }
             } else {
                 Instant::now()
             };
             flush(c);
         }
-        // epoll rounds a wait up to a millisecond, which would count as latency: a paced client does not sleep.
-        let to = if gap.is_some() { Duration::ZERO } else { Duration::from_millis(100) };
+        // epoll rounds a wait up to a millisecond, which would count as latency: a paced client sleeps only if told to.
+        let to = if gap.is_some() && !o.sleeps {
+            Duration::ZERO
+        } else {
+            let idle = cs.iter().filter(|c| gap.is_some() && c.pending == 0);
+            let next = idle.map(|c| c.due.saturating_duration_since(Instant::now())).min();
+            next.unwrap_or(Duration::MAX).min(Duration::from_millis(100))
+        };
         let _ = poll.poll(&mut events, Some(to));
         for e in events.iter() {
             let c = &mut cs[e.token().0];
@@ -285,6 +298,7 @@ pub fn run(o: &Opt) -> Report {
                 }
                 c.pos = e;
                 c.pending -= 1;
+                c.answered = t;
                 if per == 1 || c.pending % 2 == 0 {
                     ops += 1;
                     let _ = hist.record((t - c.t0).as_micros().max(1) as u64);
