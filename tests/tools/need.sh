@@ -16,6 +16,23 @@ apt() {
   as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@" >/dev/null
 }
 has() { command -v "$1" >/dev/null 2>&1; }
+peers_env=${PEERS_ENV:-.tools/peers}
+# conda_forge SPEC: for a server that Debian lacks.
+conda_forge() {
+  local verb=create
+  [ -d "$peers_env/conda-meta" ] && verb=install
+  if ! has micromamba; then
+    echo "$1 is needed: put it on the PATH, or install micromamba, which gets it from conda-forge" >&2
+    exit 1
+  fi
+  echo "installing $1 (conda-forge, into $peers_env)" >&2
+  if ! micromamba "$verb" --quiet --yes --prefix "$(realpath -m "$peers_env")" --override-channels --channel conda-forge "$1"; then
+    echo "micromamba could not get $1 from conda-forge: install it yourself and put it on the PATH" >&2
+    exit 1
+  fi
+}
+# The benchmarks look in the same order.
+peer_version() { PATH="$peers_env/bin:$PATH" "$1" --version 2>/dev/null; }
 # What the lock file of a folder names; again if that has changed since.
 npm_packages() {
   [ "$1/node_modules/.package-lock.json" -nt "$1/package-lock.json" ] || (cd "$1" && npm ci --silent --no-audit --no-fund)
@@ -43,6 +60,9 @@ for what in "$@"; do
     etcd)
       has etcd || { apt etcd-server; as_root service etcd stop >/dev/null 2>&1 || true; }
       ;;
+    cc) has cc || apt gcc libc6-dev ;;
+    valkey) [[ $(peer_version valkey-server) == *" v=9."* ]] || conda_forge 'valkey-server=9' ;;
+    kvrocks) peer_version kvrocks >/dev/null || conda_forge kvrocks ;;
     rocksdb) dpkg -s librocksdb-dev libclang-dev >/dev/null 2>&1 || apt librocksdb-dev libclang-dev ;;
     promtool)
       # Unpacked, not installed: before Debian 13 it is part of a package that starts a server.
