@@ -223,8 +223,8 @@ page-test-long: page $(SERVER) test-tools
 # ---- Measuring and publishing
 
 .PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check clean
-bench: build ## Figures of the optimized server against peers, short; ALL=1 for all peers; writes tests/peers/RESULTS.md and docs/bench.md
-	$(NEED) redis-server redis-cli etcd rocksdb
+bench: build ## Figures of the optimized server against peers; ONLY=targets for those alone, ALL=1 for all peers; writes docs/bench.md
+	$(NEED) $(if $(filter servers engines,$(ONLY)),,cc valkey kvrocks) $(if $(filter targets,$(ONLY)),,redis-server redis-cli etcd rocksdb)
 	tests/peers/bench.sh
 wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server
 	node wasm/npm/bench.mjs

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Runs both harnesses and writes RESULTS.md and its summaries. ALL=1 takes every installed peer, every stage and all keys.
+# Runs the harnesses and writes RESULTS.md and its summaries. ALL=1 takes every installed peer, every stage and all keys.
+# ONLY=targets, servers or engines runs that part alone.
 #
-# It needs a built server (`make build`), Redis, etcd and RocksDB; `make bench` takes care of them. Run nothing else
+# It needs a built server (`make build`) and the peers; `make bench` takes care of them. Run nothing else
 # meanwhile. The figures show how much of the machine other processes used, but latencies are then worth little.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -9,7 +10,20 @@ export KVORUM_BIN="${KVORUM_BIN:-$(cd ../.. && pwd)/target/release/kvorum}"
 # The harnesses are workspaces of their own, and so are their target folders.
 unset CARGO_TARGET_DIR
 
+case "${ONLY:-}" in
+  '' | targets | servers | engines) ;;
+  *) echo "ONLY is targets, servers or engines, not \`$ONLY\`" >&2; exit 2 ;;
+esac
+
 (cd server-peers/kvload && cargo build --release --locked --quiet)
+if [ "${ONLY:-targets}" = targets ]; then
+  server-peers/targets/targets.py run
+  server-peers/targets/targets.py write
+  [ -z "${ONLY:-}" ] || exit 0
+fi
+
+# Valkey's matches take it from where need.sh puts it, if the PATH has none.
+PATH="$PATH:$(cd ../.. && realpath -m "${PEERS_ENV:-.tools/peers}")/bin"
 rocksdb=$(dirname "$(find /usr/lib -name librocksdb.so -print -quit)")
 (cd lsm-peers/system-rocksdb && ROCKSDB_LIB_DIR=$rocksdb ROCKSDB_INCLUDE_DIR=/usr/include cargo build --release --locked --quiet)
 
@@ -31,7 +45,7 @@ else
   engines=(--engines rocksdb,fjall,kvorum --groups random,sync --keys 1000000 --reads 200000 --cap-secs 2 --rounds 3)
 fi
 if [ "${ONLY:-}" != engines ]; then
-  rm -rf server-peers/results
+  rm -f server-peers/results/*.json
   server-peers/peers.py run
 fi
 if [ "${ONLY:-}" != servers ]; then

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Writes RESULTS.md from the results of the two harnesses, and prints which targets they miss.
+"""Writes RESULTS.md from the results of the two harnesses.
 
-The text below the file's marker is written by hand and is kept. summary.py then makes the summary of it.
+It keeps the section of the targets, which targets.py writes, and the text below the file's marker, which is written by
+hand. summary.py then makes the summary of it.
 """
 import os
 import platform
@@ -16,17 +17,7 @@ sys.dont_write_bytecode = True
 import peers  # noqa: E402
 
 MARKER = "<!-- Below: written by hand, kept by tests/peers/report.py. -->"
-
-# Stages of lsm-peers with the most CPU time per operation, as a multiple of RocksDB's, that is aimed at.
-CPU_TARGETS = {
-    "fillrandom": 0.47,
-    "readrandom hot (in cache)": 0.39,
-    "readrandom cold (8 MiB cache)": 0.65,
-    "readrandom 2 threads": 0.55,
-    "readmissing": 0.7,
-    "seekrandom (scan 100)": 0.6,
-}
-WRITTEN_TARGET = 1.1
+TARGETS = r"(?s)## Targets\n.*?<!-- End of the targets. -->\n"
 
 
 def first_line(*argv):
@@ -75,32 +66,15 @@ def engine_rows(table):
     return rows
 
 
-def engine_targets(rows, written):
-    for stage, at_most in CPU_TARGETS.items():
-        own, peer = rows.get((stage, "kvorum")), rows.get((stage, "rocksdb"))
-        if own and peer:
-            ratio = own["CPU us/op"] / peer["CPU us/op"]
-            yield f"Engine against RocksDB, CPU µs/op: {stage}", f"≤ {at_most} ×", f"{ratio:.2f} × ({own['CPU us/op']:.2f} and {peer['CPU us/op']:.2f} µs)", ratio <= at_most
-    if written:
-        own, peer = (written["fillrandom + settle", engine]["write amp"] for engine in ("kvorum", "rocksdb"))
-        yield ("Engine against RocksDB: bytes written for each byte put, 10 million keys", f"≤ {WRITTEN_TARGET} ×",
-               f"{own / peer:.2f} × ({own:.2f} and {peer:.2f})", own <= WRITTEN_TARGET * peer)
-    own, peer = rows.get(("fillsync 16 threads", "kvorum")), rows.get(("fillsync 16 threads", "fjall"))
-    if own and peer:
-        ratio = own["ops/s"] / peer["ops/s"]
-        yield "Engine against fjall, ops/s: fillsync, 16 threads", "≥ 1 ×", f"{ratio:.2f} × ({own['ops/s']:,.0f} and {peer['ops/s']:,.0f})", ratio >= 1
-
-
 def main(path):
     (command, table), (_, written) = engine_run("table"), engine_run("written")
-    rows = engine_rows(table)
-    targets = [*peers.targets(), *engine_targets(rows, engine_rows(written))]
-    missed = [f"{what}: {measured}, target {target}" for what, target, measured, is_met in targets if not is_met]
+    old = open(path).read()
     out = [
         "# Benchmark results", "",
         "The full tables behind [the summary](../../docs/bench.md), which also has the method. `make bench` writes this file.", "",
-        environment(), "",
+        re.search(TARGETS, old)[0],
         "## Servers", "",
+        environment(), "",
         "The peer and Kvorum take turns, round by round. The servers run on all cores but the last, the client on the last one. Compare operations per server "
         "CPU-second first. Operations per second and latencies also depend on whatever else the machine does (`foreign`, in cores).", "",
         "`interval` and everysec acknowledge after the write to the log, and sync it every second. `always` acknowledges after the sync.", "",
@@ -113,13 +87,9 @@ def main(path):
     if written:
         own, peer = (engine_rows(written)["fillrandom + settle", engine]["write amp"] for engine in ("kvorum", "rocksdb"))
         out += [f"With 10 million keys, Kvorum writes {own:.2f} bytes for each byte put, and RocksDB {peer:.2f}.", ""]
-    kept = ""
-    if os.path.exists(path):
-        kept = open(path).read().partition(MARKER)[2]
-    os.makedirs(os.path.dirname(path), exist_ok=True)
+    kept = old.partition(MARKER)[2]
     with open(path, "w") as file:
         file.write("\n".join(out) + "\n" + MARKER + (kept or "\n"))
-    print(f"{path}: {len(targets) - len(missed)} of {len(targets)} targets met", *missed, sep="\n  not met: ")
 
 
 if __name__ == "__main__":

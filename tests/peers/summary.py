@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Writes the summaries of RESULTS.md into docs/bench.md and README.md, between their markers.
+It also writes the README's limit about data beyond memory.
 
 With --check it changes nothing, and fails if a summary is out of date. `make tidy` runs that.
 """
@@ -12,7 +13,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BEGIN, END = "<!-- Written by tests/peers/summary.py. -->\n", "<!-- End of the written part. -->\n"
+LIMIT = r"^- \*\*Data that outgrows `--memory`.*$"
 WRITES, READS = ("SET",), ("GET",)
+SLOW_DISK = ("disk of 500 µs: GETs / Kvrocks", "disk of 500 µs: SETs / Kvrocks")
 # A ratio moves by about a tenth from run to run, so less is no difference.
 EVEN_MIN, EVEN_MAX = 0.9, 1.1
 
@@ -27,7 +30,7 @@ PEERS = {
     "three-strong-count": "three nodes, `INCR` of one key | one Redis, AOF always",
 }
 OPTIONS = {
-    "one-tight": "data of four times `--memory`",
+    "one-tight": "data of four times `--memory`, read from the page cache",
     "one-threads": "a second shard",
     "one-tls": "TLS, one node",
     "three-tls": "TLS, three nodes",
@@ -107,8 +110,46 @@ def store(results: str) -> str:
     return f"- **The npm package's `Store`** is the fastest of the embedded stores that were compared {', and '.join(parts)}."
 
 
+def targets(results: str) -> str:
+    return find(r"(?s)<!-- Written by targets.py. -->(.*)<!-- End of the targets. -->", results)[1].strip()
+
+
+def target_cells(results: str, column: str, *rows: str) -> list[float]:
+    """The numbers of these rows of the targets; none unless all of them are measured."""
+    table = {row["row"]: row for row in table_after("## Targets", results)}
+    if missing := [row for row in rows if row not in table]:
+        raise SystemExit(f"tests/peers/RESULTS.md has no target `{missing[0]}`: adapt summary.py")
+    return [number(table[row][column]) for row in rows] if all(table[row]["Kvorum"] for row in rows) else []
+
+
+def against_valkey_and_kvrocks(results: str) -> list[str]:
+    lines = []
+    if ratio := target_cells(results, "measured", *(f"in memory: {kind} at pipeline 16 / Valkey" for kind in ("GETs", "SETs"))):
+        lines.append(
+            f"In memory and pipelined, one node serves {ratio[0]:.2f} times the reads of Valkey and {ratio[1]:.2f} times its "
+            "writes in the same CPU time."
+        )
+    if ratio := target_cells(results, "measured", *SLOW_DISK):
+        lines.append(
+            f"From a disk of 500 µs it serves {ratio[0]:.2f} times the reads of Kvrocks and {ratio[1]:.2f} times its writes."
+        )
+    return lines
+
+
+def limit(results: str) -> str:
+    figures = "to read and write at random"
+    if rates := target_cells(results, "Kvorum", *SLOW_DISK, "in memory: GETs at pipeline 1 / Valkey"):
+        gets, sets, resident = (f"{float(f'{rate:.2g}'):,.0f}" for rate in rates)
+        figures += (
+            f". With 10 million keys in 128 MiB and a disk of 500 µs, a shard serves {gets} GETs or {sets} SETs a second to 50 "
+            f"clients; from memory, one core serves {resident} GETs"
+        )
+    return f"- **Data that outgrows `--memory` is slower** {figures}: [figures](docs/bench.md#targets)."
+
+
 def for_bench_page(results: str) -> list[str]:
-    lines = ["| Kvorum | against | writes | reads |", "| --- | --- | --- | --- |"]
+    lines = ["## Targets", "", targets(results), "", "## Who wins where", ""]
+    lines += ["| Kvorum | against | writes | reads |", "| --- | --- | --- | --- |"]
     for match, sides in PEERS.items():
         # With ALL=1 the match for INCR has rows of SET and GET too, which its words do not cover.
         writes, reads = (("INCR",), ()) if "INCR" in sides else (WRITES, READS)
@@ -126,6 +167,7 @@ def for_readme(results: str) -> list[str]:
 
     etcd = ("three-always", "three-strong")
     return [
+        *against_valkey_and_kvrocks(results),
         f"With the same durability and CPU time, three nodes serve {of(WRITES, 'three-interval')} times the writes of "
         f"Redis Cluster and {of(READS, 'three-interval')} times its reads,",
         f"and {of(WRITES, *etcd)} times the writes of etcd and {of(READS, *etcd)} times its reads: [benchmarks](docs/bench.md).",
@@ -143,6 +185,10 @@ def main(arguments: list[str]) -> None:
         if not end:
             raise SystemExit(f"{name} lacks its markers:\n{BEGIN}{END}")
         fresh = before + BEGIN + "\n" + "\n".join(lines) + "\n\n" + END + after
+        if name == "README.md":
+            fresh, count = re.subn(LIMIT, limit(results), fresh, flags=re.MULTILINE)
+            if count != 1:
+                raise SystemExit(f"{name} must have one line like `{LIMIT}`")
         if fresh != text and arguments:
             raise SystemExit(f"{name} does not agree with tests/peers/RESULTS.md: run tests/peers/summary.py")
         if fresh != text:

@@ -1,0 +1,83 @@
+"""The figures of each group on disk, with when and where they were measured, and the table that is made of them."""
+
+from __future__ import annotations
+
+import json
+import platform
+import re
+import subprocess
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from figure import Figure, Figures, Row
+from setting import CORES, RESULTS, ROOT, peer_program
+
+
+@dataclass(frozen=True)
+class Group:
+    """Rows that are measured together."""
+
+    name: str
+    rows: Sequence[Row]
+    measure: Callable[[], Figures]
+    # The program of its peer.
+    peer: str = ""
+    is_on_request: bool = False
+
+    @property
+    def file(self) -> Path:
+        return RESULTS / f"{self.name}.json"
+
+
+def output_of(*command: str) -> str:
+    return subprocess.run(command, capture_output=True, text=True).stdout.strip()
+
+
+def first_match(pattern: str, text: str) -> str:
+    found = re.search(pattern, text)
+    return found[1] if found else "unknown"
+
+
+def circumstances(group: Group) -> dict[str, str]:
+    cpu = first_match(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    gib = int(first_match(r"MemTotal:\s*(\d+)", Path("/proc/meminfo").read_text())) >> 20
+    peer = ""
+    if group.peer:
+        version = first_match(r"(\d+\.\d+\.\d+)", output_of(peer_program(group.peer), "--version"))
+        peer = f"{group.peer.removesuffix('-server').capitalize()} {version}"
+    return {
+        "date": time.strftime("%Y-%m-%d", time.gmtime()),
+        "commit": output_of("git", "-C", str(ROOT), "rev-parse", "--short=12", "HEAD") or "unknown",
+        "machine": f"{len(CORES)} cores of {cpu}, {gib} GiB, Linux {platform.release()}",
+        "peer": peer,
+    }
+
+
+def measure_and_keep(group: Group) -> None:
+    about = circumstances(group)
+    figures = {row.words: asdict(figure) for row, figure in group.measure().items()}
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    group.file.write_text(json.dumps({"about": about, "figures": figures}, indent=1))
+
+
+def table(groups: Sequence[Group]) -> str:
+    """Markdown of the last results of these groups."""
+    lines = ["| row | measured | wanted | met | Kvorum | divided by |", "| --- | --: | --: | --- | --: | --: |"]
+    abouts = []
+    for group in groups:
+        figures = {}
+        if group.file.exists():
+            kept = json.loads(group.file.read_text())
+            figures = {words: Figure(**figure) for words, figure in kept["figures"].items()}
+            abouts.append(kept["about"])
+        if figures or not group.is_on_request:
+            lines += [f"| {' | '.join(row.cells(figures.get(row.words)))} |" for row in group.rows]
+    if abouts:
+        date, commit, machine, peer = (
+            " and ".join(dict.fromkeys(about[field] for about in abouts if about[field]))
+            for field in ("date", "commit", "machine", "peer")
+        )
+        lines += ["", f"Measured on {date}, commit {commit}; {machine}{peer and '; '}{peer}."]
+    return "\n".join(lines)

@@ -1,0 +1,201 @@
+"""The processes that are measured: how they start and stop, and what the kernel counts for them."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+from setting import FIRST_PORT, KVORUM, RUN, peer_program
+
+# For clients, HTTP, other nodes, and the relay in front of that.
+PORTS_EACH = 4
+PATIENCE_SECS = 300
+# A server is idle when it takes less than this share of a core.
+IDLE_CORES = 0.025
+
+
+class Client:
+    """One connection, for commands whose reply is a line or a string."""
+
+    def __init__(self, port: int) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.replies = self.socket.makefile("rb")
+
+    def ask(self, *words: str) -> str:
+        """The first line of the reply, with its sign."""
+        self.socket.sendall((f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode())
+        line = self.replies.readline().decode().strip()
+        if not line:
+            raise ConnectionError("the server closed the connection")
+        if line.startswith("$") and line != "$-1":
+            self.replies.read(int(line[1:]) + 2)
+        return line
+
+    def close(self) -> None:
+        self.replies.close()
+        self.socket.close()
+
+
+class Server:
+    """A process with a folder and ports of its own. `place` tells apart the ports of those that run together."""
+
+    def __init__(self, name: str, place: int) -> None:
+        self.name = name
+        self.folder = RUN / name
+        self.port = FIRST_PORT + place * PORTS_EACH
+        self.environment: dict[str, str] = {}
+        self.cores: Sequence[int] = ()
+
+    def command(self) -> list[str]:
+        raise NotImplementedError
+
+    def is_ready(self) -> bool:
+        return self.ask("PING") == "+PONG"
+
+    def ask(self, *words: str) -> str:
+        with contextlib.closing(Client(self.port)) as client:
+            return client.ask(*words)
+
+    def erase(self) -> None:
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def spawn(self) -> None:
+        # Otherwise the load would go to whoever has the port.
+        try:
+            socket.create_server(("127.0.0.1", self.port)).close()
+        except OSError as error:
+            raise SystemExit(f"port {self.port} is taken: end the other run, or set PEERS_PORT") from error
+        self.folder.mkdir(parents=True, exist_ok=True)
+        pin = ["taskset", "-c", ",".join(map(str, self.cores))] if self.cores else []
+        with (RUN / f"{self.name}.log").open("ab") as log:
+            self.process = subprocess.Popen(
+                [*pin, *self.command()], stdout=log, stderr=log, cwd=self.folder, env={**os.environ, **self.environment}
+            )
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
+        self.process.send_signal(how)
+        try:
+            self.process.wait(60)
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.wait()
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        self.spawn()
+        try:
+            self.wait_until("ready", self.is_ready)
+            yield
+        finally:
+            self.stop()
+
+    @contextlib.contextmanager
+    def running_once(self) -> Iterator[None]:
+        """From an empty folder, which is removed afterwards."""
+        self.erase()
+        try:
+            with self.running():
+                yield
+        finally:
+            self.erase()
+
+    def wait_until(self, what: str, is_so: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + PATIENCE_SECS
+        while time.monotonic() < deadline and self.process.poll() is None:
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                if is_so():
+                    return
+            time.sleep(0.01)
+        raise SystemExit(f"{self.name} did not get {what}: see {RUN / self.name}.log")
+
+    def settle(self) -> None:
+        """Waits for the end of background work: compactions, or a child that rewrites a log."""
+
+        def is_idle() -> bool:
+            before = self.cpu_secs()
+            time.sleep(0.4)
+            return self.cpu_secs() - before < 0.4 * IDLE_CORES and not self.about(f"task/{self.process.pid}/children")
+
+        self.wait_until("idle", is_idle)
+
+    def about(self, file: str) -> str:
+        return Path(f"/proc/{self.process.pid}/{file}").read_text()
+
+    def cpu_secs(self) -> float:
+        """Of all threads, and of children that have ended."""
+        # The id that clock_getcpuclockid(3) gives. That clock counts nanoseconds, and /proc only ticks.
+        own = time.clock_gettime(~self.process.pid << 3 | 2)
+        children = self.about("stat").rpartition(")")[2].split()[13:15]
+        return own + sum(map(int, children)) / os.sysconf("SC_CLK_TCK")
+
+    def counter(self, file: str, name: str) -> int:
+        return next(int(line.split()[1]) for line in self.about(file).splitlines() if line.startswith(f"{name}:"))
+
+    def device_read_bytes(self) -> int:
+        return self.counter("io", "read_bytes")
+
+    def written_bytes(self) -> int:
+        return self.counter("io", "wchar")
+
+    def peak_memory_bytes(self) -> int:
+        return self.counter("status", "VmHWM") * 1024
+
+    def tables(self) -> list[Path]:
+        return sorted(self.folder.rglob("*.sst"))
+
+
+class Kvorum(Server):
+    ALONE = ("--bootstrap", "--n", "1", "--r", "1", "--w", "1", "--durability", "interval")
+
+    def __init__(self, name: str, place: int, memory_mib: int, flags: Sequence[str] = ALONE) -> None:
+        super().__init__(name, place)
+        self.flags = ["--memory", f"{memory_mib}M", *flags]
+        self.admin_port, self.peer_port = self.port + 1, self.port + 2
+
+    def command(self) -> list[str]:
+        ports = {"listen": self.port, "admin": self.admin_port, "peer": self.peer_port}
+        addresses = [f"--{flag}=127.0.0.1:{port}" for flag, port in ports.items()]
+        return [str(KVORUM), "server", "--data", "data", "--name", self.name, "--shards", "1", *addresses, *self.flags]
+
+    def fetch(self, path: str) -> bytes:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.admin_port, timeout=30)) as connection:
+            connection.request("GET", path)
+            answer = connection.getresponse()
+            if answer.status != 200:
+                raise ConnectionError(f"{path} of {self.name}: status {answer.status}")
+            return answer.read()
+
+    def is_ready(self) -> bool:
+        self.fetch("/readyz")
+        return self.ask("DBSIZE").startswith(":")
+
+
+class Valkey(Server):
+    def command(self) -> list[str]:
+        log = ["--save", "", "--appendonly", "yes", "--appendfsync", "everysec"]
+        return [peer_program("valkey-server"), "--bind", "127.0.0.1", "--port", str(self.port), *log]
+
+
+class Kvrocks(Server):
+    def __init__(self, name: str, place: int, memory_mib: int) -> None:
+        super().__init__(name, place)
+        self.options = {
+            "workers": "8",
+            "rocksdb.compression": "lz4",
+            # With two memtables, that is the memory which Kvorum gets.
+            "rocksdb.block_cache_size": str(memory_mib * 3 // 4),
+            "rocksdb.write_buffer_size": str(memory_mib // 8),
+        }
+
+    def command(self) -> list[str]:
+        options = {"bind": "127.0.0.1", "port": str(self.port), "dir": str(self.folder), **self.options}
+        return [peer_program("kvrocks"), *(word for name, value in options.items() for word in (f"--{name}", value))]

@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Measures Kvorum against its targets: beyond memory, in memory, and across zones. docs/bench.md has the method.
+
+  targets.py run [GROUP ...]  measures these groups, by default all but kvrocks-fill, and keeps their figures
+  targets.py table            prints the last figures of all groups, with what is wanted
+  targets.py write            puts that table into RESULTS.md, docs/bench.md and the README
+
+Groups: fill, start, evicted, slow, hot, memory, zones, kvrocks-fill. A missed target is no failure; a run that
+cannot prove its conditions is. ../README.md lists the environment variables.
+"""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+import sys
+import time
+
+import cold
+import large
+import resident
+import zones
+from results import Group, measure_and_keep, table
+from setting import KVLOAD, KVORUM, ROOT, RUN, SCALE, peer_program
+
+BEGIN, END = "<!-- Written by targets.py. -->\n", "<!-- End of the targets. -->\n"
+
+GROUPS = [
+    Group("fill", large.FILL_ROWS, large.measure_fill),
+    Group("kvrocks-fill", [large.KVROCKS_WRITTEN], large.measure_kvrocks_fill, "kvrocks", is_on_request=True),
+    Group("start", large.START_ROWS, large.measure_starts),
+    Group("evicted", [cold.EVICTED], cold.measure_evicted),
+    Group("slow", cold.SLOW_ROWS, cold.measure_slow, "kvrocks"),
+    Group("hot", [cold.HOT], cold.measure_hot),
+    Group("memory", list(resident.WORKLOADS), resident.measure, "valkey-server"),
+    Group("zones", list(zones.LAYOUTS), zones.measure),
+]
+
+
+def run(names: list[str]) -> None:
+    if unknown := set(names) - {group.name for group in GROUPS}:
+        raise SystemExit(f"no group is called {', '.join(sorted(unknown))}\n\n{__doc__}")
+    groups = [group for group in GROUPS if group.name in names or not (names or group.is_on_request)]
+    # Before the first group, which takes minutes.
+    for program, remedy in ((KVORUM, "`make build`"), (KVLOAD, "`cargo build --release` in kvload")):
+        if not program.is_file():
+            raise SystemExit(f"{program} is missing: run {remedy}")
+    for group in groups:
+        if group.peer:
+            peer_program(group.peer)
+    RUN.mkdir(parents=True, exist_ok=True)
+    for group in groups:
+        print(f"{group.name}:", file=sys.stderr)
+        begin = time.monotonic()
+        measure_and_keep(group)
+        print(f"{group.name} took {time.monotonic() - begin:.0f} s", file=sys.stderr)
+    print(table(groups))
+
+
+def write() -> None:
+    if SCALE != 1:
+        raise SystemExit("only figures of the full size are written: unset PEERS_SCALE")
+    path = ROOT / "tests/peers/RESULTS.md"
+    before, _, rest = path.read_text(encoding="utf-8").partition(BEGIN)
+    _, end, after = rest.partition(END)
+    if not end:
+        raise SystemExit(f"{path} lacks its markers:\n{BEGIN}{END}")
+    for group in GROUPS:
+        if not (group.file.exists() or group.is_on_request):
+            print(f"{group.file} is missing: its rows now say `not measured`", file=sys.stderr)
+    path.write_text(f"{before}{BEGIN}\n{table(GROUPS)}\n\n{END}{after}", encoding="utf-8")
+    subprocess.run([sys.executable, ROOT / "tests/peers/summary.py"], check=True)
+
+
+def main(arguments: list[str]) -> None:
+    # As an exception, so that the servers are stopped on the way out.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    if arguments[:1] == ["run"]:
+        run(arguments[1:])
+    elif arguments == ["table"]:
+        print(table(GROUPS))
+    elif arguments == ["write"]:
+        write()
+    else:
+        raise SystemExit(__doc__)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
