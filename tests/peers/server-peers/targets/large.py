@@ -14,7 +14,7 @@ from pathlib import Path
 from statistics import median
 
 from figure import Figure, Figures, Row, tell
-from loads import PUT_BYTES, load
+from loads import PUT_BYTES, fill_in_order, load
 from servers import Kvorum, Kvrocks, Server
 from setting import MIB, ROUNDS, scaled
 
@@ -104,8 +104,7 @@ def filled_kvrocks() -> Kvrocks:
         tell("there is no large store of Kvrocks yet: filling it")
         server.erase()
         with server.running():
-            if load(server, "set", dist="seq", keys=KEYS, ops=KEYS, conns=2, pipeline=250).refused:
-                raise SystemExit("Kvrocks refused a part of its keys")
+            fill_in_order(server, KEYS)
             server.settle()
         (server.folder / "filled").touch()
     return server

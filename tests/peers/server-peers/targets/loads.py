@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import random
+import string
 import subprocess
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from servers import Server
+from servers import Client, Server
 from setting import KVLOAD
 
 PUT_BYTES = 16 + 100
@@ -15,6 +18,7 @@ PUT_BYTES = 16 + 100
 VALUE_COUNT = 1 << 16
 # Errors and misses are cheap, so a round with more of them would flatter its server.
 FAILED_SHARE_MAX = 0.01
+BATCH_KEYS = 1000
 
 
 @dataclass(frozen=True)
@@ -44,3 +48,17 @@ def load(server: Server, mix: str, cores: Sequence[int] = (), may_refuse: bool =
     if is_failing or not done.requests or "CLOSED" in told["errs"]:
         raise SystemExit(f"{server.name}, {' '.join(words)}: {done.requests} replies, {done.missed} misses, {told['errs']}")
     return done
+
+
+def fill_in_order(server: Server, key_count: int) -> None:
+    """Keys and values like those of kvload, by MSET, which costs Kvrocks a fraction of as many SETs."""
+
+    def value() -> str:
+        return "".join("".join(random.choices(string.ascii_lowercase, k=8)) + "x" * 8 for _ in range(7))[:100]
+
+    values = [value() for _ in range(BATCH_KEYS)]
+    with contextlib.closing(Client(server.port)) as client:
+        for first in range(0, key_count, BATCH_KEYS):
+            words = (word for key, each in zip(range(first, key_count), values) for word in (f"key:{key:012}", each))
+            if (reply := client.ask("MSET", *words)) != "+OK":
+                raise SystemExit(f"{server.name} answered MSET with {reply}")
