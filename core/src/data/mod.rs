@@ -19,6 +19,7 @@ mod client;
 mod io;
 mod kept;
 mod pending;
+mod throttle;
 mod timers;
 
 mod store;
@@ -59,6 +60,7 @@ pub use shard::Shard;
 pub use store::Loader;
 pub use store::{Audit, read_cell, version_of};
 pub use strong::{Draft, Found};
+pub use throttle::Throttle;
 
 #[cfg(test)]
 mod tests;

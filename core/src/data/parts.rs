@@ -64,7 +64,11 @@ impl Parts {
             return;
         }
         let head = Envelope { from, partition, op: message.op() };
+        if matches!(message, Write(_) | Forward(_) | Strong(_)) {
+            cx.tell_pressure(head);
+        }
         match message {
+            Pressure { steps } => cx.on_pressure(head, steps),
             Write(write) => self.replica.on_peer_write(cx, head, write),
             Read(read) => self.replica.on_peer_read(cx, head, &read),
             WriteAnswer { op, answer } => self.on_write_answer(cx, from, op, answer),

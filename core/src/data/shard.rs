@@ -99,6 +99,20 @@ impl Shard {
         self.cx.store.share_memory(cache);
     }
 
+    /// How many bytes a second clients should write, as a [`super::Throttle`] counts them, so that this shard and the other
+    /// owners keep up. `None` while they do.
+    pub fn write_rate(&self) -> Option<u64> {
+        self.cx.write_rate()
+    }
+    /// Frees the space of all that was deleted or overwritten so far: see [`lsm::Db::compact`].
+    pub fn compact(&mut self) {
+        self.cx.store.compact();
+    }
+    /// Whether such a compaction of all levels is under way.
+    pub fn is_compacting(&self) -> bool {
+        self.cx.store.is_compacting()
+    }
+
     // --- routing ---
 
     #[inline]

@@ -1,13 +1,14 @@
-//! Chooses which tables to merge next: a pure function of the version and the options.
+//! Chooses which tables to merge next, by the sizes that runs really have.
 //!
 //! Lazy leveling. A level above the last one holds up to eight runs; then its oldest runs become one run of the level
-//! below. The last upper level is swept into the last level piece by piece, from its first key on: all its runs give
+//! below. The lowest upper level does so too while it is small beside the last level, which a merge would rewrite as a whole.
+//! Otherwise it is swept into the last level piece by piece, from its first key on: all its runs give
 //! what they hold of a range of keys, and a table that reaches beyond loses its front (its bounds say so, its file
 //! does not change). Tables that overlap nothing older move down without being read. When a good part of all records are
 //! deletions, levels are emptied downwards before they are full: what was deleted still takes room below.
 //!
 //! Source: Dayan and Idreos, "Dostoevsky" (SIGMOD 2018). Differs: pieces are taken in order of key rather than by
-//! least overlap, since with four runs at once every piece overlaps about as much.
+//! least overlap, since with several runs at once every piece overlaps about as much.
 
 use super::{
     Options,
@@ -23,8 +24,8 @@ use bytes::Bytes;
 pub(super) const RUN_COUNT_MAX: usize = 8;
 /// Most runs merged at once, unless much is deleted.
 const INPUT_RUN_COUNT_MAX: usize = 8;
-/// The last level is at most this many times as large as the level above it; beyond, a level is put in between.
-const SIZE_RATIO: u64 = 8;
+/// A sweep rewrites at most so many bytes of the last level for each byte that it adds. Beyond that, a level is put in between.
+const SIZE_RATIO: u64 = 4;
 /// A piece of a sweep is about this many tables.
 const PIECE_TABLE_COUNT: u64 = 16;
 /// Most tables moved by one edit.
@@ -131,19 +132,6 @@ impl MergePlan {
     }
 }
 
-/// How many upper levels there should be.
-fn depth(version: &Version, options: &Options) -> u8 {
-    let last_bytes = version.level_bytes(LEVEL_LAST);
-    let mut depth = 1;
-    let mut level_bytes = u64::from(options.memtable_bytes) * RUN_COUNT_MAX as u64;
-    while depth < LEVEL_LAST && last_bytes > level_bytes * SIZE_RATIO {
-        depth += 1;
-        level_bytes *= RUN_COUNT_MAX as u64;
-    }
-    let lowest_used = (0..LEVEL_LAST).rev().find(|level| !version.level(*level).is_empty());
-    lowest_used.map_or(depth, |level| depth.max(level + 1))
-}
-
 /// Drops what newer tables remove, without reading it; `None` if there is nothing. Of a table that reaches beyond only the
 /// front goes.
 pub(super) fn drop_removed(version: &Version) -> Option<Edit> {
@@ -164,25 +152,41 @@ pub(super) fn drop_removed(version: &Version) -> Option<Edit> {
     (!edit.removed.is_empty()).then_some(edit)
 }
 
-/// What to do next; `None` when nothing is due.
-pub(super) fn pick(version: &Version, options: &Options) -> Option<Plan> {
+/// The runs of the latest sweep: those of this level with lower ids.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Swept {
+    level: u8,
+    run_end: u64,
+}
+
+/// What to do next; `None` when nothing is due. A sweep is finished with the runs that it began with.
+pub(super) fn pick(version: &Version, options: &Options, swept: &mut Swept) -> Option<Plan> {
     // Asked with every turn: sizes are summed only where it matters.
-    let full = (0..LEVEL_LAST).find(|level| version.level(*level).len() >= RUN_COUNT_MAX);
-    let wasted = || (0..LEVEL_LAST).find(|level| version.is_wasteful && !version.level(*level).is_empty());
-    let level = full.or_else(wasted)?;
-    let depth = depth(version, options);
-    if level >= depth {
-        return None;
-    }
+    let mut used = (0..LEVEL_LAST).filter(|level| !version.level(*level).is_empty());
+    let lowest = used.clone().next_back()?;
+    let is_full = |level: &u8| version.level(*level).len() >= RUN_COUNT_MAX;
+    let level = used.clone().find(is_full).or_else(|| used.next().filter(|_| version.is_wasteful));
+    let level = level.unwrap_or(lowest);
     let runs = version.level(level);
     // Deletions are in the newest runs. Without them a merge would copy what is deleted, and a full disk has no room for that.
     let count = if version.is_wasteful { runs.len() } else { runs.len().min(INPUT_RUN_COUNT_MAX) };
     let oldest = &runs[runs.len() - count..];
-    if level + 1 < depth {
+    if level < lowest {
         return Some(merge_down(level, oldest));
     }
-    let oldest: Vec<_> = oldest.iter().map(|run| (level, run.clone())).collect();
-    sweep(version, &oldest, options, u64::MAX)
+    if version.is_wasteful || swept.level != level || runs.iter().all(|run| run.id >= swept.run_end) {
+        if !(is_full(&level) || version.is_wasteful || version.is_top_heavy) {
+            return None;
+        }
+        let is_small = version.level_bytes(level) * SIZE_RATIO < version.level_bytes(LEVEL_LAST);
+        if is_small && level + 1 < LEVEL_LAST && !version.is_wasteful {
+            return Some(merge_down(level, oldest));
+        }
+        *swept = Swept { level, run_end: oldest[0].id + 1 };
+    }
+    let runs: Vec<_> =
+        runs.iter().filter(|run| run.id < swept.run_end).map(|run| (level, run.clone())).collect();
+    sweep(version, &runs, options, u64::MAX)
 }
 
 /// Rewrites the table of this number without what newer runs hide; `None` if it is gone.

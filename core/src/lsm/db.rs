@@ -12,6 +12,7 @@
 //! - a read: `rows.rs`, `read.rs`, `table.rs`, and `scan.rs` for ranges;
 //! - in the background: `upkeep.rs` says what is due, `compaction.rs` chooses what to merge, `job.rs` does the work, and
 //!   `manifest.rs` makes the result count;
+//! - writes that outrun that work: `pressure.rs`;
 //! - a start: `recover.rs`;
 //! - a disk that fills up: `reserve.rs` says which writes are taken, `reclaim.rs` gets space back.
 
@@ -23,6 +24,7 @@ use super::{
     event::Events,
     log::{self, Log},
     memtable::{Frozen, Memtable},
+    pressure::Pressure,
     recover::{self, Recovered},
     reserve::{DiskState, Purpose, Reserve},
     rows::Rows,
@@ -42,7 +44,7 @@ use bytes::Bytes;
 /// Frozen memtables that may wait for their flush before writes are refused.
 const FROZEN_COUNT_MAX: usize = 4;
 /// Runs in level 0 beyond which reads would suffer more than refused writes do.
-const RUN_COUNT_REFUSED: usize = 24;
+const RUN_COUNT_REFUSED: usize = 48;
 /// Bytes that may wait to be written to the log, at least; more with larger memtables.
 const QUEUED_BYTES_MIN: u64 = 16 << 20;
 /// How often a large value is in memory beside its memtable while it is written: in buffers of its client, of other nodes,
@@ -233,7 +235,7 @@ impl Db {
         let is_stuck = self.poison.is_some() || self.log.shortage().is_some() || self.upkeep.is_unsettled();
         let is_behind = self.frozen.len() >= FROZEN_COUNT_MAX
             || self.log.queued_bytes() > self.queued_bytes_max()
-            || (self.version.level(0).len() >= RUN_COUNT_REFUSED && !self.reserve.is_low());
+            || (self.has_too_many_runs() && !self.reserve.is_low());
         if is_stuck || is_behind {
             return Err(self.reason_to_refuse());
         }
@@ -349,6 +351,24 @@ impl Db {
         let planned = 2 * u64::from(self.options.memtable_bytes);
         if largest == 0 { 0 } else { taken.saturating_sub(planned) + largest * LARGE_COPIES }
     }
+    /// How much writers should be slowed down. Not at all for work that cannot be done: they have to hear why.
+    #[inline]
+    pub(crate) fn pressure(&self) -> Pressure {
+        let bytes_max = self.memtable_bytes_max();
+        let of_memtables = Pressure::of_memtables(self.frozen.len(), self.active.bytes(), bytes_max);
+        let of_runs =
+            if self.upkeep.is_compacting() { Pressure::of_runs(&self.version) } else { Pressure::NONE };
+        let is_stuck = self.poison.is_some() || self.upkeep.shortage().is_some() || self.reserve.is_low();
+        if is_stuck { Pressure::NONE } else { of_memtables.max(of_runs) }
+    }
+    /// Bytes of writes a second, as memtables count them, that this engine should get under that pressure.
+    pub(crate) fn write_rate(&self, pressure: Pressure) -> Option<u64> {
+        pressure.bytes_per_second(self.memtable_bytes_max())
+    }
+    /// Whether writes are refused until a compaction has ended, which may take long.
+    pub(crate) fn has_too_many_runs(&self) -> bool {
+        self.version.level(0).len() >= RUN_COUNT_REFUSED
+    }
     fn on_refused(&mut self) {
         self.refused_count += 1;
         if self.refused_count.is_power_of_two() || self.refused_count.is_multiple_of(RETRY_EVERY) {
@@ -377,7 +397,7 @@ impl Db {
             && self.upkeep.shortage().is_none()
             && self.frozen.len() < FROZEN_COUNT_MAX
             && self.log.queued_bytes() <= self.queued_bytes_max()
-            && self.version.level(0).len() < RUN_COUNT_REFUSED
+            && !self.has_too_many_runs()
     }
     fn reason_to_refuse(&self) -> Error {
         if self.poison.is_some() {

@@ -7,7 +7,7 @@
 
 use super::{
     Options,
-    compaction::{self, MergePlan, Plan, RUN_COUNT_MAX},
+    compaction::{self, MergePlan, Plan, RUN_COUNT_MAX, Swept},
     reserve::Room,
     version::{LEVEL_LAST, Run, Version},
 };
@@ -26,6 +26,7 @@ pub(super) struct Reclaim {
     pass: Option<Pass>,
     /// The room in which the last pass could do nothing. The next one waits for more, or until it is asked for.
     hopeless_bytes: Option<u64>,
+    swept: Swept,
 }
 
 #[derive(Debug, Clone)]
@@ -69,7 +70,7 @@ impl Reclaim {
         if self.pass.is_none() && self.wanted.take_if(|ticket| *ticket <= situation.flushed).is_some() {
             self.begin(0, situation.run_next);
         }
-        if let Some(plan) = compaction::pick(version, options) {
+        if let Some(plan) = compaction::pick(version, options, &mut self.swept) {
             let level = plan.level_from();
             let fits = match &plan {
                 Plan::Move { .. } => true,

@@ -179,6 +179,10 @@ impl Upkeep {
     pub(super) fn is_installing(&self) -> bool {
         self.installing.is_some()
     }
+    /// Whether a compaction is under way.
+    pub(super) fn is_compacting(&self) -> bool {
+        self.compacting.is_some()
+    }
     /// Makes jobs that failed due again.
     pub(super) fn retry(&mut self) {
         self.stalled =

@@ -50,6 +50,8 @@ pub(super) struct Version {
     levels: [Vec<Arc<Run>>; LEVEL_COUNT],
     /// So much only hides older records that it is worth merging it with these.
     pub(super) is_wasteful: bool,
+    /// The lowest of several upper levels has half the bytes of the last level, which may all be overwritten there.
+    pub(super) is_top_heavy: bool,
 }
 
 /// What is a smaller part of the whole is not worth a merge of its own: it may have to read everything. A part and not a
@@ -123,6 +125,8 @@ impl Version {
         let bytes: u64 = version.tables().map(|table| table.file_bytes).sum();
         let is_much = |part, whole| part > 0 && part * WASTE_PART >= whole;
         version.is_wasteful = is_much(deletes, entries) || is_much(version.range_removed_bytes(), bytes);
+        let lowest = (1..LEVEL_LAST).rev().map(|level| version.level_bytes(level)).find(|bytes| *bytes > 0);
+        version.is_top_heavy = lowest.is_some_and(|bytes| 2 * bytes >= version.level_bytes(LEVEL_LAST));
         version.check()?;
         Ok(version)
     }

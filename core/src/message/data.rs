@@ -393,6 +393,8 @@ pub enum DataMessage {
     SumsAsked { op: OpId, epoch: Epoch, of: SumsOf },
     /// To [`DataMessage::SumsAsked`]; `None`: they are not at hand, or the epoch is another one.
     SumsTold { op: OpId, sums: Option<Vec<u128>> },
+    /// The speaker's flushes or compactions are so far behind (`lsm/pressure.rs`). It goes with its answers to writes.
+    Pressure { steps: u8 },
     /// About a key of a strong keyspace.
     Strong(StrongMessage),
 }
@@ -426,6 +428,7 @@ impl DataMessage {
             DataMessage::RoundDone { .. } => 34,
             DataMessage::SumsAsked { .. } => 35,
             DataMessage::SumsTold { .. } => 36,
+            DataMessage::Pressure { .. } => 49,
             DataMessage::Strong(message) => message.kind(),
         }
     }
@@ -459,7 +462,8 @@ impl DataMessage {
             | DataMessage::TreeBranches { .. }
             | DataMessage::TreeLeaves { .. }
             | DataMessage::TreeKeys { .. }
-            | DataMessage::TreeWant { .. } => 0,
+            | DataMessage::TreeWant { .. }
+            | DataMessage::Pressure { .. } => 0,
         }
     }
     /// About how many bytes it takes on a wire: for bounds and throttles.

@@ -290,6 +290,16 @@ impl Clients {
         self.dispatcher.large.admit(&mut self.dispatcher.ready, bytes_of);
     }
 
+    /// A connection that was to wait `until` then after a write goes on.
+    #[cold]
+    pub fn end_throttling(&mut self, cx: &mut Context<'_>, place: u32, until: Micros) {
+        if let Some(connection) = self.connections.get_mut(place as usize)
+            && connection.end_throttling(cx.now, until)
+        {
+            self.dispatcher.serve(cx, connection);
+        }
+    }
+
     /// The budget has given room to a connection that waited.
     pub fn on_room(&mut self, cx: &mut Context<'_>, place: u32) {
         if self.connections.get_mut(place as usize).is_some_and(|connection| connection.take_grant()) {

@@ -112,6 +112,8 @@ pub enum Blocked {
     Deferred(Deferred),
     /// A task runs. `paused` has its place while it waits for room.
     Task { paused: Option<u32> },
+    /// It has written while shards were behind.
+    Throttled { since: Now, until: Micros },
     /// The admin thread works for it.
     AdminCall,
     /// The node starts. Meanwhile its share of commands is read.
@@ -172,6 +174,16 @@ impl Connection {
     }
     pub fn unblock(&mut self) {
         self.blocked = Blocked::No;
+    }
+    /// Ends the wait that was to last `until` then; false if it has no such wait. Commands that lay unread for long are treated
+    /// as after a pause, because their client may have given up.
+    pub fn end_throttling(&mut self, now: Now, until: Micros) -> bool {
+        let Blocked::Throttled { since, until: own } = self.blocked else { return false };
+        if own == until {
+            self.unblock();
+            self.mark_paused(now, PausedSince::between(since, now));
+        }
+        own == until
     }
     #[inline]
     pub fn may_start_deferred(&self) -> bool {

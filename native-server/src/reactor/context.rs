@@ -10,6 +10,7 @@ use super::pause::PauseDetector;
 use super::read_turns::{ReadSize, ReadTurns};
 use super::shared::{Shared, ThreadCounters, bump};
 use super::shared_shard::ShardMail;
+use super::throttled::Throttled;
 use crate::command::{Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::control::Input as ControlInput;
@@ -41,6 +42,8 @@ pub struct Context<'a> {
     pub recent_writes: RecentWrites,
     /// They also share one limit for reads that may be large.
     pub read_turns: ReadTurns,
+    /// And both wait here after a write while shards are behind.
+    pub throttled: Throttled,
     pub notices: ThreadNotices,
     /// The buffer for reading sockets.
     pub scratch: Vec<u8>,
@@ -115,6 +118,7 @@ impl<'a> Context<'a> {
             out: Outbox::default(),
             recent_writes: RecentWrites::default(),
             read_turns: ReadTurns::default(),
+            throttled: Throttled::default(),
             notices: ThreadNotices::default(),
             scratch: vec![0; SCRATCH_BYTES],
             agreed_time: Cell::default(),

@@ -41,6 +41,7 @@ mod ids;
 mod large;
 mod pause;
 mod read_turns;
+mod throttled;
 mod transit;
 mod unanswered;
 mod work_list;

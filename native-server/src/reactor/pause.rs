@@ -28,6 +28,12 @@ impl PausedSince {
     pub fn from(since: Micros, now: Now) -> PausedSince {
         PausedSince { since, until: now.mono + READ_WITHIN }
     }
+    /// If nothing was read for long between the two times. While a machine sleeps, only its wall clock advances.
+    #[inline]
+    pub fn between(before: Now, now: Now) -> Option<PausedSince> {
+        let gap = now.mono.since(before.mono).max(now.wall.since(before.wall));
+        (gap > PAUSE_MIN).then(|| PausedSince::from(before.wall, now))
+    }
     /// Whether that still holds.
     pub fn holds(&self, now: Now) -> bool {
         now.mono <= self.until
@@ -39,11 +45,9 @@ impl PausedSince {
 struct Pulse(Now);
 
 impl Pulse {
-    /// Takes the next reading, and returns the pause between the two. While a machine sleeps, only its wall clock advances.
+    /// Takes the next reading, and returns the pause between the two.
     fn beat(&mut self, now: Now) -> Option<PausedSince> {
-        let before = std::mem::replace(&mut self.0, now);
-        let gap = now.mono.since(before.mono).max(now.wall.since(before.wall));
-        (gap > PAUSE_MIN).then(|| PausedSince::from(before.wall, now))
+        PausedSince::between(std::mem::replace(&mut self.0, now), now)
     }
 }
 

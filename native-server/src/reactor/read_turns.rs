@@ -44,7 +44,7 @@ impl Default for ReadSize {
 }
 
 /// Who waits for a turn.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reader {
     /// The connection at this place.
     Client(u32),

@@ -257,12 +257,13 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
     }
 }
 
-/// Publishes a shard's trace, its next timer, and now and then its counters.
+/// Publishes a shard's trace, its rate of writes, its next timer, and now and then its counters.
 fn publish(cx: &Context<'_>, index: usize, shard: &SharedShard, driver: &mut ShardDriver) {
     let now = cx.now.mono;
     if driver.is_traced {
         cx.shared.publish_trace(driver.shard.take_trace());
     }
+    shard.set_write_rate(driver.shard.write_rate());
     if shard.set_wake_at(driver.shard.wake_at()) && shard.owner != cx.thread {
         cx.shared.mailboxes[shard.owner].notify();
     }

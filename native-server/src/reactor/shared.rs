@@ -6,6 +6,7 @@ use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, Shared
 use crate::clock::Clock;
 use crate::command::{ClientInfo, NodeSettings, specs};
 use crate::peer::{AddressBook, Greeting, Reach};
+use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal};
 use kvorum_core::ring::{ClusterView, Topology};
 use std::collections::BTreeMap;
@@ -93,6 +94,8 @@ pub struct Shared {
     pub admin_calls: AdminCallSender,
     /// Large replies between threads.
     pub(super) transit: Transit,
+    /// The time that clients' writes have booked, while shards are behind.
+    pub(super) throttle: Mutex<Throttle>,
     /// Errors by code, and the rate of commands.
     pub stats: Stats,
     /// Whether the node was paused, for those who ask from outside the data threads.
@@ -146,6 +149,7 @@ impl Shared {
             counters,
             admin_calls,
             transit: Transit::default(),
+            throttle: Mutex::default(),
             stats: Stats::default(),
             watch: Watch::new(clock.now()),
             sync_times: Histogram::default(),
@@ -282,6 +286,12 @@ impl Shared {
         let shard = &self.shards()[shard];
         shard.leave([mail]);
         self.mailboxes[shard.owner].notify();
+    }
+    /// Bytes a second to which clients' writes are slowed down, if they are. Keys spread evenly over the shards.
+    #[inline]
+    pub fn write_rate(&self) -> Option<u64> {
+        let lowest = self.shards().iter().filter_map(SharedShard::write_rate).min()?;
+        Some(lowest * self.shards().len() as u64)
     }
     /// The data threads have ended: whoever still asks them or their shards hears that nothing was done, or nothing at all.
     pub fn refuse_all(&self) {

@@ -61,6 +61,8 @@ pub struct SharedShard {
     expired: AtomicU64,
     /// Its engine takes no writes.
     is_refusing: AtomicBool,
+    /// See [`Shard::write_rate`]; 0 for none.
+    write_rate: AtomicU64,
 }
 
 impl SharedShard {
@@ -77,6 +79,7 @@ impl SharedShard {
             has_failed: AtomicBool::new(false),
             expired: AtomicU64::new(0),
             is_refusing: AtomicBool::new(false),
+            write_rate: AtomicU64::new(0),
         }
     }
     /// The driver, if no other thread holds it.
@@ -123,6 +126,18 @@ impl SharedShard {
     pub fn arm(&self, until: Micros) -> Micros {
         self.armed_at.store(until.0, Ordering::SeqCst);
         self.wake_at()
+    }
+    /// The rate of writes that it asked for after its last turn.
+    #[inline]
+    pub fn write_rate(&self) -> Option<u64> {
+        Some(self.write_rate.load(Ordering::Relaxed)).filter(|rate| *rate > 0)
+    }
+    /// The driver says what it asks for now.
+    #[inline]
+    pub fn set_write_rate(&self, rate: Option<u64>) {
+        if self.write_rate() != rate {
+            self.write_rate.store(rate.unwrap_or(0), Ordering::Relaxed);
+        }
     }
     /// Whether its disk has failed for good.
     pub fn has_failed(&self) -> bool {

@@ -18,7 +18,7 @@ use super::read_turns::{ReadSize, Reader};
 use super::transit::is_repeatable;
 use super::work_list::WorkList;
 use crate::command::reply_bytes;
-use kvorum_core::base::hash_key;
+use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::{Op, Refusal, Reply};
 use requests::TaskRequests;
 use running::Running;
@@ -52,6 +52,8 @@ struct Entry {
     script_room: ScriptRoom,
     /// Shards were told that nobody waits for the requests of this generation.
     is_hung_up: bool,
+    /// It has written while shards were behind, and neither goes on nor ends before then.
+    throttled_until: Option<Micros>,
 }
 
 /// A script whose answer finds no room is discarded before it writes, and runs again when there is room.
@@ -70,6 +72,8 @@ enum Stop {
     Yields,
     /// Its connection has no room for more of the answer.
     Paused,
+    /// It waits after a write.
+    Throttled,
 }
 
 impl Tasks {
@@ -120,6 +124,7 @@ impl Tasks {
             requests: TaskRequests::default(),
             script_room: ScriptRoom::Reserved(0),
             is_hung_up: false,
+            throttled_until: None,
         });
         self.pull(cx, clients, place as u32);
     }
@@ -160,7 +165,16 @@ impl Tasks {
                     Running::Calls { replies, done, .. } => done(replies),
                 }
             }
-            Stop::Waits | Stop::Paused => {}
+            Stop::Waits | Stop::Paused | Stop::Throttled => {}
+        }
+    }
+
+    /// A task that was to wait `until` then after a write goes on.
+    #[cold]
+    pub fn end_throttling(&mut self, cx: &mut Context<'_>, clients: &mut Clients, place: u32, until: Micros) {
+        let Some(entry) = self.entries.get_mut(place as usize) else { return };
+        if entry.throttled_until.take_if(|own| *own == until).is_some() {
+            self.pull(cx, clients, place);
         }
     }
 
@@ -225,6 +239,9 @@ impl Entry {
         turn_work: &mut u32,
     ) -> Stop {
         loop {
+            if self.throttled_until.is_some() {
+                return Stop::Throttled;
+            }
             if !self.admit_script(client) {
                 return Stop::Paused;
             }
@@ -267,6 +284,9 @@ impl Entry {
                 (&self.running, Effect::of(&op).writes(), op.key())
             {
                 cx.recent_writes.add(*connection, hash_key(key) as u32);
+            }
+            if cx.throttled.is_on() && Effect::of(&op).writes() {
+                self.throttled_until = cx.throttled.book(cx.shared, cx.now.mono, Reader::Task(place), &op);
             }
             let keyspace = self.running.keyspace();
             let index = self.requests.add(number, keyspace, &op);

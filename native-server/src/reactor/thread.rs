@@ -117,6 +117,7 @@ impl<'a> DataThread<'a> {
         if self.cx.read_turns.due().is_some() {
             self.call_readers();
         }
+        self.end_throttling();
         while self.clients.resume_next(&mut self.cx) {
             self.route_task_events();
         }
@@ -152,6 +153,7 @@ impl<'a> DataThread<'a> {
         }
         self.cx.recent_writes.on_poll(now, has_all_events);
         self.cx.pause.begin_turn(now, has_all_events);
+        self.cx.throttled.begin_turn(shared);
         self.clients.begin_turn(&self.cx);
         if self.cx.thread == 0 {
             shared.watch.look(now);
@@ -187,6 +189,7 @@ impl<'a> DataThread<'a> {
             self.listeners.retry_at(),
             self.control.as_ref().and_then(|control| control.wake_at()),
             self.cx.read_turns.due(),
+            self.cx.throttled.wake_at(),
             self.stopping_since.map(|_| now + Micros::from_millis(1)),
         ];
         let until = if is_busy { now } else { self.peers.wake_at().min(now + SLEEP_MAX) };
@@ -292,6 +295,20 @@ impl<'a> DataThread<'a> {
             match reader {
                 Reader::Client(place) => self.clients.resume(&mut self.cx, place),
                 Reader::Task(place) => self.tasks.pull(&mut self.cx, &mut self.clients, place),
+            }
+            self.route_task_events();
+        }
+    }
+
+    /// Lets those connections and tasks go on whose wait after a write is over.
+    #[inline]
+    fn end_throttling(&mut self) {
+        while let Some((until, writer)) = self.cx.throttled.take_due(self.cx.now.mono) {
+            match writer {
+                Reader::Client(place) => self.clients.end_throttling(&mut self.cx, place, until),
+                Reader::Task(place) => {
+                    self.tasks.end_throttling(&mut self.cx, &mut self.clients, place, until)
+                }
             }
             self.route_task_events();
         }

@@ -255,6 +255,11 @@ impl Available {
                 Requester::Peer(to, id) => op.answer_peer(cx, to, id, ForwardAnswer::Behind(above)),
                 Requester::Client(_) => op.refuse(cx, OVERTAKEN),
             },
+            Dotted::Overloaded
+                if cx.store.has_too_many_runs() && has_other_coordinator(cx, op.spec.partition) =>
+            {
+                self.pass_on(cx, op, held, Refusal::TryAgain("compaction is behind"))
+            }
             Dotted::Overloaded => {
                 op.resend_at = cx.now().mono + RETRY_AFTER;
                 cx.arm_hedge(PART, op.id, op.resend_at);

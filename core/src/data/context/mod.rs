@@ -8,6 +8,7 @@ mod cluster;
 mod garbage;
 mod merging;
 mod peers;
+mod pressure;
 mod status;
 mod trace;
 mod upkeep;
@@ -28,6 +29,7 @@ use crate::version::{Hlc, Stamp};
 use alloc::{collections::VecDeque, sync::Arc};
 use bytes::Bytes;
 use peers::Peers;
+use pressure::Pressures;
 use status::PartitionStatus;
 use wall_clock::WallClock;
 
@@ -78,6 +80,7 @@ pub struct Context {
     pub status: PartitionStatus,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,
+    pressures: Pressures,
     config: Config,
     /// Its wall time is the majority's if the node's own clock is wrong.
     now: Now,

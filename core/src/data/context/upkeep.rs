@@ -1,6 +1,6 @@
 //! Opens a shard's store, keeps it going, and schedules the shard's regular work.
 
-use super::{Context, PartitionStatus, Peers, WallClock};
+use super::{Context, PartitionStatus, Peers, Pressures, WallClock};
 use crate::base::trace::Trace;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, Random, ShardIndex};
 use crate::data::io::{Config, Counters, Outbox, Output, Wanted, Work};
@@ -49,6 +49,7 @@ impl Context {
             peers: Peers::default(),
             status: PartitionStatus::default(),
             out: Outbox::default(),
+            pressures: Pressures::default(),
             config,
             now,
             wall_clock: WallClock::new(now),
@@ -87,10 +88,14 @@ impl Context {
         if matches!(output, Some(Output::Work { work: Work::Job(_), .. })) {
             self.trace_store();
         }
+        if output.is_none() {
+            self.measure_pressure();
+        }
         output
     }
     pub fn tick_store(&mut self) {
         self.store.tick(&mut self.out, self.now.mono);
+        self.tick_pressures();
     }
     /// See [`Store::prefetch`].
     #[inline]

@@ -100,6 +100,16 @@ impl Store {
     pub fn refusing(&self) -> Option<lsm::Error> {
         self.db.refusing()
     }
+    #[inline]
+    pub fn pressure(&self) -> lsm::Pressure {
+        self.db.pressure()
+    }
+    pub fn write_rate(&self, pressure: lsm::Pressure) -> Option<u64> {
+        self.db.write_rate(pressure)
+    }
+    pub fn has_too_many_runs(&self) -> bool {
+        self.db.has_too_many_runs()
+    }
     /// How many writes are not in the log's file yet.
     pub fn unwritten(&self) -> u64 {
         self.db.issued().0 - self.db.written().0

@@ -121,9 +121,16 @@ impl Store {
         let is_worth_it =
             (is_idle || hidden > free_bytes / HIDDEN_PART) && hidden >= db.stored_bytes() / HIDDEN_PART;
         if (is_needed || is_worth_it) && !db.is_compacting() {
-            self.hidden_bytes = 0;
-            self.db.compact();
+            self.compact();
         }
+    }
+    /// Compacts all levels.
+    pub fn compact(&mut self) {
+        self.hidden_bytes = 0;
+        self.db.compact();
+    }
+    pub fn is_compacting(&self) -> bool {
+        self.db.is_compacting()
     }
     pub(super) fn flush_removals(&mut self, now: Micros) {
         let ((known, since), count) = (self.disk.unflushed, self.db.unflushed_removals());

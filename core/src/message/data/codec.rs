@@ -63,7 +63,7 @@ impl DataMessage {
     /// The least peer protocol that knows it: it is not sent to a peer that speaks an older one.
     pub fn protocol(&self) -> u16 {
         match self {
-            DataMessage::RepairRound { .. } => 4,
+            DataMessage::RepairRound { .. } | DataMessage::Pressure { .. } => 4,
             DataMessage::SumsAsked { of: SumsOf::Range(..) | SumsOf::RootsUnless(_), .. } => 4,
             _ if self.tells_of_space() => 4,
             DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
@@ -262,6 +262,7 @@ impl DataMessage {
                 }
             }
             DataMessage::HintsAsked { op } => w.u64(*op),
+            DataMessage::Pressure { steps } => w.u8(*steps),
             DataMessage::CountAnswer { op, count } | DataMessage::HintsKept { op, count } => {
                 w.u64(*op);
                 w.varint(*count);
@@ -488,6 +489,7 @@ impl DataMessage {
                 let (op, epoch) = read_head(r)?;
                 DataMessage::RepairRound { op, epoch, step: read_step(r)?, without: MemberId(r.u16()?) }
             }
+            49 => DataMessage::Pressure { steps: r.u8()? },
             34 => DataMessage::RoundDone { op: r.u64()?, step: read_step(r)?, life: r.u64()? },
             35 => {
                 let (op, epoch) = read_head(r)?;

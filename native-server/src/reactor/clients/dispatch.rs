@@ -210,6 +210,11 @@ impl Dispatcher {
         connection.pipeline.begin(effect, hash);
         if effect.writes() {
             cx.recent_writes.add(place, hash);
+            if cx.throttled.is_on()
+                && let Some(until) = cx.throttled.book(cx.shared, cx.now.mono, Reader::Client(place), &op)
+            {
+                connection.block(Blocked::Throttled { since: cx.now, until });
+            }
         }
         let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
         let is_silent = take_silence(&mut connection.session);

@@ -77,6 +77,7 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::Count { op, keyspace },
         DataMessage::Count { op, keyspace: KeyspaceId(1) },
         DataMessage::CountAnswer { op, count: 12 },
+        DataMessage::Pressure { steps: 7 },
         DataMessage::HintsAsked { op },
         DataMessage::HintsKept { op, count: 3 },
         DataMessage::Write(Write {
