@@ -28,6 +28,9 @@ pub struct Config {
     pub page_cells_max: u32,
     /// From so many cells comparison trees are made while opening, from the others behind running traffic.
     pub cells_at_open: u32,
+    /// A store of more bytes keeps checkpoints of its trees, so that a start need not read its cells. With `None` it keeps none,
+    /// and uses none.
+    pub checkpoint_from_bytes: Option<u64>,
     /// How old something dead is when the members begin to agree that it can go; `None`: never. More than clocks may differ,
     /// or late writes are stamped again.
     pub collect_after: Option<Micros>,

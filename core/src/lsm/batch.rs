@@ -20,6 +20,8 @@ pub const KEY_BYTES_MAX: usize = (64 << 10) + 64;
 pub const BATCH_BYTES_MAX: usize = 256 << 20;
 
 const OP_DELETE_RANGE: u8 = 8;
+/// Since format 2. It has no key.
+const OP_ANNOTATE: u8 = 9;
 
 /// Changes that happen together or not at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,6 +51,17 @@ impl Batch {
             self.push(OP_DELETE_RANGE, from, to);
         }
     }
+    /// Adds an annotation of less than 128 bytes, which `encode` appends, to a batch that changes something. Returns its size.
+    #[inline]
+    pub(crate) fn annotate(&mut self, encode: impl FnOnce(&mut Vec<u8>)) -> usize {
+        self.bytes.extend_from_slice(&[OP_ANNOTATE, 0, 0]);
+        let start = self.bytes.len();
+        encode(&mut self.bytes);
+        let len = self.bytes.len() - start;
+        assert!(len < 128, "its length is a varint of one byte");
+        self.bytes[start - 1] = len as u8;
+        len
+    }
     /// Whether there is nothing in it.
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
@@ -63,7 +76,7 @@ impl Batch {
     fn push(&mut self, kind: u8, key: &[u8], value: &[u8]) {
         self.key_bytes_max = self.key_bytes_max.max(key.len());
         if value.len() >= LARGE_BYTES {
-            self.bytes.reserve_exact(key.len() + value.len() + 11); // Growing by doubling would copy it.
+            self.bytes.reserve_exact(key.len() + value.len() + 256); // Growing by doubling would copy it.
         }
         let mut writer = Writer(&mut self.bytes);
         writer.u8(kind);
@@ -94,6 +107,7 @@ impl Batch {
 pub(super) enum Op {
     Write { kind: Kind, key: usize, key_len: usize, end: usize },
     DeleteRange { from: usize, from_len: usize, end: usize },
+    Annotate { start: usize, end: usize },
 }
 
 /// Reads the changes of a batch.
@@ -127,6 +141,7 @@ impl<'a> Ops<'a> {
         }
         match Kind::from_number(kind) {
             Some(kind) => Ok(Some(Op::Write { kind, key, key_len, end })),
+            None if kind == OP_ANNOTATE => Ok(Some(Op::Annotate { start: key + key_len, end })),
             None => Err(reader.error("a known kind of change")),
         }
     }

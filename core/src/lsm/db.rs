@@ -198,6 +198,9 @@ impl Db {
             (ticket, self.active.apply_shared(&shared))
         };
         self.removals += applied.expect("a batch reads back what its own methods wrote");
+        if self.active.annotations.are_many() {
+            self.active.store_annotations(ticket);
+        }
         if bytes.len() >= LARGE_BYTES || self.active.rows().is_lent() {
             let unplanned = self.unplanned_bytes() + self.given_to_cache;
             self.active.with_rows(|rows| rows.lend(unplanned, 2 * bytes.len() as u64));
@@ -414,6 +417,7 @@ impl Db {
         if self.active.is_empty() {
             return;
         }
+        self.active.store_annotations(self.log.issued());
         self.events.note(Event::Frozen { bytes: self.active.bytes() });
         self.log.rotate();
         let next = self.active.successor();
@@ -429,6 +433,10 @@ impl Db {
     /// Removals in the memtable that takes writes: what they remove stays in tables at least until it is flushed.
     pub fn unflushed_removals(&self) -> u64 {
         self.active.removals()
+    }
+    /// The tickets in the keys of the records that were made of annotations since the last call, or by the start.
+    pub(crate) fn take_annotation_tickets(&mut self) -> Vec<u64> {
+        self.active.annotations.take_tickets()
     }
     /// The last ticket given out.
     pub fn issued(&self) -> Ticket {

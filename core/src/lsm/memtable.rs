@@ -13,6 +13,7 @@ mod slots;
 mod tree;
 
 use super::{
+    annotations::{Annotations, annotations_key},
     batch::{Op, Ops},
     entry::{Kind, TOUCH_COUNT, touch},
     ranges::Ranges,
@@ -59,6 +60,7 @@ pub(super) struct Memtable {
     largest: u64,
     /// Removals of keys and ranges.
     removals: u64,
+    pub(super) annotations: Annotations,
 }
 
 /// A memtable that takes no more writes.
@@ -81,6 +83,7 @@ impl Memtable {
     /// The one that takes writes after this one, and its rows. This one can be frozen then.
     pub(super) fn successor(&mut self) -> Memtable {
         let mut next = Memtable::of(self.tree.slots.successor(), self.bytes_max);
+        next.annotations = core::mem::take(&mut self.annotations);
         next.tree.keeps_order = self.scans > SCANS_WITHOUT_ORDER;
         next
     }
@@ -156,8 +159,10 @@ impl Memtable {
                     self.removals += 1;
                     self.tree.remove_range(&from, &to);
                     self.tree.slots.rows.remove_range(&from, &to);
+                    self.annotations.on_range_removed(&from, &to);
                     self.ranges.insert(from, to);
                 }
+                Op::Annotate { start, end } => self.annotations.add(&batch[start..end]),
             }
         }
         let (room, part) = (self.bytes_max.saturating_sub(self.bytes()), self.bytes_max / UNLINK_PART);
@@ -165,6 +170,15 @@ impl Memtable {
             self.tree.slots.unlink((u64::from(self.tree.slots.count) * (part - room) / part) as u32);
         }
         Ok(range_count)
+    }
+    /// Makes a record of the annotations that are pending. `ticket` is that of the last batch.
+    pub(super) fn store_annotations(&mut self, ticket: u64) {
+        if let Some(record) = self.annotations.take_record(ticket) {
+            self.sorted = OnceBox::new();
+            if self.tree.slots.write(Kind::Live, &record, annotations_key(ticket).len(), None) {
+                self.tree.on_added();
+            }
+        }
     }
     /// See [`super::Db::touch`].
     pub(super) fn touch(&self, found: &[u64], written: &[u64]) -> u64 {

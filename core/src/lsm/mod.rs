@@ -34,6 +34,7 @@ mod record;
 mod recover;
 mod rewrite;
 
+mod annotations;
 mod entry;
 mod hash_index;
 mod memtable;
@@ -64,6 +65,7 @@ mod picture;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use annotations::{annotations_key, annotations_ticket};
 pub use ballast::Ballast;
 pub use batch::{BATCH_BYTES_MAX, Batch, KEY_BYTES_MAX};
 pub use cache::{BlockCache, CacheShards};

@@ -114,7 +114,8 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
     for number in logs.clone().filter(|number| *number >= state.log_first) {
         replay.segment(number, &manifest::read_file(storage, log_file(number))?)?;
     }
-    let Replay { active, frozen, segments, kept, last, recovery, .. } = replay;
+    let Replay { mut active, frozen, segments, kept, last, recovery, .. } = replay;
+    active.store_annotations(last);
 
     // From here on the storage is changed. First what no manifest names, to make room for the new one.
     let named: BTreeSet<FileId> = state.version.tables().map(|table| table.file()).collect();
@@ -408,14 +409,17 @@ impl<'a> Replay<'a> {
             if ticket > self.last {
                 self.active.apply(batch).map_err(corrupt)?;
                 self.last = ticket;
+                if self.active.annotations.are_many() {
+                    self.active.store_annotations(ticket);
+                }
             }
         }
         reader.finish().map_err(corrupt)?;
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
-            let full = core::mem::replace(
-                &mut self.active,
-                Memtable::new(self.options.memtable_bytes, self.options.hash_seed),
-            );
+            self.active.store_annotations(self.last);
+            let mut next = Memtable::new(self.options.memtable_bytes, self.options.hash_seed);
+            next.annotations = core::mem::take(&mut self.active.annotations);
+            let full = core::mem::replace(&mut self.active, next);
             self.frozen.push(Frozen { table: Arc::new(full), last: self.last });
             self.kept.push(Vec::new());
         }

@@ -150,6 +150,8 @@ impl Host {
                 value_bytes_max: 16 << 20,
                 page_cells_max: options.page_cells,
                 cells_at_open: options.cells_at_open,
+                // A world that somebody watches shows no records but those of keys.
+                checkpoint_from_bytes: options.events_max.filter(|_| options.seed % 4 == 1).map(|_| 0),
                 collect_after: options.collect_after,
                 hint_bytes_max: 64 << 20,
                 engine: engine.clone(),

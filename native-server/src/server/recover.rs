@@ -164,6 +164,7 @@ fn open_shard<S: Storage>(
         page_cells_max: u32::MAX,
         collect_after: None,
         cells_at_open: u32::MAX,
+        checkpoint_from_bytes: None,
         hint_bytes_max: 0,
         engine: EngineOptions::default(),
         sabotage: Sabotage::NONE,

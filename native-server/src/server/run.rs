@@ -44,6 +44,8 @@ pub const VALUE_BYTES_MAX: u32 = 16 << 20;
 const HINT_BYTES_MAX: u64 = 4 << 30;
 /// Cells that a start reads before the node serves. Those of further ones are read while it does.
 const CELLS_AT_OPEN: u32 = 1 << 16;
+/// A smaller shard is read at each start, within a second or so.
+const CHECKPOINT_FROM_BYTES: u64 = 64 << 20;
 /// How old something dead is when the members begin to agree that it can go: more than their clocks may differ.
 const COLLECT_AFTER: Micros = Micros::from_millis(SKEW_MS_MAX + 2_000);
 /// A greater memtable is not faster, and each has a log segment of its size.
@@ -341,6 +343,7 @@ fn open_shards(
             page_cells_max: u32::MAX,
             collect_after: Some(COLLECT_AFTER),
             cells_at_open: CELLS_AT_OPEN / u32::from(data.shard_count),
+            checkpoint_from_bytes: Some(CHECKPOINT_FROM_BYTES),
             hint_bytes_max: HINT_BYTES_MAX / shard_count,
             engine: EngineOptions {
                 memtable_bytes: memtable_bytes as u32,

@@ -8,6 +8,7 @@ use crate::data::pending::Token;
 use crate::data::store::{PageResult, Store, Until};
 use crate::data::timers::{Timer, Timers};
 use crate::lsm::{self, BlockCache, ScanPage};
+use crate::ring::Folder;
 use crate::storage::Storage;
 use alloc::collections::VecDeque;
 
@@ -32,7 +33,8 @@ impl Context {
             Some(space) => config.engine.clone().fitted(space, config.shard_count),
             None => config.engine.clone(),
         };
-        let (mut store, recovery) = Store::open(storage, cache, engine, config.cells_at_open)?;
+        let (mut store, recovery) =
+            Store::open(storage, cache, engine, config.cells_at_open, config.checkpoint_from_bytes)?;
         let kept = store.kept(storage, config.shard == ShardIndex(0))?;
         store.set_listened(config.trace);
         store.watch_disk(now.mono, storage.space(), config.shard_count);
@@ -96,6 +98,10 @@ impl Context {
     pub fn tick_store(&mut self) {
         self.store.tick(&mut self.out, self.now.mono);
         self.tick_pressures();
+        // A folder that may be an old copy is left as it is.
+        if self.view.as_ref().is_some_and(|view| view.folder == Folder::Current) {
+            let _ = self.store.tick_checkpoints();
+        }
     }
     /// See [`Store::prefetch`].
     #[inline]

@@ -27,7 +27,7 @@ impl Inspected {
     /// Opens what is in `storage` as a start does, and reads all of it. `Err` says why it does not open.
     pub fn read(storage: &mut dyn Storage, options: lsm::Options) -> Result<Inspected, lsm::Error> {
         let mut cache = BlockCache::new(CACHE_BYTES);
-        let (mut store, ..) = Store::open(storage, &mut cache, options, 0)?;
+        let (mut store, ..) = Store::open(storage, &mut cache, options, 0, None)?;
         let damage = store.rebuild_all(storage, &mut cache)?;
         let mut found = Inspected { damage, hints: store.hints().count(), ..Inspected::default() };
         found.tables = store.stats().tables.iter().sum();

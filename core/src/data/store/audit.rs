@@ -1,9 +1,11 @@
 //! Reads everything that a shard's engine holds from its disk, without a running shard. The simulator's checkers
 //! compare it with what was promised.
 
+use super::checkpoint;
 use super::key::{cells_range, hints_range, place_of, place_of_hint};
 use super::repaired::Repaired;
 use super::stored::Stored;
+use super::tree_change::CellChange;
 use super::trees::Trees;
 use crate::base::BTreeMap;
 use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
@@ -64,8 +66,9 @@ impl Audit {
                             lsm::Error::Unreadable { table: None, key, why }
                         })?;
                         let weight = stored.weight(place.keyspace, &place.key);
-                        let tree = trees.get_mut(place.partition, place.keyspace);
-                        tree.change(Default::default(), place.hash, None, Some(weight), Sabotage::NONE);
+                        let (tree, due) = ((place.partition, place.keyspace), stored.collectable_at());
+                        let change = CellChange { tree, hash: place.hash, old: None, new: Some(weight), due };
+                        trees.apply(Default::default(), &change, Sabotage::NONE);
                         if let Some(value) = stored.agreed(value) {
                             audit.cells.insert((place.partition, place.keyspace, place.key), value);
                         }
@@ -76,6 +79,11 @@ impl Audit {
                     None => break,
                 }
             }
+        }
+        if checkpoint::load(&mut db, storage, &mut cache)?
+            .is_some_and(|loaded| !loaded.trees.stand_for(&trees))
+        {
+            return Err(lsm::Error::InvalidArgument("the checkpoint of its trees is not that of its cells"));
         }
         audit.roots = trees.held().map(|partition| (partition, trees.root(partition))).collect();
         Ok(audit)

@@ -3,6 +3,7 @@
 //! Keys are counted in spans of time. With few different expiries each has a span of its own, and counts are exact. With more,
 //! neighbouring spans are joined, and a key counts as live until its span ends or the key is collected. A count is never too low.
 
+use crate::base::{DecodeError, Reader, Writer};
 use alloc::vec::Vec;
 
 /// Most spans. A write may look at all of them.
@@ -43,6 +44,20 @@ impl Expiries {
     /// Keys that are known to have expired at that time.
     pub fn expired_at(&self, now_ms: u64) -> u32 {
         self.0.iter().take_while(|span| span.last_ms <= now_ms).map(|span| span.count).sum()
+    }
+    /// As part of a tree's record.
+    pub fn encode(&self, writer: &mut Writer<'_>) {
+        writer.varint(self.0.len() as u64);
+        for span in &self.0 {
+            [span.first_ms, span.last_ms, u64::from(span.count)].into_iter().for_each(|it| writer.varint(it));
+        }
+    }
+    pub fn decode(reader: &mut Reader<'_>) -> Result<Expiries, DecodeError> {
+        let count = reader.count(3)?;
+        let span = |_| {
+            Ok(Span { first_ms: reader.varint()?, last_ms: reader.varint()?, count: reader.varint_u32()? })
+        };
+        (0..count).map(span).collect::<Result<_, _>>().map(Expiries)
     }
     /// The first span that does not end before that time.
     fn place_of(&self, end_ms: u64) -> usize {

@@ -4,6 +4,7 @@
 //!  cells:  0x01 ‖ partition u16 ‖ keyspace u8 ‖ hash u32 ‖ user key        all big-endian, so that a partition is a range
 //!  hints:  0x03 ‖ target u16 ‖ (a cell's key from `partition` on)
 //!  system: 0x05 ‖ what u8
+//!  trees:  0x07 ‖ partition u16 ‖ keyspace u8                              with 0xfe, the engine's annotations: a checkpoint
 //! ```
 //!
 //! On disk: add columns, never change one.
@@ -17,6 +18,7 @@ use bytes::Bytes;
 const CELLS: u8 = 1;
 const HINTS: u8 = 3;
 const SYSTEM: u8 = 5;
+const TREES: u8 = 7;
 
 /// Bytes before the user key in a cell's engine key.
 const CELL_PREFIX_BYTES: usize = 8;
@@ -32,6 +34,10 @@ pub enum SystemKey {
     Emptied,
     /// Up to when a node alone removes expired values.
     TrustedTime,
+    /// The header of the last checkpoint of the trees.
+    Checkpoint,
+    /// About how many bytes of the tables are dead, in a store with checkpoints.
+    HiddenBytes,
     /// How many of control's slots have files of their own (`kept.rs`).
     KeptInFiles,
     /// One of control's slots, before it has.
@@ -45,10 +51,18 @@ pub fn system_key(what: SystemKey) -> [u8; 2] {
         SystemKey::Ceiling => [SYSTEM, 0],
         SystemKey::Emptied => [SYSTEM, 1],
         SystemKey::TrustedTime => [SYSTEM, 8],
+        SystemKey::Checkpoint => [SYSTEM, 9],
+        SystemKey::HiddenBytes => [SYSTEM, 10],
         SystemKey::KeptInFiles => [SYSTEM, 2],
         SystemKey::Kept(slot) => [SYSTEM, 16 + slot],
         SystemKey::Repaired(group) => [SYSTEM, 128 + group],
     }
+}
+
+/// The engine key of a tree's record.
+pub fn tree_key((partition, keyspace): (PartitionId, KeyspaceId)) -> [u8; 4] {
+    let [high, low] = partition.0.to_be_bytes();
+    [TREES, high, low, keyspace.0]
 }
 
 /// The partition of a user key, and the hash by which it is ordered there.
@@ -209,6 +223,11 @@ pub fn range_from(partition: PartitionId, from: Position) -> KeyRange {
 /// All cells.
 pub fn cells_range() -> KeyRange {
     (Bytes::from_static(&[CELLS]), Bytes::from_static(&[CELLS + 1]))
+}
+
+/// The records of all trees, and of their changes.
+pub fn checkpoint_range() -> KeyRange {
+    (Bytes::from_static(&[TREES]), whole_range().1)
 }
 
 /// All that a store holds.

@@ -7,7 +7,8 @@
 //! - `key` lays out the engine's keys, and `stored` reads its values: cells, and the `record`s of strong keys.
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
-//! - Derived: `trees` (each a `tree` with its `expiries`), which `rebuild` makes after a start, and the ledger of `hints`.
+//! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
+//!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
 //! - `audit` and `loader` read and fill an engine on which no shard runs.
 
@@ -24,10 +25,12 @@ mod reads;
 mod engine;
 mod space;
 
+mod checkpoint;
 mod expiries;
 mod hints;
 mod rebuild;
 mod tree;
+mod tree_change;
 mod trees;
 
 mod actors;
@@ -61,6 +64,7 @@ use crate::storage::Storage;
 use crate::version::{Cell, Clock, Hlc};
 use actors::Actors;
 use bytes::Bytes;
+use checkpoint::Checkpoints;
 use durable::{Unsynced, Waiters};
 use hints::{DeliveredStamps, HintLedger};
 use key::{Place, SystemKey, place_in, place_of_hint, system_key};
@@ -71,6 +75,7 @@ use rebuild::Rebuild;
 use repaired::Repaired;
 use space::{Disk, purpose_of_cell, purpose_of_record};
 use tree::{Weight, sum_seed};
+use tree_change::{CellChange, TreeChange};
 use trees::Trees;
 
 #[derive(Debug, Clone)]
@@ -82,6 +87,7 @@ pub struct Store {
     trees: Trees,
     /// How much of the trees is still to be made.
     rebuild: Rebuild,
+    checkpoints: Checkpoints,
     /// The partition of which garbage collection has taken leaves that are due.
     sweeping: Option<PartitionId>,
     /// Derived.
@@ -137,6 +143,7 @@ impl Store {
         cache: &mut BlockCache,
         options: lsm::Options,
         cells_at_open: u32,
+        checkpoint_from_bytes: Option<u64>,
     ) -> Result<(Store, lsm::Recovery), lsm::Error> {
         let (sabotage, hash_seed) = (options.sabotage, options.hash_seed);
         let (mut db, recovery) = Db::open(storage, cache, options)?;
@@ -171,6 +178,7 @@ impl Store {
             batch: lsm::Batch::new(),
             trees: Trees::default(),
             rebuild: Rebuild::default(),
+            checkpoints: Checkpoints::new(checkpoint_from_bytes),
             sweeping: None,
             hints: HintLedger::default(),
             delivered: DeliveredStamps::default(),
@@ -193,7 +201,9 @@ impl Store {
             disk: Disk::default(),
             sabotage,
         };
-        store.make_trees(storage, cache, cells_at_open)?;
+        if !store.load_checkpoint(storage, cache) {
+            store.make_trees(storage, cache, cells_at_open)?;
+        }
         store.count_hints(storage, cache)?;
         Ok((store, recovery))
     }
@@ -275,16 +285,14 @@ impl Store {
         Ok(())
     }
 
-    /// Notes that something of a cell can be removed at `time`. A node alone removes a deleted key at once, however far
-    /// its trusted time is behind. `until_ms`: when the last value in the cell ends.
+    /// Notes that something of a cell can be removed at `time`. `until_ms`: when the last value in the cell ends.
     pub fn expect(&mut self, place: &Place<&[u8]>, time: Hlc, until_ms: u64) {
-        let ends = self
-            .alone_through
-            .filter(|_| until_ms >> 48 == 0)
-            .map(|through| through.max(Hlc::from_millis(until_ms)));
-        self.trees
-            .get_mut(place.partition, place.keyspace)
-            .expect(place.hash, ends.map_or(time, |ends| ends.min(time)));
+        self.sweep_again(place, self.due(time, until_ms));
+    }
+    /// When to sweep such a cell. A node alone removes a deleted key at once, however far its trusted time is behind.
+    fn due(&self, time: Hlc, until_ms: u64) -> Hlc {
+        let through = self.alone_through.filter(|_| until_ms >> 48 == 0);
+        through.map_or(time, |through| through.max(Hlc::from_millis(until_ms)).min(time))
     }
     /// Keeps the trusted time, or removes it when the node is not alone any more.
     pub fn keep_trusted(&mut self, trusted: Option<Micros>) -> Result<(), lsm::Error> {
@@ -384,10 +392,14 @@ impl Store {
         held: Option<&StoredCell>,
         new: &StoredCell,
     ) -> Result<Ticket, lsm::Error> {
+        let Some(place) = place_in(cell_key) else { return Ok(self.last) };
+        let seed = sum_seed(place.keyspace, place.key);
+        let weights = (held.map(|held| weight(seed, &held.cell)), Some(weight(seed, &new.cell)));
+        let change = self.change_at(&place, weights, new.cell.collectable_at());
         self.batch.put(cell_key, &new.bytes, new.cell.is_dead());
-        let ticket = self.write(|| purpose_of_cell(held.map(|held| &held.cell), &new.cell).max(least))?;
+        let purpose = || purpose_of_cell(held.map(|held| &held.cell), &new.cell).max(least);
+        let ticket = self.write_cell(now, cell_key, &change, transfer_time(Some(&new.bytes)), purpose)?;
         self.hidden_bytes += held.map_or(0, |held| held.bytes.len().saturating_sub(new.bytes.len())) as u64;
-        self.count_cell(now, cell_key, held, Some(new));
         Ok(ticket)
     }
     /// The same for the record of a strong key.
@@ -407,62 +419,51 @@ impl Store {
         let Some(place) = place_in(cell_key) else { return Ok(self.last) };
         let weigh = |stored: &Stored| stored.weight(place.keyspace, place.key);
         let (old, weight) = (held.as_ref().map(weigh), weigh(&new));
+        let change = self.change_at(&place, (old, Some(weight)), new.collectable_at());
         self.batch.put(cell_key, &bytes, weight.is_dead());
-        let ticket = self.write(purpose)?;
+        let ticket = self.write_cell(now, cell_key, &change, transfer_time(Some(&bytes)), purpose)?;
         self.hidden_bytes += hidden as u64;
         self.unsynced.add(cell_key, ticket);
-        self.count(now, cell_key, old, Some(weight), transfer_time(Some(&bytes)));
-        if let Some(time) = new.collectable_at() {
-            self.expect(&place, time, weight.until_ms);
-        }
         Ok(ticket)
     }
     /// Removes what nothing needs any more.
     pub fn remove(&mut self, now: Now, cell_key: &Bytes, held: &Stored) -> Result<Ticket, lsm::Error> {
+        let Some(place) = place_in(cell_key) else { return Ok(self.last) };
+        let change = self.change_at(&place, (Some(held.weight(place.keyspace, place.key)), None), None);
         self.batch.delete(cell_key);
-        let ticket = self.write(|| Purpose::Removal)?;
+        let ticket = self.write_cell(now, cell_key, &change, Micros(0), || Purpose::Removal)?;
         self.hidden_bytes += held.value_bytes() as u64;
-        if let Some(place) = place_in(cell_key) {
-            let weight = held.weight(place.keyspace, place.key);
-            self.count(now, cell_key, Some(weight), None, Micros(0));
-        }
         Ok(ticket)
     }
-    /// Brings the tree of a cell up to date.
     #[inline]
-    fn count_cell(
-        &mut self,
-        now: Now,
-        cell_key: &Bytes,
-        held: Option<&StoredCell>,
-        new: Option<&StoredCell>,
-    ) {
-        let Some(place) = place_in(cell_key) else { return };
-        let seed = sum_seed(place.keyspace, place.key);
-        let weigh = |held: &StoredCell| weight(seed, &held.cell);
-        self.count(now, cell_key, held.map(weigh), new.map(weigh), transfer_time(new.map(|new| &new.bytes)));
-        if let Some(StoredCell { cell, .. }) = new
-            && let Some(time) = cell.collectable_at()
-        {
-            self.expect(&place, time, cell.lives_until_ms());
-        }
+    fn change_at(
+        &self,
+        place: &Place<&[u8]>,
+        (old, new): (Option<Weight>, Option<Weight>),
+        collectable_at: Option<Hlc>,
+    ) -> CellChange {
+        let due = collectable_at.zip(new).map(|(time, new)| self.due(time, new.until_ms));
+        CellChange { tree: (place.partition, place.keyspace), hash: place.hash, old, new, due }
     }
-    /// Changes a key in its tree. `transfer`: how long its value takes to reach the other owners. Compared before that, it would
-    /// be sent twice.
+    /// Writes the batch, which changes one cell, and brings its tree up to date. `transfer`: how long its value takes to reach
+    /// the other owners. Compared before that, it would be sent twice.
     #[inline]
-    fn count(
+    fn write_cell(
         &mut self,
         now: Now,
         cell_key: &Bytes,
-        old: Option<Weight>,
-        new: Option<Weight>,
+        change: &CellChange,
         transfer: Micros,
-    ) {
-        let Some(place) = place_in(cell_key) else { return };
-        if !self.rebuild.takes(cell_key, old, new) {
-            let tree = self.trees.get_mut(place.partition, place.keyspace);
-            tree.change(now.mono + Micros(4 * transfer.0), place.hash, old, new, self.sabotage);
+        purpose: impl FnOnce() -> Purpose,
+    ) -> Result<Ticket, lsm::Error> {
+        self.annotate(TreeChange::Cell(*change));
+        let ticket = self.write(purpose)?;
+        if !self.rebuild.takes(cell_key, change.old, change.new) {
+            self.trees.apply(now.mono + Micros(4 * transfer.0), change, self.sabotage);
+        } else if let Some(due) = change.due {
+            self.trees.get_mut(change.tree.0, change.tree.1).expect(change.hash, due);
         }
+        Ok(ticket)
     }
     /// Notes once that control's slots have their files, so that a start misses them if they are gone.
     fn note_kept_in_files(&mut self) {
@@ -498,6 +499,7 @@ impl Store {
     pub fn drop_partition(&mut self, partition: PartitionId) -> Result<(), lsm::Error> {
         let (from, to) = key::partition_range(partition);
         self.batch.delete_range(&from, &to);
+        self.drop_saved_trees(partition);
         self.write(|| Purpose::Removal)?;
         self.trees.drop_partition(partition);
         self.rebuild.on_removed(partition);
@@ -526,6 +528,7 @@ impl Store {
         self.batch.put(&system_key(SystemKey::Emptied), &epoch.0.to_le_bytes(), false);
         self.write(|| Purpose::Removal)?;
         (self.trees, self.rebuild, self.hints) = Default::default();
+        self.checkpoints.on_removed();
         (self.repaired, self.emptied, self.trusted_kept) = (repaired, epoch, None);
         Ok(())
     }

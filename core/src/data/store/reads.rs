@@ -7,7 +7,7 @@ use super::key_map::KeyMap;
 use super::{Store, key};
 use crate::base::{BTreeMap, PartitionId};
 use crate::data::io::{Outbox, Output, Priority, Work};
-use crate::data::pending::Token;
+use crate::data::pending::{PartId, Token};
 use crate::lsm;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -104,6 +104,9 @@ impl Store {
     }
     /// Tells the operator why a read has failed.
     pub(super) fn on_unreadable(&mut self, out: &mut Outbox, error: lsm::Error) -> Unreadable {
+        if matches!(error, lsm::Error::Corruption { .. }) {
+            self.checkpoints.give_up();
+        }
         out.push(Output::Unreadable { engine_key: None, error });
         Unreadable
     }
@@ -118,6 +121,11 @@ impl Store {
     pub fn is_reading_in(&self, partition: PartitionId) -> bool {
         let (from, to) = key::partition_range(partition);
         !self.reads.waiting.keys_where(|key, _| (&from..&to).contains(&key)).is_empty()
+    }
+    /// Partitions of which garbage collection has taken leaves that are due, and has not said yet what stays there.
+    pub(super) fn partitions_being_swept(&self) -> Vec<PartitionId> {
+        let keys = self.reads.waiting.keys_where(|_, waiters| waiters.contains(&Token::of(PartId::Gc)));
+        keys.iter().filter_map(|key| Some(key::place_in(key)?.partition)).chain(self.sweeping).collect()
     }
     /// How many wait for the disk.
     pub fn read_count(&self) -> usize {

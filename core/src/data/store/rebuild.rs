@@ -1,6 +1,6 @@
 //! Rebuilds the Merkle trees after a start, while the node serves.
 //!
-//! Trees are derived: each write changes them, and a start has to make them from all cells. Those of a small store are
+//! Trees are derived: each write changes them, and a start that finds no checkpoint makes them from all cells. Those of a small store are
 //! made while it is opened. Of a larger one the rest is read page by page while the node serves:
 //!
 //! ```text
@@ -69,6 +69,10 @@ impl Rebuild {
     /// Whether there are cells that are not in their trees yet.
     pub fn is_under_way(&self) -> bool {
         self.next.is_some()
+    }
+    /// Whether all cells are in their trees.
+    pub fn is_whole(&self) -> bool {
+        !self.is_under_way() && self.unreadable.is_empty()
     }
     /// Whether all cells of a partition are in its trees.
     pub fn is_complete(&self, partition: PartitionId) -> bool {

@@ -18,7 +18,7 @@ impl Store {
 }
 
 fn open(disk: &mut MemoryDisk) -> Store {
-    Store::open(disk, &mut BlockCache::new(1 << 20), Options::default(), u32::MAX).unwrap().0
+    Store::open(disk, &mut BlockCache::new(1 << 20), Options::default(), u32::MAX, None).unwrap().0
 }
 
 /// Puts everything into tables, and runs all jobs that are due.

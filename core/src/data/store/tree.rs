@@ -2,7 +2,9 @@
 //! hashes. Sums are wider than hashes, so none is lost.
 //!
 //! Sums are used rather than XOR, with which two equal faults would cancel. An empty branch costs one word. A tree is
-//! derived state, which is rebuilt from the cells after each start: see `rebuild.rs`.
+//! derived state: a start takes it from a checkpoint (`checkpoint.rs`), or makes it from the cells (`rebuild.rs`).
+
+mod record;
 
 use super::expiries::Expiries;
 use crate::base::{Bug, KeyspaceId, Micros, Sabotage, hash_key};
@@ -12,6 +14,8 @@ use alloc::boxed::Box;
 
 /// Branches of a tree, and leaves of a branch.
 const FANOUT: usize = 32;
+/// The bits of a hash above these name its leaf.
+pub const LEAF_SHIFT: u32 = 22;
 
 /// What binds the hash by which a key counts in its leaf to that key and its keyspace.
 pub fn sum_seed(keyspace: KeyspaceId, key: &[u8]) -> u64 {
@@ -103,6 +107,8 @@ pub struct Tree {
     changed: Micros,
     /// When it was last compared although it had just changed.
     compared: Micros,
+    /// Its record in the engine holds all its changes.
+    pub is_saved: bool,
 }
 
 impl Default for Tree {
@@ -119,12 +125,13 @@ impl Default for Tree {
             dead: 0,
             changed: Micros(0),
             compared: Micros(0),
+            is_saved: false,
         }
     }
 }
 
 fn leaf_of(hash: u32) -> (usize, usize) {
-    let leaf = (hash >> 22) as usize;
+    let leaf = (hash >> LEAF_SHIFT) as usize;
     (leaf / FANOUT, leaf % FANOUT)
 }
 
@@ -164,7 +171,7 @@ impl Tree {
         }
         self.leaves[branch].get_or_insert_default()[leaf].add(delta);
         self.unsettled |= 1 << branch;
-        self.changed = now;
+        (self.changed, self.is_saved) = (now, false);
     }
     /// Whether anti-entropy compares it now.
     pub fn begin_comparison(&mut self, now: Micros) -> bool {

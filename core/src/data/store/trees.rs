@@ -4,7 +4,8 @@
 //! with it.
 
 use super::tree::Tree;
-use crate::base::{KeyspaceId, PartitionId};
+use super::tree_change::CellChange;
+use crate::base::{KeyspaceId, Micros, PartitionId, Sabotage};
 use crate::message::TreeSums;
 use crate::version::Hlc;
 use alloc::boxed::Box;
@@ -41,6 +42,27 @@ impl Trees {
             }
         }
         &mut trees[place].1
+    }
+    /// Changes a key in its tree.
+    #[inline]
+    pub fn apply(&mut self, now: Micros, change: &CellChange, sabotage: Sabotage) {
+        let tree = self.get_mut(change.tree.0, change.tree.1);
+        tree.change(now, change.hash, change.old, change.new, sabotage);
+        if let Some(due) = change.due {
+            tree.expect(change.hash, due);
+        }
+    }
+    /// No partition from this number on has a tree.
+    pub fn partition_count(&self) -> usize {
+        self.partitions.len()
+    }
+    /// Whether these can stand for trees that were just made from the cells.
+    pub fn stand_for(&self, made: &Trees) -> bool {
+        let none = Tree::default();
+        self.all().chain(made.all()).all(|(partition, keyspace, _)| {
+            let [own, made] = [self, made].map(|trees| trees.get(partition, keyspace).unwrap_or(&none));
+            own.stands_for(made)
+        })
     }
     /// The next leaves of a partition of which something can be collected now: see [`Tree::take_due`].
     pub fn take_due(&mut self, partition: PartitionId, now: Hlc) -> Option<(KeyspaceId, (u32, u32))> {
@@ -96,7 +118,6 @@ impl Trees {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Micros, Sabotage};
     use crate::data::store::tree::Weight;
 
     #[test]

@@ -32,6 +32,8 @@ pub(super) struct Alone {
     pub reads_slowly: bool,
     /// What it told the operator of its disk.
     pub unreadable: Vec<lsm::Error>,
+    /// From its next start on.
+    pub checkpoint_from_bytes: Option<u64>,
     starts: u64,
     disk_queue: Vec<Output>,
 }
@@ -48,6 +50,7 @@ pub(super) fn config() -> Config {
         value_bytes_max: 100,
         page_cells_max: 1_024,
         cells_at_open: u32::MAX,
+        checkpoint_from_bytes: None,
         collect_after: None,
         hint_bytes_max: 2 << 20,
         engine: Options::default(),
@@ -75,6 +78,7 @@ impl Alone {
             peers_epoch: Epoch(1),
             is_disk_busy: false,
             reads_slowly: false,
+            checkpoint_from_bytes: None,
             starts: 1,
             unreadable: Vec::new(),
             disk_queue: Vec::new(),
@@ -91,6 +95,7 @@ impl Alone {
     pub fn restart(&mut self, page_cells_max: u32) {
         self.starts += 1;
         let config = Config { entropy: self.starts << 20, page_cells_max, cells_at_open: 0, ..config() };
+        let config = Config { checkpoint_from_bytes: self.checkpoint_from_bytes, ..config };
         self.shard = Shard::open(self.now, config, &mut self.disk, &mut self.cache).unwrap().0;
         self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
         self.come_home(0);
