@@ -489,6 +489,7 @@ impl Control {
         self.prober.follow(&self.ledger);
         let ledger = &self.ledger;
         self.clocks.follow(|id| ledger.members().any(|member| member == id));
+        self.round_trips.follow(|id| ledger.members().any(|member| member == id));
         self.broken.retain(|id, _| topology.member(*id).is_some());
         self.voter.follow(topology.epoch);
         self.proposer.reset();

@@ -167,6 +167,7 @@ impl Control {
     /// A member that was probed says what its clock shows.
     pub(super) fn on_clock(&mut self, now: Micros, from: MemberId, nonce: u64, wall_ms: u64) {
         if let Some(sent) = self.prober.started_at(from, nonce) {
+            self.round_trips.on_answer(from, now.since(sent));
             self.read_clock(now, from, wall_ms, sent);
         }
     }

@@ -50,6 +50,7 @@ mod keyspaces;
 mod loss;
 mod repeated;
 mod reports;
+mod round_trips;
 mod safeguards;
 mod schedule;
 mod users;
@@ -98,6 +99,7 @@ use outbox::Outbox;
 use prober::Prober;
 use repeated::Repeated;
 use reports::Reports;
+use round_trips::RoundTrips;
 use schedule::Schedule;
 use starts::Starts;
 use voter::Voter;
@@ -157,6 +159,7 @@ pub struct Control {
     /// What the wall clock showed then.
     wall: Micros,
     clocks: Clocks,
+    round_trips: RoundTrips,
     /// When this node wanted to be woken.
     due: Option<Micros>,
     refused: Option<String>,
@@ -234,6 +237,7 @@ impl Control {
             now: now.mono,
             wall: now.wall,
             clocks: Clocks::default(),
+            round_trips: RoundTrips::default(),
             due: None,
             refused: None,
             config,
@@ -649,6 +653,7 @@ impl Control {
             },
             extension: current.extension.clone(),
             clocks: self.clocks.offsets_ms().collect(),
+            round_trips: self.round_trips.of_far_members().collect(),
             folder: if self.inheritance.is_some() { Folder::Unchecked } else { self.folder.state() },
             unchecked,
             put_back,

@@ -84,7 +84,7 @@ impl ScanOp {
     fn new(cx: &Context, client: Client, partition: PartitionId, needed: u8) -> Result<ScanOp, Refusal> {
         let owners = &cx.partition(partition).owners;
         let mut left: Members = owners.iter().copied().filter(|owner| cx.view().is_usable(*owner)).collect();
-        left.order_by_key(|owner| (*owner != cx.me(), cx.peers.is_slow(*owner, cx.now().mono)));
+        left.order_by_key(|owner| (*owner != cx.me(), cx.distance(*owner)));
         // With fewer members than N, the members there are decide.
         let (reachable, needed) = (left.len() as u8, needed.min(owners.len() as u8).max(1));
         if reachable < needed {

@@ -376,10 +376,14 @@ pub enum DataMessage {
     Count { op: OpId, keyspace: KeyspaceId },
     /// To [`DataMessage::Count`].
     CountAnswer { op: OpId, count: u64 },
-    /// I am back: how many hints do you keep for me, of the partitions of this one's group? Answered by
-    /// [`DataMessage::HintsKept`].
+    /// I am back: how many hints does the shard of this partition keep for me?
+    ShardHintsAsked { op: OpId },
+    /// To [`DataMessage::ShardHintsAsked`]: so many, or at least one while the speaker stands in for the asker. If it keeps any,
+    /// it answers again when they are delivered.
+    ShardHintsKept { op: OpId, count: u64, shard_count: u8 },
+    /// The same question before protocol 4, for the partitions of this one's group.
     HintsAsked { op: OpId },
-    /// To [`DataMessage::HintsAsked`]: so many, or at least one while the speaker stands in for the asker.
+    /// To [`DataMessage::HintsAsked`].
     HintsKept { op: OpId, count: u64 },
     /// Do this step of a round of garbage collection, for the partitions of this one's group: see `data/gc/rounds.rs`. Asked again
     /// until [`DataMessage::RoundDone`] comes.
@@ -421,8 +425,8 @@ impl DataMessage {
             DataMessage::ScanPage { .. } => 16,
             DataMessage::Count { .. } => 17,
             DataMessage::CountAnswer { .. } => 18,
-            DataMessage::HintsAsked { .. } => 31,
-            DataMessage::HintsKept { .. } => 32,
+            DataMessage::HintsAsked { .. } | DataMessage::ShardHintsAsked { .. } => 31,
+            DataMessage::HintsKept { .. } | DataMessage::ShardHintsKept { .. } => 32,
             DataMessage::Round { .. } => 33,
             DataMessage::RepairRound { .. } => 47,
             DataMessage::RoundDone { .. } => 34,
@@ -449,6 +453,8 @@ impl DataMessage {
             | DataMessage::ScanPage { op, .. }
             | DataMessage::Count { op, .. }
             | DataMessage::CountAnswer { op, .. }
+            | DataMessage::ShardHintsAsked { op }
+            | DataMessage::ShardHintsKept { op, .. }
             | DataMessage::HintsAsked { op }
             | DataMessage::HintsKept { op, .. }
             | DataMessage::Round { op, .. }

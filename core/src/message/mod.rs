@@ -71,6 +71,7 @@ impl PeerMessage {
                 DataMessage::WriteAnswer { op: *op, answer: WriteAnswer::Held }
             }
             DataMessage::PullRest(pull, _) => DataMessage::Pull(*pull),
+            DataMessage::ShardHintsAsked { op } => DataMessage::HintsAsked { op: *op },
             other => other.without_space()?,
         };
         (message.protocol() <= protocol).then_some(PeerMessage::Data { partition: *partition, message })

@@ -4,7 +4,7 @@
 
 use super::extension::Extension;
 use super::view::{Liveness, View};
-use crate::base::{MemberId, Now, Order};
+use crate::base::{MemberId, Micros, Now, Order};
 use alloc::{sync::Arc, vec::Vec};
 use core::ops::Deref;
 
@@ -21,6 +21,8 @@ pub struct ClusterView {
     /// The wall clocks of other members, sorted by member: milliseconds by which each is ahead of this node's *monotonic*
     /// clock. So a jump of this node's wall clock shows at once.
     pub clocks: Vec<(MemberId, i64)>,
+    /// How long an answer of other members takes at least, sorted by member. Those nearby are left out.
+    pub round_trips: Vec<(MemberId, Micros)>,
     /// Whether this node's folder is the newest that it ever had.
     pub folder: Folder,
     /// Members that have not compared this node's folder with what they know of it since it started, sorted. Shards neither
@@ -63,6 +65,7 @@ impl ClusterView {
             view,
             extension: Arc::default(),
             clocks: Vec::new(),
+            round_trips: Vec::new(),
             folder: Folder::Current,
             unchecked: Vec::new(),
             put_back: Vec::new(),
@@ -70,6 +73,12 @@ impl ClusterView {
             behind: Vec::new(),
             comparison: None,
         }
+    }
+    /// How long an answer of a member takes at least; 0 for one nearby.
+    pub fn round_trip(&self, id: MemberId) -> Micros {
+        self.round_trips
+            .binary_search_by_key(&id, |(member, _)| *member)
+            .map_or(Micros(0), |at| self.round_trips[at].1)
     }
     /// Whether a member has answered since this node started, nobody suspects it, and its data is whole.
     pub fn is_surely_up(&self, id: MemberId) -> bool {

@@ -1,6 +1,6 @@
 //! Forwards a put from the node that the client reached to an owner, which gives it its dot.
 //!
-//! If the owner does not answer within a fixed delay, the next one is asked too, with the same stamp. Two owners may
+//! If the owner does not answer in time, the next one is asked too, with the same stamp. Two owners may
 //! then give one put two dots, and the equal stamp shows that they are the same write. The client hears *not done* only
 //! if every owner that was asked has said so.
 //!
@@ -20,7 +20,7 @@ use crate::version::Stamp;
 use alloc::{boxed::Box, vec::Vec};
 use smallvec::SmallVec;
 
-/// After this an unanswered put is forwarded to the next owner too, and then again.
+/// After this, and the time for its way, an unanswered put is forwarded to the next owner too, and then again.
 const NEXT_AFTER: Micros = Micros::from_millis(60);
 /// How long after its deadline a put is still taken: by the owner's clock, which may differ from that of the stamp.
 const LATE_MS_MAX: u64 = 4_000;
@@ -51,11 +51,11 @@ pub fn has_other_coordinator(cx: &Context, partition: PartitionId) -> bool {
     coordinators(cx, partition).iter().any(|member| *member != cx.me())
 }
 
-/// Who may give a dot, the best first: owners that can be reached, the slow ones last; the first fallback when there is none.
+/// Who may give a dot, the best first: owners that can be reached, the nearest first; the first fallback when there is none.
 fn coordinators(cx: &Context, partition: PartitionId) -> Members {
     let mut found: Members =
         cx.partition(partition).owners.iter().copied().filter(|owner| cx.view().is_usable(*owner)).collect();
-    found.order_by_key(|owner| cx.peers.is_slow(*owner, cx.now().mono));
+    found.order_by_key(|owner| cx.distance(*owner));
     if found.is_empty() {
         found.extend(Plan::fallbacks(cx.view(), partition).first().copied());
     }
@@ -112,7 +112,9 @@ impl Available {
         if let Some(to) = op.unasked(&coordinators).or_else(oldest) {
             self.forward_to(cx, op, to)?;
         }
-        op.next_at = now + NEXT_AFTER + transfer_time(op.spec.value.as_ref());
+        // There and back, and from that owner to the others.
+        let trips = Micros(2 * cx.longest_trip(op.spec.partition).0);
+        op.next_at = now + NEXT_AFTER + trips + transfer_time(op.spec.value.as_ref());
         cx.arm_hedge(PART, op.id, op.next_at);
         GOES_ON
     }

@@ -1,8 +1,8 @@
 //! Coordinates a get: asks R owners, merges their answers, and sends the result to those that were behind (read
 //! repair).
 //!
-//! Slow owners are asked last. If an owner is silent, another one is asked after a delay that is learned from earlier
-//! answers.
+//! Near owners are asked first, and slow ones last. If an owner is silent, another one is asked after a delay that is learned
+//! from earlier answers.
 //!
 //! A get ends when R owners have answered. It also ends when every owner that can be asked has answered and fallbacks
 //! make up the rest of R. Fallbacks know only what was written since the owner went away, so "not there" needs the
@@ -141,7 +141,7 @@ impl Available {
         let flow = self.ask_enough(cx, &mut op, Ask::Enough);
         self.keep_get(op, flow);
     }
-    /// Asks as many holders as could end the read if they all answered: owners before fallbacks, this node first, slow ones last.
+    /// Asks as many holders as could end the read if they all answered: owners before fallbacks, this node first, then the nearest.
     fn ask_enough(&mut self, cx: &mut Context, op: &mut GetOp, how: Ask) -> Flow {
         let (me, now) = (cx.me(), cx.now().mono);
         let mut hoped = op.plan.tally.clone();
@@ -154,8 +154,8 @@ impl Available {
         holders.retain(|(holder, _)| !op.asked.iter().any(|(asked, _)| asked == holder));
         let is_behind = cx.status.is_behind(op.partition);
         holders.order_by_key(|(holder, fallback_for)| {
-            let is_slow = if *holder == me { is_behind } else { cx.peers.is_slow(*holder, now) };
-            (fallback_for.is_some(), *holder != me || is_behind, is_slow)
+            let distance = if *holder == me { (is_behind, false, Micros(0)) } else { cx.distance(*holder) };
+            (fallback_for.is_some(), *holder != me || is_behind, distance)
         });
         let mut to_ask: SmallVec<[(MemberId, Option<MemberId>); 4]> = SmallVec::new();
         for (holder, fallback_for) in holders {
@@ -174,12 +174,12 @@ impl Available {
         }
         let mut timeout = None;
         for (holder, fallback_for) in to_ask {
-            timeout = timeout.max((holder != me).then(|| cx.peers.hedge_after(holder)));
+            timeout = timeout.max((holder != me).then(|| cx.hedge_after(holder)));
             self.ask(cx, op, holder, fallback_for, how != Ask::Enough)?;
         }
         op.repeats += u8::from(is_repeat && op.repeats < REPEATS_MAX);
         let timeout = if is_repeat {
-            Micros(HEDGE_TIMEOUT.0 << (op.repeats - 1))
+            Micros(HEDGE_TIMEOUT.0 << (op.repeats - 1)) + cx.longest_trip(op.partition)
         } else {
             timeout.unwrap_or(HEDGE_TIMEOUT)
         };

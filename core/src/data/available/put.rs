@@ -522,7 +522,8 @@ impl PutOp {
         }
     }
     fn arm_resend(&mut self, cx: &mut Context) {
-        self.resend_at = cx.now().mono + RESEND_AFTER + transfer_time(self.cell.as_ref());
+        let way = cx.longest_trip(self.spec.partition) + transfer_time(self.cell.as_ref());
+        self.resend_at = cx.now().mono + RESEND_AFTER + way;
         cx.arm_hedge(PART, self.id, self.resend_at);
     }
     /// Sends the cell to every holder that has not voted, and to owners that refill.

@@ -1,7 +1,7 @@
-//! What a shard has learned of its peers: how fast each answers, so that slow ones are asked last, and whose disk is full.
+//! What a shard knows of its peers: how near and how fast each is, so that the best one is asked first, and whose disk is full.
 
 use super::Context;
-use crate::base::{BTreeMap, MemberId, Micros, Order};
+use crate::base::{BTreeMap, MemberId, Micros, Order, PartitionId};
 use crate::data::client::Refusal;
 use alloc::{format, string::String, vec::Vec};
 
@@ -48,10 +48,10 @@ impl Peers {
     pub fn is_slow(&self, peer: MemberId, now: Micros) -> bool {
         self.known.get(&peer).is_some_and(|known| known.slow_until > now)
     }
-    /// How long to wait for it before another is asked too.
-    pub fn hedge_after(&self, peer: MemberId) -> Micros {
-        let learned = self.known.get(&peer).map(|known| Micros(known.usual.0 * 4));
-        learned.map_or(HEDGE_FIRST, |delay| delay.clamp(HEDGE_MIN, HEDGE_MAX))
+    /// How long to wait for it before another is asked too. The way there and back takes `trip`.
+    fn hedge_after(&self, peer: MemberId, trip: Micros) -> Micros {
+        let learned = self.known.get(&peer).map(|known| Micros((known.usual - trip).0 * 4));
+        with_jitter(trip) + learned.map_or(HEDGE_FIRST, |delay| delay.clamp(HEDGE_MIN, HEDGE_MAX))
     }
     /// A member has refused a write for lack of space.
     pub fn note_full(&mut self, member: MemberId, now: Micros) {
@@ -64,7 +64,27 @@ impl Peers {
     }
 }
 
+fn with_jitter(trip: Micros) -> Micros {
+    Micros(trip.0 / 2 * 3)
+}
+
 impl Context {
+    /// Orders the members to be asked: slow ones last, then those of other zones, then by their round trips.
+    pub fn distance(&self, member: MemberId) -> (bool, bool, Micros) {
+        let view = self.view();
+        let zone = |id| view.topology.member(id).map(|member| &member.zone);
+        (self.peers.is_slow(member, self.now.mono), zone(member) != zone(self.me), view.round_trip(member))
+    }
+    /// How long to wait for a member's answer to a read before another is asked too.
+    pub fn hedge_after(&self, member: MemberId) -> Micros {
+        self.peers.hedge_after(member, self.view().round_trip(member))
+    }
+    /// What the distance adds to a wait for any owner of a partition.
+    #[inline]
+    pub fn longest_trip(&self, partition: PartitionId) -> Micros {
+        let trips = self.partition(partition).owners.iter().map(|owner| self.view().round_trip(*owner));
+        with_jitter(trips.max().unwrap_or(Micros(0)))
+    }
     /// Not done, because of the disks of these members.
     pub fn disk_full(&self, full: &[MemberId]) -> Refusal {
         Refusal::DiskFull(self.names_of(full))
@@ -97,9 +117,10 @@ mod tests {
     fn a_peer_that_missed_its_hedge_ranks_last_for_a_while() {
         let mut peers = Peers::default();
         let (peer, now) = (MemberId(1), Micros::from_secs(1));
-        assert_eq!(peers.hedge_after(peer), HEDGE_FIRST);
+        assert_eq!(peers.hedge_after(peer, Micros(0)), HEDGE_FIRST);
         peers.answered(peer, Micros(200));
-        assert_eq!(peers.hedge_after(peer), HEDGE_MIN);
+        assert_eq!(peers.hedge_after(peer, Micros(0)), HEDGE_MIN);
+        assert_eq!(peers.hedge_after(peer, Micros::from_millis(100)), Micros::from_millis(150) + HEDGE_MIN);
         peers.missed(peer, now);
         assert!(peers.is_slow(peer, now));
         assert!(!peers.is_slow(peer, now + SLOW_FOR));

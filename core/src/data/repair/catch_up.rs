@@ -3,12 +3,12 @@
 //! What was written meanwhile waits as hints at its fallbacks. Until those hints are delivered this node may hold old values, so
 //! it publishes that it is *behind*, and its answer as an owner counts in no read.
 //!
-//! The node asks every member, for each group of partitions, how many hints that member keeps for it. A member that
-//! still takes it for gone counts as keeping some. Each member must answer "none" twice, because a hint may still have
-//! been in flight at the first answer. After a time the node's answers count again in any case: a slow repair must not
+//! The node asks each shard of every member how many hints it keeps for it, because any member may have been a fallback. One that
+//! still takes it for gone counts as keeping some, and says when that has ended. Each must answer "none" twice, because a hint may
+//! still have been in flight at the first answer. After a time the node's answers count again in any case: a slow repair must not
 //! exclude it for good.
 
-use crate::base::{BTreeMap, Bug, MemberId, Micros, Now, PartitionId};
+use crate::base::{BTreeMap, Bug, MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::group_of;
 use crate::message::{DataMessage, OpId};
@@ -17,7 +17,11 @@ use crate::ring::{ClusterView, Liveness};
 /// How long a member is waited for that says nothing.
 const ANSWER_TIMEOUT: Micros = Micros::from_millis(1_000);
 /// How long hints are waited for.
-const HINTS_TIMEOUT: Micros = Micros::from_millis(5_000);
+pub(super) const HINTS_TIMEOUT: Micros = Micros::from_millis(5_000);
+/// A question without an answer is repeated after this.
+const REPEAT_AFTER: Micros = Micros::from_millis(100);
+/// A shard that keeps hints says when they are delivered. It is asked again after this, in case that was lost.
+const REMIND_AFTER: Micros = Micros::from_millis(1_000);
 /// A shard is woken far more often. After a longer gap the node was paused, and perhaps taken for gone.
 const PAUSE_MIN: Micros = Micros::from_millis(500);
 /// After so much time without a call it is noted how far the clock was.
@@ -31,14 +35,23 @@ enum Hints {
     NoneOnce,
 }
 
+/// The groups of partitions that one shard of this node shares with one of a member.
+#[derive(Debug, Clone, Copy)]
+struct Awaited {
+    hints: Hints,
+    /// The groups are the first one and every so many after it.
+    stride: u8,
+    ask_at: Micros,
+}
+
 /// What this node waits for since it is back.
 #[derive(Debug, Clone, Default)]
 pub struct CatchUp {
     /// Names this return in questions and answers: those of an earlier one mean nothing.
     op: OpId,
     since: Micros,
-    /// By group of partitions and member.
-    awaited: BTreeMap<(u8, MemberId), Hints>,
+    /// By the first of the groups, and by member.
+    awaited: BTreeMap<(u8, MemberId), Awaited>,
 }
 
 impl CatchUp {
@@ -66,47 +79,59 @@ impl CatchUp {
             .iter()
             .filter(|it| it.id != view.me && view.liveness_of(it.id) != Liveness::Down)
         {
-            for group in cx.groups() {
-                self.awaited.insert((group, member.id), Hints::Unknown);
-            }
+            // Its answer tells whether it has more shards.
+            let awaited =
+                Awaited { hints: Hints::Unknown, stride: cx.config().shard_count, ask_at: Micros(0) };
+            self.awaited.insert((cx.config().shard.0, member.id), awaited);
         }
         self.ask(cx);
     }
     /// Gives up on whoever cannot or does not say, and asks the others again.
     pub fn tick(&mut self, cx: &mut Context) {
         let (view, waited) = (cx.view(), cx.now().mono.since(self.since));
-        self.awaited.retain(|(_, member), hints| {
+        self.awaited.retain(|(_, member), Awaited { hints, .. }| {
             let is_there =
                 view.topology.member(*member).is_some() && view.liveness_of(*member) != Liveness::Down;
             is_there && waited < if *hints == Hints::Unknown { ANSWER_TIMEOUT } else { HINTS_TIMEOUT }
         });
         self.ask(cx);
     }
-    fn ask(&self, cx: &mut Context) {
+    fn ask(&mut self, cx: &mut Context) {
         self.publish(cx);
-        for (group, member) in self.awaited.keys() {
-            cx.send(*member, PartitionId(u16::from(*group)), DataMessage::HintsAsked { op: self.op });
+        let now = cx.now().mono;
+        for ((group, member), awaited) in self.awaited.iter_mut().filter(|(_, awaited)| awaited.ask_at <= now)
+        {
+            awaited.ask_at = now + REPEAT_AFTER;
+            cx.send(*member, PartitionId(u16::from(*group)), DataMessage::ShardHintsAsked { op: self.op });
         }
     }
-    pub fn on_hints_kept(&mut self, cx: &mut Context, head: Envelope, count: u64) {
+    /// `shard_count` is that of the member; `None` if it speaks an older protocol, and so for one group only.
+    pub fn on_hints_kept(&mut self, cx: &mut Context, head: Envelope, count: u64, shard_count: Option<u8>) {
         let Envelope { from, partition, op } = head;
-        let place = (group_of(partition), from);
-        let Some(hints) = self.awaited.get_mut(&place).filter(|_| op == self.op) else { return };
-        match (*hints, count) {
-            (Hints::NoneOnce, 0) => {
-                self.awaited.remove(&place);
-                self.publish(cx);
-            }
-            (_, 0) => {
-                *hints = Hints::NoneOnce;
-                cx.send(from, partition, DataMessage::HintsAsked { op });
-            }
-            _ => *hints = Hints::Some,
+        let (group, now) = (group_of(partition), cx.now().mono);
+        let Some(known) = self.awaited.remove(&(group, from)) else { return };
+        if op != self.op {
+            self.awaited.insert((group, from), known);
+            return;
         }
+        let stride = known.stride.max(shard_count.unwrap_or(ShardIndex::COUNT_MAX));
+        for other in (group..stride).step_by(usize::from(known.stride)).skip(1) {
+            self.awaited.insert((other, from), Awaited { hints: Hints::Unknown, stride, ask_at: now });
+        }
+        let next = match (known.hints, count) {
+            (Hints::NoneOnce, 0) => None,
+            (_, 0) => Some((Hints::NoneOnce, now)),
+            _ => Some((Hints::Some, now + shard_count.map_or(REPEAT_AFTER, |_| REMIND_AFTER))),
+        };
+        self.awaited.extend(next.map(|(hints, ask_at)| ((group, from), Awaited { hints, stride, ask_at })));
+        self.ask(cx);
     }
     fn publish(&self, cx: &mut Context) {
+        let groups = self.awaited.iter().flat_map(|((first, _), awaited)| {
+            (*first..ShardIndex::COUNT_MAX).step_by(usize::from(awaited.stride))
+        });
         if !cx.has_bug(Bug::ReturnedOwnerCountsEarly) {
-            cx.status.behind_groups = self.awaited.keys().fold(0, |groups, (group, _)| groups | 1 << group);
+            cx.status.behind_groups = groups.fold(0, |groups, group| groups | 1 << group);
         }
     }
 }

@@ -11,8 +11,9 @@
 //! - a hint whose target no longer owns the partition, or is waited for no more, goes to all owners, and while the partition
 //!   moves every hint goes to the new owners too.
 
+use super::catch_up::HINTS_TIMEOUT;
 use crate::base::trace::Kind;
-use crate::base::{BTreeMap, MemberId, Members, Micros, Order, checksum};
+use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, checksum};
 use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
@@ -33,6 +34,8 @@ pub struct Handoff {
     reads: Continuations<AfterRead>,
     /// The target whose hints a page holds.
     pages: Continuations<MemberId>,
+    /// Members that are back and wait for hints: their question, and until when they wait.
+    returned: BTreeMap<(MemberId, PartitionId), (OpId, Micros)>,
 }
 
 /// Where delivery to one target stands.
@@ -67,7 +70,13 @@ enum AfterRead {
 impl Handoff {
     pub fn new() -> Handoff {
         let (reads, pages) = (Continuations::new(PartId::Handoff), Continuations::new(PartId::Handoff));
-        Handoff { targets: BTreeMap::new(), deliveries: Ops::default(), reads, pages }
+        Handoff {
+            targets: BTreeMap::new(),
+            deliveries: Ops::default(),
+            reads,
+            pages,
+            returned: BTreeMap::new(),
+        }
     }
     pub fn op_count(&self) -> usize {
         self.deliveries.len()
@@ -82,18 +91,46 @@ impl Handoff {
             }
         }
     }
-    /// A member that is back asks how many hints of a group this node keeps for it (`catch_up.rs`).
+    /// A member that is back asks how many hints this shard keeps for it (`catch_up.rs`).
+    pub fn on_shard_hints_asked(&mut self, cx: &mut Context, head: Envelope) {
+        let count = self.count_for(cx, head.from, |_| true);
+        let (op, shard_count) = (head.op, cx.config().shard_count);
+        cx.answer(head, DataMessage::ShardHintsKept { op, count, shard_count });
+        match count {
+            0 => self.returned.remove(&(head.from, head.partition)),
+            _ => self.returned.insert((head.from, head.partition), (op, cx.now().mono + HINTS_TIMEOUT)),
+        };
+    }
+    /// One of an older protocol asks for one group of partitions.
     pub fn on_hints_asked(&mut self, cx: &mut Context, head: Envelope) {
-        let Envelope { from, partition, op } = head;
-        let counts = cx.store.hints().counts();
-        let counts = counts.filter(|(target, of, _)| *target == from && group_of(*of) == group_of(partition));
-        let (kept, is_usable): (u64, _) = (counts.map(|(.., count)| count).sum(), cx.view().is_usable(from));
+        let count = self.count_for(cx, head.from, |of| group_of(of) == group_of(head.partition));
+        cx.answer(head, DataMessage::HintsKept { op: head.op, count });
+    }
+    /// Tells members that have returned when no hints are left for them.
+    pub fn tell_returned(&mut self, cx: &mut Context) {
+        for ((from, partition), (op, until)) in core::mem::take(&mut self.returned) {
+            if cx.view().is_usable(from) && cx.store.hints().targets().all(|target| target != from) {
+                self.on_shard_hints_asked(cx, Envelope { from, partition, op });
+            } else if cx.now().mono < until {
+                self.returned.insert((from, partition), (op, until));
+            }
+        }
+    }
+    /// Counts hints for a member that is back, and begins to deliver them.
+    fn count_for(
+        &mut self,
+        cx: &mut Context,
+        member: MemberId,
+        is_meant: impl Fn(PartitionId) -> bool,
+    ) -> u64 {
+        let counts = cx.store.hints().counts().filter(|(target, of, _)| *target == member && is_meant(*of));
+        let (kept, is_usable): (u64, _) =
+            (counts.map(|(.., count)| count).sum(), cx.view().is_usable(member));
         if kept > 0 && is_usable {
-            self.read_hints(cx, from);
+            self.read_hints(cx, member);
         }
         // Whoever takes it for gone hands out hints for it even now.
-        let count = if is_usable { kept } else { kept.max(1) };
-        cx.send(from, partition, DataMessage::HintsKept { op, count });
+        if is_usable { kept } else { kept.max(1) }
     }
     fn read_hints(&mut self, cx: &mut Context, target: MemberId) {
         let progress = self.targets.entry(target).or_default();

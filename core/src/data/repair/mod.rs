@@ -57,7 +57,11 @@ impl Repair {
     pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: DataMessage) {
         match message {
             DataMessage::HintsAsked { .. } => self.handoff.on_hints_asked(cx, head),
-            DataMessage::HintsKept { count, .. } => self.catch_up.on_hints_kept(cx, head, count),
+            DataMessage::HintsKept { count, .. } => self.catch_up.on_hints_kept(cx, head, count, None),
+            DataMessage::ShardHintsAsked { .. } => self.handoff.on_shard_hints_asked(cx, head),
+            DataMessage::ShardHintsKept { count, shard_count, .. } => {
+                self.catch_up.on_hints_kept(cx, head, count, Some(shard_count))
+            }
             DataMessage::Pull(pull) => self.transfer.on_pull(cx, head, pull, Vec::new()),
             DataMessage::PullRest(pull, held) => self.transfer.on_pull(cx, head, pull, held),
             DataMessage::PullPage { page, through, .. } => {
@@ -79,6 +83,7 @@ impl Repair {
     }
     pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         self.catch_up.on_view(cx, old);
+        self.handoff.tell_returned(cx);
     }
     /// Time has passed since `last`.
     #[inline]
@@ -88,6 +93,7 @@ impl Repair {
     pub fn tick(&mut self, cx: &mut Context) {
         self.catch_up.tick(cx);
         self.handoff.tick(cx);
+        self.handoff.tell_returned(cx);
         if cx.status.is_void {
             release::empty_if_void(cx);
         }

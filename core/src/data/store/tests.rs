@@ -64,7 +64,7 @@ fn readers_of_a_key_on_disk_share_one_read_and_go_on_in_their_order() {
     let place = cell_key(PartitionId(3), KeyspaceId(1), 9, b"k");
     store.put_cell(Purpose::Adding, Now::default(), &place, None, &held).unwrap();
     flush(&mut store, &mut disk);
-    let mut store = Store::open(&mut disk, &mut BlockCache::new(0), Options::default(), 0).unwrap().0;
+    let mut store = Store::open(&mut disk, &mut BlockCache::new(0), Options::default(), 0, None).unwrap().0;
     let mut readers = Continuations::new(PartId::Scan);
     for reader in [5, 3, 4] {
         let miss = store.read(&place).unwrap_err();

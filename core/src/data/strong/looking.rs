@@ -57,14 +57,14 @@ impl Strong {
         self.ops.insert(id, Running::Look(LookOp { client, key, since, electorate, asked, seen }));
         self.look_at(cx, id, false);
     }
-    /// Asks a majority, this node first and slow owners last; or all that were not asked.
+    /// Asks a majority, this node first and then the nearest; or all that were not asked.
     fn look_at(&mut self, cx: &mut Context, id: OpId, is_all: bool) {
         let (me, now) = (cx.me(), cx.now().mono);
         let view = cx.view().clone();
         let Some(Running::Look(op)) = self.ops.get(id) else { return };
         let mut owners: Vec<MemberId> = op.electorate.members().collect();
         owners.retain(|owner| view.is_usable(*owner) && !op.asked.contains(owner));
-        owners.order_by_key(|owner| (*owner != me, cx.peers.is_slow(*owner, now)));
+        owners.order_by_key(|owner| (*owner != me, cx.distance(*owner)));
         let mut asked = op.asked.clone();
         let mut to_ask: Members = SmallVec::new();
         for owner in owners {
@@ -86,7 +86,7 @@ impl Strong {
             cx.trace_asked(id, owner, !is_first, None);
             cx.send(owner, partition, DataMessage::Strong(StrongMessage::Look(look)));
         }
-        cx.arm_hedge(PART, id, now + PATIENCE);
+        cx.arm_hedge(PART, id, now + PATIENCE + cx.longest_trip(partition));
     }
     pub(super) fn on_seen(&mut self, cx: &mut Context, head: Envelope, answer: Result<Looked, RefusedWhy>) {
         let Envelope { from, op: id, .. } = head;

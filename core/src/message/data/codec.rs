@@ -26,6 +26,8 @@ const TAG_WRITE_THROUGH: u8 = 29;
 const TAG_HELD_AFTER: u8 = 37;
 /// Of `PullRest`.
 const TAG_PULL_REST: u8 = 38;
+const TAG_SHARD_HINTS_ASKED: u8 = 51;
+const TAG_SHARD_HINTS_KEPT: u8 = 52;
 /// Added to the kinds of comparisons.
 const TAG_TREES: u8 = 14;
 
@@ -50,6 +52,8 @@ impl DataMessage {
             DataMessage::Count { keyspace, .. } if *keyspace != KeyspaceId(0) => TAG_COUNT,
             DataMessage::WriteAnswer { answer: WriteAnswer::HeldAfter(..), .. } => TAG_HELD_AFTER,
             DataMessage::PullRest(..) => TAG_PULL_REST,
+            DataMessage::ShardHintsAsked { .. } => TAG_SHARD_HINTS_ASKED,
+            DataMessage::ShardHintsKept { .. } => TAG_SHARD_HINTS_KEPT,
             // Protocol 1 compared sums of encoded bytes, which say nothing about those of writes.
             DataMessage::TreeDigest { .. }
             | DataMessage::TreeRoots { .. }
@@ -64,6 +68,7 @@ impl DataMessage {
     pub fn protocol(&self) -> u16 {
         match self {
             DataMessage::RepairRound { .. } | DataMessage::Pressure { .. } => 4,
+            DataMessage::ShardHintsAsked { .. } | DataMessage::ShardHintsKept { .. } => 4,
             DataMessage::SumsAsked { of: SumsOf::Range(..) | SumsOf::RootsUnless(_), .. } => 4,
             _ if self.tells_of_space() => 4,
             DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
@@ -261,7 +266,12 @@ impl DataMessage {
                     w.u8(keyspace.0);
                 }
             }
-            DataMessage::HintsAsked { op } => w.u64(*op),
+            DataMessage::HintsAsked { op } | DataMessage::ShardHintsAsked { op } => w.u64(*op),
+            DataMessage::ShardHintsKept { op, count, shard_count } => {
+                w.u64(*op);
+                w.varint(*count);
+                w.u8(*shard_count);
+            }
             DataMessage::Pressure { steps } => w.u8(*steps),
             DataMessage::CountAnswer { op, count } | DataMessage::HintsKept { op, count } => {
                 w.u64(*op);
@@ -481,6 +491,13 @@ impl DataMessage {
             18 => DataMessage::CountAnswer { op: r.u64()?, count: r.varint()? },
             31 => DataMessage::HintsAsked { op: r.u64()? },
             32 => DataMessage::HintsKept { op: r.u64()?, count: r.varint()? },
+            TAG_SHARD_HINTS_ASKED => DataMessage::ShardHintsAsked { op: r.u64()? },
+            TAG_SHARD_HINTS_KEPT => match (r.u64()?, r.varint()?, r.u8()?) {
+                (op, count, shard_count @ (1 | 2 | 4 | 8 | 16)) => {
+                    DataMessage::ShardHintsKept { op, count, shard_count }
+                }
+                _ => return Err(r.error("a number of shards")),
+            },
             33 => {
                 let (op, epoch) = read_head(r)?;
                 DataMessage::Round { op, epoch, step: read_step(r)?, through: Hlc(r.u64()?) }

@@ -78,6 +78,8 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::Count { op, keyspace: KeyspaceId(1) },
         DataMessage::CountAnswer { op, count: 12 },
         DataMessage::Pressure { steps: 7 },
+        DataMessage::ShardHintsAsked { op },
+        DataMessage::ShardHintsKept { op, count: 3, shard_count: 4 },
         DataMessage::HintsAsked { op },
         DataMessage::HintsKept { op, count: 3 },
         DataMessage::Write(Write {
