@@ -56,9 +56,9 @@ pub use io::{
 };
 pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;
-#[cfg(feature = "std")]
-pub use store::Loader;
 pub use store::{Audit, read_cell, version_of};
+#[cfg(feature = "std")]
+pub use store::{Loader, OldShard, ShardFacts, ShardRecord};
 pub use strong::{Draft, Found};
 pub use throttle::Throttle;
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::control::Snapshot as ControlSnapshot;
 use kvorum_core::data::{Copies, HintCount, Op, Reply, Shard, ShardPicture, Snapshot};
-use kvorum_core::lsm::Error as EngineError;
+use kvorum_core::lsm::{Error as EngineError, Stats as EngineStats};
 use kvorum_core::ring::View;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -60,7 +60,7 @@ impl Admin {
     /// What is seen of each shard, by its number, on whichever thread drives it.
     async fn look<T: Send + 'static>(
         &self,
-        look: impl Fn(&Shard, &Disk, &Arc<ShardTables>) -> T + Clone + Send + 'static,
+        look: impl Fn(&mut Shard, &Disk, &Arc<ShardTables>) -> T + Clone + Send + 'static,
     ) -> Vec<T> {
         let mut receivers = Vec::new();
         for shard in 0..self.shared.shards().len() {
@@ -86,13 +86,23 @@ impl Admin {
         let (snapshots, refusals): (_, Vec<_>) = seen.into_iter().unzip();
         (snapshots, refusals.into_iter().flatten().collect())
     }
+    /// Whether each shard compacts all levels, and its engine's figures. With `begins`, it is told to first.
+    pub async fn compact(&self, begins: bool) -> Vec<(bool, EngineStats)> {
+        let compact = move |shard: &mut Shard, _: &Disk, _: &Arc<ShardTables>| {
+            if begins {
+                shard.compact();
+            }
+            (shard.is_compacting(), shard.engine())
+        };
+        self.look(compact).await
+    }
     /// A picture of each shard, with a key's way through it, and the hints that it keeps.
     pub async fn pictures(&self, key: Option<&[u8]>) -> Vec<(ShardPicture, Vec<HintCount>)> {
         let key = key.map(Bytes::copy_from_slice);
         if let Some(key) = &key {
             self.load_blocks(key.clone()).await;
         }
-        let draw = move |shard: &Shard, disk: &Disk, tables: &Arc<ShardTables>| {
+        let draw = move |shard: &mut Shard, disk: &Disk, tables: &Arc<ShardTables>| {
             (shard.picture(key.as_deref(), disk, &mut tables.cache()), shard.hint_counts())
         };
         self.look(draw).await

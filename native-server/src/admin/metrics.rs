@@ -79,6 +79,12 @@ fn process_lines(admin: &Admin, text: &mut Text) {
         text.one("process_open_fds", "gauge", "Open file descriptors.", &open);
     }
     text.one("process_max_fds", "gauge", "Most open file descriptors.", &process::open_files_max());
+    text.one(
+        "kvorum_write_throttle_bytes_per_second",
+        "gauge",
+        "The rate to which clients' writes are slowed down; 0 while they are not.",
+        &admin.shared.write_rate().unwrap_or(0),
+    );
     let lost = crate::log::lines_lost();
     text.one(
         "kvorum_log_lines_lost_total",

@@ -6,6 +6,7 @@
 
 mod calls;
 
+mod compaction;
 mod departure;
 mod keyspaces;
 mod metrics;
@@ -33,6 +34,7 @@ mod guard;
 mod login;
 mod loss;
 
+pub use compaction::Compaction;
 pub use early::answer_early;
 pub use events::Hub;
 pub use kv::{BulkReply, Entry, read_entries, write_entry};
@@ -147,6 +149,7 @@ fn router(admin: Admin) -> Router {
         .route("/copies/", get(copies::copies))
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
         .route("/zone", get(departure::plan::<ZoneQuery>).post(departure::begin::<ZoneQuery>))
+        .route("/compaction", get(compaction::state).post(compaction::begin))
         .route("/loss", get(loss::plan).post(loss::accept))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))
         .route("/members/{name}/picture", get(relay::picture))

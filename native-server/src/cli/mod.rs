@@ -1,10 +1,11 @@
 //! The `kvorum` command line: one binary for servers and for people.
 //!
-//! `server`, `restore`, `recover` and `check` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
+//! `server`, `restore`, `recover`, `check` and `reshard` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
 //! admin port and touch no data folder.
 
 mod cert;
 mod client;
+mod compact;
 mod completions;
 mod config;
 mod follow;
@@ -24,7 +25,8 @@ mod sim;
 
 use crate::access::{DEFAULT, read_password};
 use crate::server::{
-    CheckOptions, Failure, RecoverOptions, RestoreOptions, ServerOptions, check, recover, restore, serve,
+    CheckOptions, Failure, RecoverOptions, ReshardOptions, RestoreOptions, ServerOptions, check, recover,
+    reshard, restore, serve,
 };
 use clap::{Args, Parser, Subcommand};
 use client::Authority;
@@ -106,6 +108,10 @@ enum Command {
     Recover(RecoverOptions),
     /// Read all data of a stopped node, and report any damage
     Check(CheckOptions),
+    /// Change the number of shards of a stopped node
+    Reshard(ReshardOptions),
+    /// Have one node free the space of deleted and overwritten data now, and wait for that
+    Compact(AdminOptions),
     /// Simulate a whole cluster with faults, and check its guarantees
     Sim(sim::SimOptions),
     /// Print the completion script for a shell
@@ -217,6 +223,8 @@ pub fn main() -> ExitCode {
         Command::Restore(options) => tell(restore(&options)),
         Command::Recover(options) => tell(recover(&options)),
         Command::Check(options) => tell(check(&options)),
+        Command::Reshard(options) => tell(reshard(&options)),
+        Command::Compact(options) => compact::run(&options),
         Command::Sim(options) => sim::run_sim(&options),
         Command::Completions(options) => completions::run(&options),
     };

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 ///  lock      held while a server runs on it
 ///  node      the format, the number of the store and its count of shards, as text
 ///  shard-0/  one folder for each shard's engine
+///  reshard/  while the number of shards is being changed
 /// ```
 ///
 /// Everything that must survive, but for what `node` says, is in the shards' folders.
@@ -25,7 +26,7 @@ pub struct DataDir {
     root: PathBuf,
     /// The random number of this data dir: another one under the same name is another store.
     pub store: u64,
-    /// Shards, fixed when it was made.
+    /// Only `kvorum reshard` changes it.
     pub shard_count: u8,
     /// Whether this open made it.
     pub is_new: bool,
@@ -101,7 +102,8 @@ impl DataDir {
                 root.display()
             ));
         }
-        DataDir::read(root, shard_count, entropy, lock)
+        let mut data = DataDir::read(root, shard_count, entropy, lock)?;
+        super::reshard::finish_switch(&mut data).map(|()| data)
     }
     /// Makes a new data dir in a folder that has the file [`RESTORING`]. Removes what an interrupted restore has left.
     pub(super) fn for_restore(root: &Path, shard_count: u8, entropy: u64) -> Result<DataDir, String> {
@@ -230,6 +232,12 @@ impl DataDir {
             self.shard(index).display()
         )
     }
+    /// Says that it has so many shards, and is of the latest format.
+    pub(super) fn note_shards(&mut self, shard_count: u8) -> Result<(), String> {
+        write_node(&self.root, self.store, shard_count, self.was_whole)?;
+        (self.shard_count, self.format) = (shard_count, Format::LATEST);
+        Ok(())
+    }
     /// All shards are there, with durable names: if they are gone one day, the folder is not taken for a new one.
     pub fn note_whole(&mut self) -> Result<(), String> {
         if self.was_whole {
@@ -307,7 +315,7 @@ fn write_node(root: &Path, store: u64, shard_count: u8, was_whole: bool) -> Resu
 }
 
 /// Whole or not at all, also after a power cut: written beside, synced, renamed, folder synced.
-fn write_safely(root: &Path, name: &str, text: &str) -> std::io::Result<()> {
+pub(super) fn write_safely(root: &Path, name: &str, text: &str) -> std::io::Result<()> {
     let temporary = root.join(format!("{name}.tmp"));
     let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&temporary)?;
     file.write_all(text.as_bytes())?;

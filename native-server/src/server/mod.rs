@@ -1,4 +1,4 @@
-//! `kvorum server`, which starts and ends a node, and `kvorum recover` and `kvorum check`, which work on the data folder of
+//! `kvorum server`, which starts and ends a node, and `kvorum recover`, `check` and `reshard`, which work on the data folder of
 //! a stopped one. `kvorum restore` makes a data folder from a backup.
 //!
 //! Read `options` first, then `run`, which calls the other parts.
@@ -14,15 +14,18 @@ mod advertise;
 mod bootstrap_guard;
 mod early_http;
 pub mod memory;
+pub mod shard_count;
 mod systemd;
 
 mod check;
 mod recover;
+mod reshard;
 mod restore;
 
 pub use check::{CheckOptions, check};
 pub use data_dir::DataDir;
 pub use options::ServerOptions;
 pub use recover::{RecoverOptions, recover};
+pub use reshard::{ReshardOptions, reshard};
 pub use restore::{RestoreOptions, restore};
 pub use run::{Failure, serve};

@@ -83,7 +83,8 @@ pub struct ServerOptions {
     /// When a replica acknowledges a write (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value = "always")]
     pub durability: DurabilityFlag,
-    /// Shards of this node, each with a data thread: a power of two up to 16 (fixed when the data folder is created)
+    /// Shards of this node, each with a data thread: a power of two up to 16. By default one for every 4 cores or every 256M of
+    /// --memory, whichever gives fewer (set when the data folder is created; change it with `kvorum reshard`)
     #[arg(long, value_name = "K")]
     pub shards: Option<u8>,
     /// Memory for memtables, block caches and the row cache: bytes, or with K, M, G. Client buffers get half as much on top.
@@ -239,6 +240,14 @@ pub struct Addresses {
 }
 
 impl ServerOptions {
+    /// `--memory`, or its default.
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory.unwrap_or_else(super::memory::default_bytes)
+    }
+    /// `--shards`, or its default: for a new data folder.
+    pub fn shard_count(&self) -> u8 {
+        self.shards.unwrap_or_else(|| super::shard_count::default_for(self.memory_bytes()))
+    }
     /// The settings that can change while the node runs.
     pub fn tunables(&self) -> Tunables {
         Tunables {

@@ -5,6 +5,7 @@
 
 use super::data_dir::{DataDir, RESTORING};
 use super::run::{Failure, random};
+use super::{memory, shard_count};
 use crate::backup::{Backup, Entry, claim_folder, io_failure, local_folder, sync_folder};
 use crate::command::local::new_lineage;
 use crate::disk::Disk;
@@ -39,15 +40,9 @@ pub struct RestoreOptions {
     /// A new or empty data folder for the first node
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(local_folder))]
     pub data: PathBuf,
-    /// Shards of that node: a power of two up to 16
-    #[arg(long, value_name = "K", default_value_t = 1, value_parser = shard_count)]
-    pub shards: u8,
-}
-
-fn shard_count(text: &str) -> Result<u8, String> {
-    let count =
-        text.parse().ok().filter(|count: &u8| count.is_power_of_two() && *count <= ShardIndex::COUNT_MAX);
-    count.ok_or_else(|| format!("give a power of two up to {}", ShardIndex::COUNT_MAX))
+    /// Shards of that node: a power of two up to 16. By default as many as a server without flags takes
+    #[arg(long, value_name = "K", value_parser = shard_count::parse)]
+    pub shards: Option<u8>,
 }
 
 /// Restores a backup, and says what the new folder holds.
@@ -92,7 +87,8 @@ fn claim(root: &Path) -> Result<File, String> {
 }
 
 fn load(backup: &Backup, options: &RestoreOptions, bar: &ProgressBar) -> Result<(), String> {
-    let mut data = DataDir::for_restore(&options.data, options.shards, random()?)?;
+    let shards = options.shards.unwrap_or_else(|| shard_count::default_for(memory::default_bytes()));
+    let mut data = DataDir::for_restore(&options.data, shards, random()?)?;
     let kept = Control::restored(backup.topology.clone(), data.store, new_lineage(random()?));
     let mut kept = kept.map_err(|error| error.to_string())?;
     let failed = |error: EngineError| format!("cannot write to {}: {error}", options.data.display());

@@ -114,7 +114,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let is_newborn = options.bootstrap && !options.data.join("node").exists();
     let early = if is_newborn { None } else { Some(open_data(options)?) };
     let sockets = Sockets::bind(addresses)?;
-    let shard_count = early.as_ref().map_or(options.shards.unwrap_or(1), |data| data.shard_count);
+    let shard_count = early.as_ref().map_or(options.shard_count(), |data| data.shard_count);
     let shares = share_files(options, open_max, shard_count);
     let settings = settings(options, &sockets, shard_count, shares.clients_max, (access, certificates));
     let (clock, (admin_call_sender, admin_calls)) = (Clock::start(), tokio::sync::mpsc::unbounded_channel());
@@ -163,10 +163,18 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
 }
 
 fn open_data(options: &ServerOptions) -> Result<DataDir, Failure> {
-    let data = DataDir::open(&options.data, options.shards.unwrap_or(1), random()?)?;
+    let data = DataDir::open(&options.data, options.shard_count(), random()?)?;
     if let Some(wanted) = options.shards.filter(|wanted| *wanted != data.shard_count) {
         tracing::warn!(
-            "--shards {wanted} is ignored: this data folder was made with {}, and that is fixed",
+            "--shards {wanted} is ignored: this data folder was made with {}. To change that, stop the node and run `kvorum \
+             reshard --data {} --shards {wanted}`",
+            data.shard_count,
+            options.data.display()
+        );
+    }
+    if super::reshard::discard_copy(data.root())? {
+        tracing::warn!(
+            "an unfinished `kvorum reshard` was discarded: the folder keeps its {} shards",
             data.shard_count
         );
     }
@@ -264,7 +272,7 @@ fn settings(
         }
         Err(_) => flag.to_owned(),
     };
-    let memory_bytes = options.memory.unwrap_or_else(memory::default_bytes);
+    let memory_bytes = options.memory_bytes();
     let budget = Budget::for_memory(memory_bytes);
     tracing::info!(
         "--memory is {}{}; clients share {} more for their commands and answers",

@@ -169,11 +169,11 @@ impl Store {
     /// Takes the trees from the last checkpoint. False if they have to be made from the cells.
     pub(super) fn load_checkpoint(&mut self, storage: &dyn Storage, cache: &mut BlockCache) -> bool {
         let from_bytes = self.checkpoints.from_bytes;
-        match load(&mut self.db, storage, cache) {
-            Ok(None) => false,
-            Ok(Some(Loaded { trees, tickets, changed_bytes, saved_bytes, hidden_bytes }))
-                if from_bytes.is_some() =>
-            {
+        if self.db.peek(&system_key(SystemKey::Checkpoint), storage, cache) == Ok(None) {
+            return false;
+        }
+        match from_bytes.and_then(|_| load(&mut self.db, storage, cache).ok()?) {
+            Some(Loaded { trees, tickets, changed_bytes, saved_bytes, hidden_bytes }) => {
                 let (state, ticked_bytes) = (State::Idle, changed_bytes);
                 self.checkpoints = Checkpoints {
                     from_bytes,
@@ -187,7 +187,7 @@ impl Store {
                 (self.trees, self.hidden_bytes, self.unexplained_bytes) = (trees, hidden_bytes, None);
                 true
             }
-            _ => {
+            None => {
                 self.checkpoints.state = State::Stale;
                 false
             }

@@ -1,8 +1,9 @@
-//! Fills the engine of a new shard with the keys of a backup, before any node runs on it.
+//! Fills the engine of a new shard with the keys of a backup or of other shards, before any node runs on it.
 
 use super::key::{SystemKey, cell_key, system_key};
+use super::reshard::{ShardFacts, ShardRecord};
 use super::stored::Stored;
-use crate::base::{Kept, KeyspaceId, PartitionId, hash_key};
+use crate::base::{Kept, KeyspaceId, PartitionId, ShardIndex, hash_key};
 use crate::lsm::{Batch, BlockCache, Db, Error, Options};
 use crate::storage::Storage;
 use crate::version::{Clock, Hlc};
@@ -11,7 +12,7 @@ use bytes::Bytes;
 /// Records are written once they add up to this size.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// Writes to an empty storage. Nothing is durable before [`Loader::finish`].
+/// Nothing is durable before [`Loader::sync`] or the end.
 #[derive(Debug)]
 pub struct Loader<S> {
     storage: S,
@@ -24,7 +25,7 @@ pub struct Loader<S> {
 }
 
 impl<S: Storage> Loader<S> {
-    /// Creates the engine.
+    /// Creates the engine, or opens it to go on.
     pub fn open(mut storage: S, options: Options) -> Result<Loader<S>, Error> {
         let mut cache = BlockCache::new(0);
         let (db, _) = Db::open(&mut storage, &mut cache, options)?;
@@ -44,6 +45,34 @@ impl<S: Storage> Loader<S> {
         self.batch_bytes += key.len() + stored.len();
         if self.batch_bytes >= BATCH_BYTES { self.write(false) } else { Ok(()) }
     }
+    /// Adds a record of another shard as it is.
+    pub fn put_record(&mut self, record: &ShardRecord) -> Result<(), Error> {
+        self.batch.put(&record.key, &record.value, record.is_dead());
+        self.batch_bytes += record.bytes() as usize;
+        if self.batch_bytes >= BATCH_BYTES { self.write(false) } else { Ok(()) }
+    }
+    /// Makes all durable that was added.
+    pub fn sync(&mut self) -> Result<(), Error> {
+        self.batch.put(&system_key(SystemKey::Ceiling), &self.clock.last().0.to_le_bytes(), false);
+        self.write(true)
+    }
+    /// [`Loader::finish`] for one of `shard_count` shards that take the place of those with these facts.
+    pub fn finish_shard(
+        mut self,
+        facts: &ShardFacts,
+        shard: ShardIndex,
+        shard_count: u8,
+    ) -> Result<(), Error> {
+        self.clock.observe(facts.ceiling);
+        self.batch.put(&system_key(SystemKey::Emptied), &facts.emptied.0.to_le_bytes(), false);
+        if let Some(trusted) = facts.trusted {
+            self.batch.put(&system_key(SystemKey::TrustedTime), &trusted.0.to_le_bytes(), false);
+        }
+        for group in (shard.0..ShardIndex::COUNT_MAX).step_by(usize::from(shard_count)) {
+            self.batch.put(&system_key(SystemKey::Repaired(group)), &facts.repaired.to_bytes(group), false);
+        }
+        self.finish(&if shard == ShardIndex(0) { facts.kept.clone() } else { Kept::default() })
+    }
     /// Adds the state of the control plane, and makes everything durable.
     pub fn finish(mut self, kept: &Kept) -> Result<(), Error> {
         for (slot, bytes) in (0..).zip(kept) {
@@ -51,8 +80,7 @@ impl<S: Storage> Loader<S> {
                 self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
             }
         }
-        self.batch.put(&system_key(SystemKey::Ceiling), &self.clock.last().0.to_le_bytes(), false);
-        self.write(true)?;
+        self.sync()?;
         match self.db.close(&mut self.storage, &mut self.cache) {
             true => Ok(()),
             false => Err(self.failure().unwrap_or(Error::Poisoned)),

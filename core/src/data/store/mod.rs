@@ -10,7 +10,7 @@
 //! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
 //!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
-//! - `audit` and `loader` read and fill an engine on which no shard runs.
+//! - `audit` and `reshard` read an engine on which no shard runs, and `loader` fills one.
 
 pub mod key;
 mod key_map;
@@ -40,6 +40,8 @@ mod repaired;
 mod audit;
 #[cfg(feature = "std")]
 mod loader;
+#[cfg(feature = "std")]
+mod reshard;
 
 pub use audit::Audit;
 pub use durable::Until;
@@ -50,6 +52,8 @@ pub use loader::Loader;
 pub use page::{HashPage, HashRange, PageRange, PageResult, Paging};
 pub use reads::{Miss, ReadResult, Unreadable};
 pub use record::Record;
+#[cfg(feature = "std")]
+pub use reshard::{OldShard, ShardFacts, ShardRecord};
 pub use stored::{Stored, StoredCell, cell_of, read_cell, version_of};
 pub use tree::{branch_of, leaves_range};
 

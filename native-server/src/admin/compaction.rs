@@ -1,0 +1,45 @@
+//! `/compaction`: has this node free the space of deleted and overwritten data now, and says how far that is.
+
+use super::{Admin, problem};
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+
+/// Of all shards of a node.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Compaction {
+    /// The name of the node.
+    pub node: String,
+    /// Whether a compaction of all levels is under way.
+    pub running: bool,
+    /// The size of the tables.
+    pub table_bytes: u64,
+    /// Why a flush or compaction has failed, if one has.
+    pub failure: Option<String>,
+}
+
+/// `GET /compaction`: nothing changes.
+pub async fn state(State(admin): State<Admin>) -> Response {
+    answer(&admin, false).await
+}
+
+/// `POST /compaction`: begins one. The answer is that of `GET`.
+pub async fn begin(State(admin): State<Admin>) -> Response {
+    answer(&admin, true).await
+}
+
+async fn answer(admin: &Admin, begins: bool) -> Response {
+    let shards = admin.compact(begins).await;
+    if shards.len() < admin.shared.shards().len() {
+        return problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", "a shard did not answer".into());
+    }
+    let mut all = Compaction { node: admin.shared.settings.name.clone(), ..Compaction::default() };
+    for (is_running, engine) in shards {
+        all.running |= is_running;
+        all.table_bytes += engine.table_bytes.iter().sum::<u64>();
+        all.failure = all.failure.or(engine.failure);
+    }
+    Json(all).into_response()
+}

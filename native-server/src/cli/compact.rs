@@ -1,0 +1,30 @@
+//! `kvorum compact`: has one node compact all its tables, and waits for that.
+
+use super::client::Client;
+use super::follow::LOOK_EVERY;
+use super::{AdminOptions, say};
+use crate::admin::Compaction;
+use indicatif::HumanBytes;
+
+pub fn run(options: &AdminOptions) -> u8 {
+    say(compact(&Client::new(options)), false)
+}
+
+fn compact(client: &Client) -> Result<String, String> {
+    let answer = client.post("/compaction", b"")?;
+    if matches!(answer.status, 404 | 405) {
+        return Err("the node runs an older version of kvorum that does not support this command".into());
+    }
+    let before: Compaction = answer.read()?;
+    loop {
+        std::thread::sleep(LOOK_EVERY);
+        let Compaction { node, running, table_bytes, failure } = client.get("/compaction")?.read()?;
+        if let Some(why) = failure {
+            return Err(format!("{node} cannot compact its tables: {why}"));
+        }
+        if !running {
+            let (now, before) = (HumanBytes(table_bytes), HumanBytes(before.table_bytes));
+            return Ok(format!("{node} is compacted: its tables take {now}, and took {before}"));
+        }
+    }
+}
