@@ -69,7 +69,7 @@ fn a_node_keeps_no_more_hints_than_it_may() {
     let mut node = Alone::new(5, &[]);
     let key = node.key_of(PartitionId(1));
     let full = WriteAnswer::Refused(RefusedWhy::HintQuota);
-    assert_eq!(node.hold(HINT, &key, &cell(Some(&[0; 1 << 20]))), Some(full));
+    assert_eq!(node.hold(HINT, &key, &cell(Some(&[0; 2 << 20]))), Some(full));
     assert_eq!(node.hints(), 0);
     assert_eq!(node.hold(HINT, &key, &cell(Some(b"v"))), Some(WriteAnswer::Held));
 }
