@@ -3,6 +3,7 @@
 mod close;
 mod crash;
 mod decode;
+mod depth;
 mod events;
 mod faults;
 mod files;

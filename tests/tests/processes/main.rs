@@ -21,6 +21,7 @@ mod walks;
 mod watching;
 
 mod bad_input;
+mod beyond_memory;
 mod client_memory;
 mod cut_clients;
 mod large_values;

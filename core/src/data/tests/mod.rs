@@ -13,9 +13,11 @@ mod scan;
 mod strong;
 
 mod catch_up;
+mod pressure;
 mod replica;
 
 mod anti_entropy;
+mod checkpoint;
 mod gc;
 mod handoff;
 mod rebuild;

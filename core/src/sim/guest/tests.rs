@@ -4,6 +4,7 @@
 use super::*;
 use crate::base::BTreeMap;
 use crate::base::trace::{Kind, Verb, records};
+use crate::message::{DATA_KIND_FIRST, DataMessage};
 use crate::sim::{Options, Rest, Script, calm_script};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -481,4 +482,55 @@ fn guests_of_a_strong_cluster_read_what_was_written_last_or_are_told_that_nobody
     let most = ask(&mut world, NodeIndex(owners[1] as u8), get());
     assert_eq!(values(&world, most), ["7"]);
     assert_eq!(found_at_rest(&world), "[]");
+}
+
+/// The receivers of a node's data messages of one kind, since the trace was last taken.
+fn receivers(world: &mut World, from: NodeIndex, kind: DataMessage) -> Vec<u32> {
+    let (words, kind) = (world.take_trace(), DATA_KIND_FIRST + u32::from(kind.kind()));
+    let sent = records(&words).filter(|record| record.kind == Kind::Sent);
+    let of_kind = sent.filter(|record| record.payload[2] == u32::from(from.0) && record.payload[4] == kind);
+    of_kind.map(|record| record.payload[3]).collect()
+}
+
+fn run_for(world: &mut World, millis: u64) {
+    let until = world.now() + Micros::from_millis(millis);
+    world.run_until(until);
+}
+
+#[test]
+fn reads_go_to_the_nearest_owner_without_a_hedge() {
+    let mut world = calm(1, 3);
+    world.submit(Action::Slow(NodeIndex(1), 150)).unwrap();
+    world.submit(Action::Slow(NodeIndex(2), 60)).unwrap();
+    run_for(&mut world, 6_000);
+    world.take_trace();
+    for number in 0..30 {
+        ask(&mut world, A, GuestAsk::Get { key: Bytes::from(alloc::format!("k{number}")), r: None });
+    }
+    let (epoch, keyspace, key) = Default::default();
+    let read = DataMessage::Read(crate::message::Read { op: 0, epoch, keyspace, target: None, key });
+    assert_eq!(receivers(&mut world, A, read), [2; 30]);
+}
+
+#[test]
+fn a_node_that_returns_asks_each_member_about_hints_a_few_times() {
+    let nodes = 50;
+    let mut world = calm(1, nodes);
+    let node = NodeIndex(3);
+    let returns = [
+        (Action::Pause(node), 700, Action::Resume(node)),
+        (Action::Pause(node), 6_000, Action::Resume(node)),
+        (Action::Kill(node), 6_000, Action::Start(node)),
+    ];
+    for (leave, millis, come_back) in returns {
+        run_for(&mut world, 2_000);
+        world.submit(leave).unwrap();
+        run_for(&mut world, millis);
+        world.take_trace();
+        world.submit(come_back.clone()).unwrap();
+        run_for(&mut world, 6_000);
+        let count = receivers(&mut world, node, DataMessage::HintsAsked { op: 0 }).len();
+        std::println!("{count} questions for hints at {nodes} nodes: {come_back:?} after {millis} ms");
+        assert!((usize::from(nodes)..=4 * usize::from(nodes)).contains(&count), "{count}");
+    }
 }
