@@ -3,7 +3,7 @@
 
 mod tables;
 
-pub use tables::{Reach, Tables};
+pub use tables::{Reach, TableView, Tables};
 
 use kvorum_core::storage::{FileId, FileKind, FileStorage, Space, Storage, StorageError};
 use std::collections::BTreeMap;
@@ -85,6 +85,12 @@ impl Disk {
     /// See [`FileStorage::close_removed`].
     pub fn close_removed(&self) {
         self.files.close_removed();
+    }
+    /// Opens the tables among these files, so that their first reads need no reader thread. If that fails, the reads try again.
+    pub fn open_tables(&self, files: impl IntoIterator<Item = FileId>) {
+        for table in files.into_iter().filter(|file| file.kind == FileKind::Table) {
+            let _ = self.tables.as_ref().map(|tables| tables.open(table));
+        }
     }
     /// Closes the files of this handle.
     pub fn close_all(&mut self) {

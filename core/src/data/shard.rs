@@ -94,7 +94,7 @@ impl Shard {
     ) {
         self.cx.prefetch(done, rest, key_of);
     }
-    /// Gives `cache` the room that filters and indexes need: see [`lsm::Db::share_memory`].
+    /// Gives `cache` the room that filters and indexes need, and the trees theirs: see [`lsm::Db::share_memory`].
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
         self.cx.store.share_memory(cache);
     }

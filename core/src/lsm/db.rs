@@ -25,6 +25,7 @@ use super::{
     log::{self, Log},
     memtable::{Frozen, Memtable},
     pressure::Pressure,
+    read::FirstRun,
     recover::{self, Recovered},
     reserve::{DiskState, Purpose, Reserve},
     rows::Rows,
@@ -113,8 +114,8 @@ pub struct Db {
     log: Log,
     /// What the manifest names: the tables that reads ask.
     version: Arc<Version>,
-    /// Bytes that rows have given up for the block cache.
-    given_to_cache: u64,
+    /// Bytes that rows have given up for the block cache, and for the engine's owner.
+    given_bytes: u64,
     upkeep: Upkeep,
     reserve: Reserve,
     /// Bytes of removals that were taken within the reserve since the last compaction of all levels was asked for.
@@ -154,7 +155,7 @@ impl Db {
             frozen: frozen.into(),
             log: Log::new(options.segment_bytes(), last, ready, segments),
             version: Arc::new(state.version.clone()),
-            given_to_cache: 0,
+            given_bytes: 0,
             upkeep: Upkeep::new(options.clone(), state, place, ready, trash_logs),
             options,
             reserve: Reserve::NONE,
@@ -202,7 +203,7 @@ impl Db {
             self.active.store_annotations(ticket);
         }
         if bytes.len() >= LARGE_BYTES || self.active.rows().is_lent() {
-            let unplanned = self.unplanned_bytes() + self.given_to_cache;
+            let unplanned = self.unplanned_bytes() + self.given_bytes;
             self.active.with_rows(|rows| rows.lend(unplanned, 2 * bytes.len() as u64));
         }
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
@@ -335,12 +336,17 @@ impl Db {
 
     // --- memory, refusals and tickets ---
 
-    /// Moves up to a third of the rows' memory to `cache` if the tables' filters and indexes need it, and back. A filter in memory
+    /// Moves up to half of the rows' memory to `cache` if the tables' filters and indexes need it, and back. A filter in memory
     /// saves far more reads than a row does. Call it now and then, with a cache that serves this engine alone.
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
+        self.share_memory_with_owner(cache, 0);
+    }
+    /// The same, and rows give up to a quarter of their memory for what the engine's owner holds.
+    pub(crate) fn share_memory_with_owner(&mut self, cache: &mut BlockCache, owner_bytes: u64) {
         let wanted = self.version.tables().map(|table| table.index_bytes()).sum();
-        self.given_to_cache = cache.borrow_for(wanted, self.options.row_bytes / 3);
-        let unplanned = self.unplanned_bytes() + self.given_to_cache;
+        let owners = owner_bytes.min(self.options.row_bytes / 4);
+        self.given_bytes = owners + cache.borrow_for(wanted, self.options.row_bytes / 2);
+        let unplanned = self.unplanned_bytes() + self.given_bytes;
         self.active.with_rows(|rows| rows.lend(unplanned, EVICTED_BYTES));
     }
     /// Memory that rows give up while large values are on their way: for their copies, and for memtables beyond the two
@@ -487,11 +493,24 @@ impl Db {
         }
         (!self.version.may_know(key)).then_some(None)
     }
-    /// The same, and `Some(None)` if the filters that are in memory deny the key. A listener is shown filters with a read.
+    /// The same, and `None` if the filters that are in memory deny the key. `Err` is for [`Db::read_from`].
     #[inline]
-    pub(crate) fn get_without_read(&mut self, key: &[u8]) -> Option<Option<Bytes>> {
-        let known = self.get_in_memory(key);
-        known.or_else(|| (!self.events.is_listened() && self.version.denies(key)).then_some(None))
+    pub(crate) fn get_without_read(&mut self, key: &[u8]) -> Result<Option<Bytes>, FirstRun> {
+        match self.get_in_memory(key) {
+            Some(known) => Ok(known),
+            // A listener is shown each filter, by the read.
+            None if self.events.is_listened() => Err(FirstRun(0)),
+            None => self.version.first_to_read(key).map_or(Ok(None), |run| Err(FirstRun(run))),
+        }
+    }
+    /// True if the key with this [`Db::hash`] surely has no row.
+    #[inline]
+    pub(crate) fn lacks_row(&self, hash: u64) -> bool {
+        !self.active.rows().may_hold(hash)
+    }
+    /// [`Db::touch`] for the filters, with up to [`super::TOUCH_COUNT`] keys that have no row.
+    pub(crate) fn touch_filters(&self, keys: &[&[u8]]) -> u64 {
+        u64::from(self.version.touch_filters(keys))
     }
     /// For a key that has no row.
     fn get_in_memtables(&self, key: &[u8], hash: u64) -> Option<Option<Bytes>> {
@@ -506,7 +525,11 @@ impl Db {
         None
     }
     pub(crate) fn table_read(&self, key: &[u8]) -> TableRead {
+        self.read_from(key, FirstRun(0))
+    }
+    pub(crate) fn read_from(&self, key: &[u8], first_run: FirstRun) -> TableRead {
         TableRead {
+            first_run,
             key: Bytes::copy_from_slice(key),
             version: self.version.clone(),
             space: self.options.cache_space,

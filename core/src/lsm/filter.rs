@@ -51,6 +51,14 @@ pub(super) fn may_hold(filter: &[u8], hash: u64) -> bool {
     true
 }
 
+/// Loads what [`may_hold`] will read. The number means nothing.
+#[inline]
+pub(super) fn touch(filter: &[u8], hash: u64) -> u8 {
+    let start = line_start(hash, filter.len().saturating_sub(1) / LINE_BYTES);
+    let byte = |at: usize| filter.get(at).copied().unwrap_or(0);
+    byte(0) ^ byte(start) ^ byte(start + LINE_BYTES - 1)
+}
+
 #[inline]
 fn line_start(hash: u64, line_count: usize) -> usize {
     // The upper half chooses the line, the lower half the bits in it.

@@ -86,6 +86,14 @@ impl JobDone {
     pub fn kind(&self) -> JobKind {
         self.kind
     }
+    /// The tables that it has written.
+    pub fn tables(&self) -> impl Iterator<Item = FileId> {
+        let tables = match &self.result {
+            Ok(JobOutput::Tables(tables) | JobOutput::Part(tables, _)) => &tables[..],
+            _ => &[],
+        };
+        tables.iter().map(Table::file)
+    }
     /// Why it failed, if it did.
     pub fn error(&self) -> Option<&Error> {
         self.result.as_ref().err().map(|failed| &failed.error)

@@ -5,7 +5,7 @@ use super::{
     cache::{BlockCache, Cache, CacheShards},
     entry::{Kind, key_hash},
     table::{self, Loader},
-    version::Version,
+    version::{Run, Version},
 };
 use crate::storage::Storage;
 use alloc::{sync::Arc, vec::Vec};
@@ -22,11 +22,16 @@ pub enum Lookup {
     OnDisk(TableRead),
 }
 
+/// How many of the newest runs a read can skip, because their filters have denied its key.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FirstRun(pub(super) usize);
+
 /// A point read of tables. Holds what it needs of the version it was made from.
 #[derive(Debug, Clone)]
 pub struct TableRead {
     pub(super) key: Bytes,
     pub(super) version: Arc<Version>,
+    pub(super) first_run: FirstRun,
     pub(super) space: u32,
     pub(super) removals: u64,
     /// Of the largest record that can have a row.
@@ -58,11 +63,17 @@ impl TableRead {
     fn finish(&self, storage: &dyn Storage, cache: Cache<'_>) -> ReadDone {
         let mut events = Vec::new();
         let mut loader = Loader { storage, cache, space: self.space };
-        let result = look_up(&self.version, &mut loader, &self.key, self.row_bytes_max, |event| {
-            if self.is_listened {
-                events.push(event);
-            }
-        });
+        let result = look_up(
+            self.version.runs().skip(self.first_run.0),
+            &mut loader,
+            &self.key,
+            self.row_bytes_max,
+            |event| {
+                if self.is_listened {
+                    events.push(event);
+                }
+            },
+        );
         ReadDone { result, events, removals: self.removals }
     }
     /// Which key it looks up.
@@ -72,15 +83,15 @@ impl TableRead {
 }
 
 /// Asks the runs for a key, newest first.
-fn look_up(
-    version: &Version,
+fn look_up<'a>(
+    runs: impl Iterator<Item = &'a Arc<Run>>,
     loader: &mut Loader<'_>,
     key: &[u8],
     row_bytes_max: usize,
     mut note: impl FnMut(Event),
 ) -> Result<Option<Bytes>, Error> {
     let hash = key_hash(key);
-    for run in version.runs() {
+    for run in runs {
         let Some(table) = run.table_of(key) else { continue };
         let note = |step| note(Event::Read { step, table: table.number });
         match table::get(loader, table, key, hash, row_bytes_max, note)? {

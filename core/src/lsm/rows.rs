@@ -206,6 +206,11 @@ impl Rows {
     pub(super) fn holds(&self, key: &[u8], hash: u64) -> bool {
         self.find(key, hash as u32).is_some() && !self.removed.covers(key)
     }
+    /// False if there is surely no row with this hash. Reads no row.
+    #[inline]
+    pub(super) fn may_hold(&self, hash: u64) -> bool {
+        self.index.find(hash as u32, |_| true).is_some()
+    }
     /// The row at a place that a record links to.
     #[inline]
     pub(super) fn at(&self, place: Place) -> Row<'_> {

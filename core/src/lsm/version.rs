@@ -10,7 +10,7 @@
 //! Within a run tables do not overlap. What lies above, or further to the front of a level, is newer.
 
 use super::{
-    entry::{compare, key_hash},
+    entry::{TOUCH_COUNT, compare, key_hash},
     filter,
     ranges::Ranges,
     table::{Table, table_file},
@@ -78,11 +78,24 @@ impl Version {
     pub(super) fn may_know(&self, key: &[u8]) -> bool {
         self.runs().any(|run| run.table_of(key).is_some())
     }
-    /// Whether filters that are in memory show that no table holds `key`.
-    pub(super) fn denies(&self, key: &[u8]) -> bool {
+    /// The place among all runs of the first one that has to be read for `key`, by the filters that are in memory.
+    pub(super) fn first_to_read(&self, key: &[u8]) -> Option<usize> {
         let hash = key_hash(key);
-        let mut tables = self.runs().filter_map(|run| run.table_of(key));
-        tables.all(|table| table.kept_filter(key).is_some_and(|bits| !filter::may_hold(bits, hash)))
+        let may_know = |table: &Arc<Table>| {
+            table.kept_filter(key).is_none_or(|bits| filter::may_hold(bits, hash)) || table.ranges.covers(key)
+        };
+        self.runs().position(|run| run.table_of(key).is_some_and(may_know))
+    }
+    /// Loads what [`Version::first_to_read`] needs for a few keys, so that the misses of the processor's caches overlap.
+    pub(super) fn touch_filters(&self, keys: &[&[u8]]) -> u8 {
+        let mut filters = [(&[][..], 0); TOUCH_COUNT];
+        filters.iter_mut().zip(keys).for_each(|((_, hash), key)| *hash = key_hash(key));
+        self.runs().fold(0, |seen, run| {
+            for ((bits, _), key) in filters.iter_mut().zip(keys) {
+                *bits = run.table_of(key).and_then(|table| table.kept_filter(key)).unwrap_or_default();
+            }
+            filters.iter().take(keys.len()).fold(seen, |seen, (bits, hash)| seen ^ filter::touch(bits, *hash))
+        })
     }
     pub(super) fn level_bytes(&self, level: u8) -> u64 {
         self.level(level).iter().flat_map(|run| &run.tables).map(|table| table.file_bytes).sum()

@@ -49,6 +49,8 @@ pub struct TableView<'a> {
     reach: Reach,
     read_bytes: Cell<usize>,
     needed: Cell<Option<Reach>>,
+    /// Called before the first wait for the disk.
+    before_wait: Cell<Option<&'a dyn Fn()>>,
 }
 
 impl Tables {
@@ -58,7 +60,13 @@ impl Tables {
     }
     /// For one read.
     pub fn view(&self, reach: Reach) -> TableView<'_> {
-        TableView { tables: self, reach, read_bytes: Cell::new(0), needed: Cell::new(None) }
+        TableView {
+            tables: self,
+            reach,
+            read_bytes: Cell::new(0),
+            needed: Cell::new(None),
+            before_wait: Cell::new(None),
+        }
     }
     /// The table of that number was removed.
     pub(super) fn close(&self, number: u64) {
@@ -75,7 +83,7 @@ impl Tables {
     fn get(&self, file: FileId) -> Option<Arc<File>> {
         self.lock().files.get(&file.number).cloned()
     }
-    fn open(&self, file: FileId) -> io::Result<Arc<File>> {
+    pub(super) fn open(&self, file: FileId) -> io::Result<Arc<File>> {
         let removals = self.lock().removals;
         let opened = loop {
             match File::open(self.folder.join(file.to_string())) {
@@ -144,7 +152,11 @@ fn read_without_waiting(_: &File, _: u64, _: &mut [u8]) -> io::Result<usize> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
-impl TableView<'_> {
+impl<'a> TableView<'a> {
+    /// Has `call` called before the read first waits for the disk, if it has to.
+    pub fn before_wait(self, call: &'a dyn Fn()) -> TableView<'a> {
+        TableView { before_wait: Cell::new(Some(call)), ..self }
+    }
     /// The reach with which the read has to be repeated, if its own was too short.
     pub fn needed(&self) -> Option<Reach> {
         self.needed.get()
@@ -156,14 +168,18 @@ impl Storage for TableView<'_> {
         let failed = |kind| StorageError { kind, file: Some(file), call: "read" };
         self.read_bytes.set(self.read_bytes.get() + buffer.len());
         let needed = if buffer.len() > LARGE_BLOCK_BYTES { Reach::AllBlocks } else { Reach::SmallBlocks };
-        if self.reach == needed || self.reach == Reach::AllBlocks {
-            return self.tables.read(file, offset, buffer).map_err(|error| failed(kind_of(&error)));
-        }
-        if self.read_bytes.get() <= CACHED_BYTES_MAX && self.tables.read_cached(file, offset, buffer) {
+        let may_wait = self.reach == needed || self.reach == Reach::AllBlocks;
+        let is_tried =
+            self.read_bytes.get() <= CACHED_BYTES_MAX && (!may_wait || self.before_wait.get().is_some());
+        if is_tried && self.tables.read_cached(file, offset, buffer) {
             return Ok(buffer.len());
         }
-        self.needed.set(Some(needed));
-        Err(failed(StorageErrorKind::Shortage(libc::EAGAIN)))
+        if !may_wait {
+            self.needed.set(Some(needed));
+            return Err(failed(StorageErrorKind::Shortage(libc::EAGAIN)));
+        }
+        self.before_wait.take().into_iter().for_each(|call| call());
+        self.tables.read(file, offset, buffer).map_err(|error| failed(kind_of(&error)))
     }
     fn create(&mut self, _: FileId) -> Result<(), StorageError> {
         Err(READS_ONLY)

@@ -129,6 +129,7 @@ fn job_loop(
                 if running.is_empty() {
                     disk.close_all();
                 }
+                disk.open_tables(done.tables());
                 let _ = syncs.send(SyncWork::CloseRemoved);
                 if !hand_back(shared, shard, Input::Work { id, done: WorkDone::Job(done) }) {
                     return;

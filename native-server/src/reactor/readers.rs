@@ -1,22 +1,25 @@
 //! Reads of tables. A data thread tries each with the caches alone, and hands the rest to a pool of reader threads, which wait for
 //! the disk side by side. Results come back through the shard's inbox, in any order.
+//!
+//! The first try already starts the disk's read, so under load a reader often finds the block in the page cache. It therefore calls
+//! another thread only when it has to wait itself: switching between threads would cost more than the reads.
 
 use super::ShardMail;
 use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
-use crate::disk::{Reach, Tables};
+use crate::disk::{Reach, TableView, Tables};
 use kvorum_core::data::{Input, Priority, WorkDone};
 use kvorum_core::lsm::{BlockCache, CacheShards, Scan, TableRead};
+use std::cell::Cell;
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, Weak};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
 
 /// Most reads in flight. Threads are started as they are needed.
 const THREAD_COUNT_MAX: usize = 64;
 /// Most reads in flight of each [`Lane`].
 const RUNNING_MAX: [usize; 3] = [2, 8, THREAD_COUNT_MAX];
-/// Most threads that are woken at once. Each wakes others if reads are left, so that a data thread need not.
-const WAKING_COUNT_MAX: usize = 2;
 /// A thread ends that had nothing to read for so long, unless it is the last one.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 const STACK_BYTES: usize = 256 << 10;
@@ -67,7 +70,7 @@ impl ShardTables {
         query: Query,
         priority: Priority,
     ) -> Result<Input, Read> {
-        self.read(id, &query, Reach::PageCache).map_err(|needed| {
+        self.read(id, &query, &self.tables.view(Reach::PageCache)).map_err(|needed| {
             let lane = match (needed, priority) {
                 (Reach::AllBlocks, _) => Lane::Large,
                 (_, Priority::Background) => Lane::Background,
@@ -80,11 +83,11 @@ impl ShardTables {
     pub fn load(&self, read: &TableRead) {
         read.run_shared(&self.tables.view(Reach::AllBlocks), self);
     }
-    fn read(&self, id: u64, query: &Query, reach: Reach) -> Result<Input, Reach> {
-        let view = self.tables.view(reach);
+    /// `Err` is the reach that the read needs.
+    fn read(&self, id: u64, query: &Query, view: &TableView<'_>) -> Result<Input, Reach> {
         let done = match query {
-            Query::Key(read) => WorkDone::Read(read.run_shared(&view, self)),
-            Query::Range(scan) => WorkDone::Scan(scan.run_shared(&view, self)),
+            Query::Key(read) => WorkDone::Read(read.run_shared(view, self)),
+            Query::Range(scan) => WorkDone::Scan(scan.run_shared(view, self)),
         };
         view.needed().map_or(Ok(Input::Work { id, done }), Err)
     }
@@ -104,8 +107,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The reader threads of a node.
 pub struct Readers {
     node: Weak<Shared>,
+    /// With so many busy threads, no other one is called.
+    busy_count_max: usize,
     pool: Mutex<Pool>,
-    has_work: Condvar,
 }
 
 #[derive(Default)]
@@ -114,91 +118,111 @@ struct Pool {
     waiting: [VecDeque<Read>; 3],
     running: [usize; 3],
     thread_count: usize,
-    /// Threads that sleep or are starting.
-    idle_count: usize,
-    /// Those of them that are about to look for a read.
-    waking_count: usize,
+    /// The last one to fall asleep is woken first, so that spare threads end and give their memory back.
+    sleeping: Vec<Thread>,
+    /// Threads that neither sleep nor wait for the disk.
+    busy_count: usize,
 }
 
 impl Pool {
-    fn startable(&self, lane: usize) -> usize {
-        self.waiting[lane].len().min(RUNNING_MAX[lane] - self.running[lane])
+    fn next_lane(&self) -> Option<usize> {
+        (0..RUNNING_MAX.len())
+            .find(|lane| !self.waiting[*lane].is_empty() && self.running[*lane] < RUNNING_MAX[*lane])
     }
     fn take(&mut self) -> Option<Read> {
-        let lane = (0..RUNNING_MAX.len()).find(|lane| self.startable(*lane) > 0)?;
+        let lane = self.next_lane()?;
         self.running[lane] += 1;
         self.waiting[lane].pop_front()
-    }
-    fn end_idling(&mut self) {
-        self.idle_count -= 1;
-        self.waking_count = self.waking_count.saturating_sub(1);
     }
 }
 
 impl Readers {
     /// Starts the first thread.
     pub fn start(node: &Arc<Shared>) -> std::io::Result<Arc<Readers>> {
-        let pool = Mutex::new(Pool { thread_count: 1, idle_count: 1, waking_count: 1, ..Pool::default() });
-        let readers = Arc::new(Readers { node: Arc::downgrade(node), pool, has_work: Condvar::new() });
+        let pool = Mutex::new(Pool { thread_count: 1, busy_count: 1, ..Pool::default() });
+        let busy_count_max = node.mailboxes.len() + 1;
+        let readers = Arc::new(Readers { node: Arc::downgrade(node), busy_count_max, pool });
         readers.spawn().map(|()| readers)
     }
     pub(super) fn submit(self: &Arc<Self>, reads: impl Iterator<Item = Read>) {
         let mut pool = lock(&self.pool);
         reads.for_each(|read| pool.waiting[read.lane as usize].push_back(read));
-        self.wake(pool);
+        self.wake_one(pool);
     }
-    /// Wakes or starts threads for the reads that may begin.
-    fn wake(self: &Arc<Self>, mut pool: MutexGuard<'_, Pool>) {
-        let startable: usize = (0..RUNNING_MAX.len()).map(|lane| pool.startable(lane)).sum();
-        let wanted = startable.min(WAKING_COUNT_MAX).saturating_sub(pool.waking_count);
-        let woken = wanted.min(pool.idle_count.saturating_sub(pool.waking_count));
-        let started = (wanted - woken).min(THREAD_COUNT_MAX - pool.thread_count);
-        pool.thread_count += started;
-        pool.idle_count += started;
-        pool.waking_count += woken + started;
+    /// Wakes or starts a thread, if a read may begin and too few are busy.
+    fn wake_one(self: &Arc<Self>, mut pool: MutexGuard<'_, Pool>) {
+        let is_wanted = pool.busy_count < self.busy_count_max && pool.next_lane().is_some();
+        if !is_wanted || (pool.sleeping.is_empty() && pool.thread_count == THREAD_COUNT_MAX) {
+            return;
+        }
+        let sleeper = pool.sleeping.pop();
+        pool.busy_count += 1;
+        pool.thread_count += usize::from(sleeper.is_none());
         drop(pool);
-        (0..woken).for_each(|_| self.has_work.notify_one());
-        // Without another thread, those that there are do the work.
-        for _ in (0..started).filter(|_| self.spawn().is_err()) {
-            let mut pool = lock(&self.pool);
-            pool.thread_count -= 1;
-            pool.end_idling();
-            self.has_work.notify_one();
+        match sleeper {
+            Some(thread) => thread.unpark(),
+            None if self.spawn().is_ok() => {}
+            // Those that there are do the work.
+            None => {
+                let mut pool = lock(&self.pool);
+                (pool.thread_count, pool.busy_count) = (pool.thread_count - 1, pool.busy_count - 1);
+                pool.sleeping.iter().for_each(Thread::unpark);
+            }
         }
     }
     fn spawn(self: &Arc<Self>) -> std::io::Result<()> {
-        let (readers, named) = (self.clone(), std::thread::Builder::new().name("reader".into()));
+        let (readers, named) = (self.clone(), thread::Builder::new().name("reader".into()));
         named.stack_size(STACK_BYTES).spawn(move || readers.serve()).map(drop)
     }
     fn serve(self: Arc<Self>) {
         wake_without_interrupting();
-        let (mut pool, mut has_timed_out) = (lock(&self.pool), false);
+        let (me, mut pool, mut is_spare) = (thread::current(), lock(&self.pool), false);
         loop {
-            pool.end_idling();
-            while let Some(read) = pool.take() {
-                self.wake(pool);
-                let lane = read.lane as usize;
-                let large = self.run(read);
-                (pool, has_timed_out) = (lock(&self.pool), false);
-                pool.running[lane] -= 1;
-                pool.waiting[Lane::Large as usize].extend(large);
+            // Nobody has called it, if it is still listed.
+            if let Some(at) = pool.sleeping.iter().rposition(|thread| thread.id() == me.id()) {
+                pool.sleeping.remove(at);
+                pool.busy_count += 1;
             }
-            if has_timed_out && pool.thread_count - pool.waking_count > 1 {
+            while let Some(read) = pool.take() {
+                drop(pool);
+                (pool, is_spare) = (self.run(read), false);
+            }
+            pool.busy_count -= 1;
+            if is_spare && !pool.sleeping.is_empty() {
                 return pool.thread_count -= 1;
             }
-            pool.idle_count += 1;
-            let woken =
-                self.has_work.wait_timeout(pool, IDLE_TIMEOUT).unwrap_or_else(|_| std::process::abort());
-            (pool, has_timed_out) = (woken.0, woken.1.timed_out());
+            pool.sleeping.push(me.clone());
+            drop(pool);
+            let since = Instant::now();
+            thread::park_timeout(IDLE_TIMEOUT);
+            (pool, is_spare) = (lock(&self.pool), since.elapsed() >= IDLE_TIMEOUT);
         }
     }
-    /// Hands the result to the shard. Returns the read if it has met a large value outside that lane.
-    fn run(&self, read: Read) -> Option<Read> {
-        let reach = if read.lane == Lane::Large { Reach::AllBlocks } else { Reach::SmallBlocks };
-        let Ok(done) = read.of.read(read.id, &read.query, reach) else {
-            return Some(Read { lane: Lane::Large, ..read });
+    /// Hands the result to the shard, or queues the read again if it has met a large value outside that lane.
+    fn run(self: &Arc<Self>, read: Read) -> MutexGuard<'_, Pool> {
+        let (lane, has_waited) = (read.lane, Cell::new(false));
+        let call_another = || {
+            has_waited.set(true);
+            let mut pool = lock(&self.pool);
+            pool.busy_count -= 1;
+            self.wake_one(pool);
         };
-        self.node.upgrade()?.tell_shard(read.of.shard, ShardMail::Input(done));
-        None
+        let reach = if lane == Lane::Large { Reach::AllBlocks } else { Reach::SmallBlocks };
+        let done = read.of.read(read.id, &read.query, &read.of.tables.view(reach).before_wait(&call_another));
+        let large = match done {
+            Ok(done) => {
+                if let Some(node) = self.node.upgrade() {
+                    node.tell_shard(read.of.shard, ShardMail::Input(done));
+                }
+                drop(read); // It may hold the last reference to a memtable, which takes long to free.
+                None
+            }
+            Err(_) => Some(Read { lane: Lane::Large, ..read }),
+        };
+        let mut pool = lock(&self.pool);
+        pool.running[lane as usize] -= 1;
+        pool.busy_count += usize::from(has_waited.get());
+        pool.waiting[Lane::Large as usize].extend(large);
+        pool
     }
 }

@@ -27,6 +27,7 @@ use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::message::Protocols;
+use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
 use mio::{Poll, Waker};
 use std::net::{SocketAddr, TcpListener};
@@ -376,6 +377,7 @@ fn open_shards(
             }
         );
         disk.close_all();
+        disk.open_tables(disk.list().unwrap_or_default());
         let workers = DiskWorkers::start(shared, usize::from(index), &disk).map_err(no_thread)?;
         let (tables, readers) = (ShardTables::new(usize::from(index), tables, cache), readers.clone());
         let published_at = Micros(0);

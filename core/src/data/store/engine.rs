@@ -83,7 +83,7 @@ impl Store {
         self.db.close(storage, cache)
     }
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
-        self.db.share_memory(cache);
+        self.db.share_memory_with_owner(cache, self.trees.all().map(|(.., tree)| tree.bytes()).sum());
     }
     pub fn set_listened(&mut self, is_listened: bool) {
         self.db.set_listened(is_listened);

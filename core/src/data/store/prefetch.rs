@@ -45,7 +45,7 @@ impl Store {
     fn touch<'a>(&mut self, view: &View, wanted: impl Iterator<Item = Wanted<'a>>) {
         let (mut found, mut written, mut lengths) = ([0; TOUCH_COUNT], [0; TOUCH_COUNT], [0; TOUCH_COUNT]);
         let mut places = [(PartitionId(0), KeyspaceId(0), 0); TOUCH_COUNT];
-        let (mut count, mut written_count) = (0, 0);
+        let (mut count, mut written_count, mut owned) = (0, 0, 0);
         let mut keys = Vec::with_capacity(32 * TOUCH_COUNT);
         for (keyspace, key, is_write) in wanted.filter(|(_, key, _)| key.len() <= KEY_BYTES_MAX) {
             let ((partition, hash), start) = (place(key, view.topology.partition_count()), keys.len());
@@ -56,6 +56,7 @@ impl Store {
                 (written[written_count], places[written_count]) = (found[count], (partition, keyspace, hash));
                 written_count += 1;
             }
+            owned |= u32::from(view.owns(partition)) << count;
             count += 1;
         }
         if count == 0 {
@@ -64,6 +65,16 @@ impl Store {
         let mut seen = self.db.touch(&found[..count], &written[..written_count]);
         for (partition, keyspace, hash) in &places[..written_count] {
             seen ^= self.trees.get(*partition, *keyspace).map_or(0, |tree| tree.touch(*hash));
+        }
+        let (mut lacking, mut rest) = (Vec::new(), &keys[..]);
+        for index in 0..count {
+            let key = rest.split_off(..usize::from(lengths[index])).unwrap_or_default();
+            if owned >> index & 1 == 1 && self.db.lacks_row(found[index]) {
+                lacking.push(key);
+            }
+        }
+        if !lacking.is_empty() {
+            seen ^= self.db.touch_filters(&lacking);
         }
         // The compiler would leave out loads whose result is not used.
         core::hint::black_box(seen);

@@ -60,12 +60,16 @@ impl Store {
     /// The same, even if others wait for it.
     #[inline]
     pub fn peek(&mut self, engine_key: &[u8]) -> Result<Option<Bytes>, Miss> {
-        self.db.get_without_read(engine_key).ok_or_else(|| Miss(Some(self.db.table_read(engine_key))))
+        self.db.get_without_read(engine_key).map_err(|run| Miss(Some(self.db.read_from(engine_key, run))))
     }
     /// [`Store::read`] for those who will not wait: it does not prepare a disk read.
     #[inline]
     pub fn read_in_memory(&mut self, engine_key: &[u8]) -> Option<Option<Bytes>> {
-        if self.reads.waiting.contains_key(engine_key) { None } else { self.db.get_without_read(engine_key) }
+        if self.reads.waiting.contains_key(engine_key) {
+            None
+        } else {
+            self.db.get_without_read(engine_key).ok()
+        }
     }
     /// Whether only the tables know a key, and nobody is reading it there.
     pub fn is_only_on_disk(&mut self, engine_key: &[u8]) -> bool {

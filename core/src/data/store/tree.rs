@@ -299,6 +299,11 @@ impl Tree {
     pub fn leaf_sums(&self, branch: u8) -> TreeSums {
         self.leaves[usize::from(branch) % FANOUT].as_ref().map_or([0; FANOUT], |sums| sums.map(LeafSum::get))
     }
+    /// About how much memory it takes.
+    pub fn bytes(&self) -> u64 {
+        let branch_count = FANOUT.min((self.live + self.dead) as usize);
+        (size_of::<Tree>() + branch_count * size_of::<[LeafSum; FANOUT]>()) as u64
+    }
     pub fn is_empty(&self) -> bool {
         self.live == 0 && self.dead == 0
     }
