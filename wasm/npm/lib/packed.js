@@ -58,4 +58,5 @@ export const MESSAGE_KINDS = Object.freeze({
   301: "Change",
   302: "Changed",
   303: "RepairRound",
+  305: "Pressure",
 });

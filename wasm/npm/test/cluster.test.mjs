@@ -339,7 +339,7 @@ test("message kinds are named as in core", async () => {
   const named = {};
   for (const [file, first] of [["control", 0], ["data", 256], ["strong", 256]]) {
     const source = await readFile(new URL(`../../../core/src/message/${file}.rs`, import.meta.url), "utf8");
-    for (const [, name, number] of source.matchAll(/(?:ControlMessage|DataMessage|StrongMessage|Word)::(\w+)(?: \{[^}]*\}|\([^)]*\))? => (\d+),/g)) if (number !== "0") named[first + Number(number)] = name;
+    for (const [, name, number] of source.matchAll(/(?:ControlMessage|DataMessage|StrongMessage|Word)::(\w+)(?: \{[^}]*\}|\([^)]*\))?(?: \| \w+::\w+ \{ \.\. \})? => (\d+),/g)) if (number !== "0") named[first + Number(number)] = name;
   }
   assert.deepEqual({ ...MESSAGE_KINDS }, named);
 });
