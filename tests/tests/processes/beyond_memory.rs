@@ -62,7 +62,7 @@ fn a_large_store_is_loaded_without_a_refusal_starts_without_reading_it_and_compa
     assert_eq!(kvorum(&["compact", "--admin", &cluster[0].url()]).status.code(), Some(0));
     for_keys(&cluster[0], "0", "SET", KEYS..KEYS + 100);
     cluster[0].kill();
-    cluster.spawn(0);
+    cluster[0].spawn(&[]);
     cluster[0].wait_ready();
     assert_eq!(key_count(&cluster[0]), Some(KEYS as i64 + 100));
     let read = read_bytes(&cluster[0]);
