@@ -93,7 +93,7 @@ pub fn run(
         Verb::Client => return client::client(spec, args, session, node, out),
         Verb::Config => config::config(spec, args, node, out)?,
         Verb::SlowLog => node.settings().slow_log.answer(spec, args, out)?,
-        Verb::Info => out.verbatim(&info::info(args.from(1), node)),
+        Verb::Info => out.verbatim(&info::info(args.from(1), session.keyspace, node)),
         Verb::Command => describe::command(spec, args, out)?,
         Verb::Cluster => cluster::cluster(spec, args, session, node, out)?,
         _ => return Err(err("internal error: the command is not implemented")),

@@ -25,8 +25,10 @@ const SECTIONS: &[&str] = &[
     "keyspace",
 ];
 
-/// The text of `INFO`, for the named sections or for all.
-pub fn info(wanted: Args<'_>, node: &dyn NodeFacts) -> String {
+/// The text of `INFO`, for the named sections or for all, to a client in `keyspace`.
+pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> String {
+    // Libraries that read "cluster" here refuse to use any other database.
+    let is_cluster = keyspace == KeyspaceId(0);
     let all = wanted.is_empty()
         || wanted.iter().any(|word| {
             ["all", "default", "everything"].iter().any(|every| word.eq_ignore_ascii_case(every.as_bytes()))
@@ -37,13 +39,13 @@ pub fn info(wanted: Args<'_>, node: &dyn NodeFacts) -> String {
             if !text.is_empty() {
                 text.push_str("\r\n");
             }
-            write_section(section, node, &mut text);
+            write_section(section, is_cluster, node, &mut text);
         }
     }
     text
 }
 
-fn write_section(section: &str, node: &dyn NodeFacts, text: &mut String) {
+fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &mut String) {
     let (settings, load) = (node.settings(), node.load());
     let mut title = section.to_owned();
     title[..1].make_ascii_uppercase();
@@ -55,7 +57,7 @@ fn write_section(section: &str, node: &dyn NodeFacts, text: &mut String) {
         "server" => {
             line("redis_version", &REDIS_VERSION);
             line("kvorum_version", &env!("CARGO_PKG_VERSION"));
-            line("redis_mode", &"cluster");
+            line("redis_mode", &if is_cluster { "cluster" } else { "standalone" });
             line("server_name", &"kvorum");
             line("os", &std::env::consts::OS);
             line("arch_bits", &(usize::BITS));
@@ -134,7 +136,7 @@ fn write_section(section: &str, node: &dyn NodeFacts, text: &mut String) {
                 line(&format!("errorstat_{code}"), &format_args!("count={count}"));
             }
         }
-        "cluster" => line("cluster_enabled", &1),
+        "cluster" => line("cluster_enabled", &u8::from(is_cluster)),
         "keyspace" => {
             for (KeyspaceId(id), KeyCount { keys, expiring, expiring_ms }) in &load.keyspaces {
                 if *keys > 0 {
