@@ -42,6 +42,7 @@ pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::{Plan, plan, plan_plain};
 pub use session::{ClientInfo, ReplyMode, Session};
 pub use slow_log::{SlowCommand, SlowLog, Summary};
+pub use strong::is_strong;
 pub use table::{Spec, Verb, find, specs};
 pub use task::{Task, TaskKind};
 pub use walk::{ScanWalk, cursor_of, place_of};

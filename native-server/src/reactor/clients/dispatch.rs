@@ -2,7 +2,9 @@
 //! state that this changes beside the connection and the outbox.
 
 use super::Connections;
-use crate::command::{AdminCall, Answer, Measured, Plan, Task, TaskKind, Verb, find, plan, plan_plain};
+use crate::command::{
+    AdminCall, Answer, Measured, Plan, Session, Task, TaskKind, Verb, find, is_strong, plan, plan_plain,
+};
 use crate::reactor::connection::{Blocked, Connection, Deferred, Effect, Pending, Timing, take_silence};
 use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
 use crate::reactor::ids::Waiter;
@@ -201,7 +203,10 @@ impl Dispatcher {
     #[inline(always)] // Saves copies of the request.
     fn ask_or_defer(&mut self, cx: &mut Context<'_>, connection: &mut Connection, op: Op, answer: Answer) {
         let (place, hash) = (connection.place(), op.key().map_or(0, |key| hash_key(key) as u32));
-        let (effect, large) = (Effect::of(&op), large_bytes(&op));
+        let (mut effect, large) = (Effect::of(&op), large_bytes(&op));
+        if effect == Effect::Change && is_kept_in_order(&op, &connection.session, cx) {
+            effect = Effect::Write;
+        }
         if connection.pipeline.must_wait(effect, hash)
             || large > 0 && !self.large.may_begin(cx.now.mono, place, large)
         {
@@ -265,6 +270,13 @@ impl Dispatcher {
             is_draining
         });
     }
+}
+
+/// Whether a change need not wait for earlier writes of its key, so that they share a vote and a sync. A shard keeps the changes of
+/// a strong key in order. Those that answer with the value wait anyway, because one message carries all outcomes of a vote.
+#[inline(never)]
+fn is_kept_in_order(op: &Op, session: &Session, cx: &Context<'_>) -> bool {
+    is_strong(session, cx) && !Measured::is_for(op)
 }
 
 /// Starts a task, unless it has to wait for earlier commands.
