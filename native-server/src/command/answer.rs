@@ -23,8 +23,10 @@ pub enum Answer {
     Ok,
     /// `DEL`: 1 if a live value was there.
     Existed,
-    /// `EXISTS`: 1 if it lives.
-    Lives,
+    /// `MGET` that names one key so many times.
+    Values(u32),
+    /// `EXISTS` that names one key so many times: that number if it lives.
+    Lives(u32),
     /// `TYPE`: string or none.
     Type,
     /// `STRLEN`.
@@ -154,7 +156,7 @@ fn part_of<'a>(value: Option<&'a Bytes>, part: &Part) -> &'a [u8] {
 impl Answer {
     /// Whether the answer to a read contains values, and not only facts about them.
     pub(super) fn has_value(&self) -> bool {
-        matches!(self, Answer::Value | Answer::Part(_) | Answer::Siblings(_))
+        matches!(self, Answer::Value | Answer::Values(_) | Answer::Part(_) | Answer::Siblings(_))
     }
     /// The bytes of the values in the answer.
     pub fn bytes(&self, reply: &Reply, moment: Moment) -> usize {
@@ -162,6 +164,7 @@ impl Answer {
         let found = winner(&read.cell, moment);
         match self {
             Answer::Value => found.map_or(0, value_bytes),
+            Answer::Values(count) => found.map_or(0, value_bytes).saturating_mul(*count as usize),
             Answer::Part(part) => part_of(found.and_then(Sibling::value), part).len(),
             Answer::Siblings(_) => reply_bytes(reply),
             _ => 0,
@@ -196,7 +199,16 @@ impl Answer {
     fn encode_read(&self, cell: &Option<Cell>, moment: Moment, out: &mut Replies<'_>) {
         let found = winner(cell, moment);
         match self {
-            Answer::Lives => out.integer(i64::from(found.is_some())),
+            Answer::Values(count) => {
+                out.array(*count as usize);
+                for _ in 0..*count {
+                    match found.and_then(Sibling::value) {
+                        Some(value) => out.value(value),
+                        None => out.null(),
+                    }
+                }
+            }
+            Answer::Lives(count) => out.integer(found.map_or(0, |_| i64::from(*count))),
             Answer::Type => out.simple(if found.is_some() { "string" } else { "none" }),
             Answer::Length => {
                 out.integer(found.and_then(Sibling::value).map_or(0, |value| value.len() as i64));

@@ -130,14 +130,16 @@ fn unknown(args: Args<'_>, session: &Session, out: &mut Replies<'_>) {
     }
     let name = &args.get(0)[..args.get(0).len().min(128)];
     let name = String::from_utf8_lossy(name);
-    let message = match refusal_of(args.get(0)) {
-        Some(reason) => format!("unsupported command '{name}': {reason}"),
-        None => {
-            let beginning = quoted_beginning(args.from(1));
-            format!("unknown command '{name}', with args beginning with: {beginning}")
-        }
-    };
+    let message = unsupported(args.get(0)).unwrap_or_else(|| {
+        format!("unknown command '{name}', with args beginning with: {}", quoted_beginning(args.from(1)))
+    });
     out.error("ERR", &message);
+}
+
+/// The message for a command of Redis that Kvorum refuses; `None` if Redis does not know it either.
+fn unsupported(name: &[u8]) -> Option<String> {
+    refusal_of(name)
+        .map(|reason| format!("unsupported command '{}': {reason}", String::from_utf8_lossy(name)))
 }
 
 #[inline(always)] // A plan is large, and each call that returns it copies it.
@@ -214,8 +216,8 @@ fn encoding(args: Args<'_>) -> (Op, Answer) {
     (Op::Get { key: Bytes::copy_from_slice(args.get(2)), r: None }, Answer::Encoding)
 }
 
-/// What a command of a script does to its key.
-pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<(Op, Answer), CommandError> {
+/// What a command of a script does to its key; `None` if it names several different keys.
+pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<Option<(Op, Answer)>, CommandError> {
     let mut bytes = Vec::new();
     let mut out = Replies::new(&mut bytes, Protocol::V2);
     out.array(words.len());
@@ -225,17 +227,25 @@ pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<(Op, Ans
         return Err(err("too many arguments"));
     };
     let args = parser.args(&bytes);
-    let Some(spec) = find(args.get(0)) else { return Err(err("Unknown Redis command called from script")) };
+    let Some(spec) = find(args.get(0)) else {
+        return Err(err(
+            unsupported(args.get(0)).unwrap_or_else(|| "Unknown Redis command called from script".into())
+        ));
+    };
     if !spec.takes(args.len()) {
         return Err(err("Wrong number of args calling Redis command from script"));
     }
     if spec.verb == Verb::Object && is(args.get(1), "encoding") && args.len() == 3 {
-        return Ok(encoding(args));
+        return Ok(Some(encoding(args)));
     }
     match about_keys(spec, args, (Keyspace::STRONG, || true), now_ms) {
-        Some(Ok(Plan::Ask { op, answer })) => Ok((op, answer)),
+        Some(Ok(Plan::Ask { op, answer })) => Ok(Some((op, answer))),
+        Some(Ok(Plan::Run(task))) => Ok(task.as_one_request()),
         Some(Err(error)) => Err(error),
-        _ => Err(err("This Redis command is not allowed from script: it does not work on a single key")),
+        _ => Err(err(format!(
+            "This Redis command is not allowed from script: '{}' does not work on a single key",
+            spec.name
+        ))),
     }
 }
 
@@ -285,7 +295,7 @@ fn about_keys(
             _ => run(TaskKind::Tally { keys: keys_of(args), delete: true, count: 0 }),
         }),
         Verb::Exists | Verb::Touch => match args.len() {
-            2 => read(Answer::Lives),
+            2 => read(Answer::Lives(1)),
             _ => Ok(run(TaskKind::Tally { keys: keys_of(args), delete: false, count: 0 })),
         },
         Verb::Expire => expire(spec, args, Deadline::InSeconds, now_ms),

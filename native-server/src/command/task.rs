@@ -23,6 +23,9 @@ const KEYS_COUNT_MAX: usize = 1_000_000;
 const KEYS_BYTES_MAX: usize = 48 << 20;
 /// Most bytes of values that `MGET` or `EXEC` answers with.
 pub(super) const GET_BYTES_MAX: usize = 512 << 20;
+/// Takes the place of a command whose values do not fit into the answer of `EXEC` any more.
+pub(super) const TRANSACTION_TOO_LARGE: Refusal =
+    Refusal::Invalid("the values of the transaction total more than 512 MiB; ask for fewer at once");
 
 /// A command that takes several requests. Pulled: [`Task::pull`] says what to ask, [`Task::on_reply`] takes the
 /// answers in any order, [`Task::encode`] encodes the reply once [`Task::is_finished`].
@@ -113,7 +116,7 @@ pub enum TaskKind {
     },
     /// `EXEC`.
     Transaction(Box<Transaction>),
-    /// `EVAL`.
+    /// `EVAL`, or `EXEC` on one key with scripts.
     Script(Box<script::Run>),
     /// `FLUSHDB`.
     Flush {
@@ -172,18 +175,52 @@ impl Task {
             _ => self.listed_bytes,
         }
     }
+    /// The keys of one that has asked nothing yet; `None` if it is about all.
+    pub(super) fn keys(&self) -> Option<Vec<&[u8]>> {
+        let keys: Vec<&Bytes> = match &self.kind {
+            TaskKind::Get { keys, .. } => keys.iter().collect(),
+            TaskKind::Set { pairs } => pairs.iter().map(|(key, _)| key).collect(),
+            TaskKind::Tally { keys, .. } => keys.iter().collect(),
+            TaskKind::GetThenExpire { key, .. } => vec![key],
+            TaskKind::Script(run) => run.key().into_iter().collect(),
+            _ => return None,
+        };
+        Some(keys.into_iter().map(|key| &key[..]).collect())
+    }
+    /// One request that does the same, if it is a command for several keys that names only one.
+    pub(super) fn as_one_request(&self) -> Option<(Op, Answer)> {
+        let keys = self.keys().filter(|keys| keys.iter().all(|key| *key == keys[0]))?;
+        let (key, count) = (Bytes::copy_from_slice(keys.first()?), keys.len() as u32);
+        Some(match &self.kind {
+            TaskKind::Get { .. } => (get(key), Answer::Values(count)),
+            TaskKind::Set { pairs } => {
+                let value = pairs.back()?.1.clone();
+                (Op::Put { key, value, context: None, expiry: Expiry::Never, w: None }, Answer::Ok)
+            }
+            TaskKind::Tally { delete: true, .. } => {
+                (Op::Delete { key, context: None, w: None }, Answer::Existed)
+            }
+            TaskKind::Tally { .. } => (get(key), Answer::Lives(count)),
+            _ => return None,
+        })
+    }
+    pub(super) fn is_script(&self) -> bool {
+        matches!(self.kind, TaskKind::Script(_))
+    }
+    pub(super) fn into_script(self) -> Option<Box<script::Run>> {
+        if let TaskKind::Script(run) = self.kind { Some(run) } else { None }
+    }
     /// Whether it keeps values that it reads now for its answer.
-    pub(super) fn keeps_values(&self) -> bool {
+    fn keeps_values(&self) -> bool {
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.keeps_values(),
             TaskKind::Get { .. } | TaskKind::GetThenExpire { .. } | TaskKind::Measured(_) => {
                 self.refusal.is_none()
             }
             _ => false,
         }
     }
-    /// By how much the reply to a read would increase [`Task::answer_bytes`].
-    pub fn kept_bytes(&self, reply: &Reply, moment: Moment) -> usize {
+    /// By how much the reply to the read `number` would increase [`Task::answer_bytes`].
+    pub fn kept_bytes(&self, number: u32, reply: &Reply, moment: Moment) -> usize {
         let listed = |pattern: Option<&Bytes>| {
             let Reply::Page(page) = reply else { return 0 };
             let keys = page.entries.iter().map(|entry| &entry.key);
@@ -191,7 +228,7 @@ impl Task {
             matching.map(|key| key.len() + LISTED_KEY_BYTES).sum()
         };
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.kept_bytes(reply, moment),
+            TaskKind::Transaction(transaction) => transaction.kept_bytes(number, reply, moment),
             TaskKind::Scan { pattern, .. } => listed(pattern.as_ref()),
             TaskKind::Keys { pattern, .. } => listed(Some(pattern)),
             _ if self.keeps_values() => Answer::Value.bytes(reply, moment),
@@ -201,7 +238,7 @@ impl Task {
     /// The size of an answer that a script has just made. The task does not go on until that is judged.
     pub fn script_answer_bytes(&self) -> Option<usize> {
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.running()?.script_answer_bytes(),
+            TaskKind::Transaction(transaction) => transaction.next_task()?.script_answer_bytes(),
             TaskKind::Script(run) => run.unjudged_bytes(),
             _ => None,
         }
@@ -212,6 +249,25 @@ impl Task {
             TaskKind::Transaction(transaction) => transaction.judge_script_answer(is_kept),
             TaskKind::Script(run) => run.judge(is_kept),
             _ => {}
+        }
+    }
+    /// Whether the next [`Task::pull`] may run a script.
+    pub fn is_script_due(&self) -> bool {
+        match &self.kind {
+            TaskKind::Transaction(transaction) => {
+                self.can_continue() && transaction.next_task().is_some_and(Task::is_script_due)
+            }
+            TaskKind::Script(run) => self.can_continue() && run.is_script_due(),
+            _ => false,
+        }
+    }
+    /// Whether it has more to do without a reply, although [`Task::pull`] has asked nothing.
+    pub fn can_continue(&self) -> bool {
+        let may_ask = self.outstanding < WINDOW && self.refusal.is_none();
+        match &self.kind {
+            TaskKind::Transaction(transaction) => may_ask && transaction.can_continue(),
+            TaskKind::Script(run) => may_ask && (run.can_continue() || run.unjudged_bytes().is_some()),
+            _ => false,
         }
     }
     /// What to ask next, with a number that comes back with its reply; `None` for now when as much as may be is in
@@ -250,8 +306,8 @@ impl Task {
                 *next += 1;
                 (0, Op::Count { partition: PartitionId((*next - 1) as u16) })
             }),
-            TaskKind::Transaction(transaction) => transaction.pull(self.keyspace),
-            TaskKind::Script(run) => run.pull(),
+            TaskKind::Transaction(transaction) => transaction.pull(),
+            TaskKind::Script(run) => run.pull().map(|op| (0, op)),
             TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
                 Some((key, tries)) => {
@@ -358,13 +414,13 @@ impl Task {
         }
     }
     /// The first refusal is the answer, but "outcome unknown" outranks "not done": parts may have been done.
-    fn refuse(&mut self, refusal: Refusal) {
+    pub(super) fn refuse(&mut self, refusal: Refusal) {
         let in_doubt = refusal.is_in_doubt();
         if self.refusal.is_none() || in_doubt {
             self.refusal = Some(refusal);
         }
     }
-    /// Whether all is asked and answered. Ask [`Task::pull`] first.
+    /// Whether all is asked and answered. Ask [`Task::pull`] first, for as long as it [can continue](Task::can_continue).
     pub fn is_finished(&self) -> bool {
         self.outstanding == 0 && self.script_answer_bytes().is_none()
     }

@@ -3,21 +3,24 @@
 //! Each command is judged when it is gathered, so a transaction that is refused has done nothing. It is
 //! planned at `EXEC`, for a time to live counts from then.
 //!
-//! On one key of a strong
-//! keyspace all commands are one step, and `WATCH` of that key makes it depend on nothing having changed. On several keys each
-//! command is a step by itself, as in a pipeline.
+//! On one key of a strong keyspace all commands are one step, and `WATCH` of that key makes it depend on nothing having
+//! changed. On several keys each command is a step by itself. They go out together, and those of one slot keep their order.
 
-use super::arguments::{CommandError, err};
+mod execution;
+mod order;
+
+pub use execution::Transaction;
+
+use super::arguments::{CommandError, err, is};
 use super::plan::plan_one;
-use super::task::{GET_BYTES_MAX, Task};
-use super::{Answer, Moment, NodeFacts, Plan, Session, TaskKind, Verb, find, refuse, reply_bytes, strong};
-use crate::resp::{Args, OwnedArgs, Protocol, Replies};
+use super::script::{Command, Exec};
+use super::task::Task;
+use super::{Answer, NodeFacts, Plan, Session, Spec, TaskKind, Verb, find, rights, strong};
+use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
-use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Version, When};
-use std::collections::VecDeque;
+use execution::Step;
+use kvorum_core::data::Op;
+use kvorum_core::value::Version;
 use std::sync::{Arc, OnceLock};
 
 /// Most commands of a transaction, and the bytes of their arguments.
@@ -26,10 +29,6 @@ const BYTES_MAX: usize = 64 << 20;
 /// Memory for a queued command and for each of its arguments, beside their bytes.
 const COMMAND_BYTES: usize = 128;
 const ARGUMENT_BYTES: usize = 8;
-
-/// Takes the place of a read whose values do not fit into the answer of `EXEC` any more.
-const TOO_LARGE: Refusal =
-    Refusal::Invalid("the values of the transaction total more than 512 MiB; ask for fewer at once");
 
 /// Commands behind a `MULTI`.
 #[derive(Debug, Default)]
@@ -62,14 +61,8 @@ enum Queued {
     Encoded(Vec<u8>),
     /// About keys.
     Command(OwnedArgs),
-}
-
-#[derive(Debug)]
-enum Step {
-    /// Answered already.
-    Encoded(Vec<u8>),
-    Ask(Op, Answer),
-    Run(Box<Task>),
+    /// About the state of the node, such as `TIME`. It was answered once to check it.
+    Local(OwnedArgs),
 }
 
 impl Queue {
@@ -113,8 +106,17 @@ pub fn gather(
         Some(spec) if spec.verb == Verb::Select || spec.has_flag("noscript") => {
             Err(err(format!("'{}' is not allowed in a transaction", spec.name)))
         }
+        // The only one that would change something while it is checked.
+        Some(spec) if spec.verb == Verb::SlowLog && args.len() == 2 && is(args.get(1), "reset") => {
+            check_rights(spec, args, session, node).map(|()| Queued::Local(OwnedArgs::of(args)))
+        }
         _ => match plan_queued(args, session, node, now_ms, &mut encoded) {
             Plan::Answered if encoded.starts_with(b"-") => Err(err("")),
+            Plan::Answered
+                if matches!(verb, Some(Verb::Time | Verb::Info | Verb::SlowLog | Verb::Cluster)) =>
+            {
+                Ok(Queued::Local(OwnedArgs::of(args)))
+            }
             Plan::Answered => Ok(Queued::Encoded(encoded.clone())),
             Plan::Ask { .. } | Plan::Run(_) => Ok(Queued::Command(OwnedArgs::of(args))),
             plan @ (Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => return Some((verb, plan)),
@@ -133,7 +135,9 @@ pub fn gather(
             queue.held_bytes += COMMAND_BYTES;
             match &command {
                 Queued::Encoded(encoded) => queue.answer_bytes += encoded.len(),
-                Queued::Command(_) => queue.held_bytes += bytes + args.len() * ARGUMENT_BYTES,
+                Queued::Command(_) | Queued::Local(_) => {
+                    queue.held_bytes += bytes + args.len() * ARGUMENT_BYTES
+                }
             }
             queue.commands.push(command);
             out.simple("QUEUED");
@@ -144,6 +148,15 @@ pub fn gather(
         }
     }
     Some((verb, Plan::Answered))
+}
+
+fn check_rights(
+    spec: &Spec,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+) -> Result<(), CommandError> {
+    if session.is_restricted() { rights::check(spec, args, session, node) } else { Ok(()) }
 }
 
 /// Plans a command of a transaction. If it is answered at once, that goes into `encoded`.
@@ -166,14 +179,19 @@ fn step_of(
     node: &dyn NodeFacts,
     now_ms: u64,
 ) -> Result<Step, CommandError> {
-    let command = match queued {
+    let (command, is_local) = match queued {
         Queued::Encoded(encoded) => return Ok(Step::Encoded(encoded)),
-        Queued::Command(command) => command,
+        Queued::Command(command) => (command, false),
+        Queued::Local(command) => (command, true),
     };
     let mut encoded = Vec::new();
     match plan_queued(command.as_args(), session, node, now_ms, &mut encoded) {
         Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
-        Plan::Run(task) => Ok(Step::Run(task)),
+        Plan::Run(mut task) => {
+            task.set_keyspace(session.keyspace);
+            Ok(task.as_one_request().map_or(Step::Run(task), |(op, answer)| Step::Ask(op, answer)))
+        }
+        Plan::Answered if is_local => Ok(Step::Encoded(encoded)),
         // Its script was flushed since, for example.
         _ => {
             let why = String::from_utf8_lossy(&encoded);
@@ -237,204 +255,63 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     if queue.is_outdated {
         return Err(abort("the rights of the user have changed since MULTI"));
     }
-    let steps = queue.commands.into_iter().map(|queued| step_of(queued, session, node, now_ms));
-    let steps = steps.collect::<Result<Vec<Step>, CommandError>>()?;
-    let is_one_step = |op: &Op| !matches!(op, Op::Explain { .. });
-    let mut asked = steps.iter().filter_map(|step| match step {
-        Step::Ask(op, _) => Some(op.key().filter(|_| is_one_step(op))),
-        Step::Run(_) => Some(None),
-        Step::Encoded(_) => None,
-    });
-    let first = asked.next().flatten().cloned();
-    let key = first.filter(|first| strong::is_strong(session, node) && asked.all(|key| key == Some(first)));
-    // Without commands about keys it is still told whether the key has changed.
-    let is_keyless = steps.iter().all(|step| matches!(step, Step::Encoded(_)));
-    let key = key.or_else(|| watched.as_ref().filter(|_| is_keyless).map(|watched| watched.key.clone()));
-    if let Some(watched) = &watched
-        && key.as_ref() != Some(&watched.key)
-    {
+    let (mut steps, mut answer_bytes) = (Vec::with_capacity(queue.commands.len()), 0);
+    for queued in queue.commands {
+        let step = step_of(queued, session, node, now_ms)?;
+        answer_bytes += if let Step::Encoded(encoded) = &step { encoded.len() } else { 0 };
+        if answer_bytes > BYTES_MAX {
+            return Err(abort("its answers about the node total more than 64 MiB"));
+        }
+        steps.push(step);
+    }
+    let watched_key = watched.as_ref().map(|watched| &watched.key[..]);
+    let key = strong::is_strong(session, node).then(|| only_key(&steps, watched_key)).flatten();
+    if watched.is_some() && key.is_none() {
         return Err(abort("after WATCH all commands must use the watched key"));
     }
-    let together = key.map(|key| (key, watched.map(|watched| watched.version)));
-    let kind = TaskKind::Transaction(Box::new(Transaction::new(steps, together, session.protocol)));
+    let (protocol, watched) = (session.protocol, watched.map(|watched| watched.version));
+    let kind = match key {
+        Some(key) if steps.iter().any(|step| matches!(step, Step::Run(_))) => {
+            with_scripts(key, steps, Exec { protocol, watched })
+        }
+        key => {
+            TaskKind::Transaction(Box::new(Transaction::new(steps, key.map(|key| (key, watched)), protocol)))
+        }
+    };
     Ok(Plan::Run(Box::new(Task::new(kind))))
 }
 
-/// A transaction that `EXEC` has begun.
-#[derive(Debug)]
-pub struct Transaction {
-    steps: VecDeque<Step>,
-    /// The key that all of them are about, and the version that it must have: they are asked as one step.
-    together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>,
-    /// A command that takes several requests, and is under way.
-    running: Option<Box<Task>>,
-    /// What is waited for.
-    awaited: Option<Answer>,
-    done: Vec<Done>,
-    /// Memory of the answers in `done` and `steps`.
-    answer_bytes: usize,
-    protocol: Protocol,
-    moment: Moment,
-    /// How it ended as a whole, if not by the answers of its commands.
-    end: Option<End>,
+/// The key that is watched or used, if there is no other one and the commands can be one step.
+fn only_key(steps: &[Step], watched: Option<&[u8]>) -> Option<Bytes> {
+    let mut only = watched;
+    for step in steps {
+        let can_be_part = match step {
+            Step::Ask(op, _) => !matches!(op, Op::Explain { .. }),
+            Step::Run(task) => task.is_script(),
+            _ => true,
+        };
+        if !can_be_part || step.keys()?.into_iter().any(|key| *only.get_or_insert(key) != key) {
+            return None;
+        }
+    }
+    only.map(Bytes::copy_from_slice)
 }
 
-#[derive(Debug)]
-enum Done {
-    Encoded(Vec<u8>),
-    Asked(Answer, Reply),
-    Ran(Box<Task>),
-}
-
-#[derive(Debug)]
-enum End {
-    /// The watched key had changed.
-    Changed,
-    Refused(Reply),
-}
-
-impl Transaction {
-    fn new(
-        steps: Vec<Step>,
-        together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>,
-        protocol: Protocol,
-    ) -> Transaction {
-        let encoded_bytes = |step: &Step| if let Step::Encoded(encoded) = step { encoded.len() } else { 0 };
-        Transaction {
-            answer_bytes: steps.iter().map(encoded_bytes).sum(),
-            steps: steps.into(),
-            together,
-            running: None,
-            awaited: None,
-            done: Vec::new(),
-            protocol,
-            moment: Moment { now_ms: 0, lineage: 0 },
-            end: None,
-        }
-    }
-    /// The command that takes several requests, and is under way.
-    pub fn running(&self) -> Option<&Task> {
-        self.running.as_deref()
-    }
-    /// See [`Task::answer_bytes`].
-    pub fn answer_bytes(&self) -> usize {
-        self.answer_bytes + self.running().map_or(0, Task::answer_bytes)
-    }
-    /// See [`Task::keeps_values`].
-    pub fn keeps_values(&self) -> bool {
-        self.running()
-            .map_or_else(|| self.awaited.as_ref().is_some_and(Answer::has_value), Task::keeps_values)
-    }
-    /// See [`Task::kept_bytes`].
-    pub fn kept_bytes(&self, reply: &Reply, moment: Moment) -> usize {
-        match (&self.running, &self.awaited) {
-            (Some(task), _) => task.kept_bytes(reply, moment),
-            (None, Some(answer)) => answer.bytes(reply, moment),
-            (None, None) => 0,
-        }
-    }
-    /// See [`Task::judge_script_answer`].
-    pub fn judge_script_answer(&mut self, is_kept: bool) {
-        if let Some(task) = &mut self.running {
-            task.judge_script_answer(is_kept);
-        }
-    }
-    /// The keyspace of the command that runs, if that chooses one.
-    pub fn keyspace(&self) -> Option<KeyspaceId> {
-        self.running.as_ref().map(|task| task.keyspace())
-    }
-    /// What to ask next, in `keyspace` if the command does not choose one.
-    pub fn pull(&mut self, keyspace: KeyspaceId) -> Option<(u32, Op)> {
-        if let Some((key, version)) = self.together.take() {
-            let when = version
-                .map_or(When::Always, |version| When::Unchanged(version.get().copied().unwrap_or_default()));
-            let mut ops = Vec::new();
-            for step in self.steps.drain(..) {
-                self.done.push(match step {
-                    Step::Ask(op, answer) => {
-                        ops.push(op);
-                        Done::Asked(answer, Reply::Count(0))
-                    }
-                    Step::Encoded(bytes) => Done::Encoded(bytes),
-                    Step::Run(task) => Done::Ran(task),
-                });
+/// One step of commands on `key`, whose only tasks are scripts.
+fn with_scripts(key: Bytes, steps: Vec<Step>, exec: Exec) -> TaskKind {
+    let (mut commands, mut last_run) = (Vec::with_capacity(steps.len()), None);
+    for step in steps {
+        match step {
+            Step::Ask(op, answer) => commands.push(Command::Request(op, answer)),
+            Step::Encoded(bytes) => commands.push(Command::Encoded(bytes)),
+            Step::Run(task) => {
+                last_run = task.into_script();
+                commands.extend(last_run.iter_mut().flat_map(|run| run.take_commands()));
             }
-            return Some((0, Op::Together { key, when, ops }));
-        }
-        loop {
-            if let Some(task) = &mut self.running {
-                let next = task.pull();
-                if next.is_some() || !task.is_finished() {
-                    return next;
-                }
-                self.answer_bytes += task.answer_bytes();
-                self.done.extend(self.running.take().map(Done::Ran));
-            }
-            if self.awaited.is_some() {
-                return None;
-            }
-            match self.steps.pop_front()? {
-                Step::Encoded(bytes) => self.done.push(Done::Encoded(bytes)),
-                Step::Run(mut task) => {
-                    task.set_keyspace(keyspace);
-                    self.running = Some(task);
-                }
-                Step::Ask(op, answer) => {
-                    self.awaited = Some(answer);
-                    return Some((0, op));
-                }
-            }
+            Step::Awaited(_) | Step::Replied(..) | Step::Ran(_) => unreachable!("no step has begun"),
         }
     }
-    /// Takes a reply.
-    pub fn on_reply(&mut self, number: u32, reply: Reply, moment: Moment) {
-        self.moment = moment;
-        let is_too_large = matches!(reply, Reply::Read(_))
-            && self.keeps_values()
-            && self.answer_bytes() + self.kept_bytes(&reply, moment) > GET_BYTES_MAX;
-        let reply = if is_too_large { Reply::Refused(TOO_LARGE) } else { reply };
-        if let Some(task) = &mut self.running {
-            return task.on_reply(number, reply, moment);
-        }
-        if let Some(answer) = self.awaited.take() {
-            self.answer_bytes += answer.bytes(&reply, moment);
-            if matches!(reply, Reply::Read(_)) && answer.bytes(&reply, moment) < reply_bytes(&reply) {
-                // The answer needs only a part of the reply, or a fact about it.
-                let mut encoded = Vec::new();
-                answer.encode(&reply, moment, None, &mut Replies::new(&mut encoded, self.protocol));
-                return self.done.push(Done::Encoded(encoded));
-            }
-            return self.done.push(Done::Asked(answer, reply));
-        }
-        match reply {
-            Reply::Together(Some(replies)) => {
-                let asked = self.done.iter_mut().filter_map(|done| match done {
-                    Done::Asked(answer, reply) => Some((answer, reply)),
-                    _ => None,
-                });
-                for ((answer, place), reply) in asked.zip(replies) {
-                    self.answer_bytes += answer.bytes(&reply, moment);
-                    *place = reply;
-                }
-            }
-            Reply::Together(None) => self.end = Some(End::Changed),
-            reply => self.end = Some(End::Refused(reply)),
-        }
-    }
-    /// Appends the answer to `EXEC`.
-    pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
-        match &self.end {
-            Some(End::Changed) => return out.null_array(),
-            Some(End::Refused(Reply::Refused(refusal))) => return refuse(refusal, view, out),
-            _ => {}
-        }
-        out.array(self.done.len());
-        for done in &self.done {
-            match done {
-                Done::Encoded(bytes) => out.raw(bytes),
-                Done::Asked(answer, reply) => answer.encode(reply, self.moment, view, out),
-                Done::Ran(task) => task.encode(view, out),
-            }
-        }
-    }
+    let mut run = last_run.expect("the transaction has a script");
+    run.set_transaction(key, commands, exec);
+    TaskKind::Script(run)
 }

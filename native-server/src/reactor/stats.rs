@@ -11,6 +11,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 const SAMPLE_EVERY: Micros = Micros::from_millis(100);
 /// Over so much time, at most, the rate is taken.
 const SAMPLE_SPAN: Micros = Micros::from_millis(1_600);
+/// Most error codes that are counted apart, as in Redis, and the longest of them.
+const CODES_MAX: usize = 128;
+const CODE_BYTES_MAX: usize = 32;
 
 /// Kinds of requests that have a histogram of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,10 +63,14 @@ impl Stats {
             self.error(code);
         }
     }
-    /// Counts an error of that code. Codes are words of this program, so there are few.
+    /// Counts an error of that code. Scripts choose their own codes: those that are no plain word, or too many, count as `ERR`.
     #[cold]
     fn error(&self, code: &str) {
         let mut errors = locked(&self.errors);
+        let is_word = (1..=CODE_BYTES_MAX).contains(&code.len())
+            && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        let code =
+            if is_word && (errors.len() < CODES_MAX || errors.contains_key(code)) { code } else { "ERR" };
         match errors.get_mut(code) {
             Some(count) => *count += 1,
             None => drop(errors.insert(code.to_owned(), 1)),
@@ -101,6 +108,15 @@ impl Stats {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn codes_that_scripts_make_up_take_bounded_memory() {
+        let stats = Stats::default();
+        ["NOT_FOUND", "a:b", ""].iter().for_each(|code| stats.error(code));
+        assert_eq!(stats.errors(), [("ERR".into(), 2), ("NOT_FOUND".into(), 1)].into());
+        (0..1_000).for_each(|number| stats.error(&format!("E{number}")));
+        assert_eq!((stats.errors().len(), stats.errors().values().sum()), (CODES_MAX, 1_003));
+    }
 
     #[test]
     fn the_rate_is_that_of_late() {

@@ -24,9 +24,12 @@ use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// The work that all tasks of a thread may request in one turn, in keys looked at. It takes a few milliseconds.
 const TURN_WORK_MAX: u32 = 2_048;
+/// No script begins in a turn in which scripts have run for so long.
+const TURN_SCRIPT_TIME_MAX: Duration = Duration::from_millis(5);
 /// The first requests of a task are free, so that a command over a few keys never waits for a turn.
 const FREE_REQUEST_COUNT: u32 = 64;
 /// Replaces a value in an answer that nobody will read.
@@ -39,8 +42,16 @@ pub struct Tasks {
     generations: Vec<u16>,
     /// Tasks that continue in the next turn.
     yielded: WorkList,
-    /// The work requested in this turn.
-    turn_work: u32,
+    /// Tasks whose script waits for a later turn.
+    scripts: WorkList,
+    turn: Turn,
+}
+
+/// What tasks have used of this turn.
+#[derive(Default)]
+struct Turn {
+    work: u32,
+    script_time: Duration,
 }
 
 struct Entry {
@@ -70,6 +81,8 @@ enum Stop {
     Waits,
     /// Tasks have used up this turn.
     Yields,
+    /// Scripts have used up this turn.
+    ScriptYields,
     /// Its connection has no room for more of the answer.
     Paused,
     /// It waits after a write.
@@ -82,14 +95,21 @@ impl Tasks {
     }
 
     pub fn is_busy(&self) -> bool {
-        self.yielded.count() > 0
+        self.yielded.count() + self.scripts.count() > 0
     }
 
     /// Continues with the tasks that yielded, oldest first.
     pub fn begin_turn(&mut self, cx: &mut Context<'_>, clients: &mut Clients) {
-        self.turn_work = 0;
+        self.turn = Turn::default();
+        for _ in 0..self.scripts.count() {
+            if self.turn.script_time < TURN_SCRIPT_TIME_MAX
+                && let Some(place) = self.scripts.pop()
+            {
+                self.pull(cx, clients, place);
+            }
+        }
         for _ in 0..self.yielded.count() {
-            if self.turn_work < TURN_WORK_MAX
+            if self.turn.work < TURN_WORK_MAX
                 && let Some(place) = self.yielded.pop()
             {
                 self.pull(cx, clients, place);
@@ -147,7 +167,7 @@ impl Tasks {
     pub fn pull(&mut self, cx: &mut Context<'_>, clients: &mut Clients, place: u32) {
         let Some(entry) = self.entries.get_mut(place as usize) else { return };
         let mut client = entry.client(clients);
-        let stop = entry.request(cx, place, &mut client, &mut self.turn_work);
+        let stop = entry.request(cx, place, &mut client, &mut self.turn);
         if let Some(client) = client {
             client.pipeline.set_gathered(entry.held_bytes());
             client.read_size = entry.origin.read_size;
@@ -155,6 +175,7 @@ impl Tasks {
         }
         match stop {
             Stop::Yields => self.yielded.add(place),
+            Stop::ScriptYields => self.scripts.add(place),
             // Only a task that was asked for more knows whether it is finished.
             Stop::Waits if entry.running.is_finished() => {
                 self.generations[place as usize] = entry.generation;
@@ -197,7 +218,9 @@ impl Tasks {
         cx.end_read(entry.waiter(place, index), &mut entry.origin.read_size, read_bytes);
         let (moment, mut client) = (cx.moment(), entry.client(clients));
         let kept = match (entry.running.task(), &reply) {
-            (Some(task), Ok(reply)) if is_repeatable(reply) => task.kept_bytes(reply, moment),
+            (Some(task), Ok(reply)) if is_repeatable(reply) => {
+                task.kept_bytes(entry.requests.number(index), reply, moment)
+            }
             _ => 0,
         };
         match reply {
@@ -236,7 +259,7 @@ impl Entry {
         cx: &mut Context<'_>,
         place: u32,
         client: &mut Option<&mut Connection>,
-        turn_work: &mut u32,
+        turn: &mut Turn,
     ) -> Stop {
         loop {
             if self.throttled_until.is_some() {
@@ -268,16 +291,23 @@ impl Entry {
                 }
                 (self.generation, self.is_hung_up) = (next_generation(self.generation), false);
             }
-            if *turn_work >= TURN_WORK_MAX {
+            if turn.work >= TURN_WORK_MAX {
                 return Stop::Yields;
             }
-            let Some((number, op)) = self.running.pull() else {
-                match self.running.task().is_some_and(|task| task.script_answer_bytes().is_some()) {
+            let is_script_due = self.running.task().is_some_and(|task| task.is_script_due());
+            if is_script_due && turn.script_time >= TURN_SCRIPT_TIME_MAX {
+                return Stop::ScriptYields;
+            }
+            let script_began = is_script_due.then(Instant::now);
+            let next = self.running.pull();
+            turn.script_time += script_began.map_or(Duration::ZERO, |began| began.elapsed());
+            let Some((number, op)) = next else {
+                match self.running.task().is_some_and(|task| task.can_continue()) {
                     true => continue,
                     false => return Stop::Waits,
                 }
             };
-            *turn_work += work_of(&op, self.request_count);
+            turn.work += work_of(&op, self.request_count);
             self.request_count = self.request_count.saturating_add(1);
             let since = self.origin.since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
             if let (Running::Command { connection, .. }, true, Some(key)) =

@@ -102,18 +102,18 @@ impl<'a> Replies<'a> {
     }
     /// A simple string: no CR or LF in it.
     pub fn simple(&mut self, text: &str) {
-        self.out.push(b'+');
-        self.line(text);
+        self.line(b'+', text.as_bytes());
     }
     /// An error: its code and its message, CR and LF taken out.
     pub fn error(&mut self, code: &str, message: &str) {
         self.out.push(b'-');
         self.out.extend_from_slice(code.as_bytes());
-        self.out.push(b' ');
-        self.line(message);
+        self.line(b' ', message.as_bytes());
     }
-    fn line(&mut self, text: &str) {
-        let clean = text.bytes().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte });
+    /// One line that begins with `first`, CR and LF taken out.
+    pub fn line(&mut self, first: u8, text: &[u8]) {
+        self.out.push(first);
+        let clean = text.iter().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { *byte });
         self.out.extend(clean);
         self.out.extend_from_slice(b"\r\n");
     }

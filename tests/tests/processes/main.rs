@@ -16,6 +16,7 @@ mod keyspaces;
 mod pipelines;
 mod reads;
 mod strong;
+mod transactions;
 mod users;
 mod walks;
 mod watching;

@@ -31,6 +31,8 @@ impl Found {
 pub struct Draft {
     key: Bytes,
     before: Option<Found>,
+    /// Of `before`, if an equal value of another version will not do.
+    version: Option<Version>,
     content: Content,
     now_ms: u64,
     bytes_max: u32,
@@ -44,7 +46,12 @@ impl Draft {
             ends_ms,
             version: Version::default(),
         });
-        Draft { key, before, content: Content::holding(held), now_ms, bytes_max }
+        Draft { key, before, version: None, content: Content::holding(held), now_ms, bytes_max }
+    }
+    /// The same new copy, of the value of that version. It is written only over that version.
+    pub fn of_version(self, version: Version) -> Draft {
+        let held = self.content.held().map(|held| Held { version, ..held.clone() });
+        Draft { version: Some(version), content: Content::holding(held), ..self }
     }
     /// The key.
     pub fn key(&self) -> &Bytes {
@@ -75,7 +82,8 @@ impl Draft {
             }
         };
         let is = |before: &Found| When::Like(hash128(&before.bytes), before.ends_ms);
-        let when = self.before.as_ref().map_or(When::Absent, is);
+        let when =
+            self.version.map_or_else(|| self.before.as_ref().map_or(When::Absent, is), When::Unchanged);
         Some((after, Op::Together { key, when, ops: alloc::vec![op] }))
     }
 }

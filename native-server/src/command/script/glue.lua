@@ -1,26 +1,36 @@
--- Prepares a Lua state for scripts: what they may use, and nothing that outlives them. The arguments are functions written in
--- Rust.
-local is_late, search, sha1hex, encode, decode, null = ...
+-- Prepares a Lua state for scripts: what they may use, and nothing that outlives them. The argument has the functions of
+-- `library.rs`.
+local rust = ...
+local is_late, search = rust.is_late, rust.search
 local DEPTH = 1000
 local compile, set_env, set, try, concat = loadstring, setfenv, rawset, pcall, table.concat
 local byte, char, format, sub = string.byte, string.char, string.format, string.sub
-local raw_call
--- Tables that all scripts share.
+-- How the running script reaches commands, and the version of RESP that it has chosen.
+local raw_call, protocol
+-- The tables that scripts see of the libraries, each with the table behind it.
 local protected = {}
 
 -- No files, no bytecode, no other environments, and no coroutines: the time limit does not reach into them.
 for _, name in ipairs({
-  'dofile', 'loadfile', 'load', 'print', 'newproxy', 'getfenv', 'setfenv', 'coroutine', 'collectgarbage', 'gcinfo',
-  'require', 'module', 'package',
+  'dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv', 'coroutine', 'require', 'module', 'package',
 }) do
   _G[name] = nil
 end
 string.dump = nil
+-- The settings of the collector would last beyond the script.
+local collect = collectgarbage
+function collectgarbage(option)
+  option = option or 'collect'
+  if is_late() then error('the script took too long', 0) end
+  if option == 'collect' or option == 'count' or option == 'step' then return collect(option) end
+  return 0
+end
+math.random, math.randomseed = rust.random, rust.randomseed
 
 -- Functions of Lua that could take for ever within one call, or more than the stack has.
 local raw_unpack, raw_rep, raw_insert, raw_sort = unpack, string.rep, table.insert, table.sort
 function unpack(list, from, to)
-  from, to = from or 1, to or #list
+  from, to = from and from + 0 or 1, to and to + 0 or #list
   if not (from > -1e9 and to < 1e9 and to - from < 8000) then error('too many results to unpack', 2) end
   return raw_unpack(list, from, to)
 end
@@ -70,6 +80,7 @@ end
 function string.find(text, pattern, from, is_plain) return search(text, pattern, from, is_plain, FIND) end
 function string.match(text, pattern, from) return picked(text, search(text, pattern, from, false, MATCH)) end
 function string.gmatch(text, pattern)
+  text, pattern = sub(text, 1), sub(pattern, 1)
   local from = 1
   local function step(first, last, ...)
     if first == nil then
@@ -153,36 +164,71 @@ local function checked(...)
   if is_late() then error('the script took too long', 0) end
   return ...
 end
--- Of an error of `redis.call` it hears the text only, as in Redis.
-local function told(is_done, problem, ...)
-  if not is_done and type(problem) == 'table' and type(problem.err) == 'string' then return false, problem.err end
-  return is_done, problem, ...
+-- Of an error of `redis.call` or of a library it hears the text only, as in Redis.
+local function told(is_done, ...)
+  if is_done then return true, ... end
+  local problem = rust.plain_error((...))
+  if type(problem) == 'table' and type(problem.err) == 'string' then return false, problem.err end
+  return false, problem
 end
 function pcall(...) return told(checked(try(...))) end
 function xpcall(body, handler)
   return checked((function(is_done, ...)
     if is_done then return true, ... end
-    return false, handler(...)
+    return false, handler(rust.plain_error((...)))
   end)(try(body)))
 end
 
+local function listed(...) return { n = select('#', ...), ... } end
+local function spread(list) return unpack(list, 1, list.n) end
+
 local function is_error(reply) return type(reply) == 'table' and reply.err ~= nil end
+local major, minor, patch = string.match(rust.version, '(%d+)%.(%d+)%.(%d+)')
 redis = {
   call = function(...)
-    local reply = raw_call(...)
+    local reply = raw_call(listed(...), protocol)
     if is_error(reply) then error(reply, 0) end
     return reply
   end,
-  pcall = function(...) return raw_call(...) end,
-  error_reply = function(text) return { err = byte(text) == 45 and sub(text, 2) or text } end,
+  pcall = function(...) return raw_call(listed(...), protocol) end,
+  -- The first word is the code, unless it is the only one.
+  error_reply = function(text)
+    text = byte(text) == 45 and sub(text, 2) or text
+    return { err = search(text, ' ', 1, true, FIND) and text or 'ERR ' .. text }
+  end,
   status_reply = function(text) return { ok = text } end,
-  sha1hex = sha1hex,
+  sha1hex = rust.sha1hex,
   log = function() end,
-  setresp = function() end,
+  setresp = function(version)
+    version = tonumber(version)
+    if version ~= 2 and version ~= 3 then error('RESP version must be 2 or 3.', 2) end
+    protocol = version
+  end,
   replicate_commands = function() return true end,
   set_repl = function() end,
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
+  REDIS_VERSION = rust.version, REDIS_VERSION_NUM = major * 65536 + minor * 256 + patch,
+}
+
+bit = rust.bit
+struct = {
+  pack = function(layout, ...) return rust.pack_struct(layout, listed(...)) end,
+  unpack = function(layout, bytes, from) return spread(rust.unpack_struct(layout, bytes, from)) end,
+  size = rust.struct_size,
+}
+local function unpack_limit(bytes, count, offset)
+  -- Without a limit and an offset, Redis unpacks all and returns no offset.
+  if count == 0 and (offset or 0) == 0 then return spread((rust.unpack_msgpack(bytes, nil, 0))) end
+  local values, next_offset = rust.unpack_msgpack(bytes, count + 0, offset or 0)
+  return next_offset, spread(values)
+end
+cmsgpack = {
+  pack = function(...) return rust.pack_msgpack(listed(...)) end,
+  unpack = function(bytes) return unpack_limit(bytes, 0, 0) end,
+  unpack_one = function(bytes, offset) return unpack_limit(bytes, 1, offset) end,
+  unpack_limit = unpack_limit,
+  _NAME = 'cmsgpack', _VERSION = 'lua-cmsgpack 0.4.0',
 }
 
 -- Settings of `cjson` are those of one run.
@@ -205,9 +251,9 @@ end
 local function nothing(value) return value end
 cjson = {
   encode = function(value)
-    return encode(value, settings.encodes, settings.digits, settings.converts, settings.ratio, settings.safe)
+    return rust.encode_json(value, settings.encodes, settings.digits, settings.converts, settings.ratio, settings.safe)
   end,
-  decode = function(text) return decode(text, settings.decodes) end,
+  decode = function(text) return rust.decode_json(text, settings.decodes) end,
   encode_number_precision = number('digits', 1, 17),
   encode_max_depth = number('encodes', 1, DEPTH),
   decode_max_depth = number('decodes', 1, DEPTH),
@@ -219,7 +265,7 @@ cjson = {
   -- Numbers that JSON does not know are refused always.
   encode_invalid_numbers = nothing, decode_invalid_numbers = nothing, encode_keep_buffer = nothing,
   new = function() return cjson end,
-  null = null, _NAME = 'cjson', _VERSION = '2.1.0',
+  null = rust.null, _NAME = 'cjson', _VERSION = '2.1.0',
 }
 
 -- Scripts share one state: none may change what the next one finds.
@@ -235,11 +281,18 @@ local function protect(library, missing)
     end,
     __metatable = false,
   })
-  protected[shown] = true
+  protected[shown] = library
   return shown
 end
-for _, name in ipairs({ 'string', 'table', 'math', 'redis', 'cjson' }) do
+for _, name in ipairs({ 'string', 'table', 'math', 'redis', 'cjson', 'cmsgpack', 'bit', 'struct' }) do
   _G[name] = protect(_G[name])
+end
+-- The table behind a library is listed, and never handed out.
+local raw_pairs = pairs
+function pairs(target)
+  local library = protected[target]
+  if library then return function(_, name) return next(library, name) end, target, nil end
+  return raw_pairs(target)
 end
 getmetatable('').__metatable = false
 
@@ -253,6 +306,14 @@ function loadstring(text, name)
   local chunk, problem = compile(text, name)
   return chunk and set_env(chunk, shown), problem
 end
+function load(read, name)
+  local pieces = {}
+  for piece in read do
+    if piece == '' then break end
+    pieces[#pieces + 1] = piece
+  end
+  return loadstring(concat(pieces), name)
+end
 for name, value in pairs(_G) do
   globals[name] = value
 end
@@ -260,13 +321,14 @@ shown = protect(globals, "Script attempted to access nonexistent global variable
 globals._G = shown
 
 -- Compiles a text. What comes of it runs with its keys, its arguments and the function that carries out commands, and returns
--- whether that went well, and the result.
+-- whether that went well, the result, and the version of RESP for it.
 return function(text)
   local chunk, problem = loadstring(text, '@user_script')
   if not chunk then return nil, problem end
   return function(keys, arguments, call)
-    globals.KEYS, globals.ARGV, raw_call = keys, arguments, call
+    globals.KEYS, globals.ARGV, raw_call, protocol = keys, arguments, call, 2
     reset()
-    return try(chunk)
+    local is_done, result = try(chunk)
+    return is_done, result, protocol
   end
 end

@@ -1,112 +1,27 @@
-//! Runs scripts in Lua 5.1, as Redis does: what they may use, what they return, and how long they may take.
+//! Runs scripts in Lua 5.1, as Redis does.
 //!
-//! Each data thread has a state of its own, in which scripts run one after the other. `glue.lua` keeps them from changing what
-//! the next one finds.
+//! Each data thread has a state of its own, in which scripts run one after the other. `glue.lua` decides what they may use, and
+//! keeps them from changing what the next one finds.
 
 use super::Script;
-use super::json;
-use super::pattern::{self, Capture};
-use super::scripts::name_of;
-use crate::resp::Replies;
+use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of, to_lua, word_of};
+use super::library::{self, List};
+use super::limits::{LATE, MEMORY_MAX, is_late, limited, within_limits};
+use super::value::Value;
+use crate::resp::Protocol;
 use bytes::Bytes;
-use mlua::{
-    Function, HookTriggers, Lua, LuaOptions, LuaString, MultiValue, StdLib, Table, Value as LuaValue,
-    Variadic, VmState,
-};
-use std::cell::{Cell, RefCell};
+use mlua::{Function, HookTriggers, Lua, LuaOptions, StdLib, Table, Value as LuaValue, VmState};
+use std::cell::RefCell;
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
 
-/// Longest time of a run. Other clients of the thread wait meanwhile.
-const TIME_MAX: Duration = Duration::from_millis(200);
 /// How many instructions run between two looks at the clock.
 const LOOK_EVERY: u32 = 200;
-/// Most memory of a state.
-const MEMORY_MAX: usize = 64 << 20;
 /// Most scripts that a state keeps compiled, and the bytes of their texts.
 const COMPILED_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
-/// Deepest nesting of what a script returns.
-const DEPTH_MAX: usize = 100;
-/// Most bytes of what a script returns.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
-const LATE: &str = "the script took too long";
-const ANSWER_TOO_LONG: &str = "ERR the answer of the script is too long";
 
-/// What a command has answered to a script, or a script to its client.
-#[derive(Debug, Clone, PartialEq)]
-pub enum Value {
-    /// `nil`, `false`.
-    Nothing,
-    /// A number.
-    Integer(i64),
-    /// Bytes.
-    Bulk(Vec<u8>),
-    /// A short text, such as `OK`.
-    Status(Vec<u8>),
-    /// An error: its code and its text.
-    Error(Vec<u8>),
-    /// Several of them.
-    Array(Vec<Value>),
-}
-
-impl Value {
-    /// The memory that it holds.
-    pub fn held_bytes(&self) -> usize {
-        match self {
-            Value::Nothing | Value::Integer(_) => 0,
-            Value::Bulk(bytes) | Value::Status(bytes) | Value::Error(bytes) => bytes.len(),
-            Value::Array(items) => items.iter().map(|item| size_of::<Value>() + item.held_bytes()).sum(),
-        }
-    }
-    /// Appends it for a client.
-    pub fn encode(&self, out: &mut Replies<'_>) {
-        match self {
-            Value::Nothing => out.null(),
-            Value::Integer(number) => out.integer(*number),
-            Value::Bulk(bytes) => out.bulk(bytes),
-            Value::Status(text) => out.simple(&String::from_utf8_lossy(text)),
-            Value::Error(text) => {
-                let text = String::from_utf8_lossy(text);
-                let (code, message) = text.split_once(' ').unwrap_or(("ERR", &text));
-                let is_code = !code.is_empty() && code.bytes().all(|byte| byte.is_ascii_uppercase());
-                if is_code { out.error(code, message) } else { out.error("ERR", &text) }
-            }
-            Value::Array(items) => {
-                out.array(items.len());
-                items.iter().for_each(|item| item.encode(out));
-            }
-        }
-    }
-}
-
-/// Reads what a command has answered in RESP2.
-pub fn parse_reply(bytes: &[u8]) -> Value {
-    let mut rest = bytes;
-    read(&mut rest).unwrap_or_else(|| Value::Error(b"ERR internal: an answer that cannot be read".to_vec()))
-}
-
-fn read(rest: &mut &[u8]) -> Option<Value> {
-    let end = rest.windows(2).position(|two| two == b"\r\n")?;
-    let (line, behind) = (&rest[..end], &rest[end + 2..]);
-    *rest = behind;
-    let (kind, text) = line.split_first()?;
-    let number = || std::str::from_utf8(text).ok()?.parse::<i64>().ok();
-    Some(match kind {
-        b'+' => Value::Status(text.to_vec()),
-        b'-' => Value::Error(text.to_vec()),
-        b':' => Value::Integer(number()?),
-        b'$' | b'*' if number()? < 0 => Value::Nothing,
-        b'$' => {
-            let length = usize::try_from(number()?).ok()?;
-            let bytes = behind.get(..length)?.to_vec();
-            *rest = behind.get(length + 2..)?;
-            Value::Bulk(bytes)
-        }
-        b'*' => Value::Array((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
-        _ => return None,
-    })
-}
+/// Carries out a command of a script, and answers in that protocol.
+pub type Commands<'a> = dyn FnMut(&[Vec<u8>], Protocol) -> Value + 'a;
 
 /// A state, and the scripts that it has compiled, by name.
 struct Machine {
@@ -119,20 +34,6 @@ struct Machine {
 
 thread_local! {
     static MACHINE: RefCell<Option<Machine>> = const { RefCell::new(None) };
-    /// When the time of the script that runs is over.
-    static ENDS: Cell<Option<Instant>> = const { Cell::new(None) };
-}
-
-fn is_late() -> bool {
-    ENDS.get().is_some_and(|ends| ends <= Instant::now())
-}
-
-/// For functions of ours that scripts call: fails if the time is over, or if `bytes` are more than a script may have.
-fn within_limits(bytes: usize) -> mlua::Result<()> {
-    if bytes > MEMORY_MAX {
-        return Err(mlua::Error::runtime("not enough memory"));
-    }
-    if is_late() { Err(mlua::Error::runtime(LATE)) } else { Ok(()) }
 }
 
 /// Whether a text is a script, else what is wrong with it.
@@ -146,12 +47,7 @@ pub fn check(script: &Script) -> Result<(), String> {
 
 /// Runs a script on its keys and arguments. `call` carries out its commands. Also returns whether it was stopped: for it took too
 /// long, or more memory than it may.
-pub fn run(
-    script: &Script,
-    keys: &[Bytes],
-    arguments: &[Bytes],
-    call: &mut dyn FnMut(&[Vec<u8>]) -> Value,
-) -> (Value, bool) {
+pub fn run(script: &Script, keys: &[Bytes], arguments: &[Bytes], call: &mut Commands<'_>) -> (Value, bool) {
     let mut is_stopped = false;
     let answer = with_machine(|machine| {
         let answer = machine.run(script, keys, arguments, call);
@@ -184,12 +80,9 @@ fn with_machine(work: impl FnOnce(&mut Machine) -> mlua::Result<Value>) -> Value
                 return Value::Error(format!("ERR the script engine does not start: {error}").into_bytes());
             }
         };
-        ENDS.set(Some(Instant::now() + TIME_MAX));
-        let answer = work(machine);
+        let (answer, is_late) = limited(|| (work(machine), is_late()));
         // After such an end nothing is known of the state.
-        let is_spent = is_late() || machine.lua.used_memory() > MEMORY_MAX / 2;
-        ENDS.set(None);
-        if is_spent {
+        if is_late || machine.lua.used_memory() > MEMORY_MAX / 2 {
             *place = None;
         }
         answer.unwrap_or_else(|error| Value::Error(format!("ERR {error}").into_bytes()))
@@ -205,23 +98,8 @@ impl Machine {
             false => Ok(VmState::Continue),
         };
         lua.set_hook(HookTriggers::new().every_nth_instruction(LOOK_EVERY), look)?;
-        let late = lua.create_function(|_, ()| Ok(is_late()))?;
-        let search = lua.create_function(search)?;
-        let sha1hex = lua.create_function(|_, text: LuaString| {
-            within_limits(0)?;
-            Ok(name_of(&text.as_bytes()))
-        })?;
-        type Settings = (LuaValue, usize, usize, bool, usize, usize);
-        let encode = lua.create_function(|lua, settings: Settings| {
-            let (value, depth, digits, converts, ratio, safe) = settings;
-            let style = json::Style { digits, converts, ratio, safe, check: within_limits };
-            lua.create_string(json::encode(&value, depth, &style)?)
-        })?;
-        let decode = lua.create_function(|lua, (text, depth): (LuaString, usize)| {
-            json::decode(lua, &text.as_bytes(), depth, within_limits)
-        })?;
         let glue = lua.load(include_str!("glue.lua")).set_name("=glue");
-        let compile = glue.call((late, search, sha1hex, encode, decode, LuaValue::NULL))?;
+        let compile = glue.call(library::functions(&lua)?)?;
         Ok(Machine { lua, compile, compiled: HashMap::new(), compiled_bytes: 0 })
     }
     /// What runs a script, or why it is none.
@@ -249,7 +127,7 @@ impl Machine {
         script: &Script,
         keys: &[Bytes],
         arguments: &[Bytes],
-        call: &mut dyn FnMut(&[Vec<u8>]) -> Value,
+        call: &mut Commands<'_>,
     ) -> mlua::Result<Value> {
         let body = match self.compiled(script)? {
             Ok(body) => body,
@@ -263,161 +141,37 @@ impl Machine {
             Ok::<Table, mlua::Error>(table)
         };
         let (keys, arguments) = (list(keys)?, list(arguments)?);
-        let (is_done, value): (bool, LuaValue) = self.lua.scope(|scope| {
-            let call = scope.create_function_mut(|lua, words: Variadic<LuaValue>| {
-                // One long text may be given many times.
-                within_limits(
-                    words.iter().filter_map(LuaValue::as_string).map(|text| text.as_bytes().len()).sum(),
-                )?;
-                let answer = match words.iter().map(word_of).collect::<Option<Vec<_>>>() {
-                    Some(words) if !words.is_empty() => call(&words),
-                    _ => Value::Error(
+        let (is_done, value, version): (bool, LuaValue, u8) = self.lua.scope(|scope| {
+            let call = scope.create_function_mut(|lua, (words, version): (List, u8)| {
+                let answer = match words_of(&words)? {
+                    Some(words) => call(&words, protocol_of(version)),
+                    None => Value::Error(
                         b"ERR Lua redis lib command arguments must be strings or integers".to_vec(),
                     ),
                 };
-                to_lua(lua, &answer)
+                to_lua(lua, &answer, protocol_of(version))
             })?;
             body.call((keys, arguments, call))
         })?;
-        Ok(if is_done { answer_of(&value) } else { problem_of(&value) })
+        Ok(if is_done { answer_of(&value, protocol_of(version)) } else { problem_of(&value) })
     }
 }
 
-/// Where a pattern matches, and what it captures: what `string.find` returns. `from` counts from 1, or from the end if negative.
-/// `asker`: as in `glue.lua`.
-fn search(
-    lua: &Lua,
-    (text, pattern, from, is_plain, asker): (LuaString, LuaString, Option<f64>, LuaValue, u8),
-) -> mlua::Result<MultiValue> {
-    let (text, pattern) = (text.as_bytes(), pattern.as_bytes());
-    let from = from.unwrap_or(1.0) as i64;
-    let from = if from < 0 { from + text.len() as i64 + 1 } else { from };
-    let init = usize::try_from(from - 1).unwrap_or(0).min(text.len());
-    let is_plain = !matches!(is_plain, LuaValue::Nil | LuaValue::Boolean(false));
-    within_limits(0)?;
-    let found = match is_plain || asker == 0 && pattern::is_plain(&pattern) {
-        true => pattern::find_plain(&text, &pattern, init),
-        false => pattern::find(&text, &pattern, init, asker != 2, is_late).map_err(mlua::Error::runtime)?,
-    };
-    let mut values = MultiValue::new();
-    let Some(found) = found else {
-        values.push_back(LuaValue::Nil);
-        return Ok(values);
-    };
-    let place = |at: usize| LuaValue::Number(at as f64);
-    values.push_back(place(found.from + 1));
-    values.push_back(place(found.to));
-    for capture in found.captures {
-        values.push_back(match capture {
-            Capture::Text(from, to) => LuaValue::String(lua.create_string(&text[from..to])?),
-            Capture::Place(at) | Capture::Open(at) => place(at + 1),
-        });
-    }
-    Ok(values)
+fn protocol_of(version: u8) -> Protocol {
+    if version == 3 { Protocol::V3 } else { Protocol::V2 }
 }
 
-/// An argument of `redis.call`.
-fn word_of(value: &LuaValue) -> Option<Vec<u8>> {
-    match value {
-        LuaValue::String(text) => Some(text.as_bytes().to_vec()),
-        LuaValue::Integer(number) => Some(number.to_string().into_bytes()),
-        LuaValue::Number(number) => Some(number_text(*number).into_bytes()),
-        _ => None,
+/// The arguments of `redis.call`; `None` if there are none, or one is neither a string nor a number.
+fn words_of(arguments: &List) -> mlua::Result<Option<Vec<Vec<u8>>>> {
+    let (mut words, mut bytes) = (Vec::new(), 0);
+    for argument in arguments.iter() {
+        let Some(word) = word_of(&argument?) else { return Ok(None) };
+        // One long text may be given many times.
+        bytes += word.len();
+        within_limits(bytes)?;
+        words.push(word);
     }
-}
-
-/// A number as Redis writes it: the shortest text that reads back as the same one.
-fn number_text(number: f64) -> String {
-    if number as i64 as f64 == number {
-        return (number as i64).to_string();
-    }
-    let text = format!("{number:e}");
-    let Some((mantissa, exponent)) = text.split_once('e') else { return text };
-    let exponent: i32 = exponent.parse().unwrap_or_default();
-    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count() as i32;
-    let last = exponent + 1 - digits;
-    let is_plain = if last >= 0 { exponent < digits + 7 } else { last > -7 || exponent.abs() < 4 };
-    if is_plain {
-        return number.to_string();
-    }
-    format!("{mantissa}e{}{}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
-}
-
-fn to_lua(lua: &Lua, answer: &Value) -> mlua::Result<LuaValue> {
-    let field = |name: &str, text: &[u8]| {
-        let table = lua.create_table()?;
-        table.raw_set(name, lua.create_string(text)?)?;
-        Ok(LuaValue::Table(table))
-    };
-    match answer {
-        Value::Nothing => Ok(LuaValue::Boolean(false)),
-        Value::Integer(number) => Ok(LuaValue::Number(*number as f64)),
-        Value::Bulk(bytes) => lua.create_string(bytes).map(LuaValue::String),
-        Value::Status(text) => field("ok", text),
-        Value::Error(text) => field("err", text),
-        Value::Array(items) => {
-            let table = lua.create_table()?;
-            for (index, item) in items.iter().enumerate() {
-                table.raw_set(index + 1, to_lua(lua, item)?)?;
-            }
-            Ok(LuaValue::Table(table))
-        }
-    }
-}
-
-/// What a script returns, as Redis turns it into an answer.
-fn answer_of(value: &LuaValue) -> Value {
-    let mut room = ANSWER_BYTES_MAX;
-    from_lua(value, DEPTH_MAX, &mut room).unwrap_or_else(|why| Value::Error(why.as_bytes().to_vec()))
-}
-
-/// `room`: how many bytes more the answer may have. A table may name one text many times.
-fn from_lua(value: &LuaValue, depth: usize, room: &mut usize) -> Result<Value, &'static str> {
-    let size = 16 + if let LuaValue::String(text) = value { text.as_bytes().len() } else { 0 };
-    *room = room.checked_sub(size).filter(|_| !is_late()).ok_or(ANSWER_TOO_LONG)?;
-    Ok(match value {
-        LuaValue::Boolean(true) => Value::Integer(1),
-        LuaValue::Integer(number) => Value::Integer(*number),
-        LuaValue::Number(number) => Value::Integer(*number as i64),
-        LuaValue::String(text) => Value::Bulk(text.as_bytes().to_vec()),
-        LuaValue::Table(table) => {
-            let field = |name: &str| table.raw_get::<Option<LuaString>>(name).ok().flatten();
-            if let Some(text) = field("err") {
-                return Ok(Value::Error(text.as_bytes().to_vec()));
-            }
-            if let Some(text) = field("ok") {
-                return Ok(Value::Status(text.as_bytes().to_vec()));
-            }
-            if let Ok(Some(number)) = table.raw_get::<Option<f64>>("double") {
-                return Ok(Value::Bulk(number_text(number).into_bytes()));
-            }
-            if depth == 0 {
-                return Err("ERR the answer of the script is nested too deeply");
-            }
-            let items =
-                (1..).map_while(|index| table.raw_get(index).ok().filter(|item| *item != LuaValue::Nil));
-            Value::Array(items.map(|item| from_lua(&item, depth - 1, room)).collect::<Result<_, _>>()?)
-        }
-        _ => Value::Nothing,
-    })
-}
-
-/// The error with which a script has ended.
-fn problem_of(value: &LuaValue) -> Value {
-    match value {
-        LuaValue::Table(_) => match answer_of(value) {
-            error @ Value::Error(_) => error,
-            _ => Value::Error(b"ERR the script ended with an error".to_vec()),
-        },
-        LuaValue::String(text) => Value::Error([b"ERR ", &text.as_bytes()[..]].concat()),
-        LuaValue::Error(error) => {
-            // Behind the first line is where in the script and in this file.
-            let text = error.to_string();
-            let line = text.lines().next().unwrap_or_default().trim_start_matches("runtime error: ");
-            Value::Error(format!("ERR {line}").into_bytes())
-        }
-        _ => Value::Error(b"ERR the script ended with an error".to_vec()),
-    }
+    Ok(Some(words).filter(|words| !words.is_empty()))
 }
 
 #[cfg(test)]

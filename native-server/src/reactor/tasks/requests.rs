@@ -40,6 +40,10 @@ impl TaskRequests {
         self.reserved_bytes -= std::mem::take(&mut request.reserved_bytes);
         true
     }
+    /// The task's number for a request.
+    pub fn number(&self, index: u32) -> u32 {
+        self.open[index as usize].number
+    }
     /// Forgets a request, and returns the task's number for it.
     pub fn finish(&mut self, index: u32) -> u32 {
         self.open.remove(index as usize).number

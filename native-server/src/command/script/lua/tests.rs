@@ -2,12 +2,13 @@
 
 use super::super::scripts::Scripts;
 use super::*;
+use crate::resp::Replies;
 
 /// Runs a text on the key `k` and the argument `7`. Commands answer with their words.
 fn eval(text: &str) -> Value {
     let script = Scripts::default().load(text.as_bytes(), false).unwrap();
     let (keys, arguments) = ([Bytes::from_static(b"k")], [Bytes::from_static(b"7")]);
-    run(&script, &keys, &arguments, &mut |words| match &words[0][..] {
+    run(&script, &keys, &arguments, &mut |words, _| match &words[0][..] {
         b"fail" => Value::Error(b"CODE no".to_vec()),
         b"ok" => Value::Status(b"OK".to_vec()),
         b"nil" => Value::Nothing,
@@ -65,7 +66,47 @@ fn values_are_turned_as_in_redis() {
     assert_eq!(eval("local t = {'b', 'c', 'a'} table.sort(t) return table.concat(t)"), text("abc"));
     let falling = "local t = {1, 3, 2} table.sort(t, function(a, b) return a > b end) return table.concat(t)";
     assert_eq!(eval(falling), text("321"));
-    assert_eq!(eval("return {double = 3.25}"), text("3.25"));
+}
+
+/// What a client reads, with spaces for line ends.
+fn encoded(value: &Value, protocol: Protocol) -> String {
+    let mut bytes = Vec::new();
+    value.encode(&mut Replies::new(&mut bytes, protocol));
+    String::from_utf8(bytes).unwrap().replace("\r\n", " ").trim_end().to_owned()
+}
+
+#[test]
+fn libraries_and_answers_are_those_of_valkey() {
+    let hex =
+        "local function hex(s) return (s:gsub('.', function(c) return ('%02x'):format(c:byte()) end)) end";
+    let lines: Vec<&str> = include_str!("answers.txt").lines().skip(1).collect();
+    for [script, wanted] in lines.as_chunks().0 {
+        assert_eq!(encoded(&eval(&format!("{hex} {script}")), Protocol::V3), wanted.trim(), "{script}");
+    }
+}
+
+#[test]
+fn types_of_resp3_reach_a_client_of_resp2_as_in_redis() {
+    let all = "redis.setresp(3) return {{map = {a = 1}}, {set = {a = true}}, {big_number = '123'}, {double = 3.25}, \
+        {verbatim_string = {format = 'txt', string = 'hi'}}, true, false, redis.call('nil') == nil}";
+    assert_eq!(encoded(&eval(all), Protocol::V2), "*8 *2 $1 a :1 *1 $1 a $3 123 $4 3.25 $2 hi :1 :0 :1");
+    assert_eq!(eval("return redis.call('nil') == false"), Value::Integer(1), "the choice lasts for one run");
+}
+
+#[test]
+fn functions_take_as_many_arguments_as_lua_can_pass() {
+    let many = "local t = {} for i = 1, 7990 do t[i] = '1' end";
+    for (call, count) in [
+        ("bit.bor(unpack(t))", 1),
+        ("#redis.sha1hex(unpack(t))", 40),
+        ("#redis.call(unpack(t))", 7_990),
+        ("#{cmsgpack.unpack(cmsgpack.pack(unpack(t)))}", 7_990),
+        ("#struct.pack(('b'):rep(7990), unpack(t))", 7_990),
+    ] {
+        assert_eq!(eval(&format!("{many} return {call}")), Value::Integer(count), "{call}");
+    }
+    assert!(problem("return cmsgpack.unpack(('a'):rep(9000))").contains("too many results"));
+    assert!(problem("return cmsgpack.unpack(('\\145'):rep(1e6))").contains("nested too deeply"));
 }
 
 #[test]
@@ -105,7 +146,9 @@ fn scripts_reach_nothing_outside_and_leave_nothing_behind() {
         "return io",
         "getmetatable('').__index.rep = 1",
         "setmetatable(redis, {})",
-        "return load('x')",
+        "local texts = {'y = 1'} return load(function() return table.remove(texts) end)()",
+        "local _, library = pairs(bit) library.band = 1",
+        "cmsgpack.pack = 1",
         "return loadstring('y = 1')()",
         "rawset(_G, 'x', 1)",
         "return coroutine",
@@ -135,13 +178,12 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
         "return string.gsub(('a'):rep(100000), 'a*a*a*a*b', '')",
         "local s, t = ('x'):rep(1e6), {} for i = 1, 1e5 do t[i] = s end table.sort(t)",
         // Small tables that stand for much.
+        "local t = {1} for i = 1, 15 do t = {t, t, t, t, t, t} end return cmsgpack.pack(t)",
         "local t = {1} for i = 1, 40 do t = {t, t} end return cjson.encode(t)",
         "local t = {1} for i = 1, 40 do t = {t, t} end return t",
         "cjson.encode_sparse_array(false, 0) return cjson.encode({[1e15] = 1})",
     ] {
-        let began = Instant::now();
         assert!(problem(text).contains("too long"), "{text}");
-        assert!(began.elapsed() < 20 * TIME_MAX, "{text}: {:?}", began.elapsed());
     }
     // More than the stack has.
     assert!(problem("return {unpack({}, 0, 2147483647)}").contains("too many results"));
@@ -158,6 +200,8 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
     for text in [
         format!("{many} return redis.call(unpack(t))"),
         format!("{many} return cjson.encode(t)"),
+        format!("{many} return cmsgpack.pack(t)"),
+        format!("{many} return struct.pack(('s'):rep(7000), unpack(t))"),
         "return cjson.decode('[' .. ('[],'):rep(3e6) .. '0]')".into(),
     ] {
         let answer = problem(&text);

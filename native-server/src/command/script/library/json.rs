@@ -1,16 +1,15 @@
 //! The functions of `cjson`: values of Lua as JSON, and back.
 //!
 //! Lua's limits do not reach into them, and a small table can stand for a huge text. So both directions build nothing but their
-//! result, and ask a [`Check`] before each value.
+//! result, and check the limits before each value.
 
+use super::within_limits;
 use mlua::{Error, Lua, Result, Table, Value};
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
-use serde_json::{Deserializer, Number};
+use serde_json::Deserializer;
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::fmt;
-
-/// Fails if the script's time is over, or if it may not have so many bytes outside Lua.
-pub type Check = fn(usize) -> Result<()>;
 
 /// How values become JSON.
 pub struct Style {
@@ -22,8 +21,6 @@ pub struct Style {
     pub ratio: usize,
     /// and more than so many places.
     pub safe: usize,
-    /// Ends a text that takes too long or too much.
-    pub check: Check,
 }
 
 /// `cjson.encode`. Texts that are no UTF-8 stay as they are, as in Redis.
@@ -34,36 +31,45 @@ pub fn encode(value: &Value, depth: usize, style: &Style) -> Result<Vec<u8>> {
 }
 
 /// `cjson.decode`.
-pub fn decode(lua: &Lua, text: &[u8], depth: usize, check: Check) -> Result<Value> {
-    if deepest(text) > depth {
-        return Err(Error::runtime("Found too many nested data structures"));
-    }
-    let mut reader = Deserializer::from_slice(text);
+pub fn decode(lua: &Lua, text: &[u8], depth: usize) -> Result<Value> {
+    let text = prepared(text, depth)?;
+    let mut reader = Deserializer::from_slice(&text);
     reader.disable_recursion_limit(); // It is looked after above.
-    let builder = Builder { lua, check, failure: Cell::new(None) };
+    let builder = Builder { lua, failure: Cell::new(None) };
     let value = builder.deserialize(&mut reader).and_then(|value| reader.end().map(|()| value));
     value.map_err(|error| {
         builder.failure.take().unwrap_or_else(|| Error::runtime(format!("invalid JSON: {error}")))
     })
 }
 
-/// How deeply a text is nested.
-fn deepest(text: &[u8]) -> usize {
-    let (mut depth, mut most, mut is_text, mut is_escaped) = (0usize, 0, false, false);
-    for byte in text {
+/// Refuses a text that is nested too deeply, and escapes the control characters in its strings, which `cjson` accepts.
+fn prepared(text: &[u8], depth_max: usize) -> Result<Cow<'_, [u8]>> {
+    let (mut depth, mut is_string, mut is_escaped) = (0usize, false, false);
+    let (mut escaped, mut copied) = (Vec::new(), 0);
+    for (at, byte) in text.iter().enumerate() {
         match byte {
             _ if is_escaped => is_escaped = false,
-            b'\\' if is_text => is_escaped = true,
-            b'"' => is_text = !is_text,
-            b'[' | b'{' if !is_text => {
-                depth += 1;
-                most = most.max(depth);
+            b'\\' if is_string => is_escaped = true,
+            b'"' => is_string = !is_string,
+            1..32 if is_string => {
+                within_limits(escaped.len())?;
+                escaped.extend_from_slice(&text[copied..at]);
+                escaped.extend_from_slice(format!("\\u{byte:04x}").as_bytes());
+                copied = at + 1;
             }
-            b']' | b'}' if !is_text => depth = depth.saturating_sub(1),
+            b'[' | b'{' if !is_string && depth == depth_max => {
+                return Err(Error::runtime("Found too many nested data structures"));
+            }
+            b'[' | b'{' if !is_string => depth += 1,
+            b']' | b'}' if !is_string => depth = depth.saturating_sub(1),
             _ => {}
         }
     }
-    most
+    if copied == 0 {
+        return Ok(Cow::Borrowed(text));
+    }
+    escaped.extend_from_slice(&text[copied..]);
+    Ok(Cow::Owned(escaped))
 }
 
 fn refuse(what: &str) -> Result<()> {
@@ -71,14 +77,12 @@ fn refuse(what: &str) -> Result<()> {
 }
 
 fn write(value: &Value, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result<()> {
-    (style.check)(out.len())?;
+    within_limits(out.len())?;
     match value {
         Value::Boolean(is) => out.extend_from_slice(is.to_string().as_bytes()),
         Value::Integer(number) => out.extend_from_slice(number.to_string().as_bytes()),
-        Value::Number(number) => match Number::from_f64(rounded(*number, style.digits)) {
-            Some(number) => out.extend_from_slice(number.to_string().as_bytes()),
-            None => return refuse("number: must not be NaN or Infinity"),
-        },
+        Value::Number(number) if !number.is_finite() => return refuse("number: must not be NaN or Infinity"),
+        Value::Number(number) => out.extend_from_slice(number_text(*number, style.digits).as_bytes()),
         Value::String(text) => write_text(&text.as_bytes(), out),
         Value::Nil | Value::LightUserData(_) => out.extend_from_slice(b"null"),
         Value::Table(_) if depth == 0 => return refuse("table: it is nested too deeply"),
@@ -89,10 +93,10 @@ fn write(value: &Value, depth: usize, style: &Style, out: &mut Vec<u8>) -> Resul
 }
 
 /// The last place of a table whose keys are all places, and how many of them have a value.
-fn extent(table: &Table, check: Check) -> Result<Option<(usize, usize)>> {
+pub fn extent(table: &Table) -> Result<Option<(usize, usize)>> {
     let (mut last, mut count) = (0, 0);
     for pair in table.pairs::<Value, Value>() {
-        check(0)?;
+        within_limits(0)?;
         let Some(place) = pair?.0.as_usize().filter(|place| *place > 0) else { return Ok(None) };
         (last, count) = (last.max(place), count + 1);
     }
@@ -100,7 +104,7 @@ fn extent(table: &Table, check: Check) -> Result<Option<(usize, usize)>> {
 }
 
 fn write_table(table: &Table, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result<()> {
-    if let Some((last, count)) = extent(table, style.check)? {
+    if let Some((last, count)) = extent(table)? {
         let is_sparse = style.ratio > 0 && last > style.safe && last > style.ratio.saturating_mul(count);
         if !is_sparse {
             for place in 1..=last {
@@ -151,14 +155,25 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
 }
 
-fn rounded(number: f64, digits: usize) -> f64 {
-    format!("{number:.*e}", digits.max(1) - 1).parse().unwrap_or(number)
+/// A finite number as C writes it with `%.*g`.
+fn number_text(number: f64, digits: usize) -> String {
+    let digits = digits.max(1);
+    let trimmed = |text: &str| match text.contains('.') {
+        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
+        false => text.to_owned(),
+    };
+    let scientific = format!("{number:.*e}", digits - 1);
+    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or_default();
+    if (-4..digits as i32).contains(&exponent) {
+        return trimmed(&format!("{number:.*}", (digits as i32 - 1 - exponent) as usize));
+    }
+    format!("{}e{exponent:+03}", trimmed(mantissa))
 }
 
 /// Makes values of Lua while JSON is read.
 struct Builder<'a> {
     lua: &'a Lua,
-    check: Check,
     /// Why it gave up, if the text was not the reason.
     failure: Cell<Option<Error>>,
 }
@@ -177,7 +192,7 @@ impl Builder<'_> {
 impl<'de> DeserializeSeed<'de> for &Builder<'_> {
     type Value = Value;
     fn deserialize<D: de::Deserializer<'de>>(self, reader: D) -> Built<D::Error> {
-        self.noted((self.check)(0))?;
+        self.noted(within_limits(0))?;
         reader.deserialize_any(self)
     }
 }

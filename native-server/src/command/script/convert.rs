@@ -1,0 +1,170 @@
+//! Converts between values of Lua and of the Redis protocol, as Redis does.
+
+use super::limits::is_late;
+use super::value::Value;
+use crate::resp::Protocol;
+use mlua::{Lua, LuaString, Table, Value as LuaValue};
+
+/// Deepest nesting of what a script returns.
+const DEPTH_MAX: usize = 100;
+/// Most bytes of what a script returns.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+pub const ANSWER_TOO_LONG: &str = "ERR the answer of the script is too long";
+
+/// An argument of `redis.call`.
+pub fn word_of(value: &LuaValue) -> Option<Vec<u8>> {
+    match value {
+        LuaValue::String(text) => Some(text.as_bytes().to_vec()),
+        LuaValue::Integer(number) => Some(number.to_string().into_bytes()),
+        LuaValue::Number(number) => Some(number_text(*number).into_bytes()),
+        _ => None,
+    }
+}
+
+/// A number as Redis writes it: the shortest text that reads back as the same one.
+fn number_text(number: f64) -> String {
+    if number as i64 as f64 == number {
+        return (number as i64).to_string();
+    }
+    let text = format!("{number:e}");
+    let Some((mantissa, exponent)) = text.split_once('e') else { return text.to_lowercase() };
+    let exponent: i32 = exponent.parse().unwrap_or_default();
+    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count() as i32;
+    let last = exponent + 1 - digits;
+    let is_plain = if last >= 0 { exponent < digits + 7 } else { last > -7 || exponent.abs() < 4 };
+    if is_plain {
+        return number.to_string();
+    }
+    format!("{mantissa}e{}{}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
+}
+
+/// The answer of a command, for a script that has chosen `protocol`.
+pub fn to_lua(lua: &Lua, answer: &Value, protocol: Protocol) -> mlua::Result<LuaValue> {
+    let text = |bytes: &[u8]| lua.create_string(bytes).map(LuaValue::String);
+    let field = |name: &str, value: LuaValue| lua.create_table_from([(name, value)]).map(LuaValue::Table);
+    match answer {
+        Value::Integer(number) => Ok(LuaValue::Number(*number as f64)),
+        Value::Bulk(bytes) => text(bytes),
+        Value::Status(status) => field("ok", text(status)?),
+        Value::Error(error) => field("err", text(error)?),
+        Value::Array(items) => {
+            let table = lua.create_table()?;
+            for (index, item) in items.iter().enumerate() {
+                table.raw_set(index + 1, to_lua(lua, item, protocol)?)?;
+            }
+            Ok(LuaValue::Table(table))
+        }
+        Value::Map(items) => {
+            let table = lua.create_table()?;
+            for [name, value] in items.as_chunks().0 {
+                table.raw_set(to_lua(lua, name, protocol)?, to_lua(lua, value, protocol)?)?;
+            }
+            field("map", LuaValue::Table(table))
+        }
+        // Null. No command answers with one of the other types.
+        _ if protocol == Protocol::V3 => Ok(LuaValue::Nil),
+        _ => Ok(LuaValue::Boolean(false)),
+    }
+}
+
+/// What a script returns that has chosen `protocol`.
+pub fn answer_of(value: &LuaValue, protocol: Protocol) -> Value {
+    let mut answer = AnswerBuilder { protocol, room_bytes: ANSWER_BYTES_MAX };
+    answer.value(value, DEPTH_MAX).unwrap_or_else(|why| Value::Error(why.into()))
+}
+
+struct AnswerBuilder {
+    protocol: Protocol,
+    /// How many bytes more the answer may have. A table may name one text many times.
+    room_bytes: usize,
+}
+
+type Built<T> = Result<T, &'static str>;
+
+impl AnswerBuilder {
+    fn take_room(&mut self, bytes: usize) -> Built<()> {
+        self.room_bytes = self.room_bytes.checked_sub(bytes).filter(|_| !is_late()).ok_or(ANSWER_TOO_LONG)?;
+        Ok(())
+    }
+    fn text(&mut self, text: &LuaString) -> Built<Vec<u8>> {
+        self.take_room(text.as_bytes().len())?;
+        Ok(text.as_bytes().to_vec())
+    }
+    fn value(&mut self, value: &LuaValue, depth: usize) -> Built<Value> {
+        self.take_room(16)?;
+        Ok(match value {
+            LuaValue::Boolean(is) if self.protocol == Protocol::V3 => Value::Boolean(*is),
+            LuaValue::Boolean(true) => Value::Integer(1),
+            LuaValue::Integer(number) => Value::Integer(*number),
+            LuaValue::Number(number) => Value::Integer(*number as i64),
+            LuaValue::String(text) => Value::Bulk(self.text(text)?),
+            LuaValue::Table(table) => self.table(table, depth)?,
+            _ => Value::Nothing,
+        })
+    }
+    /// A table is an array, unless it has a field that names another type.
+    fn table(&mut self, table: &Table, depth: usize) -> Built<Value> {
+        let field = |table: &Table, name: &str| table.raw_get(name).unwrap_or(LuaValue::Nil);
+        let text = |table: &Table, name: &str| table.raw_get::<Option<LuaString>>(name).ok().flatten();
+        if let Some(error) = text(table, "err") {
+            return self.text(&error).map(Value::Error);
+        }
+        if let Some(status) = text(table, "ok") {
+            return self.text(&status).map(Value::Status);
+        }
+        if let Ok(Some(number)) = table.raw_get::<Option<f64>>("double") {
+            return Ok(Value::Double(number_text(number)));
+        }
+        if let LuaValue::String(digits) = field(table, "big_number") {
+            return self.text(&digits).map(Value::BigNumber);
+        }
+        if let LuaValue::Table(verbatim) = field(table, "verbatim_string")
+            && let (Some(format), Some(string)) = (text(&verbatim, "format"), text(&verbatim, "string"))
+        {
+            let mut head = self.text(&format)?;
+            head.resize(3, b' ');
+            return Ok(Value::Verbatim([head, vec![b':'], self.text(&string)?].concat()));
+        }
+        let depth = depth.checked_sub(1).ok_or("ERR the answer of the script is nested too deeply")?;
+        let mut items = Vec::new();
+        if let LuaValue::Table(map) = field(table, "map") {
+            for (name, value) in map.pairs::<LuaValue, LuaValue>().map_while(Result::ok) {
+                items.extend([self.value(&name, depth)?, self.value(&value, depth)?]);
+            }
+            return Ok(Value::Map(items));
+        }
+        if let LuaValue::Table(set) = field(table, "set") {
+            for (member, _) in set.pairs::<LuaValue, LuaValue>().map_while(Result::ok) {
+                items.push(self.value(&member, depth)?);
+            }
+            return Ok(Value::Set(items));
+        }
+        for item in (1..).map_while(|index| table.raw_get(index).ok().filter(|item| *item != LuaValue::Nil)) {
+            items.push(self.value(&item, depth)?);
+        }
+        Ok(Value::Array(items))
+    }
+}
+
+/// The message of an error of one of our functions, without the stack trace behind it.
+pub fn message_of(error: &mlua::Error) -> String {
+    match error {
+        mlua::Error::CallbackError { cause, .. } => message_of(cause),
+        mlua::Error::RuntimeError(text) | mlua::Error::MemoryError(text) => {
+            text.lines().next().unwrap_or_default().to_owned()
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// The error with which a script has ended.
+pub fn problem_of(value: &LuaValue) -> Value {
+    match value {
+        LuaValue::String(text) => Value::Error([b"ERR ", &text.as_bytes()[..]].concat()),
+        LuaValue::Error(error) => Value::Error(format!("ERR {}", message_of(error)).into_bytes()),
+        _ => match answer_of(value, Protocol::V2) {
+            error @ Value::Error(_) => error,
+            _ => Value::Error(b"ERR the script ended with an error".to_vec()),
+        },
+    }
+}

@@ -1,0 +1,252 @@
+//! Transactions, scripts and pipelines: what is one step, what shares syncs, and who waits for whom.
+
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::node::Node;
+use kvorum_tests::resp::{Client, Reply};
+use rustix::process::Signal;
+use std::time::Duration;
+
+// Scripts have tabs for spaces, which separate the words of a command here.
+const INCR: &str = "return\tredis.call('incr',KEYS[1])";
+const ENDLESS: &str = "while(true)do\tend";
+
+fn client(node: &Node, database: &str) -> Client {
+    let mut client = node.client();
+    assert_eq!(client.ask(&["SELECT", database]).unwrap(), Reply::ok());
+    client
+}
+
+fn send(client: &mut Client, lines: &[impl AsRef<str>]) {
+    for line in lines {
+        client.push(&line.as_ref().split(' ').map(str::as_bytes).collect::<Vec<_>>());
+    }
+    client.flush().unwrap();
+}
+
+fn pipeline(client: &mut Client, lines: &[impl AsRef<str>]) -> Vec<Reply> {
+    send(client, lines);
+    lines.iter().map(|_| client.receive().unwrap()).collect()
+}
+
+/// The answer to `EXEC`.
+fn exec(client: &mut Client, lines: &[impl AsRef<str>]) -> Reply {
+    let lines: Vec<&str> =
+        ["MULTI"].into_iter().chain(lines.iter().map(AsRef::as_ref)).chain(["EXEC"]).collect();
+    pipeline(client, &lines).pop().unwrap()
+}
+
+fn integers(numbers: &[i64]) -> Reply {
+    Reply::Array(numbers.iter().copied().map(Reply::Integer).collect())
+}
+
+#[test]
+fn a_transaction_on_one_key_is_one_step_also_with_scripts_and_commands_for_several_keys() {
+    let cluster = Cluster::start(3, &[]);
+    let middles = [
+        (format!("EVAL {INCR} 1 k"), Reply::Integer(2)),
+        ("EVAL return\t7 0".into(), Reply::Integer(7)),
+        ("MGET k k".into(), Reply::Array(vec![Reply::bulk("1"); 2])),
+        ("EXISTS k k".into(), Reply::Integer(2)),
+        ("MSET k 5 k 6".into(), Reply::ok()),
+    ];
+    std::thread::scope(|scope| {
+        for (index, (middle, wanted)) in middles.iter().enumerate() {
+            let mut client = client(&cluster[index % 3], "1");
+            scope.spawn(move || {
+                for _ in 0..40 {
+                    let answer = exec(&mut client, &["INCR k", middle, "DEL k k"]);
+                    assert_eq!(
+                        answer.items(),
+                        [Reply::Integer(1), wanted.clone(), Reply::Integer(1)],
+                        "{answer:?}"
+                    );
+                }
+            });
+        }
+    });
+
+    // Each of these changes the key, so they conflict and run again.
+    let script = format!("EVAL {INCR} 1 n");
+    let count = |node: &Node| {
+        let mut client = client(node, "1");
+        let answers = (0..40).map(|_| exec(&mut client, &[script.as_str(), "INCR n"]));
+        let done = answers.filter(|answer| !answer.error().starts_with("TRYAGAIN"));
+        done.map(|answer| answer.items().iter().map(|item| item.integer().unwrap()).collect()).collect()
+    };
+    let mut pairs: Vec<Vec<i64>> = std::thread::scope(|scope| {
+        let threads = [0, 0, 1, 2].map(|index| &cluster[index]).map(|node| scope.spawn(move || count(node)));
+        threads.into_iter().flat_map(|thread| -> Vec<Vec<i64>> { thread.join().unwrap() }).collect()
+    });
+    pairs.sort();
+    assert!(pairs.len() >= 40, "{} are done", pairs.len());
+    assert_eq!(pairs.concat(), (1..=2 * pairs.len() as i64).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_transaction_with_a_script_depends_on_watch_and_on_versions() {
+    let cluster = Cluster::start(1, &[]);
+    let (mut one, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
+    let script = format!("EVAL {INCR} 1 k");
+    pipeline(&mut one, &["SET k 1", "WATCH k"]);
+    assert_eq!(exec(&mut one, &[script.as_str(), "INCR k"]), integers(&[2, 3]));
+    pipeline(&mut one, &["WATCH k"]);
+    pipeline(&mut other, &["SET k 3"]);
+    assert_eq!(exec(&mut one, &[&script]), Reply::Null, "an equal value is another version");
+    pipeline(&mut one, &["WATCH k"]);
+    assert!(exec(&mut one, &[format!("EVAL {INCR} 1 other")]).error().starts_with("EXECABORT"));
+
+    let read = other.ask(&["KV.GET", "k", "WITHCONTEXT"]).unwrap();
+    let swap = format!("KV.CAS k {} 10", read.field("context").and_then(Reply::text).unwrap());
+    assert_eq!(exec(&mut one, &[&swap, &script]).items(), [Reply::ok(), Reply::Integer(11)]);
+    assert_eq!(exec(&mut one, &[&swap, &script]).items(), [Reply::Null, Reply::Integer(12)]);
+
+    // A script that is stopped writes nothing, and the commands beside it are done.
+    let stopped = format!("EVAL redis.call('del',KEYS[1]){ENDLESS} 1 k");
+    let answer = exec(&mut one, &["INCR k", &stopped, "INCR k"]);
+    assert!(answer.items()[1].error().contains("too long"), "{answer:?}");
+    assert_eq!(answer.items()[2], Reply::Integer(14));
+}
+
+#[test]
+fn commands_on_several_keys_keep_their_order_for_each_key_and_share_syncs() {
+    const SYNCS: &str = "kvorum_wal_fsync_duration_seconds_count";
+    let cluster = Cluster::start(1, &[]);
+    let shares_syncs = |work: &mut dyn FnMut()| {
+        let before = cluster[0].metric(SYNCS);
+        work();
+        let syncs = cluster[0].metric(SYNCS) - before;
+        assert!(syncs < 250.0, "500 changes or more took {syncs} syncs");
+    };
+    for database in ["0", "1"] {
+        let mut client = client(&cluster[0], database);
+        let of_key = |key| {
+            ["SET # a", "EXPIRE # 100", "GET #", "DEL #"].map(|line| line.replace('#', &format!("k{key}")))
+        };
+        let lines: Vec<String> = (0..500).flat_map(of_key).collect();
+        let wanted = [Reply::ok(), Reply::Integer(1), Reply::bulk("a"), Reply::Integer(1)];
+        shares_syncs(&mut || assert!(exec(&mut client, &lines).items().chunks(4).eq([&wanted; 500])));
+
+        let answer = exec(
+            &mut client,
+            &["SET a 1", "MSET a 2 b 2", "MGET a b", "DBSIZE", "FLUSHDB", "SET b 3", "DBSIZE"],
+        );
+        let both = Reply::Array(vec![Reply::bulk("2"); 2]);
+        assert_eq!(
+            answer.items()[2..],
+            [both, Reply::Integer(2), Reply::ok(), Reply::ok(), Reply::Integer(1)]
+        );
+    }
+
+    let mut client = client(&cluster[0], "1");
+    let scripts: Vec<String> = (0..500).map(|key| format!("EVAL {INCR} 1 s{key}")).collect();
+    shares_syncs(&mut || assert_eq!(exec(&mut client, &scripts), integers(&[1; 500])));
+    let counts: Vec<i64> = (1..=500).collect();
+    shares_syncs(&mut || assert_eq!(pipeline(&mut client, &["INCR n"; 500]), integers(&counts).items()));
+    let mixed = pipeline(
+        &mut client,
+        &["SET n 1", "INCR n", "GET n", "INCR n", "GETDEL n", "INCR n", "DEL n", "GET n"],
+    );
+    let number = Reply::Integer;
+    assert_eq!(
+        mixed[1..],
+        [number(2), Reply::bulk("2"), number(3), Reply::bulk("3"), number(1), number(1), Reply::Null]
+    );
+}
+
+#[test]
+fn commands_about_the_node_run_at_exec() {
+    let cluster = Cluster::start(1, &["--slowlog-log-slower-than", "0"]);
+    let mut client = client(&cluster[0], "0");
+    let micros = |time: &Reply| {
+        time.items()
+            .iter()
+            .fold(0, |sum, part| sum * 1_000_000 + part.text().unwrap().parse::<u64>().unwrap())
+    };
+    pipeline(&mut client, &["MULTI", "TIME"]);
+    std::thread::sleep(Duration::from_millis(20));
+    let meanwhile = micros(&cluster[0].client().ask(&["TIME"]).unwrap());
+    assert!(micros(&client.ask(&["EXEC"]).unwrap().items()[0]) >= meanwhile);
+
+    let logged = client.ask(&["SLOWLOG", "LEN"]).unwrap().integer().unwrap();
+    let after =
+        pipeline(&mut client, &["MULTI", "SLOWLOG RESET", "DISCARD", "SLOWLOG LEN"])[3].integer().unwrap();
+    assert!(0 < logged && logged <= after, "{logged} entries before, {after} after");
+    assert_eq!(
+        exec(&mut client, &["SLOWLOG RESET", "SLOWLOG LEN"]).items(),
+        [Reply::ok(), Reply::Integer(0)]
+    );
+}
+
+#[test]
+fn others_are_served_between_slow_scripts() {
+    const SCRIPTS: usize = 20;
+    let cluster = Cluster::start(1, &[]);
+    let (mut slow, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
+    for keys in ["0", "1 k"] {
+        let mut lines = vec![format!("EVAL {ENDLESS} {keys}"); SCRIPTS];
+        lines.insert(0, "MULTI".into());
+        pipeline(&mut slow, &lines);
+        send(&mut slow, &["EXEC"]);
+        let served = std::thread::scope(|scope| {
+            let answer = scope.spawn(|| assert_eq!(slow.receive().unwrap().items().len(), SCRIPTS));
+            let mut served = 0;
+            while !answer.is_finished() {
+                assert_eq!(other.ask(&["MGET", "a", "b"]).unwrap().items().len(), 2);
+                served += 1;
+            }
+            served
+        });
+        assert!(served >= SCRIPTS / 4, "another client got {served} answers");
+    }
+}
+
+#[test]
+fn a_pause_of_the_node_does_not_count_as_time_of_a_script() {
+    let cluster = Cluster::start(1, &[]);
+    let mut client = client(&cluster[0], "1");
+    std::thread::scope(|scope| {
+        let pauses = scope.spawn(|| {
+            for _ in 0..6 {
+                std::thread::sleep(Duration::from_millis(50));
+                cluster[0].signal(Signal::STOP);
+                std::thread::sleep(Duration::from_millis(250));
+                cluster[0].signal(Signal::CONT);
+            }
+        });
+        while !pauses.is_finished() {
+            let answer = client.ask(&["EVAL", "for i = 1, 500000 do end return 1", "0"]).unwrap();
+            assert_eq!(answer, Reply::Integer(1));
+        }
+    });
+}
+
+#[test]
+fn a_script_hears_why_a_command_is_refused() {
+    let cluster = Cluster::start(1, &[]);
+    let mut client = client(&cluster[0], "1");
+    client.ask(&["SET", "k", &"x".repeat(1 << 20)]).unwrap();
+    for (script, wanted) in [
+        ("redis.call('pfadd', 'k', 'a')", "ERR unsupported command 'pfadd': "),
+        ("redis.call('dbsize')", "ERR This Redis command is not allowed from script: 'dbsize'"),
+        ("redis.call('mget', 'k', 'other')", "ERR Script attempted to access a non local key"),
+        (
+            "local t = {} for i = 1, 80 do t[i] = 'k' end redis.call('mget', unpack(t))",
+            "ERR the values total more than 64 MiB",
+        ),
+    ] {
+        let answer = client.ask(&["EVAL", script, "1", "k"]).unwrap();
+        assert!(answer.error().starts_with(wanted), "{script}: {answer:?}");
+    }
+}
+
+#[test]
+fn info_names_a_cluster_only_in_database_0() {
+    let cluster = Cluster::start(1, &[]);
+    for (database, wanted) in [
+        ("0", ["redis_mode:cluster", "cluster_enabled:1"]),
+        ("1", ["redis_mode:standalone", "cluster_enabled:0"]),
+    ] {
+        let info = client(&cluster[0], database).ask(&["INFO"]).unwrap().text().unwrap();
+        assert!(wanted.iter().all(|line| info.lines().any(|said| said == *line)), "{info}");
+    }
+}
