@@ -6,12 +6,15 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
+use std::sync::LazyLock;
 
 /// Of all shards of a node.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Compaction {
     /// The name of the node.
     pub node: String,
+    /// Differs after each start of the node, which ends a compaction.
+    pub run: u32,
     /// Whether a compaction of all levels is under way.
     pub running: bool,
     /// The size of the tables.
@@ -35,7 +38,8 @@ async fn answer(admin: &Admin, begins: bool) -> Response {
     if shards.len() < admin.shared.shards().len() {
         return problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", "a shard did not answer".into());
     }
-    let mut all = Compaction { node: admin.shared.settings.name.clone(), ..Compaction::default() };
+    static RUN: LazyLock<u32> = LazyLock::new(|| getrandom::u32().unwrap_or_else(|_| std::process::id()));
+    let mut all = Compaction { node: admin.shared.settings.name.clone(), run: *RUN, ..Compaction::default() };
     for (is_running, engine) in shards {
         all.running |= is_running;
         all.table_bytes += engine.table_bytes.iter().sum::<u64>();

@@ -18,7 +18,10 @@ fn compact(client: &Client) -> Result<String, String> {
     let before: Compaction = answer.read()?;
     loop {
         std::thread::sleep(LOOK_EVERY);
-        let Compaction { node, running, table_bytes, failure } = client.get("/compaction")?.read()?;
+        let Compaction { node, run, running, table_bytes, failure } = client.get("/compaction")?.read()?;
+        if run != before.run {
+            return Err(format!("{node} was restarted, which ended the compaction: run the command again"));
+        }
         if let Some(why) = failure {
             return Err(format!("{node} cannot compact its tables: {why}"));
         }

@@ -110,7 +110,7 @@ enum Command {
     Check(CheckOptions),
     /// Change the number of shards of a stopped node
     Reshard(ReshardOptions),
-    /// Have one node free the space of deleted and overwritten data now, and wait for that
+    /// Have the node at --admin, and no other, free the space of deleted and overwritten data now, and wait for that
     Compact(AdminOptions),
     /// Simulate a whole cluster with faults, and check its guarantees
     Sim(sim::SimOptions),

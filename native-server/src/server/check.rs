@@ -27,6 +27,11 @@ pub fn check(options: &CheckOptions) -> Result<String, Failure> {
     if !options.data.join("node").is_file() {
         return Err(format!("{} is no data folder of a node", options.data.display()).into());
     }
+    if super::reshard::is_switching(&options.data) {
+        return Err("`kvorum reshard` has not finished: run it again, or start the node, and check then"
+            .to_owned()
+            .into());
+    }
     let data = DataDir::open(&options.data, 1, random()?)?;
     let count = data.engine_count()?;
     if count < data.shard_count {

@@ -272,7 +272,7 @@ fn lock(root: &Path) -> Result<File, String> {
     let lock = lock.map_err(|error| said("cannot open", &lock_path, &error))?;
     flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
         rustix::io::Errno::WOULDBLOCK => format!(
-            "another server runs on {}: stop it, or give this one a --data folder of its own",
+            "another server runs on {}, or another kvorum command: stop it first; two servers need a --data folder each",
             root.display()
         ),
         error => said("cannot lock", &lock_path, &error.into()),

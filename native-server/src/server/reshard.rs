@@ -77,11 +77,16 @@ pub fn reshard(options: &ReshardOptions) -> Result<String, Failure> {
         return Err(data.incomplete(engine_count).into());
     }
     if data.shard_count != shards {
-        copy(&data, shards)
-            .map_err(|why| format!("{why}; the folder still has its {engine_count} shards"))?;
+        let folder = root.join(FOLDER);
+        copy(&data, shards).map_err(|why| match folder.exists() {
+            true => format!(
+                "{why}; the data is unchanged, and {} holds a partial copy, which the next run resumes and a start of the node removes",
+                folder.display()
+            ),
+            false => format!("{why}; the data is unchanged"),
+        })?;
         // An older build must not open it in the middle of the switch.
         data.note_shards(engine_count)?;
-        let folder = root.join(FOLDER);
         write_safely(&folder, COPIED, &shards.to_string()).map_err(io_failure("write to", &folder))?;
         finish_switch(&mut data)?;
     }
@@ -96,6 +101,19 @@ fn open_old(data: &DataDir, index: u8) -> Result<OldShard<Shadow<Disk>>, String>
     opened.map_err(|error| cannot_open(&folder, &error))
 }
 
+/// A bind mount can be on the device of its parent.
+#[cfg(target_os = "linux")]
+fn is_mount_point(folder: &Path) -> bool {
+    use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
+    statx(CWD, folder, AtFlags::empty(), StatxFlags::empty())
+        .is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn is_mount_point(_: &Path) -> bool {
+    false
+}
+
 /// What the old shards know, how often each was written to, and their bytes.
 fn survey(data: &DataDir) -> Result<(ShardFacts, Vec<u64>, u64), String> {
     let owner_and_device = |path: &Path| {
@@ -108,7 +126,7 @@ fn survey(data: &DataDir) -> Result<(ShardFacts, Vec<u64>, u64), String> {
     for index in 0..data.shard_count {
         let folder = data.shard(index);
         let (owner, its_device, is_folder) = owner_and_device(&folder)?;
-        if !is_folder || its_device != device {
+        if !is_folder || its_device != device || is_mount_point(&folder) {
             return Err(format!(
                 "{} is a link or a mount point: move its files into the data folder",
                 folder.display()
@@ -219,6 +237,11 @@ fn tell(line: &str) {
 
 fn new_shard(folder: &Path, index: u8) -> PathBuf {
     folder.join(format!("new-{index}"))
+}
+
+/// Whether opening the folder would finish a switch to new shards.
+pub(super) fn is_switching(root: &Path) -> bool {
+    root.join(FOLDER).join(COPIED).exists()
 }
 
 /// Puts the new shards in the place of the old ones, if the copy is complete. Each step can be repeated.
