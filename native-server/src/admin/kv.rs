@@ -17,6 +17,7 @@ use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Expiry, Op, Refusal, Reply, WriteReply};
 use kvorum_core::version::Sibling;
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 
 /// Longest body of a batch.
 pub const BULK_BYTES_MAX: usize = 64 << 20;
@@ -250,17 +251,25 @@ pub async fn bulk(
         expiry: if entry.expires_at_ms == 0 { Expiry::Never } else { Expiry::At(entry.expires_at_ms) },
         w: None,
     };
-    let replies = match may_be_old(&admin) {
-        true => entries.iter().map(|_| Reply::Refused(OLD)).collect(),
-        false => admin.ask(keyspace, entries.into_iter().map(put).collect()).await,
+    // Only the last entry of a key is written, because shards may finish two puts in either order. The others share its reply.
+    let (mut by_key, mut last_entries, mut places) = (HashMap::new(), Vec::new(), Vec::new());
+    for entry in entries {
+        let place = *by_key.entry(entry.key.clone()).or_insert(last_entries.len());
+        places.push(place);
+        if place < last_entries.len() { last_entries[place] = entry } else { last_entries.push(entry) }
+    }
+    drop(by_key);
+    let replies: Vec<Reply> = match may_be_old(&admin) {
+        true => last_entries.iter().map(|_| Reply::Refused(OLD)).collect(),
+        false => admin.ask(keyspace, last_entries.into_iter().map(put).collect()).await,
     };
     let mut result = BulkReply { written: 0, failed: Vec::new() };
-    for (index, reply) in (0..).zip(replies) {
+    for (index, reply) in (0..).zip(places.into_iter().map(|place| &replies[place])) {
         match reply {
             Reply::Refused(refusal) => result.failed.push(BulkFailure {
                 index,
                 code: refusal.code().into(),
-                message: said(&admin, &refusal),
+                message: said(&admin, refusal),
             }),
             _ => result.written += 1,
         }

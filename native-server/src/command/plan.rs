@@ -17,7 +17,7 @@ use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{ExpireWhen, Expiry, Op};
 use kvorum_core::ring::{Keyspace, SLOT_COUNT};
 use kvorum_core::value::{Update, When};
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
 /// What is to be done about a command.
 #[derive(Debug)]
@@ -427,8 +427,12 @@ fn mset(args: Args<'_>) -> Result<Plan, CommandError> {
         return Err(err("wrong number of arguments for 'mset' command"));
     }
     let copy = Bytes::copy_from_slice;
-    let pairs = (1..args.len()).step_by(2).map(|at| (copy(args.get(at)), copy(args.get(at + 1))));
-    Ok(run(TaskKind::Set { pairs: pairs.collect() }))
+    // Only the last value of a key is written, because shards may finish two puts in either order.
+    let (mut seen, mut pairs) = (HashSet::new(), VecDeque::new());
+    for at in (1..args.len()).step_by(2).rev().filter(|at| seen.insert(args.get(*at))) {
+        pairs.push_front((copy(args.get(at)), copy(args.get(at + 1))));
+    }
+    Ok(run(TaskKind::Set { pairs }))
 }
 
 fn get_ex(args: Args<'_>, is_strong: bool, now_ms: u64) -> Result<Plan, CommandError> {

@@ -9,6 +9,7 @@
 mod dispatch;
 mod facts;
 mod loading;
+mod repeated_puts;
 mod stalls;
 
 use super::connection::{Blocked, Connection};
@@ -235,6 +236,13 @@ impl Clients {
                 answer.encode(reply, moment, view, out);
             }
         });
+        if connection.pipeline.has_combined() {
+            for later in connection.pipeline.take_combined(sequence) {
+                connection.pipeline.answer(later, 0, stats, &mut self.dispatcher.answered, |answer, out| {
+                    answer.into_iter().for_each(|answer| answer.encode(reply, moment, view, out));
+                });
+            }
+        }
         self.dispatcher.after_answer(connection);
         if connection.pipeline.has_large() {
             let bytes = connection.pipeline.take_large(Some(sequence));

@@ -175,13 +175,17 @@ impl Connection {
     pub fn unblock(&mut self) {
         self.blocked = Blocked::No;
     }
-    /// Ends the wait that was to last `until` then; false if it has no such wait. Commands that lay unread for long are treated
-    /// as after a pause, because their client may have given up.
+    /// Ends the wait that was to last `until` then; false if it has no such wait. If its client hangs up, commands that lay unread
+    /// for long are treated as after a pause.
     pub fn end_throttling(&mut self, now: Now, until: Micros) -> bool {
         let Blocked::Throttled { since, until: own } = self.blocked else { return false };
         if own == until {
             self.unblock();
-            self.mark_paused(now, PausedSince::between(since, now));
+            if PausedSince::between(since, now).is_some() {
+                self.intake.begin_wait(since.wall);
+                self.allowance.is_in_use = true;
+                self.notice_hang_up(now);
+            }
         }
         own == until
     }
@@ -311,14 +315,18 @@ impl Connection {
             self.stream.wake();
         }
         self.intake.received += count as u64;
-        // A client that gave up while it waited for the budget may have written something newer since. The end of its
-        // connection arrives only now, behind its bytes.
+        self.notice_hang_up(now);
+        Ok(&scratch[..count])
+    }
+    /// A client that gave up while it was held back may have written something newer since. The end of its connection arrives
+    /// only now, behind its bytes.
+    #[inline]
+    fn notice_hang_up(&mut self, now: Now) {
         if let Some(since) = self.intake.waited_since
             && has_hung_up(&self.stream)
         {
             self.mark_paused(now, Some(PausedSince::from(since, now)));
         }
-        Ok(&scratch[..count])
     }
     /// Returns whether there is more to read at once. A draining connection first discards up to `bytes_max`.
     #[inline]

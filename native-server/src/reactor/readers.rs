@@ -64,7 +64,10 @@ impl ShardTables {
         lock(&self.cache)
     }
     /// The result, if the caches have all that it takes.
-    #[expect(clippy::result_large_err, reason = "a miss is no rare error, and the read goes straight into a queue")]
+    #[expect(
+        clippy::result_large_err,
+        reason = "a miss is no rare error, and the read goes straight into a queue"
+    )]
     pub(super) fn try_read(
         self: &Arc<Self>,
         id: u64,

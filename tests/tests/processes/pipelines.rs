@@ -163,3 +163,46 @@ fn a_client_that_says_no_more_and_waits_has_all_its_commands_done() {
     }
     assert!(client.is_closed());
 }
+
+/// The memory is so small that the engine often puts a write off, while a later one gets through.
+#[test]
+fn the_last_of_several_pipelined_writes_of_a_key_wins_under_load() {
+    const KEYS: usize = 20;
+    let cluster = Cluster::start(1, &["--memory", "8M"]);
+    let write = |client: &mut Client, prefix: usize, round: usize| {
+        let pad = "x".repeat(5_000);
+        let pairs: Vec<[String; 2]> = (0..5 * KEYS)
+            .map(|at| [format!("{prefix}:{}", at % KEYS), format!("{round:03}{at:03}{pad}")])
+            .collect();
+        let words = pairs.iter().flatten().map(String::as_bytes).collect::<Vec<_>>();
+        let (name, words_per_command) =
+            if prefix.is_multiple_of(4) { ("MSET", words.len()) } else { ("SET", 2) };
+        words.chunks(words_per_command).for_each(|words| client.push(&[&[name.as_bytes()], words].concat()));
+        client.flush().unwrap();
+        let answers: Vec<Reply> =
+            words.chunks(words_per_command).map(|_| client.receive().unwrap()).collect();
+        assert_eq!(answers, vec![Reply::ok(); answers.len()]);
+        for [key, value] in &pairs[4 * KEYS..] {
+            assert_eq!(client.ask(&["GETRANGE", key, "0", "5"]).unwrap(), Reply::bulk(&value[..6]), "{key}");
+        }
+    };
+    std::thread::scope(|scope| {
+        for prefix in 0..20 {
+            let mut client = cluster[0].client();
+            scope.spawn(move || (0..12).for_each(|round| write(&mut client, prefix, round)));
+        }
+    });
+}
+
+#[test]
+fn pipelined_writes_of_one_key_keep_their_options() {
+    let cluster = Cluster::start(1, &[]);
+    let mut client = cluster[0].client();
+    let lines = "SET k 1 EX 500\r\nSET k 2 KEEPTTL\r\nTTL k\r\nSET k 3 EX 500\r\nSELECT 1\r\nSET k 4\r\nSELECT 0\r\nSET k 5\r\n\
+        CLIENT REPLY SKIP\r\nSET k 6\r\nSET k 7\r\nGET k\r\nTTL k\r\nSELECT 1\r\nGET k\r\n";
+    client.send_raw(lines.as_bytes()).unwrap();
+    let answers: Vec<Reply> =
+        (0..13).map(|_| client.receive().unwrap()).filter(|answer| *answer != Reply::ok()).collect();
+    assert!(answers[0].integer() > Some(400), "{answers:?}");
+    assert_eq!(answers[1..], [Reply::bulk("7"), Reply::Integer(-1), Reply::bulk("4")]);
+}

@@ -1,7 +1,7 @@
 //! Reads the commands of one connection at a time, and starts what each command's plan says. The [`Dispatcher`] is the
 //! state that this changes beside the connection and the outbox.
 
-use super::Connections;
+use super::{Connections, repeated_puts};
 use crate::command::{
     AdminCall, Answer, Measured, Plan, Session, Task, TaskKind, Verb, find, is_strong, plan, plan_plain,
 };
@@ -207,6 +207,12 @@ impl Dispatcher {
         if effect == Effect::Change && is_kept_in_order(&op, &connection.session, cx) {
             effect = Effect::Write;
         }
+        if effect == Effect::Write
+            && connection.pipeline.is_writing(hash)
+            && !is_strong(&connection.session, cx)
+        {
+            return combine_or_defer(cx, connection, op, answer);
+        }
         if connection.pipeline.must_wait(effect, hash)
             || large > 0 && !self.large.may_begin(cx.now.mono, place, large)
         {
@@ -270,6 +276,30 @@ impl Dispatcher {
             is_draining
         });
     }
+}
+
+/// Starts a put whose key an earlier command of the connection is writing.
+#[cold]
+fn combine_or_defer(cx: &mut Context<'_>, connection: &mut Connection, op: Op, answer: Answer) {
+    let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
+    let earlier =
+        (answer == Answer::Ok).then(|| repeated_puts::combine(cx, connection.place(), keyspace, &op));
+    let Some(earlier) = earlier.flatten() else {
+        return connection.block(Blocked::Deferred(Deferred::Request(op, answer)));
+    };
+    let (timing, is_silent) =
+        (connection.timing(cx.now, Some(Family::Set)), take_silence(&mut connection.session));
+    let pending = Pending::Request {
+        answer,
+        timing,
+        protocol,
+        is_silent,
+        effect: Effect::None,
+        hash: 0,
+        keyspace,
+        read: None,
+    };
+    connection.pipeline.push_combined(pending, earlier);
 }
 
 /// Whether a change need not wait for earlier writes of its key, so that they share a vote and a sync. A shard keeps the changes of

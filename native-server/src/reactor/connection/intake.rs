@@ -29,7 +29,7 @@ pub struct Intake {
     pub task_bytes: usize,
     /// There is more to read, and no room for it.
     pub is_starved: bool,
-    /// When it began to wait for the budget, on the wall clock, as long as bytes from then may be unread.
+    /// When it began to wait for the budget or the throttle, on the wall clock, as long as bytes from then may be unread.
     pub waited_since: Option<Micros>,
     /// `received` at its latest wait.
     waited_at: u64,
@@ -45,7 +45,7 @@ impl Intake {
     pub fn set_credit(&mut self, bytes: usize) {
         self.until = self.received + bytes as u64;
     }
-    /// It waits for the budget from this time on the wall clock.
+    /// It waits from this time on the wall clock.
     pub fn begin_wait(&mut self, now: Micros) {
         self.waited_since.get_or_insert(now);
         self.waited_at = self.received;

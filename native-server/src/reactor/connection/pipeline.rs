@@ -38,6 +38,8 @@ pub struct Pipeline {
     writes: InFlight,
     /// Writes of large values in flight: sequence and bytes.
     large: Vec<(u32, usize)>,
+    /// Puts that have no request of their own: the sequence of the earlier put whose reply they share, and theirs.
+    combined: Vec<(u32, u32)>,
     /// In the order of their commands.
     deferred: Vec<DeferredRead>,
     /// How many of them are not at a shard.
@@ -206,6 +208,25 @@ impl Pipeline {
     #[inline]
     pub fn must_wait(&self, effect: Effect, hash: u32) -> bool {
         effect.reads() && self.writes.has(hash) || effect.writes() && self.reads.has(hash)
+    }
+    /// Whether a write of that key is in flight.
+    #[inline]
+    pub fn is_writing(&self, hash: u32) -> bool {
+        self.writes.has(hash)
+    }
+    /// Puts a command behind the others that gets the reply to the command `earlier`.
+    pub fn push_combined(&mut self, pending: Pending, earlier: u32) {
+        let sequence = self.push(pending);
+        self.combined.push((earlier, sequence));
+    }
+    #[inline]
+    pub fn has_combined(&self) -> bool {
+        !self.combined.is_empty()
+    }
+    /// The commands that get the reply to this one too.
+    #[cold]
+    pub fn take_combined(&mut self, earlier: u32) -> Vec<u32> {
+        self.combined.extract_if(.., |(of, _)| *of == earlier).map(|(_, sequence)| sequence).collect()
     }
     /// Notes the key of a request that is pushed next.
     #[inline]
