@@ -35,6 +35,9 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 const LOGIN_CHECK_EVERY: Micros = Micros::from_secs(1);
 /// Most events of one poll.
 const EVENTS_MAX: usize = 1_024;
+/// After this, clients and peers that keep sending wait for the next turn. Only a new turn reads the clock, the other sockets
+/// and the write rate that shards ask for.
+const TURN_TIME_MAX: Micros = Micros::from_millis(5);
 
 /// Keeps the sockets of clients open until the process ends. A client that is disconnected or refused reconnects at once, and
 /// should reach the next process.
@@ -128,14 +131,18 @@ impl<'a> DataThread<'a> {
                 request.since.get_or_insert(paused.since);
             }
         }
+        let mut has_time = true;
         loop {
             self.drive_control();
             let has_replied = self.drive_shards();
-            self.serve_ready();
+            if has_time {
+                self.serve_ready();
+            }
             let out = &self.cx.out;
             if !has_replied && out.control.is_empty() && out.shards.iter().all(ShardQueue::is_empty) {
                 break;
             }
+            has_time = self.cx.shared.clock.now().mono < self.cx.now.mono + TURN_TIME_MAX;
         }
         if let Some(joining) = self.control.as_mut().and_then(|control| control.joining(&self.cx)) {
             self.peers.log_joining(&self.cx, joining);
