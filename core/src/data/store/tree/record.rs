@@ -42,7 +42,8 @@ impl Tree {
             }
             let due = self.leaves_due[branch].as_deref().unwrap_or(&[NEVER; FANOUT]);
             let due = if is_being_swept { &[0; FANOUT] } else { due };
-            let expecting = held & mask_of(|leaf| due[leaf] != NEVER);
+            // Also of leaves with the sum 0: a strong key that has only a promise adds nothing to it.
+            let expecting = mask_of(|leaf| due[leaf] != NEVER);
             writer.u32(expecting);
             places_in(expecting).for_each(|leaf| writer.u32(due[leaf]));
         }
@@ -84,5 +85,23 @@ impl Tree {
         (self.live, self.dead) == (made.live, made.dead)
             && self.live_at(u64::MAX) == made.live_at(u64::MAX)
             && (0..FANOUT).all(is_alike)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Weight;
+    use super::*;
+    use crate::base::{Micros, Sabotage};
+    use crate::version::Hlc;
+
+    #[test]
+    fn garbage_that_adds_nothing_to_a_sum_is_still_due() {
+        let mut tree = Tree::default();
+        tree.change(Micros(0), 7, None, Some(Weight { sum: 0, until_ms: 0 }), Sabotage::NONE);
+        tree.expect(7, Hlc::from_millis(5_000));
+        for is_being_swept in [false, true] {
+            assert!(Tree::from_record(&tree.to_record(is_being_swept)).unwrap().stands_for(&tree));
+        }
     }
 }
