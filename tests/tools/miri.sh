@@ -12,4 +12,4 @@ if ! rustup +nightly component list --installed 2>/dev/null | grep -q miri; then
 fi
 # The codecs and the memory disk: everything that reads bytes from outside, on an interpreter that sees every slip.
 MIRIFLAGS=-Zmiri-disable-isolation cargo +nightly miri test -p kvorum-core --target-dir target-miri --lib -- \
-  base:: version::codec version::cell::tests::contexts message::frame ring::slot data::key data::tree
+  base:: version::codec version::cell::tests::contexts message::frame ring::slot data::store::key data::store::tree::
