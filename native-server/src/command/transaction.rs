@@ -258,7 +258,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     let (mut steps, mut answer_bytes) = (Vec::with_capacity(queue.commands.len()), 0);
     for queued in queue.commands {
         let step = step_of(queued, session, node, now_ms)?;
-        answer_bytes += if let Step::Encoded(encoded) = &step { encoded.len() } else { 0 };
+        answer_bytes += step.encoded_bytes();
         if answer_bytes > BYTES_MAX {
             return Err(abort("its answers about the node total more than 64 MiB"));
         }

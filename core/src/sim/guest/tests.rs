@@ -492,17 +492,12 @@ fn receivers(world: &mut World, from: NodeIndex, kind: DataMessage) -> Vec<u32> 
     of_kind.map(|record| record.payload[3]).collect()
 }
 
-fn run_for(world: &mut World, millis: u64) {
-    let until = world.now() + Micros::from_millis(millis);
-    world.run_until(until);
-}
-
 #[test]
 fn reads_go_to_the_nearest_owner_without_a_hedge() {
     let mut world = calm(1, 3);
     world.submit(Action::Slow(NodeIndex(1), 150)).unwrap();
     world.submit(Action::Slow(NodeIndex(2), 60)).unwrap();
-    run_for(&mut world, 6_000);
+    wait(&mut world, 6_000);
     world.take_trace();
     for number in 0..30 {
         ask(&mut world, A, GuestAsk::Get { key: Bytes::from(alloc::format!("k{number}")), r: None });
@@ -523,12 +518,12 @@ fn a_node_that_returns_asks_each_member_about_hints_a_few_times() {
         (Action::Kill(node), 6_000, Action::Start(node)),
     ];
     for (leave, millis, come_back) in returns {
-        run_for(&mut world, 2_000);
+        wait(&mut world, 2_000);
         world.submit(leave).unwrap();
-        run_for(&mut world, millis);
+        wait(&mut world, millis);
         world.take_trace();
         world.submit(come_back.clone()).unwrap();
-        run_for(&mut world, 6_000);
+        wait(&mut world, 6_000);
         let count = receivers(&mut world, node, DataMessage::HintsAsked { op: 0 }).len();
         std::println!("{count} questions for hints at {nodes} nodes: {come_back:?} after {millis} ms");
         assert!((usize::from(nodes)..=4 * usize::from(nodes)).contains(&count), "{count}");

@@ -42,6 +42,10 @@ impl Step {
             _ => Some(Vec::new()),
         }
     }
+    /// The size of its answer, if that is encoded already.
+    pub fn encoded_bytes(&self) -> usize {
+        if let Step::Encoded(encoded) = self { encoded.len() } else { 0 }
+    }
     fn take(&mut self) -> Step {
         std::mem::replace(self, Step::Encoded(Vec::new()))
     }
@@ -93,9 +97,8 @@ impl Transaction {
     ) -> Transaction {
         let order =
             if together.is_some() { Order::default() } else { Order::new(steps.iter().map(Step::keys)) };
-        let encoded_bytes = |step: &Step| if let Step::Encoded(encoded) = step { encoded.len() } else { 0 };
         Transaction {
-            answer_bytes: steps.iter().map(encoded_bytes).sum(),
+            answer_bytes: steps.iter().map(Step::encoded_bytes).sum(),
             ready: order.first().collect(),
             steps,
             together,
