@@ -5,7 +5,7 @@
 use super::compaction::RUN_COUNT_MAX;
 use super::version::Version;
 
-/// Runs beyond those of full levels that slow nobody down.
+/// So many runs may wait for compaction before writes are throttled.
 const EXCESS_RUNS_FREE: usize = 3;
 /// Frozen memtables from which writers are slowed down.
 const FROZEN_COUNT_SLOWED: usize = 2;
@@ -13,7 +13,7 @@ const FROZEN_COUNT_SLOWED: usize = 2;
 const MEMTABLE_STEPS: u64 = 12;
 /// Memtables in 1,000 seconds at the first three steps.
 const FIRST_RATES: [u64; 3] = [8_000, 6_350, 5_040];
-/// Nobody is slowed down below this.
+/// The lowest rate to which writes are throttled.
 const BYTES_PER_SECOND_MIN: u64 = 16 << 10;
 
 /// 0 is none. Nodes tell it to each other: keep the scale.

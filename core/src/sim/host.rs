@@ -82,7 +82,7 @@ pub(super) struct Host {
     pub offset_ms: i32,
     pub mood: DiskMood,
     filling: Filling,
-    /// Not in a world that somebody watches.
+    /// False in an interactive simulation, such as that of the page.
     has_late_reads: bool,
     pub wake: Option<Micros>,
     pub calls: BTreeMap<u64, DiskCall>,
@@ -150,7 +150,7 @@ impl Host {
                 value_bytes_max: 16 << 20,
                 page_cells_max: options.page_cells,
                 cells_at_open: options.cells_at_open,
-                // A world that somebody watches shows no records but those of keys.
+                // An interactive simulation has no checkpoints, so that its tables show only keys.
                 checkpoint_from_bytes: options.events_max.filter(|_| options.seed % 4 == 1).map(|_| 0),
                 collect_after: options.collect_after,
                 hint_bytes_max: 64 << 20,

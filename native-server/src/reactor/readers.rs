@@ -182,7 +182,7 @@ impl Readers {
         wake_without_interrupting();
         let (me, mut pool, mut is_spare) = (thread::current(), lock(&self.pool), false);
         loop {
-            // Nobody has called it, if it is still listed.
+            // A thread that is still listed woke by itself, so it is not counted as busy yet.
             if let Some(at) = pool.sleeping.iter().rposition(|thread| thread.id() == me.id()) {
                 pool.sleeping.remove(at);
                 pool.busy_count += 1;

@@ -3,7 +3,7 @@
 //! ```text
 //!  reshard/new-N      the new shards, while they are filled. The old ones are only read
 //!  reshard/progress   how far that has durably come
-//!  reshard/copied     the new number of shards. From here on the new shards count, and whoever opens the folder finishes the switch
+//!  reshard/copied     the new number of shards. The copy is complete, and the next start or reshard finishes the switch
 //!  reshard/old-N      the old shards, on their way out
 //! ```
 

@@ -1,6 +1,6 @@
 //! Write pressure across nodes: a shard that is behind tells those who write to it, and they slow their clients down.
 //!
-//! A replica that is slower than the quorum slows nobody else down. It falls behind, and is repaired.
+//! A replica that is slower than the quorum does not throttle the clients of other nodes. It falls behind, and is repaired.
 
 use super::{Context, Envelope};
 use crate::base::{BTreeMap, BTreeSet, MemberId, Micros, Order};

@@ -161,7 +161,7 @@ impl Run {
                     None => self.read(),
                 }
             }
-            // Its time has ended while the run waited for its turn, unless somebody has renewed it.
+            // The value has expired since it was read. Another client may have renewed it, so it is read again.
             State::Read(Some(Found { ends_ms: Some(ends_ms), .. }), _) if ends_ms <= now_ms => self.read(),
             State::Read(held, version) => {
                 let draft = self.draft(held, now_ms);
