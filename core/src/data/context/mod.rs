@@ -2,7 +2,7 @@
 //!
 //! A part gets the [`Context`] with each call. It holds no operation and calls no part. So besides its own fields, a part can
 //! change only the store, the timers, the counters, the trace and what is known of the peers, and it can put out messages
-//! and replies.
+//! and replies. `repair` also publishes what this node lacks, in [`Context::status`].
 
 mod cluster;
 mod garbage;

@@ -2,7 +2,7 @@
 //! written.
 //!
 //! A member that holds something dead leads a round. All members take part, because any of them may hold a hint or give a
-//! dot; only those that the others go on without do not. The leader asks for one step after another:
+//! dot; only members that are marked away do not. The leader asks for one step after another:
 //!
 //! ```text
 //!  Promise   give no dot any more to a write stamped up to T          (synced)

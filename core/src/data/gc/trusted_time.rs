@@ -1,4 +1,4 @@
-//! The time up to which a node alone removes expired values. It has no second clock that would show its own to be wrong.
+//! The time up to which a node alone removes expired values and tombstones. It has no second clock that would show its own to be wrong.
 
 use crate::base::{Micros, Now};
 

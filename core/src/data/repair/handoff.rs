@@ -1,8 +1,9 @@
 //! Hinted handoff: delivers the hints that this node keeps for other owners when they are back.
 //!
-//! A delivery changes [`Handoff`]'s progress for its target, and deletes the hint from the store, which counts it out of its
-//! ledger and remembers its stamp, so that a later write through this fallback goes above it. The receiver merges the cell like
-//! any other write (`replica.rs`). It learns that all hints have come only by asking (`catch_up.rs`).
+//! A delivery changes [`Handoff`]'s progress for its target. When all receivers have acknowledged the hint, it is deleted from
+//! the store, which counts it out of its ledger and remembers its stamp, so that a later write through this fallback goes above
+//! it. The receiver merges the cell like any other write, which also advances its hybrid clock (`replica.rs`). It learns that all
+//! hints have come only by asking (`catch_up.rs`).
 //!
 //! Source: Dynamo (SOSP 2007), §4.6. Differs:
 //!
