@@ -169,10 +169,7 @@ impl Store {
     }
     /// Does the background work that the writes since the last call pay for, but about so many bytes of it at most.
     pub fn tend(&mut self, bytes_max: f64) -> Progress {
-        if self.sweep.take_due_step() {
-            self.sweep.begin(false);
-            self.sweep_step();
-        }
+        self.sweep_if_due();
         let bytes = std::mem::take(&mut self.due_bytes).min(bytes_max as u64);
         self.run_jobs(bytes.max(jobs::STEP_BYTES))
     }
@@ -181,9 +178,10 @@ impl Store {
         if bytes == 0.0 {
             return if self.jobs.must_finish() { self.run_jobs(1) } else { Progress::Idle };
         }
-        match self.run_jobs(bytes as u64) {
-            Progress::Idle => self.reclaim(),
-            progress => progress,
+        match (self.run_jobs(bytes as u64), self.sweep_if_due()) {
+            (Progress::Idle, true) => Progress::More,
+            (Progress::Idle, false) => self.reclaim(),
+            (progress, _) => progress,
         }
     }
     /// Takes the outcome of the syncs that [`Store::tend`] or [`Store::work`] has started.
@@ -442,6 +440,15 @@ impl Store {
             self.db.write(&batch.batch)
         }
         .map(drop)
+    }
+    /// Takes the step that the writes have paid for. While the engine is behind it would refuse the removals, so the step waits.
+    fn sweep_if_due(&mut self) -> bool {
+        let is_due = self.refusing() != Some(Error::Overloaded) && self.sweep.take_due_step();
+        if is_due {
+            self.sweep.begin(false);
+            self.sweep_step();
+        }
+        is_due
     }
     fn sweep_step(&mut self) {
         let expiry::Swept { removals, dead_bytes } =

@@ -143,7 +143,10 @@ for (const storage of ["memory", "file"]) {
     }
     for (let turn = 0; turn < 400; turn += 1) await store.put("busy", "b".repeat(1_000));
     await store.flush();
-    await until("the tables have shrunk", async () => (await store.stats()).table_bytes.reduce((sum, bytes) => sum + bytes, 0) < 150_000);
+    await until("the tables have shrunk", async () => {
+      aheadMs += 25; // The background rests between two passes, by this clock.
+      return (await store.stats()).table_bytes.reduce((sum, bytes) => sum + bytes, 0) < 150_000;
+    });
     await assert.rejects(store.put("k", "v", { ttlMs: 0 }), fails("INVALID_ARGUMENT", /`ttlMs` must be a whole number from 1/));
     await store.close();
   });

@@ -6,8 +6,10 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { Store } from "kvorum";
 import { AS_EXPECTED, fillAndDelete } from "./filling.mjs";
+import { watchSyncs } from "./slow-disk.mjs";
 import { until } from "./until.mjs";
 
 const root = fs.mkdtempSync(join(tmpdir(), "kvorum-space-"));
@@ -59,6 +61,23 @@ describe("without another call", { concurrency: true }, () => {
     await until("the space is back", async () => (await storedBytes(store)) < 150_000);
     await store.close();
   });
+});
+
+test("writes remove what has expired also while flushes are behind", async (context) => {
+  let nowMs = Date.now();
+  context.mock.method(Date, "now", () => nowMs);
+  const syncs = watchSyncs((file) => pause(fs.fstatSync(file).isDirectory() ? 10 : 0));
+  context.after(syncs.end);
+  const store = await Store.open({ name: join(root, "behind"), storage: "file", memtableBytes: 4_096 });
+  // Each batch fills a memtable, so the engine is behind after every write. The background never gets its turn.
+  for (let round = 0; round < 120; round += 1) {
+    await store.putMany(Array.from({ length: 20 }, (_, index) => [`${round} ${index}`, randomBytes(500)]), { ttlMs: 1_000 });
+    nowMs += 1_000;
+  }
+  // With the clock set back, a count includes what has expired and is still stored.
+  nowMs -= 120_000;
+  assert.ok((await store.count()) < 20 * 40, `${await store.count()} of 2,400 keys are left`);
+  await store.close();
 });
 
 test("close gives back the space of a clear", async () => {
