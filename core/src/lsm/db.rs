@@ -336,7 +336,7 @@ impl Db {
 
     // --- memory, refusals and tickets ---
 
-    /// Moves up to half of the rows' memory to `cache` if the tables' filters and indexes need it, and back. A filter in memory
+    /// Moves up to five eighths of the rows' memory to `cache` if the tables' filters and indexes need it, and back. A filter in memory
     /// saves far more reads than a row does. Call it now and then, with a cache that serves this engine alone.
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
         self.share_memory_with_owner(cache, 0);
@@ -345,7 +345,7 @@ impl Db {
     pub(crate) fn share_memory_with_owner(&mut self, cache: &mut BlockCache, owner_bytes: u64) {
         let wanted = self.version.tables().map(|table| table.index_bytes()).sum();
         let owners = owner_bytes.min(self.options.row_bytes / 4);
-        self.given_bytes = owners + cache.borrow_for(wanted, self.options.row_bytes / 2);
+        self.given_bytes = owners + cache.borrow_for(wanted, self.options.row_bytes / 8 * 5);
         let unplanned = self.unplanned_bytes() + self.given_bytes;
         self.active.with_rows(|rows| rows.lend(unplanned, EVICTED_BYTES));
     }

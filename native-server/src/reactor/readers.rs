@@ -18,6 +18,9 @@ use std::time::{Duration, Instant};
 
 /// Most reads in flight. Threads are started as they are needed.
 const THREAD_COUNT_MAX: usize = 64;
+/// A small node has fewer, for each thread holds memory of its own: one for so much of `--memory`, but at least 16.
+const MEMORY_BYTES_EACH: u64 = 4 << 20;
+const THREAD_COUNT_MIN: u64 = 16;
 /// Most reads in flight of each [`Lane`].
 const RUNNING_MAX: [usize; 3] = [2, 8, THREAD_COUNT_MAX];
 /// A thread ends that had nothing to read for so long, unless it is the last one.
@@ -113,6 +116,7 @@ pub struct Readers {
     node: Weak<Shared>,
     /// With so many busy threads, no other one is called.
     busy_count_max: usize,
+    thread_count_max: usize,
     pool: Mutex<Pool>,
 }
 
@@ -145,7 +149,11 @@ impl Readers {
     pub fn start(node: &Arc<Shared>) -> std::io::Result<Arc<Readers>> {
         let pool = Mutex::new(Pool { thread_count: 1, busy_count: 1, ..Pool::default() });
         let busy_count_max = node.mailboxes.len() + 1;
-        let readers = Arc::new(Readers { node: Arc::downgrade(node), busy_count_max, pool });
+        let afforded =
+            (node.settings.memory_bytes / MEMORY_BYTES_EACH).clamp(THREAD_COUNT_MIN, THREAD_COUNT_MAX as u64);
+        let thread_count_max = afforded as usize;
+        let readers =
+            Arc::new(Readers { node: Arc::downgrade(node), busy_count_max, thread_count_max, pool });
         readers.spawn().map(|()| readers)
     }
     pub(super) fn submit(self: &Arc<Self>, reads: impl Iterator<Item = Read>) {
@@ -156,7 +164,7 @@ impl Readers {
     /// Wakes or starts a thread, if a read may begin and too few are busy.
     fn wake_one(self: &Arc<Self>, mut pool: MutexGuard<'_, Pool>) {
         let is_wanted = pool.busy_count < self.busy_count_max && pool.next_lane().is_some();
-        if !is_wanted || (pool.sleeping.is_empty() && pool.thread_count == THREAD_COUNT_MAX) {
+        if !is_wanted || (pool.sleeping.is_empty() && pool.thread_count == self.thread_count_max) {
             return;
         }
         let sleeper = pool.sleeping.pop();

@@ -314,8 +314,8 @@ fn open_shards(
     let memtable_bytes = (memory / 8).min(MEMTABLE_BYTES_MAX);
     // Blocks serve scans and keys that are read for the first time; a key in use has a row. The cache grows with the tables.
     let cache_bytes = memory / 16;
-    // The memtable twice: while one fills, the one before it is being flushed.
-    let row_bytes = memory - cache_bytes - 2 * memtable_bytes;
+    // While one memtable fills, the one before it is being flushed, and the allocator still holds the memory of a third.
+    let row_bytes = memory - cache_bytes - 3 * memtable_bytes;
     let engine_count = data.engine_count()?;
     if engine_count == 0 && options.bootstrap && data.was_whole {
         return Err(lost_shards(data));
