@@ -187,8 +187,23 @@ pub enum Reply {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReadReply {
     /// The merged cell; `None` when none of them holds one. It may hold tombstones and expired values: ask
-    /// `Cell::winner` and `Cell::live`.
+    /// [`ReadReply::winner`].
     pub cell: Option<crate::version::Cell>,
+    /// The value of a strong key was live when the read took effect, so it counts even if it has expired since.
+    pub is_live: bool,
+}
+
+impl ReadReply {
+    /// The time by which expiry is judged, for an answer that is written at `now_ms`.
+    #[inline]
+    pub fn judged_at(&self, now_ms: u64) -> u64 {
+        if self.is_live { 0 } else { now_ms }
+    }
+    /// The value to show in an answer that is written at `now_ms`.
+    #[inline]
+    pub fn winner(&self, now_ms: u64) -> Option<&crate::version::Sibling> {
+        self.cell.as_ref()?.winner(self.judged_at(now_ms))
+    }
 }
 
 /// The answer to a write that is done.

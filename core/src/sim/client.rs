@@ -250,7 +250,7 @@ impl Plan {
 /// What a client of a strong keyspace is told of a key, as a number.
 pub(super) fn told_by(reply: &Reply, now_ms: u64, key: u16, history: &History) -> Option<u64> {
     match reply {
-        Reply::Read(read) => history.told_of(key, read.cell.as_ref()?.winner(now_ms)?.value()?),
+        Reply::Read(read) => history.told_of(key, read.winner(now_ms)?.value()?),
         Reply::Updated(value::Outcome::Number(number)) => u64::try_from(*number).ok(),
         Reply::Updated(outcome) => Some(u64::from(matches!(outcome, value::Outcome::Done { .. }))),
         Reply::Written(written) => Some(u64::from(written.existed)),

@@ -2,14 +2,15 @@
 //!
 //! A node that hears no answer hands its request to another proposer, which may find that it was done already. So the content
 //! remembers requests with their outcomes, and each is carried out once. A node has one request per key under way and stamps
-//! each above the one before: one entry per node is enough.
+//! each above the one before: one entry per node is enough. Outcomes that would not fit into a message beside the value are
+//! left out, and a repeated request is then in doubt.
 //!
 //! ```text
 //!  ├ flags ┼ [type ┼ value: [ends] ┼ version ┼ len ┼ bytes] ┼ forgotten u64 ┼ requests ┼ request… ┤    flags: bit 0 has a value
 //!  request: ├ actor u64 ┼ stamp u64 ┼ outcomes ┼ outcome… ┤                                             numbers are varints unless sized
 //! ```
 
-use super::{Outcome, Update};
+use super::{MESSAGE_BYTES_MAX, Misfit, Outcome, Update};
 use crate::base::{DecodeError, Reader, Writer};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -54,6 +55,9 @@ pub struct Request<'a> {
     pub stamp: Hlc,
     /// What to do, in this order.
     pub updates: &'a [Update],
+    /// Whether the outcomes must fit into a message. The first update whose outcome does not, and all after it, are not carried
+    /// out, and get [`Misfit::TooLong`].
+    pub is_remote: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,21 +102,31 @@ impl Content {
     }
     /// Carries out a request, unless that was done before. `None`: nobody can tell whether it was.
     pub fn apply(&mut self, request: Request<'_>, now_ms: u64, bytes_max: u32) -> Option<Vec<Outcome>> {
-        let Request { actor, stamp, updates } = request;
+        let Request { actor, stamp, updates, is_remote } = request;
         let changes = updates.iter().any(Update::changes);
         let known = self.done.iter().position(|done| done.actor == actor);
         match known.map(|index| &self.done[index]) {
             _ if !changes => {} // Reading twice does no harm.
-            Some(done) if done.stamp == stamp => return Some(done.outcomes.clone()),
-            Some(done) if done.stamp > stamp => return None,
+            Some(done) if done.stamp == stamp && !done.outcomes.is_empty() => {
+                return Some(done.outcomes.clone());
+            }
+            Some(done) if done.stamp >= stamp => return None,
             None if stamp <= self.forgotten => return None,
             _ => {}
         }
-        let mut outcomes = Vec::with_capacity(updates.len());
+        let (mut outcomes, mut bytes) = (Vec::with_capacity(updates.len()), 0);
         for (index, update) in updates.iter().enumerate() {
             let version = Version { actor, stamp, index: index as u32 };
-            outcomes.push(self.change(update, version, now_ms, bytes_max));
+            let before = self.held.clone();
+            let outcome = self.change(update, version, now_ms, bytes_max);
+            bytes += outcome.message_bytes();
+            if is_remote && bytes > MESSAGE_BYTES_MAX && !update.may_be_too_long() {
+                self.held = before;
+                break;
+            }
+            outcomes.push(outcome);
         }
+        outcomes.resize(updates.len(), Outcome::Misfit(Misfit::TooLong));
         if changes {
             let done = Done { actor, stamp, outcomes: outcomes.clone() };
             match known {
@@ -121,7 +135,19 @@ impl Content {
             }
             self.forget(now_ms);
         }
+        self.fit_into_message();
         Some(outcomes)
+    }
+    /// Drops the largest outcomes until the rest fits.
+    fn fit_into_message(&mut self) {
+        let bytes_of = |done: &Done| done.outcomes.iter().map(Outcome::message_bytes).sum::<u64>();
+        let room =
+            MESSAGE_BYTES_MAX.saturating_sub(self.held.as_ref().map_or(0, |held| held.bytes.len() as u64));
+        while self.done.iter().map(bytes_of).sum::<u64>() > room
+            && let Some(largest) = self.done.iter_mut().max_by_key(|done| bytes_of(done))
+        {
+            largest.outcomes.clear();
+        }
     }
     /// Carries out an update that makes the value `version`.
     pub fn change(&mut self, update: &Update, version: Version, now_ms: u64, bytes_max: u32) -> Outcome {

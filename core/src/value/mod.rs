@@ -18,3 +18,9 @@ pub use update::{Update, When};
 
 /// The first byte of what an owner holds of a key of a strong keyspace: that of a cell of format 1.
 pub const RECORD_MARK: u8 = 2;
+
+/// Most bytes of a content, a request or its outcomes: the largest value and a little more. The rest of a frame is for the key,
+/// and for what the estimates leave out.
+pub const MESSAGE_BYTES_MAX: u64 = crate::version::CELL_VALUE_BYTES_MAX as u64 + (256 << 10);
+/// What an update or an outcome takes beside its values, as a rule at most.
+const ITEM_BYTES: u64 = 40;

@@ -1,6 +1,6 @@
 //! What became of an update: recorded with the value that it left, and told to the client.
 
-use super::{Held, Version};
+use super::{Held, ITEM_BYTES, Version};
 use crate::base::{DecodeError, Reader, Writer};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -44,11 +44,20 @@ pub enum Misfit {
     Overflow = 1,
     /// The value is no decimal fraction, or too large a one.
     NoDecimal = 2,
-    /// The value would become longer than values may be.
+    /// The value would become longer than values may be, or the outcome would not fit into a message.
     TooLong = 3,
 }
 
 impl Outcome {
+    /// About how many bytes it takes in a message.
+    pub fn message_bytes(&self) -> u64 {
+        ITEM_BYTES
+            + match self {
+                Outcome::Value(Some(bytes)) | Outcome::Found(Some(Held { bytes, .. })) => bytes.len() as u64,
+                Outcome::All(Some(outcomes)) => outcomes.iter().map(Outcome::message_bytes).sum(),
+                _ => 0,
+            }
+    }
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
         match self {

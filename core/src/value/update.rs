@@ -1,6 +1,6 @@
 //! The updates that a strong keyspace knows: each reads a value and decides what follows it, in one step.
 
-use super::{Decimal, Held, Misfit, Outcome, Version};
+use super::{Decimal, Held, ITEM_BYTES, Misfit, Outcome, Version};
 use crate::base::{DecodeError, Reader, Writer, checksum, hash128};
 use crate::version::{ExpireWhen, Expiry};
 use alloc::string::ToString;
@@ -120,6 +120,27 @@ impl Update {
     /// Their bytes.
     pub fn bytes(&self) -> usize {
         self.values().map(Bytes::len).sum()
+    }
+    /// About how many bytes it takes in a message.
+    pub fn message_bytes(&self) -> u64 {
+        let compared = |when: &When| match when {
+            When::Equal(value) | When::Unequal(value) => value.len() as u64,
+            _ => 0,
+        };
+        ITEM_BYTES
+            + match self {
+                Update::All { when, updates } => {
+                    compared(when) + updates.iter().map(Update::message_bytes).sum::<u64>()
+                }
+                Update::Set { when, .. } | Update::Delete { when, .. } => {
+                    compared(when) + self.bytes() as u64
+                }
+                _ => self.bytes() as u64,
+            }
+    }
+    /// Whether [`Misfit::TooLong`] is about its value. For any other update it is about the outcome.
+    pub fn may_be_too_long(&self) -> bool {
+        matches!(self, Update::Append(_) | Update::Overwrite(..))
     }
     /// Whether it may change anything.
     pub fn changes(&self) -> bool {

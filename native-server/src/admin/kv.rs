@@ -153,7 +153,7 @@ pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: axum
     let mut room = Room::new(&admin);
     match read(&admin, keyspace, &[key], &mut room, 0).await.pop().unwrap_or(Reply::Refused(NOT_BEGUN)) {
         Reply::Read(read) => {
-            let winner = read.cell.as_ref().and_then(|cell| cell.winner(admin.now_ms()));
+            let winner = read.winner(admin.now_ms());
             match winner.and_then(Sibling::value) {
                 Some(value) => room.send(value.clone()),
                 None => (StatusCode::NOT_FOUND, "no such key\n").into_response(),
@@ -343,7 +343,7 @@ fn write_entries(
     for (key, reply) in keys.iter().zip(replies) {
         match reply {
             Reply::Read(read) => {
-                let winner = read.cell.as_ref().and_then(|cell| cell.winner(now_ms));
+                let winner = read.winner(now_ms);
                 if let Some((winner, value)) = winner.and_then(|winner| Some((winner, winner.value()?))) {
                     write_entry(body, key, value, winner.expires_at_ms().unwrap_or(0));
                 }

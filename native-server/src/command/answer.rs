@@ -8,7 +8,7 @@ use crate::hex::to_hex;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Named, Refusal, Reply, version_of};
+use kvorum_core::data::{Named, ReadReply, Refusal, Reply, version_of};
 use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Outcome, Version};
 use kvorum_core::version::{Cell, Sibling, encode_context};
@@ -135,10 +135,6 @@ fn value_bytes(sibling: &Sibling) -> usize {
     sibling.value().map_or(0, Bytes::len)
 }
 
-fn winner(cell: &Option<Cell>, moment: Moment) -> Option<&Sibling> {
-    cell.as_ref().and_then(|cell| cell.winner(moment.now_ms))
-}
-
 /// The bytes from one place to another, both included; a negative one is counted from the end.
 fn part_of<'a>(value: Option<&'a Bytes>, part: &Part) -> &'a [u8] {
     let Part { from, to } = *part;
@@ -161,7 +157,7 @@ impl Answer {
     /// The bytes of the values in the answer.
     pub fn bytes(&self, reply: &Reply, moment: Moment) -> usize {
         let Reply::Read(read) = reply else { return reply_bytes(reply) };
-        let found = winner(&read.cell, moment);
+        let found = read.winner(moment.now_ms);
         match self {
             Answer::Value => found.map_or(0, value_bytes),
             Answer::Values(count) => found.map_or(0, value_bytes).saturating_mul(*count as usize),
@@ -174,13 +170,13 @@ impl Answer {
     #[inline]
     pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         match (self, reply) {
-            (Answer::Value, Reply::Read(read)) => match winner(&read.cell, moment).and_then(Sibling::value) {
+            (Answer::Value, Reply::Read(read)) => match read.winner(moment.now_ms).and_then(Sibling::value) {
                 Some(value) => out.value(value),
                 None => out.null(),
             },
             (Answer::Ok, Reply::Written(_)) => out.ok(),
             (_, Reply::Refused(refusal)) => refuse(refusal, view, out),
-            (_, Reply::Read(read)) => self.encode_read(&read.cell, moment, out),
+            (_, Reply::Read(read)) => self.encode_read(read, moment, out),
             (Answer::Existed, Reply::Written(written)) => out.integer(i64::from(written.existed)),
             (Answer::Written, Reply::Written(written)) => {
                 out.map(3);
@@ -196,8 +192,8 @@ impl Answer {
             (_, _) => out.error("ERR", "internal error: unexpected reply from a shard"),
         }
     }
-    fn encode_read(&self, cell: &Option<Cell>, moment: Moment, out: &mut Replies<'_>) {
-        let found = winner(cell, moment);
+    fn encode_read(&self, read: &ReadReply, moment: Moment, out: &mut Replies<'_>) {
+        let (cell, found) = (&read.cell, read.winner(moment.now_ms));
         match self {
             Answer::Values(count) => {
                 out.array(*count as usize);
@@ -269,7 +265,8 @@ impl Answer {
                     }
                     out.bulk(b"values");
                 }
-                let live = cell.as_ref().map(|cell| cell.live(moment.now_ms)).unwrap_or_default();
+                let live =
+                    cell.as_ref().map(|cell| cell.live(read.judged_at(moment.now_ms))).unwrap_or_default();
                 out.array(live.len());
                 for sibling in live {
                     out.value(sibling.value().unwrap_or(&Bytes::new()));

@@ -136,7 +136,7 @@ const FLUSH_TRIES: u8 = 30;
 
 fn value_of(reply: &Reply, moment: Moment) -> Option<Bytes> {
     let Reply::Read(read) = reply else { return None };
-    let winner = read.cell.as_ref()?.winner(moment.now_ms)?;
+    let winner = read.winner(moment.now_ms)?;
     Sibling::value(winner).cloned()
 }
 

@@ -176,7 +176,7 @@ impl<'a> Context<'a> {
             Reply::Refused(refusal) => self.count_refusal(refusal),
             Reply::Read(read) => {
                 let now_ms = self.now.wall.as_millis();
-                let is_hit = read.cell.as_ref().is_some_and(|cell| cell.winner(now_ms).is_some());
+                let is_hit = read.winner(now_ms).is_some();
                 bump(if is_hit { &self.counters.hits } else { &self.counters.misses }, 1);
             }
             _ => {}

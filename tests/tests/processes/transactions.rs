@@ -250,3 +250,68 @@ fn info_names_a_cluster_only_in_database_0() {
         assert!(wanted.iter().all(|line| info.lines().any(|said| said == *line)), "{info}");
     }
 }
+
+#[test]
+fn large_answers_leave_a_key_readable_through_every_node() {
+    let cluster = Cluster::start(3, &["--request-time", "30000"]);
+    let (large, mut refused) = ("x".repeat(9 << 20), 0);
+    let length = Reply::Integer(large.len() as i64);
+    assert_eq!(client(&cluster[0], "1").ask(&["SET", "k", &large]).unwrap(), Reply::ok());
+    for index in 0..3 {
+        let mut client = client(&cluster[index], "1");
+        // Each answer is as large as the value, and they share a request.
+        let answers = pipeline(&mut client, &["GETEX k EX 900"; 3]);
+        // A vote that has to be repeated finds the outcome gone.
+        assert!(answers.iter().all(|answer| *answer == Reply::bulk(&large) || is_error(answer, "INDOUBT")));
+        let set = format!("SET k {large}");
+        for lines in [["STRLEN k", "STRLEN k", "PERSIST k"], [&set, &set, "PERSIST k"]] {
+            // Only the node that proposes needs no message for these.
+            let answer = exec(&mut client, &lines);
+            refused += usize::from(is_error(&answer, "more than 16 MiB"));
+        }
+        assert_eq!(client.ask(&["STRLEN", "k"]).unwrap(), length);
+    }
+    assert!(refused >= 2, "only {refused} transactions were too large");
+}
+
+#[test]
+fn a_key_that_is_renewed_in_time_is_never_read_as_absent() {
+    let cluster = Cluster::start(3, &["--request-time", "30000"]);
+    let [mut reader, mut holder, mut counter] = [(); 3].map(|()| client(&cluster[0], "1"));
+    let signal = |signal| [1, 2].map(|index| cluster[index].signal(signal));
+    // Until this node has proposed in time, which it does for a third of the keys.
+    let (mut renewed, mut counted) = (0, 0);
+    for round in 0_u64.. {
+        assert!(round < 200, "no change came in time");
+        let ttl_ms = 150 + 5 * round;
+        let (key, hits) = (format!("{{{round}}}key"), format!("{{{round}}}hits"));
+        pipeline(
+            &mut holder,
+            &[format!("SET {key} holder PX {ttl_ms}"), format!("SET {hits} 5 PX {ttl_ms}")],
+        );
+        signal(Signal::STOP);
+        send(&mut reader, &[format!("GET {key}")]);
+        std::thread::sleep(Duration::from_millis(5));
+        send(&mut holder, &[format!("PEXPIRE {key} 600000")]);
+        send(&mut counter, &["MULTI", &format!("INCR {hits}"), &format!("GET {hits}"), "EXEC"]);
+        std::thread::sleep(Duration::from_millis(ttl_ms + 20));
+        signal(Signal::CONT);
+        let read = reader.receive().unwrap();
+        if holder.receive().unwrap() == Reply::Integer(1) {
+            assert!(read == Reply::bulk("holder") || !read.error().is_empty(), "{read:?}");
+            renewed += 1;
+        }
+        let both = (0..4).map(|_| counter.receive().unwrap()).last().unwrap();
+        if let [Reply::Integer(count), read] = both.items() {
+            assert_eq!(*read, Reply::bulk(&count.to_string()));
+            counted += usize::from(*count == 6);
+        }
+        if renewed >= 2 && counted >= 2 {
+            break;
+        }
+    }
+}
+
+fn is_error(reply: &Reply, words: &str) -> bool {
+    reply.error().contains(words) || reply.items().iter().any(|item| is_error(item, words))
+}

@@ -362,7 +362,9 @@ impl Available {
         match core::mem::replace(&mut op.purpose, ReadFor::Client) {
             ReadFor::Expire(new) => self.change_expiry(cx, op, cell, new),
             ReadFor::Put(put) => self.put_after_read(cx, op.request, cell.as_ref(), *put),
-            ReadFor::Client | ReadFor::Explain => cx.reply(op.request, Reply::Read(ReadReply { cell })),
+            ReadFor::Client | ReadFor::Explain => {
+                cx.reply(op.request, Reply::Read(ReadReply { cell, is_live: false }))
+            }
         }
         ENDED
     }

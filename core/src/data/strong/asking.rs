@@ -19,7 +19,7 @@ use crate::data::store::{KeyMap, cell_of};
 use crate::message::{Change, ChangeAnswer, DataMessage, OpId, RefusedWhy, StrongMessage};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
-use crate::value::{Outcome, Update};
+use crate::value::{MESSAGE_BYTES_MAX, Misfit, Outcome, Update};
 use crate::version::{Actor, Hlc, Stamp};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -35,7 +35,7 @@ const AGAIN_AFTER: Micros = Micros::from_millis(10);
 const SETTLED_WITHIN_MS: u32 = 1_000;
 /// Most updates of one request, and their bytes.
 const UPDATES_MAX: usize = 1_000;
-const UPDATE_BYTES_MAX: usize = 1 << 20;
+const UPDATE_BYTES_MAX: u64 = 1 << 20;
 /// After a request with so many updates the key counts as busy.
 const BUSY_COUNT: usize = 8;
 /// The longest that the next request of a busy key waits for more updates.
@@ -47,6 +47,11 @@ const WORD_TAKES: Micros = Micros::from_millis(40);
 
 /// What a client hears of a change that waited while the node was paused.
 const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
+
+/// What a client hears whose request or answer would have to go to another node, and does not fit into a message.
+const TOO_LARGE: Refusal = Refusal::Invalid(
+    "the values that a command or transaction on a strong key sends or reads total more than 16 MiB",
+);
 
 /// How the outcome of an update is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,6 +115,22 @@ pub(super) struct AskOp {
     next_at: Micros,
 }
 
+impl AskOp {
+    fn is_surely_not_done(&self) -> bool {
+        !self.may_be_done && self.asked.iter().all(|(_, _, is_refused)| *is_refused)
+    }
+    /// Takes out the updates that a client still waits for and that `is_taken` picks, by their index.
+    fn take_updates(&mut self, is_taken: &dyn Fn(usize, &Update) -> bool) -> Vec<Asked> {
+        let mut taken = Vec::new();
+        for (index, (client, update)) in self.clients.iter_mut().zip(&self.updates).enumerate() {
+            if let Some((client, deadline, worded)) = client.take_if(|_| is_taken(index, update)) {
+                taken.push(Asked { client, deadline, worded, update: update.clone() });
+            }
+        }
+        taken
+    }
+}
+
 /// Whether a majority of a partition's owners can be reached.
 pub(super) fn is_within_reach(cx: &Context, partition: PartitionId) -> Result<Electorate, Refusal> {
     let view = cx.view();
@@ -141,6 +162,11 @@ fn proposers(cx: &Context, partition: PartitionId) -> Members {
     }
     proposers.order_by_key(|member| cx.peers.is_slow(*member, cx.now().mono));
     proposers
+}
+
+/// Whether a request does not fit into a message.
+fn is_too_large(updates: &[Update]) -> bool {
+    updates.iter().map(Update::message_bytes).sum::<u64>() > MESSAGE_BYTES_MAX
 }
 
 /// Has a vote about a key of which owners hold what they cannot repair.
@@ -183,6 +209,11 @@ impl Strong {
         }
         if let Err(refusal) = is_within_reach(cx, key.partition) {
             return cx.refuse(id, refusal);
+        }
+        if is_too_large(core::slice::from_ref(&update))
+            && proposers(cx, key.partition).first() != Some(&cx.me())
+        {
+            return cx.refuse(id, TOO_LARGE);
         }
         let asked = Asked { client: id, deadline, worded, update };
         match self.asking.waiting.get_mut(&key.cell_key) {
@@ -262,7 +293,7 @@ impl Strong {
         if !waiting.is_empty() {
             let mut bytes = 0;
             let mut fits = |asked: &Asked| {
-                bytes += asked.update.bytes();
+                bytes += asked.update.message_bytes();
                 bytes <= UPDATE_BYTES_MAX
             };
             let count = waiting.iter().take(UPDATES_MAX).take_while(|asked| fits(asked)).count().max(1);
@@ -331,6 +362,9 @@ impl Strong {
         let is_restamped = cx.has_bug(Bug::RequestStampedAgain);
         let stamp = if is_restamped { cx.next_hlc() } else { Hlc(0) };
         let Some(op) = self.ask_op(id) else { return };
+        if to != me && is_too_large(&op.updates) {
+            return; // Only this node can propose it.
+        }
         op.stamp = op.stamp.max(stamp);
         // Another node may have forgotten the first copy when it refuses the second.
         op.may_be_done |=
@@ -367,7 +401,7 @@ impl Strong {
                 | ChangeAnswer::DiskFull { may_be_done: false, .. }
         );
         asked.2 |= refused;
-        let is_surely_not = !op.may_be_done && op.asked.iter().all(|(_, _, is_refused)| *is_refused);
+        let is_surely_not = op.is_surely_not_done();
         cx.peers.answered(from, took);
         let answered = match answer {
             ChangeAnswer::Done(_) => Answered::Ack,
@@ -376,19 +410,7 @@ impl Strong {
         };
         cx.trace_answered(id, from, answered);
         match answer {
-            ChangeAnswer::Done(outcomes) => {
-                let Some(op) = self.end_ask(cx, id) else { return };
-                let (acks, stamp) =
-                    (votes_needed(cx, op.key.partition), Some(Stamp { hlc: op.stamp, member: cx.me() }));
-                cx.trace_ended(id, Ended::Done, acks, 0);
-                for (client, outcome) in op.clients.into_iter().zip(outcomes) {
-                    if let Some((request, _, worded)) = client {
-                        let reply =
-                            word(worded, outcome, WriteReply { existed: false, acks, hinted: 0, stamp });
-                        cx.reply(request, reply);
-                    }
-                }
-            }
+            ChangeAnswer::Done(outcomes) => self.on_done(cx, id, outcomes),
             ChangeAnswer::InDoubt => self.refuse_ask(cx, id, |needed| Refusal::InDoubt { acks: 0, needed }),
             ChangeAnswer::NoQuorum(answered) if is_surely_not => {
                 self.refuse_ask(cx, id, |needed| Refusal::NoQuorum { answered, needed });
@@ -415,6 +437,47 @@ impl Strong {
             }
         }
     }
+    /// Tells the clients their outcomes. Updates whose outcomes did not fit into the message are asked for again.
+    fn on_done(&mut self, cx: &mut Context, id: OpId, outcomes: Vec<Outcome>) {
+        let Some(op) = self.ask_op(id) else { return };
+        if outcomes.len() < op.updates.len() {
+            // An older version passes on a request's entry whose outcomes were dropped.
+            return self.refuse_ask(cx, id, |needed| Refusal::InDoubt { acks: 0, needed });
+        }
+        let is_cut = |(update, outcome): (&Update, &Outcome)| {
+            matches!(outcome, Outcome::Misfit(Misfit::TooLong)) && !update.may_be_too_long()
+        };
+        let cut = op.updates.iter().zip(&outcomes).position(is_cut);
+        // The first one has had a message to itself.
+        let rest = cut.map(|cut| op.take_updates(&|index, _| index >= cut.max(1))).unwrap_or_default();
+        let Some(op) = self.end_ask_before(cx, id, rest) else { return };
+        let (acks, stamp) =
+            (votes_needed(cx, op.key.partition), Some(Stamp { hlc: op.stamp, member: cx.me() }));
+        cx.trace_ended(id, Ended::Done, acks, 0);
+        for (client, outcome) in op.clients.into_iter().zip(outcomes) {
+            match client {
+                Some((request, ..)) if cut == Some(0) => cx.refuse(request, TOO_LARGE),
+                Some((request, _, worded)) => {
+                    cx.reply(
+                        request,
+                        word(worded, outcome, WriteReply { existed: false, acks, hinted: 0, stamp }),
+                    );
+                }
+                None => {}
+            }
+        }
+    }
+    /// [`Strong::end_ask`], but the next request consists of `first`, if there are any.
+    fn end_ask_before(&mut self, cx: &mut Context, id: OpId, first: Vec<Asked>) -> Option<AskOp> {
+        if first.is_empty() {
+            return self.end_ask(cx, id);
+        }
+        let Some(Running::Ask(op)) = self.ops.remove(id).map(|op| *op) else { return None };
+        let line = self.asking.waiting.remove(&op.key.cell_key);
+        self.begin_ask(cx, op.key.clone(), first);
+        self.queue_behind(cx, &op.key, line.map(|line| line.waiting).unwrap_or_default());
+        Some(op)
+    }
     /// Tells all who wait for a request that it has failed.
     fn refuse_ask(&mut self, cx: &mut Context, id: OpId, why: impl Fn(u8) -> Refusal) {
         let Some(op) = self.end_ask(cx, id) else { return };
@@ -430,31 +493,20 @@ impl Strong {
     /// Nothing was done, for lack of space. Reads and deletions that were sent with updates that add data are asked for again.
     fn refuse_additions(&mut self, cx: &mut Context, id: OpId, refusal: Refusal) {
         let Some(op) = self.ask_op(id) else { return };
-        let mut rest = Vec::new();
-        if op.updates.iter().any(adds_data) {
-            for (client, update) in
-                op.clients.iter_mut().zip(&op.updates).filter(|(_, update)| !adds_data(update))
-            {
-                let asked =
-                    |(client, deadline, worded)| Asked { client, deadline, worded, update: update.clone() };
-                rest.extend(client.take().map(asked));
-            }
-        }
+        let has_additions = op.updates.iter().any(adds_data);
+        let rest = op.take_updates(&|_, update| has_additions && !adds_data(update));
         if rest.is_empty() {
             return self.refuse_ask(cx, id, |_| refusal.clone());
         }
-        let Some(Running::Ask(op)) = self.ops.remove(id).map(|op| *op) else { return };
+        let Some(op) = self.end_ask_before(cx, id, rest) else { return };
         cx.trace_ended(id, Ended::NotDone, 0, 0);
         op.clients.into_iter().flatten().for_each(|(request, ..)| cx.refuse(request, refusal.clone()));
-        let line = self.asking.waiting.remove(&op.key.cell_key);
-        self.begin_ask(cx, op.key.clone(), rest);
-        self.queue_behind(cx, &op.key, line.map(|line| line.waiting).unwrap_or_default());
     }
     /// The time of some clients is over.
     pub(super) fn expire_ask(&mut self, cx: &mut Context, id: OpId) {
         let now = cx.now().mono;
         let Some(op) = self.ask_op(id) else { return };
-        let is_surely_not = !op.may_be_done && op.asked.iter().all(|(_, _, is_refused)| *is_refused);
+        let is_surely_not = op.is_surely_not_done();
         let mut over = Vec::new();
         let parts = core::mem::take(&mut op.clients).into_iter().zip(core::mem::take(&mut op.updates));
         for (mut client, update) in parts {
@@ -515,7 +567,9 @@ fn about(update: &Update, refusal: Refusal) -> Refusal {
 /// Tells an outcome as its request wants it. `written` is the answer to a write, but for what was there.
 pub(super) fn word(worded: Worded, outcome: Outcome, written: WriteReply) -> Reply {
     match (worded, outcome) {
-        (Worded::Read, Outcome::Found(held)) => Reply::Read(ReadReply { cell: held.as_ref().map(cell_of) }),
+        (Worded::Read, Outcome::Found(held)) => {
+            Reply::Read(ReadReply { cell: held.as_ref().map(cell_of), is_live: true })
+        }
         (Worded::Written, Outcome::Done { existed }) => Reply::Written(WriteReply { existed, ..written }),
         (Worded::Changed, outcome @ (Outcome::Done { .. } | Outcome::Unmet { .. })) => {
             let existed = matches!(outcome, Outcome::Done { .. });

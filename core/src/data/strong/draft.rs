@@ -4,9 +4,9 @@
 use super::asked_by;
 use super::asking::word;
 use crate::base::hash128;
-use crate::data::client::{Op, Reply, WriteReply};
+use crate::data::client::{Op, ReadReply, Reply, WriteReply};
 use crate::value::{Content, Held, Version, When};
-use crate::version::{Cell, Expiry};
+use crate::version::Expiry;
 use bytes::Bytes;
 
 /// A value and when it ends, in Unix milliseconds.
@@ -20,8 +20,8 @@ pub struct Found {
 
 impl Found {
     /// What a read at `now_ms` has found.
-    pub fn of(cell: Option<&Cell>, now_ms: u64) -> Option<Found> {
-        let sibling = cell?.winner(now_ms)?;
+    pub fn of(read: &ReadReply, now_ms: u64) -> Option<Found> {
+        let sibling = read.winner(now_ms)?;
         Some(Found { bytes: sibling.value()?.clone(), ends_ms: sibling.expires_at_ms() })
     }
 }

@@ -19,6 +19,8 @@ use smallvec::SmallVec;
 
 /// After this the owners that were not asked are asked, too; after the same again a vote decides.
 const PATIENCE: Micros = Micros::from_millis(50);
+/// For so long after a value has expired, a read of it needs a vote: a change that renewed it in time may still be under way.
+const RENEWED_WITHIN_MS: u64 = 10_000;
 
 /// A read that waits for owners.
 #[derive(Debug, Clone)]
@@ -109,9 +111,13 @@ impl Strong {
             Found::Value(content) => {
                 let content = content.map_or(Ok(Content::default()), |bytes| Content::decode(&bytes));
                 let Ok(content) = content else { return self.look_by_vote(cx, id) };
+                let is_live = content.live(now_ms).is_some();
+                if !is_live && content.live(now_ms.saturating_sub(RENEWED_WITHIN_MS)).is_some() {
+                    return self.look_by_vote(cx, id);
+                }
                 let Some(Running::Look(op)) = self.ops.remove(id).map(|op| *op) else { return };
                 cx.trace_ended(id, Ended::Done, votes_needed(cx, op.key.partition), 0);
-                cx.reply(op.client.id, Reply::Read(ReadReply { cell: content.held().map(cell_of) }));
+                cx.reply(op.client.id, Reply::Read(ReadReply { cell: content.held().map(cell_of), is_live }));
             }
             Found::Open => {}
             Found::Differ => {

@@ -293,7 +293,8 @@ impl Strong {
             if cx.has_bug(Bug::RequestNotRemembered) {
                 stamp = cx.next_hlc();
             }
-            let outcomes = proposal.content.apply(Request { actor, stamp, updates }, wall_ms, bytes_max);
+            let request = Request { actor, stamp, updates, is_remote: asked.from != cx.me() };
+            let outcomes = proposal.content.apply(request, wall_ms, bytes_max);
             proposal.proposed.push((asked, outcomes));
         }
         let content = proposal.content.to_bytes();

@@ -27,7 +27,8 @@ impl Key {
     }
     fn ask(&mut self, update: Update) -> Outcome {
         self.stamp += 1;
-        let request = Request { actor: Actor(1), stamp: Hlc(self.stamp), updates: &[update] };
+        let request =
+            Request { actor: Actor(1), stamp: Hlc(self.stamp), updates: &[update], is_remote: true };
         let outcome = self.content.apply(request, self.now_ms, 12).unwrap().remove(0);
         // Stored and read back between any two.
         self.content = Content::decode(&self.content.to_bytes()).unwrap();
@@ -95,8 +96,12 @@ fn a_value_that_has_ended_is_not_there() {
 fn a_request_is_carried_out_once_and_in_doubt_when_that_is_forgotten() {
     let mut content = Content::default();
     let mut ask = |actor, stamp_ms, now_ms| {
-        let request =
-            Request { actor: Actor(actor), stamp: Hlc::from_millis(stamp_ms), updates: &[Update::Add(1)] };
+        let request = Request {
+            actor: Actor(actor),
+            stamp: Hlc::from_millis(stamp_ms),
+            updates: &[Update::Add(1)],
+            is_remote: true,
+        };
         content.apply(request, now_ms, 99).map(|outcomes| outcomes[0].clone())
     };
     let number = |number| Some(Outcome::Number(number));
@@ -111,7 +116,7 @@ fn a_request_is_carried_out_once_and_in_doubt_when_that_is_forgotten() {
     assert_eq!((ask(2, 400, 800), ask(4, 600, 800), ask(4, 601, 800)), (None, None, number(5)));
     assert_eq!(
         Content::absent(Hlc(9)).apply(
-            Request { actor: Actor(1), stamp: Hlc(9), updates: &[Update::Add(1)] },
+            Request { actor: Actor(1), stamp: Hlc(9), updates: &[Update::Add(1)], is_remote: true },
             0,
             9
         ),
@@ -123,7 +128,8 @@ fn a_request_is_carried_out_once_and_in_doubt_when_that_is_forgotten() {
 fn the_oldest_request_of_too_many_is_forgotten() {
     let mut content = Content::default();
     for actor in 1..=REQUESTS_MAX as u64 + 1 {
-        let request = Request { actor: Actor(actor), stamp: Hlc(actor), updates: &[Update::Add(1)] };
+        let request =
+            Request { actor: Actor(actor), stamp: Hlc(actor), updates: &[Update::Add(1)], is_remote: true };
         assert!(content.apply(request, 0, 99).is_some());
     }
     assert_eq!((content.done.len(), content.forgotten), (REQUESTS_MAX, Hlc(1)));
@@ -143,4 +149,29 @@ fn bytes_that_are_no_content_are_refused() {
         let flipped = Bytes::from(flipped);
         assert_eq!(Content::check(&flipped).is_ok(), Content::decode(&flipped).is_ok(), "bit {at}");
     }
+}
+
+#[test]
+fn neither_the_content_nor_the_outcomes_outgrow_a_message() {
+    let large = |byte| Bytes::from(alloc::vec![byte; 9 << 20]);
+    let swap = |byte| Update::Set {
+        value: large(byte),
+        expiry: Expiry::Never,
+        when: When::Always,
+        returns_old: true,
+    };
+    let mut content = Content::default();
+    let mut ask = |stamp, updates: &[Update], is_remote| {
+        let outcomes =
+            content.apply(Request { actor: Actor(1), stamp: Hlc(stamp), updates, is_remote }, 0, 16 << 20);
+        assert!(content.to_bytes().len() as u64 <= MESSAGE_BYTES_MAX);
+        (outcomes, content.held().map(|held| held.bytes[0]))
+    };
+    let (old, cut) = (|byte| Outcome::Value(Some(large(byte))), Outcome::Misfit(Misfit::TooLong));
+    assert!(ask(1, &[swap(1)], true) == (Some(alloc::vec![Outcome::Value(None)]), Some(1)));
+    assert!(ask(2, &[swap(2)], true) == (Some(alloc::vec![old(1)]), Some(2)));
+    assert!(ask(2, &[swap(2)], true) == (None, Some(2)), "it is not done again, and its outcome is not kept");
+    let three = [swap(3), swap(4), set("5", When::Always)];
+    assert!(ask(3, &three, true) == (Some(alloc::vec![old(2), cut.clone(), cut]), Some(3)));
+    assert!(ask(4, &three[..2], false) == (Some(alloc::vec![old(3), old(3)]), Some(4)));
 }

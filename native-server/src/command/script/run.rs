@@ -161,9 +161,10 @@ impl Run {
                     None => self.read(),
                 }
             }
-            // The value has expired since it was read. Another client may have renewed it, so it is read again.
-            State::Read(Some(Found { ends_ms: Some(ends_ms), .. }), _) if ends_ms <= now_ms => self.read(),
             State::Read(held, version) => {
+                // The value was live when it was read. If it has expired since, the script's write fails, and it runs again.
+                let ends_ms = held.as_ref().and_then(|held| held.ends_ms);
+                let now_ms = ends_ms.map_or(now_ms, |ends_ms| now_ms.min(ends_ms.saturating_sub(1)));
                 let draft = self.draft(held, now_ms);
                 let draft =
                     if self.needs_version { draft.map(|draft| draft.of_version(version)) } else { draft };
@@ -183,7 +184,7 @@ impl Run {
         self.moment = (moment, self.ready_since);
         match reply {
             Reply::Read(read) => {
-                let held = Found::of(read.cell.as_ref(), moment.now_ms);
+                let held = Found::of(read, moment.now_ms);
                 let version =
                     read.cell.as_ref().filter(|_| held.is_some()).map(version_of).unwrap_or_default();
                 let watched = self.exec.as_ref().and_then(|exec| exec.watched.as_ref());
