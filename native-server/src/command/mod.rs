@@ -16,6 +16,7 @@ mod answer;
 mod bits;
 pub mod local;
 mod measured;
+mod rename;
 mod strong;
 mod task;
 mod walk;

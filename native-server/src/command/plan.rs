@@ -6,6 +6,7 @@ use super::arguments::{
     CommandError, Deadline, arity_of, err, integer, is, quoted_beginning, syntax, ttl, unknown_subcommand,
 };
 use super::description::refusal_of;
+use super::rename::Rename;
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
 use super::{AdminCall, acl, bits, login, rights, script, strong};
@@ -310,6 +311,9 @@ fn about_keys(
             let op = Op::Expire { key: key(), expiry: Expiry::Never, when: ExpireWhen::HasExpiry };
             Ok(Plan::Ask { op, answer: Answer::Existed })
         }
+        Verb::Rename => strong::needs_strong(is_strong()).map(|()| {
+            run(TaskKind::Rename(Box::new(Rename::new(key(), Bytes::copy_from_slice(args.get(2))))))
+        }),
         Verb::KvGet => kv_get(args, keyspace, is_strong()),
         Verb::KvPut => kv_put(args, now_ms),
         Verb::KvDel => kv_del(args),

@@ -3,6 +3,7 @@
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
 use super::measured::Measured;
+use super::rename::Rename;
 use super::script;
 use super::transaction::Transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk};
@@ -81,6 +82,8 @@ pub enum TaskKind {
     },
     /// `GETDEL` and its kin, if the value may be large.
     Measured(Box<Measured>),
+    /// `RENAME`.
+    Rename(Box<Rename>),
     /// `SCAN`.
     Scan {
         /// Where it goes, and how far.
@@ -170,6 +173,7 @@ impl Task {
             TaskKind::Transaction(transaction) => transaction.answer_bytes(),
             TaskKind::Script(run) => run.answer_bytes(),
             TaskKind::Measured(write) => write.answer_bytes(),
+            TaskKind::Rename(rename) => rename.value_bytes(),
             TaskKind::Get { values, bytes, .. } if !values.is_empty() => *bytes,
             TaskKind::GetThenExpire { value, .. } => value.as_ref().map_or(0, Bytes::len),
             _ => self.listed_bytes,
@@ -182,6 +186,7 @@ impl Task {
             TaskKind::Set { pairs } => pairs.iter().map(|(key, _)| key).collect(),
             TaskKind::Tally { keys, .. } => keys.iter().collect(),
             TaskKind::GetThenExpire { key, .. } => vec![key],
+            TaskKind::Rename(rename) => rename.keys(),
             TaskKind::Script(run) => run.key().into_iter().collect(),
             _ => return None,
         };
@@ -213,9 +218,10 @@ impl Task {
     /// Whether it keeps values that it reads now for its answer.
     fn keeps_values(&self) -> bool {
         match &self.kind {
-            TaskKind::Get { .. } | TaskKind::GetThenExpire { .. } | TaskKind::Measured(_) => {
-                self.refusal.is_none()
-            }
+            TaskKind::Get { .. }
+            | TaskKind::GetThenExpire { .. }
+            | TaskKind::Measured(_)
+            | TaskKind::Rename(_) => self.refusal.is_none(),
             _ => false,
         }
     }
@@ -308,6 +314,7 @@ impl Task {
             }),
             TaskKind::Transaction(transaction) => transaction.pull(),
             TaskKind::Script(run) => run.pull().map(|op| (0, op)),
+            TaskKind::Rename(rename) => rename.pull().map(|op| (0, op)),
             TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
                 Some((key, tries)) => {
@@ -400,6 +407,11 @@ impl Task {
                 }
             }
             TaskKind::Measured(write) => write.on_reply(reply, moment),
+            TaskKind::Rename(rename) => {
+                if let Err(refusal) = rename.on_reply(&reply, moment) {
+                    self.refuse(refusal);
+                }
+            }
             TaskKind::Transaction(_) => {} // Taken above.
             TaskKind::Script(run) => {
                 if let Err(refusal) = run.on_reply(&reply, moment) {
@@ -426,10 +438,11 @@ impl Task {
     }
     /// Appends the answer.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
-        if let Some(refusal) = &self.refusal {
+        if let Some(refusal) = self.refusal.as_ref().filter(|_| !matches!(self.kind, TaskKind::Rename(_))) {
             return refuse(refusal, view, out);
         }
         match &self.kind {
+            TaskKind::Rename(rename) => rename.encode(self.refusal.as_ref(), view, out),
             TaskKind::Get { values, .. } => {
                 out.array(values.len());
                 for value in values {

@@ -312,6 +312,42 @@ fn a_key_that_is_renewed_in_time_is_never_read_as_absent() {
     }
 }
 
+#[test]
+fn rename_moves_a_value_with_its_expiry_and_loses_no_write_to_the_source() {
+    let cluster = Cluster::start(3, &["--request-time", "30000"]);
+    let mut mover = client(&cluster[0], "1");
+    let lines =
+        ["SET a 1 PXAT 99999999999999", "SET b 2", "RENAME a b", "MGET a b", "PEXPIRETIME b", "RENAME b b"];
+    let moved = Reply::Array(vec![Reply::Null, Reply::bulk("1")]);
+    let ok = Reply::ok;
+    assert_eq!(
+        pipeline(&mut mover, &lines),
+        [ok(), ok(), ok(), moved, Reply::Integer(99_999_999_999_999), ok()]
+    );
+    assert_eq!(mover.ask(&["RENAME", "a", "b"]).unwrap().error(), "ERR no such key");
+    let answer = exec(&mut mover, &["INCR b", "RENAME b c", "INCR c", "EXISTS b"]);
+    assert_eq!(answer.items(), [Reply::Integer(2), ok(), Reply::Integer(3), Reply::Integer(0)]);
+    assert!(is_error(&cluster[0].client().ask(&["RENAME", "a", "b"]).unwrap(), "NOAPSAFE"));
+
+    // Each increment ends up in one of the targets, or stays in the source.
+    let mut counter = client(&cluster[1], "1");
+    let mut sum = 0;
+    std::thread::scope(|scope| {
+        let counting = scope.spawn(move || {
+            for _ in 0..200 {
+                assert!(counter.ask(&["INCR", "source"]).unwrap().integer().is_some());
+                std::thread::sleep(Duration::from_millis(3));
+            }
+        });
+        while !counting.is_finished() {
+            if mover.ask(&["RENAME", "source", "target"]).unwrap() == ok() {
+                sum += mover.ask(&["INCRBY", "target", "0"]).unwrap().integer().unwrap();
+            }
+        }
+    });
+    assert_eq!(sum + mover.ask(&["INCRBY", "source", "0"]).unwrap().integer().unwrap(), 200);
+}
+
 fn is_error(reply: &Reply, words: &str) -> bool {
     reply.error().contains(words) || reply.items().iter().any(|item| is_error(item, words))
 }
