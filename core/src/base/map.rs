@@ -487,7 +487,7 @@ mod lean {
         #[test]
         fn a_lean_set_does_what_the_set_of_alloc_does() {
             let mut random = Random::named(1, "set");
-            for _ in 0..200 {
+            for _ in 0..if cfg!(miri) { 10 } else { 200 } {
                 let mut draw =
                     || (0..random.below(12)).map(|_| random.below(16)).collect::<alloc::vec::Vec<_>>();
                 let (one, other) = (draw(), draw());
