@@ -285,3 +285,46 @@ fn a_member_that_is_away_shows_no_proposer_what_it_holds() {
         assert_eq!(answer.is_err(), is_away);
     }
 }
+
+#[test]
+fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
+    let mut world = World::strong(3, 3);
+    world.holds_back = |sent| {
+        let mut bytes = Vec::new();
+        sent.message.encode(&mut bytes);
+        assert!(bytes.len() < crate::message::FRAME_BYTES_MAX as usize, "a message of {} bytes", bytes.len());
+        false
+    };
+    let (key, value) = (Bytes::from_static(b"k"), Bytes::from(alloc::vec![7; 9 << 20]));
+    let get = Op::Get { key: key.clone(), r: None };
+    let put =
+        Op::Put { key: key.clone(), value: value.clone(), context: None, expiry: Expiry::Never, w: None };
+    let update = Update::Expire {
+        expiry: Expiry::Never,
+        when: crate::version::ExpireWhen::Always,
+        returns_value: true,
+    };
+    let get_ex = Op::Update { key: key.clone(), update: update.into() };
+    let twice =
+        |op: &Op| Op::Together { key: key.clone(), when: When::Always, ops: alloc::vec![op.clone(); 2] };
+    let mut ask = |at, ops: &[Op]| -> Vec<Reply> {
+        let requests: Vec<u64> = ops.iter().map(|op| world.ask(at, 0, op.clone())).collect();
+        world.run(50);
+        requests.iter().map(|request| world.reply(*request).cloned().expect("it is answered")).collect()
+    };
+    assert!(matches!(ask(0, core::slice::from_ref(&put))[..], [Reply::Written(_)]));
+    let mut refused_count = 0;
+    for at in 0..3 {
+        // The second and the third share a request.
+        let answers = ask(at, &[get_ex.clone(), get_ex.clone(), get_ex.clone()]);
+        assert!(answers.iter().all(|answer| *answer == Reply::Updated(Outcome::Value(Some(value.clone())))));
+        for op in [twice(&get), twice(&put)] {
+            match ask(at, &[op]).remove(0) {
+                Reply::Refused(Refusal::Invalid(_)) => refused_count += 1,
+                reply => assert!(matches!(reply, Reply::Together(Some(_)))),
+            }
+        }
+        assert!(matches!(&ask(at, core::slice::from_ref(&get))[..], [Reply::Read(read)] if read.is_live));
+    }
+    assert_eq!(refused_count, 4, "only the node that proposes needs no message");
+}

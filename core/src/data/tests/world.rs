@@ -10,6 +10,7 @@ use crate::message::DataMessage;
 use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
+use crate::version::CELL_VALUE_BYTES_MAX;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -54,11 +55,12 @@ impl World {
     }
     /// The same with several keyspaces, and pages of four cells.
     pub fn with_keyspaces(members: u16, n: u8, keyspaces: u8) -> World {
-        World::made(members, n, keyspaces, None)
+        World::made(members, n, keyspaces, &|config| config)
     }
     /// The same with one keyspace, which is strong.
     pub fn strong(members: u16, n: u8) -> World {
-        let mut world = World::new(members, n);
+        let mut world =
+            World::made(members, n, 1, &|config| Config { value_bytes_max: CELL_VALUE_BYTES_MAX, ..config });
         let topology = Arc::make_mut(&mut world.view.topology);
         topology.keyspaces = alloc::vec![Keyspace { id: KeyspaceId(0), ..Keyspace::strong(n) }];
         world.publish();
@@ -66,9 +68,9 @@ impl World {
     }
     /// The same with one keyspace; what is dead for that long is collected.
     pub fn collecting(members: u16, n: u8, after: Micros) -> World {
-        World::made(members, n, 1, Some(after))
+        World::made(members, n, 1, &|config| Config { collect_after: Some(after), ..config })
     }
-    fn made(members: u16, n: u8, keyspaces: u8, collect_after: Option<Micros>) -> World {
+    fn made(members: u16, n: u8, keyspaces: u8, adjust: &dyn Fn(Config) -> Config) -> World {
         let mut view = fixture::view(members, n);
         let topology = Arc::make_mut(&mut view.topology);
         let first = topology.keyspaces[0].clone();
@@ -86,7 +88,7 @@ impl World {
             reports: Vec::new(),
         };
         for entropy in 1..=u64::from(members) {
-            let config = Config { entropy, page_cells_max: 4, collect_after, ..super::alone::config() };
+            let config = adjust(Config { entropy, page_cells_max: 4, ..super::alone::config() });
             let (mut disk, mut cache) = (MemoryDisk::default(), BlockCache::new(1 << 20));
             let (shard, ..) = Shard::open(world.clocks(), config, &mut disk, &mut cache).unwrap();
             world.members.push(Member { ahead: Micros(0), shard, disk, cache });
