@@ -270,6 +270,10 @@ impl Connection {
     pub fn unread_since(&self, now: Now) -> Option<Micros> {
         self.paused.filter(|paused| paused.holds(now)).map(|paused| paused.since)
     }
+    /// Whether the client has closed its side. It asks the system, which knows it before the next poll.
+    pub fn has_hung_up(&self) -> bool {
+        has_hung_up(&self.stream)
+    }
 
     // Reading.
 

@@ -16,7 +16,7 @@ use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::control::Input as ControlInput;
 use kvorum_core::data::{Input, Op, Refusal, Reply, Request, RequestId};
 use kvorum_core::node::shard_of;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::{ClusterView, Mode};
 use mio::Poll;
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -24,6 +24,8 @@ use std::sync::Arc;
 
 /// Bytes read from a socket at once.
 const SCRATCH_BYTES: usize = 64 << 10;
+/// After a longer pause, a client may be gone although its connection looks open.
+const IGNORED_PAUSE_MAX: Micros = Micros::from_secs(60);
 
 pub struct Context<'a> {
     pub shared: &'a Arc<Shared>,
@@ -91,6 +93,8 @@ pub enum TaskEvent {
 pub struct TaskOrigin {
     /// Since when its command may have waited unread, on the wall clock.
     pub since: Option<Micros>,
+    /// Its client had not hung up when the task began. Known only if `since` is set.
+    pub is_awaited: bool,
     pub disconnect: Option<Arc<Disconnect>>,
     pub read_size: ReadSize,
 }
@@ -123,6 +127,15 @@ impl<'a> Context<'a> {
             scratch: vec![0; SCRATCH_BYTES],
             agreed_time: Cell::default(),
         }
+    }
+
+    /// Whether a command that has waited unread `since` then counts as new, if its client still waits for it. A strong key
+    /// takes changes in any order while they are unanswered, and has no stamps by which an older one could lose.
+    #[cold]
+    pub fn ignores_pause(&self, keyspace: KeyspaceId, since: Micros) -> bool {
+        let keyspace = self.view.as_ref().and_then(|view| view.topology.keyspace(keyspace));
+        keyspace.is_some_and(|keyspace| keyspace.mode == Mode::Strong)
+            && self.now.wall.since(since) <= IGNORED_PAUSE_MAX
     }
 
     /// Queues a request for its shard.

@@ -309,7 +309,12 @@ impl Entry {
             };
             turn.work += work_of(&op, self.request_count);
             self.request_count = self.request_count.saturating_add(1);
-            let since = self.origin.since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
+            let keyspace = self.running.keyspace();
+            let since = self
+                .origin
+                .since
+                .filter(|since| !(self.origin.is_awaited && cx.ignores_pause(keyspace, *since)));
+            let since = since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
             if let (Running::Command { connection, .. }, true, Some(key)) =
                 (&self.running, Effect::of(&op).writes(), op.key())
             {
@@ -318,7 +323,6 @@ impl Entry {
             if cx.throttled.is_on() && Effect::of(&op).writes() {
                 self.throttled_until = cx.throttled.book(cx.shared, cx.now.mono, Reader::Task(place), &op);
             }
-            let keyspace = self.running.keyspace();
             let index = self.requests.add(number, keyspace, &op);
             if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
                 self.requests.defer(index, 0);

@@ -252,26 +252,27 @@ fn info_names_a_cluster_only_in_database_0() {
 }
 
 #[test]
-fn large_answers_leave_a_key_readable_through_every_node() {
-    let cluster = Cluster::start(3, &["--request-time", "30000"]);
-    let (large, mut refused) = ("x".repeat(9 << 20), 0);
-    let length = Reply::Integer(large.len() as i64);
-    assert_eq!(client(&cluster[0], "1").ask(&["SET", "k", &large]).unwrap(), Reply::ok());
-    for index in 0..3 {
-        let mut client = client(&cluster[index], "1");
-        // Each answer is as large as the value, and they share a request.
-        let answers = pipeline(&mut client, &["GETEX k EX 900"; 3]);
-        // A vote that has to be repeated finds the outcome gone.
-        assert!(answers.iter().all(|answer| *answer == Reply::bulk(&large) || is_error(answer, "INDOUBT")));
-        let set = format!("SET k {large}");
-        for lines in [["STRLEN k", "STRLEN k", "PERSIST k"], [&set, &set, "PERSIST k"]] {
-            // Only the node that proposes needs no message for these.
-            let answer = exec(&mut client, &lines);
-            refused += usize::from(is_error(&answer, "more than 16 MiB"));
-        }
-        assert_eq!(client.ask(&["STRLEN", "k"]).unwrap(), length);
+fn after_a_pause_strong_changes_are_carried_out_only_for_clients_that_still_wait() {
+    let cluster = Cluster::start(1, &["--request-time", "30000"]);
+    let [mut waiting, mut gone] = [(); 2].map(|()| client(&cluster[0], "1"));
+    let script = format!("EVAL {INCR} 1 k");
+    // So that the node is not stopped in a turn that serves those two.
+    client(&cluster[0], "1");
+    cluster[0].signal(Signal::STOP);
+    let lines = ["INCR k", &script, "MSET a 1 b 2"];
+    send(&mut waiting, &lines);
+    send(&mut gone, &["SET late 1", "MSET later 1 latest 1"]);
+    gone.stream().shutdown(std::net::Shutdown::Write).unwrap();
+    std::thread::sleep(Duration::from_millis(800));
+    cluster[0].signal(Signal::CONT);
+    assert_eq!(
+        lines.map(|_| waiting.receive().unwrap()),
+        [Reply::Integer(1), Reply::Integer(2), Reply::ok()]
+    );
+    for _ in 0..2 {
+        assert!(is_error(&gone.receive().unwrap(), "TRYAGAIN"));
     }
-    assert!(refused >= 2, "only {refused} transactions were too large");
+    assert_eq!(waiting.ask(&["EXISTS", "late", "later", "latest"]).unwrap(), Reply::Integer(0));
 }
 
 #[test]

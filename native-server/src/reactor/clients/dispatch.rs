@@ -245,8 +245,10 @@ impl Dispatcher {
         if large > 0 {
             connection.pipeline.add_large(sequence, large);
         }
-        let since =
-            connection.unread_since(cx.now).or_else(|| Some(connection.disconnect.as_ref()?.since(&op)));
+        let since = connection
+            .unread_since(cx.now)
+            .filter(|since| !cx.ignores_pause(keyspace, *since) || connection.has_hung_up())
+            .or_else(|| Some(connection.disconnect.as_ref()?.since(&op)));
         cx.request(Waiter::Client { connection: place, sequence }, (keyspace, op), since);
     }
 
@@ -319,8 +321,10 @@ fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box
     let timing = connection.timing(cx.now, Some(Family::Other));
     let sequence = connection.pipeline.push(Pending::Task { timing, protocol, is_silent });
     connection.block(Blocked::Task { paused: None });
+    let since = connection.unread_since(cx.now);
     let origin = TaskOrigin {
-        since: connection.unread_since(cx.now),
+        since,
+        is_awaited: since.is_some() && !connection.has_hung_up(),
         disconnect: connection.disconnect.clone(),
         read_size: connection.read_size,
     };
