@@ -13,7 +13,8 @@
 //! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/store/record.rs`), and what a
 //! topology says of members that leave, zones and keyspaces (`ring/topology`). Format 2 brings the extension of a
 //! topology (`ring/extension.rs`), the record of a folder's starts (`control/starts.rs`), annotations in the log
-//! (`lsm/annotations.rs`) and checkpoints (`data/store/checkpoint.rs`). What has not changed keeps its number.
+//! (`lsm/annotations.rs`), checkpoints (`data/store/checkpoint.rs`) and journals (`data/store/journal.rs`, `value/layout.rs`). What
+//! has not changed keeps its number.
 //!
 //! Each place has the readers and writers of format n in a module `vn` beside it, and a `match` that chooses one.
 //!

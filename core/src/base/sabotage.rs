@@ -102,20 +102,40 @@ bugs! {
     RequestNotRemembered = "request-not-remembered",
     /// A proposer answers before a majority has accepted the outcome.
     AnsweredBeforeDecision = "answered-before-decision",
-    /// A voter of a strong key answers before its log is synced.
+    /// A voter of a step answers before its log is synced.
     VoteBeforeSync = "vote-before-sync",
-    /// A voter of a strong key accepts a smaller ballot than it has promised.
+    /// A voter of a step accepts a smaller ballot than it has promised.
     PromiseBroken = "promise-broken",
     /// While a partition moves, a majority of its old owners decides about strong keys.
     MoveDecidedByOldOwners = "move-decided-by-old-owners",
     /// A new owner votes without having taken over what was accepted before.
-    RegistersNotTransferred = "registers-not-transferred",
-    /// A read of a strong key believes the first owner that answers.
+    VotesNotInherited = "votes-not-inherited",
+    /// A read of a strong key believes one owner.
     ReadBelievesOneOwner = "read-believes-one-owner",
-    /// An owner that holds nothing of a strong key takes messages from before its removal.
-    RemovedKeyTakesAnything = "removed-key-takes-anything",
-    /// Requests from before the removal of a strong key are taken for new ones.
-    RemovedRequestsForgotten = "removed-requests-forgotten",
+    /// A read of a strong key overlooks steps that owners have accepted and not applied.
+    ReadIgnoresAccepted = "read-ignores-accepted",
+    /// A proposer recovers only the steps that it has accepted itself.
+    OnlyOwnStepsRecovered = "only-own-steps-recovered",
+    /// Of several steps at one index, a proposer recovers that of the lowest ballot.
+    LowestBallotRecovered = "lowest-ballot-recovered",
+    /// A proposer makes steps without first fetching those that other owners have applied.
+    ProposerDoesNotCatchUp = "proposer-does-not-catch-up",
+    /// An owner applies the step that it holds at an index that is decided, whatever its name.
+    AppliedByIndex = "applied-by-index",
+    /// An owner keeps only the last step that it has accepted.
+    OnlyLastStepKept = "only-last-step-kept",
+    /// A copy of a journal leaves out the steps that were decided between its pages.
+    CopyWithoutSteps = "copy-without-steps",
+    /// A request that has changed nothing is not remembered.
+    IdleRequestForgotten = "idle-request-forgotten",
+    /// All writes of a step have one version.
+    VersionIsIndex = "version-is-index",
+    /// An owner that has lost its store votes on steps.
+    LostStoreVotes = "lost-store-votes",
+    /// A journal imports the registers of its proposer only.
+    OwnRegistersImported = "own-registers-imported",
+    /// A proposer ends keys by its own clock.
+    StepTrustsOneClock = "step-trusts-one-clock",
     /// Members remove what has expired by the clock of whoever leads the round.
     RoundTrustsOneClock = "round-trusts-one-clock",
     /// A node alone removes what has expired by its wall clock.

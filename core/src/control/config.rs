@@ -37,6 +37,8 @@ pub struct Birth {
     pub durability: Durability,
     /// What keyspace 0 promises.
     pub mode: Mode,
+    /// Whether all keys of keyspace 0 share one journal.
+    pub is_single: bool,
     /// How many keyspaces of these settings there are.
     pub keyspaces: u8,
 }

@@ -165,6 +165,7 @@ impl Wishes<'_> {
         // Only operators of servers change keyspaces: the module for WebAssembly need not hold the error texts.
         cfg!(not(target_arch = "wasm32"))
             && !wish.is_done(topology)
+            && (self.extension.is_in_force() || !wish.is_single)
             && wish.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.

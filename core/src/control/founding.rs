@@ -135,7 +135,8 @@ impl Control {
         let members: Vec<Member> = old.members.iter().filter(stays).map(survivor).collect();
         let old_owners: Vec<Vec<MemberId>> =
             old.partitions.iter().map(|state| state.owners.clone()).collect();
-        let mut extension = Extension { protocol: EXTENSION_PROTOCOL, ..Extension::default() };
+        let mut extension =
+            Extension { protocol: EXTENSION_PROTOCOL, single: before.single, ..Extension::default() };
         if !is_alone {
             extension.merging = (0..old.partition_count()).map(PartitionId).collect();
             // Nothing is merged yet of a cluster that was recovered before, so it may still lack the settings of a kept member.

@@ -14,13 +14,16 @@ pub(super) struct Inheritance {
     pub epoch: Epoch,
     pub keyspaces: Vec<Keyspace>,
     pub users: Vec<u8>,
+    /// See [`Extension::single`].
+    pub single: u16,
 }
 
 impl Inheritance {
     /// From the bytes of that topology.
     pub fn read(bytes: &[u8]) -> Option<Inheritance> {
-        let Topology { epoch, keyspaces, users, .. } = Topology::decode(&mut Reader::new(bytes)).ok()?;
-        Some(Inheritance { epoch, keyspaces, users })
+        let (Topology { epoch, keyspaces, users, .. }, extension) =
+            Topology::decode_extended(&mut Reader::new(bytes)).ok()?;
+        Some(Inheritance { epoch, keyspaces, users, single: extension.single })
     }
     /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.
     pub fn is_open(&self, extension: &Extension) -> bool {

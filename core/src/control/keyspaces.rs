@@ -17,6 +17,8 @@ pub struct KeyspaceWish {
     pub keyspace: Keyspace,
     /// It is to be made; else it is there.
     pub is_new: bool,
+    /// Whether all its keys share one journal. It counts only when it is made.
+    pub is_single: bool,
 }
 
 impl KeyspaceWish {
@@ -42,6 +44,9 @@ impl KeyspaceWish {
             }
             Some(known) if (known.mode, known.resolve) != (wished.mode, wished.resolve) => {
                 format!("the mode and the conflict resolution of keyspace {id} cannot be changed")
+            }
+            _ if self.is_single && wished.mode != Mode::Strong => {
+                "only a strong keyspace can be single: add --mode strong".into()
             }
             _ if wished.n != n => format!("each key has {n} copies in every keyspace of this cluster"),
             _ if wished.mode == Mode::Strong && (wished.r, wished.w) != (majority, majority) => {
@@ -118,15 +123,18 @@ mod tests {
     }
 
     fn why(view: &View, keyspace: Keyspace, is_new: bool) -> String {
-        KeyspaceWish { keyspace, is_new }.judge(view).unwrap_err().why
+        KeyspaceWish { keyspace, is_new, is_single: false }.judge(view).unwrap_err().why
     }
 
     #[test]
     fn what_a_keyspace_cannot_be_is_said() {
         let view = fixture::view(3, 3);
-        assert_eq!(KeyspaceWish { keyspace: keyspace(2, 2, 2), is_new: true }.judge(&view), Ok(()));
         assert_eq!(
-            KeyspaceWish { keyspace: keyspace(0, 2, 2), is_new: true }.judge(&view),
+            KeyspaceWish { keyspace: keyspace(2, 2, 2), is_new: true, is_single: false }.judge(&view),
+            Ok(())
+        );
+        assert_eq!(
+            KeyspaceWish { keyspace: keyspace(0, 2, 2), is_new: true, is_single: false }.judge(&view),
             Ok(()),
             "it is so"
         );
@@ -146,7 +154,7 @@ mod tests {
         );
         assert!(why(&view, Keyspace { r: 1, ..Keyspace::strong(3) }, false).contains("majority"));
         let strong = Keyspace { durability: Durability::Interval, ..Keyspace::strong(3) };
-        assert_eq!(KeyspaceWish { keyspace: strong, is_new: false }.judge(&view), Ok(()));
+        assert_eq!(KeyspaceWish { keyspace: strong, is_new: false, is_single: false }.judge(&view), Ok(()));
     }
 
     /// With W = 1 a write may be on one owner only. Reads of two would miss it, and so would who counts copies before a removal.
@@ -154,7 +162,8 @@ mod tests {
     fn what_was_written_with_fewer_copies_is_waited_for() {
         let mut view = fixture::view(3, 3);
         let relies = |view: &View, r, w| {
-            KeyspaceWish { keyspace: keyspace(0, r, w), is_new: false }.relies_on_more(&view.topology)
+            KeyspaceWish { keyspace: keyspace(0, r, w), is_new: false, is_single: false }
+                .relies_on_more(&view.topology)
         };
         assert!(
             !relies(&view, 2, 2) && !relies(&view, 3, 1) && !relies(&view, 1, 1),
@@ -163,6 +172,9 @@ mod tests {
         assert!(relies(&view, 1, 3) && relies(&view, 2, 3));
         view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
         assert!(why(&view, keyspace(0, 1, 3), false).contains("n2 may hold the only copy"));
-        assert_eq!(KeyspaceWish { keyspace: keyspace(0, 3, 1), is_new: false }.judge(&view), Ok(()));
+        assert_eq!(
+            KeyspaceWish { keyspace: keyspace(0, 3, 1), is_new: false, is_single: false }.judge(&view),
+            Ok(())
+        );
     }
 }

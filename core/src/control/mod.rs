@@ -300,16 +300,16 @@ impl Control {
             Start::Bootstrap(birth) => {
                 let topology = self.born(*birth);
                 match topology.check() {
-                    Ok(()) => self.learn(topology, self.first_extension()),
+                    Ok(()) => self.learn(topology, self.first_extension(birth.is_single)),
                     Err(error) => self.refuse(format!("a cluster cannot be born like this: {error}")),
                 }
             }
         }
     }
     /// The founder of a cluster is all of its members.
-    fn first_extension(&self) -> Extension {
+    fn first_extension(&self, is_single: bool) -> Extension {
         let protocol = if self.config.protocol >= EXTENSION_PROTOCOL { EXTENSION_PROTOCOL } else { 0 };
-        Extension { protocol, ..Extension::default() }
+        Extension { protocol, single: u16::from(is_single), ..Extension::default() }
     }
     /// The first topology of a new cluster.
     fn born(&self, birth: Birth) -> Topology {

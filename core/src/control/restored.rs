@@ -5,13 +5,14 @@
 
 use super::keeper::SLOT_TOPOLOGY;
 use super::{Config, Control};
-use crate::base::{Epoch, Kept, MemberId};
-use crate::ring::{Member, PartitionState, Topology, TopologyError};
+use crate::base::{Epoch, Kept, MemberId, Reader};
+use crate::ring::{EXTENSION_PROTOCOL, Extension, Member, PartitionState, Topology, TopologyError};
 use alloc::{string::String, vec, vec::Vec};
 
 impl Control {
-    /// What the first node keeps. `old` is the topology in the backup, `store` the number of the new data folder.
-    pub fn restored(old: Topology, store: u64, lineage: u64) -> Result<Kept, TopologyError> {
+    /// What the first node keeps. `old` is the topology in the backup, `single` its [`Extension::single`], and `store` the number of the
+    /// new data folder.
+    pub fn restored(old: Topology, single: u16, store: u64, lineage: u64) -> Result<Kept, TopologyError> {
         // Member numbers are part of stored versions, so the old ones are not given again.
         let (me, epoch) = (MemberId(old.next_member), Epoch(1));
         let state = PartitionState { owners: vec![me], since: epoch, ..PartitionState::default() };
@@ -26,22 +27,26 @@ impl Control {
         };
         new.check()?;
         let mut kept = Kept::default();
-        keep(&mut kept, &new);
+        // Its strong keys are loaded into journals.
+        keep(&mut kept, &new, &Extension { protocol: EXTENSION_PROTOCOL, single, ..Extension::default() });
         Ok(kept)
     }
     /// Fills in the name and the addresses if `kept` holds such a topology, and says whether it does.
     pub fn name_restored(kept: &mut Kept, config: &Config) -> bool {
-        let Some(mut topology) = Control::topology_kept(kept) else { return false };
+        let bytes = kept[usize::from(SLOT_TOPOLOGY)].as_deref().unwrap_or_default();
+        let Ok((mut topology, extension)) = Topology::decode_extended(&mut Reader::new(bytes)) else {
+            return false;
+        };
         let Some(me) = topology.members.first_mut().filter(|me| me.name.is_empty()) else { return false };
         let Config { name, listen, admin, peer, .. } = config.clone();
         (me.name, me.listen, me.admin, me.peer) = (name, listen, admin, peer);
-        keep(kept, &topology);
+        keep(kept, &topology, &extension);
         true
     }
 }
 
-fn keep(kept: &mut Kept, topology: &Topology) {
+fn keep(kept: &mut Kept, topology: &Topology, extension: &Extension) {
     let mut bytes = Vec::new();
-    topology.encode(&mut bytes);
+    topology.encode_extended(extension, &mut bytes);
     kept[usize::from(SLOT_TOPOLOGY)] = Some(bytes.into());
 }

@@ -62,7 +62,14 @@ pub(super) fn extend(
     if !wishes.extension.is_in_force() {
         return extension;
     }
+    // A node has one wish for each keyspace.
+    for wish in
+        wishes.keyspaces.iter().filter(|wish| wish.is_single && topology.keyspace(wish.keyspace.id).is_none())
+    {
+        extension.single |= u16::from(wish.is_done(next)) << (wish.keyspace.id.0 & 15);
+    }
     if let Some(inheritance) = wishes.inheritance {
+        extension.single = inheritance.single;
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);
         extension.recovered_epoch = inheritance.epoch;

@@ -3,7 +3,7 @@
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
-use crate::value::{Outcome, Update, When};
+use crate::value::{Command, Outcome, Update, Version};
 use crate::version::{ExpireWhen, Expiry, Stamp};
 use alloc::{boxed::Box, string::String, vec::Vec};
 use bytes::Bytes;
@@ -98,15 +98,10 @@ pub enum Op {
         /// How. In a box, for requests are moved about, and most are smaller.
         update: Box<Update>,
     },
-    /// Several requests about one key of a strong keyspace, as one step. Answered by [`Reply::Together`].
-    Together {
-        /// As in [`Op::Get`].
-        key: Bytes,
-        /// Do nothing unless this is so.
-        when: When,
-        /// All about this key, and none of this kind.
-        ops: Vec<Op>,
-    },
+    /// Any other command of a strong keyspace. Answered by [`Reply::Updated`].
+    Command(Box<Command>),
+    /// Several requests to a strong keyspace, as one step. Answered by [`Reply::Together`].
+    Together(Box<Together>),
     /// The live keys of one partition in order of their hash. Answered by [`Reply::Page`].
     Scan {
         /// Which partition.
@@ -128,7 +123,52 @@ pub enum Op {
     },
 }
 
+/// Requests that take effect together or not at all. All their keys are of one slot, unless the keyspace has one journal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Together {
+    /// A key of that slot.
+    pub key: Bytes,
+    /// Nothing is done unless these keys have these versions.
+    pub watched: Vec<(Bytes, Version)>,
+    /// Each is about keys, and none is of this kind.
+    pub ops: Vec<Op>,
+    /// Nothing is done if the replies would have more bytes: see [`Refusal::AnswerTooLarge`].
+    pub answer_bytes_max: u32,
+}
+
+impl Together {
+    #[inline(never)]
+    fn carried_bytes(&self) -> usize {
+        self.ops.iter().map(Op::carried_bytes).sum()
+    }
+}
+
 impl Op {
+    /// Calls `visit` with each key that it names.
+    pub fn for_each_key<'a>(&'a self, visit: &mut dyn FnMut(&'a Bytes)) {
+        match self {
+            Op::Command(command) => command.keys().for_each(visit),
+            Op::Together(together) => {
+                together.watched.iter().for_each(|(key, _)| visit(key));
+                together.ops.iter().for_each(|op| op.for_each_key(visit));
+            }
+            op => op.key().into_iter().for_each(visit),
+        }
+    }
+    /// Refuses a key or a value beyond its limit.
+    #[inline]
+    pub(super) fn check_sizes(&self, key_bytes_max: u32, value_bytes_max: u32) -> Result<(), Refusal> {
+        let within = |what, bytes: usize, bytes_max: u32| {
+            let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
+            if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
+        };
+        let mut key_bytes = self.key().map_or(0, Bytes::len);
+        if matches!(self, Op::Command(_) | Op::Together(_)) {
+            self.for_each_key(&mut |key| key_bytes = key_bytes.max(key.len()));
+        }
+        within("key", key_bytes, key_bytes_max)?;
+        within("value", self.value_bytes(), value_bytes_max)
+    }
     /// The largest value that it brings, in bytes.
     #[inline]
     pub fn value_bytes(&self) -> usize {
@@ -138,16 +178,26 @@ impl Op {
             _ => self.update_bytes(),
         }
     }
+    /// The bytes of all values that it brings.
+    #[inline]
+    pub fn carried_bytes(&self) -> usize {
+        match self {
+            Op::Command(command) => command.message_bytes() as usize,
+            Op::Together(together) => together.carried_bytes(),
+            _ => self.value_bytes(),
+        }
+    }
     /// Apart, because a function that calls itself is not inlined.
     #[inline(never)]
     fn update_bytes(&self) -> usize {
         match self {
             Op::Update { update, .. } => update.values().map(Bytes::len).max().unwrap_or(0),
-            Op::Together { ops, .. } => ops.iter().map(Op::value_bytes).max().unwrap_or(0),
+            Op::Command(command) => command.value_bytes(),
+            Op::Together(together) => together.ops.iter().map(Op::value_bytes).max().unwrap_or(0),
             _ => 0,
         }
     }
-    /// The key, where the request is about one.
+    /// The key that the request is about, or one of its keys.
     pub fn key(&self) -> Option<&Bytes> {
         match self {
             Op::Get { key, .. }
@@ -155,8 +205,9 @@ impl Op {
             | Op::Delete { key, .. }
             | Op::Expire { key, .. }
             | Op::Update { key, .. }
-            | Op::Together { key, .. }
             | Op::Explain { key } => Some(key),
+            Op::Command(command) => command.keys().next(),
+            Op::Together(together) => Some(&together.key),
             Op::Scan { .. } | Op::Count { .. } => None,
         }
     }
@@ -169,9 +220,9 @@ pub enum Reply {
     Read(ReadReply),
     /// To [`Op::Put`], [`Op::Delete`], [`Op::Expire`].
     Written(WriteReply),
-    /// To [`Op::Update`].
+    /// To [`Op::Update`] and [`Op::Command`].
     Updated(Outcome),
-    /// To [`Op::Together`]: to each of its requests, or `None` if the key has changed.
+    /// To [`Op::Together`]: to each of its requests, or `None` if a watched key has changed.
     Together(Option<Vec<Reply>>),
     /// To [`Op::Scan`].
     Page(Page),
@@ -189,15 +240,15 @@ pub struct ReadReply {
     /// The merged cell; `None` when none of them holds one. It may hold tombstones and expired values: ask
     /// [`ReadReply::winner`].
     pub cell: Option<crate::version::Cell>,
-    /// The value of a strong key was live when the read took effect, so it counts even if it has expired since.
-    pub is_live: bool,
+    /// For a strong key: the time at which the read took effect, in Unix milliseconds. Else 0.
+    pub time_ms: u64,
 }
 
 impl ReadReply {
     /// The time by which expiry is judged, for an answer that is written at `now_ms`.
     #[inline]
     pub fn judged_at(&self, now_ms: u64) -> u64 {
-        if self.is_live { 0 } else { now_ms }
+        if self.time_ms == 0 { now_ms } else { self.time_ms }
     }
     /// The value to show in an answer that is written at `now_ms`.
     #[inline]
@@ -301,6 +352,14 @@ pub enum Refusal {
         /// By how much it is ahead of theirs; negative if it is behind.
         ahead_ms: i64,
     },
+    /// Not done: it depends on the time, and too few of the clocks of these owners agree.
+    ClocksDisagree(String),
+    /// Not done: its keys are of several slots.
+    CrossSlot,
+    /// Not done: it is more than one step can hold.
+    StepTooLarge,
+    /// Not done: the replies would have about so many bytes, which is more than the request allows.
+    AnswerTooLarge(u32),
     /// Not done: the partition may have lost acknowledged writes, and no operator has accepted that.
     LossNotAccepted,
     /// Not done: key or value beyond its limit.
@@ -326,7 +385,7 @@ impl Refusal {
     /// The word before the message in RESP: what a client may do.
     pub fn code(&self) -> &'static str {
         match self {
-            Refusal::TryAgain(_) | Refusal::CameLate { .. } => "TRYAGAIN",
+            Refusal::TryAgain(_) | Refusal::CameLate { .. } | Refusal::ClocksDisagree(_) => "TRYAGAIN",
             Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
             _ if self.is_in_doubt() => "INDOUBT",
@@ -410,6 +469,13 @@ impl Refusal {
                 let (seconds, way) = (ahead_ms.unsigned_abs() / 1_000, if *ahead_ms > 0 { "ahead of" } else { "behind" });
                 write!(f, "not done: it depends on the time, and the clock of this node is {seconds} s {way} the other members' clocks")
             }
+            Refusal::ClocksDisagree(owners) => {
+                write!(f, "not done, try again: it depends on the time, and the clocks of {owners} are not known to agree")
+            }
+            Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
+            Refusal::StepTooLarge | Refusal::AnswerTooLarge(_) => f.write_str(
+                "not done: a command, transaction or script on strong keys may send and write 16 MiB, and answer with 64 MiB",
+            ),
             Refusal::LossNotAccepted => f.write_str(
                 "not done: too many owners of the key have lost their data, so it may be out of date; see `kvorum node accept-loss`",
             ),

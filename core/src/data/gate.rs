@@ -7,8 +7,8 @@ use super::client::{Op, Refusal, Request, RequestId};
 use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
-use crate::ring::{ClusterView, Folder, partition_of_key};
-use crate::value::{Update, When};
+use crate::ring::{ClusterView, Folder};
+use crate::value::{Lifetime, Update, When};
 use crate::version::{APART, Expiry};
 use alloc::vec::Vec;
 
@@ -97,14 +97,7 @@ impl Gate {
         if view.topology.keyspace(request.keyspace).is_none() {
             return Err(Refusal::NoKeyspace(request.keyspace));
         }
-        let within = |what, bytes: usize, bytes_max: u32| {
-            let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
-            if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
-        };
-        if let Some(key) = request.op.key() {
-            within("key", key.len(), cx.config().key_bytes_max)?;
-        }
-        within("value", request.op.value_bytes(), cx.config().value_bytes_max)?;
+        request.op.check_sizes(cx.config().key_bytes_max, cx.config().value_bytes_max)?;
         if let Op::Scan { partition, .. } | Op::Count { partition } = &request.op
             && view.partition(*partition).is_none()
         {
@@ -129,10 +122,7 @@ fn check_partition(cx: &Context, request: &Request) -> Result<(), Refusal> {
     let partition = match &request.op {
         Op::Scan { partition, .. } | Op::Count { partition } => Some(*partition),
         Op::Explain { .. } => None,
-        op => op
-            .key()
-            .zip(cx.try_view())
-            .map(|(key, view)| partition_of_key(key, view.topology.partition_count())),
+        op => op.key().zip(cx.try_view()).map(|(key, view)| view.partition_of(request.keyspace, key)),
     };
     // Keys can still be listed and counted, so that an operator can see what is left.
     let is_strong = cx.is_strong(request.keyspace) && request.op.key().is_some();
@@ -161,9 +151,11 @@ fn depends_on_time(op: &Op) -> bool {
         Op::Update { update, .. } => !matches!(
             **update,
             Update::Read
-                | Update::Set { expiry: Expiry::Never, when: When::Always, returns_old: false, .. }
+                | Update::Set { expiry: Lifetime::Forever, when: When::Always, returns_old: false, .. }
                 | Update::Delete { when: When::Always, returns_old: false }
         ),
-        Op::Together { when, ops, .. } => *when != When::Always || ops.iter().any(depends_on_time),
+        // Another node runs it, by a time on which the owners agree.
+        Op::Command(_) => false,
+        Op::Together(together) => !together.watched.is_empty() || together.ops.iter().any(depends_on_time),
     }
 }

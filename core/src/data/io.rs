@@ -34,7 +34,7 @@ pub struct Config {
     /// How old something dead is when the members begin to agree that it can go; `None`: never. More than clocks may differ,
     /// or late writes are stamped again.
     pub collect_after: Option<Micros>,
-    /// Most bytes of hints kept for others.
+    /// Most bytes of hints kept for others, and as many of steps.
     pub hint_bytes_max: u64,
     /// The engine's settings.
     pub engine: lsm::Options,
@@ -155,6 +155,8 @@ pub enum Output {
         /// What to run.
         work: Work,
     },
+    /// Call [`super::Shard::make_steps`] before anything else is taken.
+    MakeSteps,
     /// For the operator: something on the disk cannot be read, and this is why.
     Unreadable {
         /// Its place, where [`super::Shard::locate`] can tell the file.
@@ -234,6 +236,23 @@ pub enum Work {
     Keep(KeptWrite),
     /// A look at the free space: short.
     Measure,
+}
+
+/// Reads tables at once. The driver lends it for what a step needs and was not read beforehand.
+pub trait Tables {
+    /// A point read.
+    fn read(&mut self, read: &lsm::TableRead) -> lsm::ReadDone;
+    /// A range read of one page.
+    fn scan(&mut self, scan: &lsm::Scan) -> Result<lsm::ScanPage, lsm::Error>;
+}
+
+impl Tables for (&dyn Storage, &mut lsm::BlockCache) {
+    fn read(&mut self, read: &lsm::TableRead) -> lsm::ReadDone {
+        read.run(self.0, self.1)
+    }
+    fn scan(&mut self, scan: &lsm::Scan) -> Result<lsm::ScanPage, lsm::Error> {
+        scan.run(self.0, self.1)
+    }
 }
 
 /// Who waits for a read.
@@ -331,6 +350,12 @@ pub struct Counters {
     pub old_vector_entries: u64,
     /// Puts that left a key with so many siblings that somebody should resolve them.
     pub crowded_puts: u64,
+    /// Steps of journals that were decided under this shard's ballots.
+    pub steps: u64,
+    /// Copies of whole journals that it has taken.
+    pub journal_copies: u64,
+    /// Records that a step or a read had to get from the tables on the data thread.
+    pub reads_in_place: u64,
 }
 
 /// The disk of a shard, for status pages and metrics.

@@ -8,8 +8,10 @@
 //! - `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
 //! - `store` has the engine and what is derived from its content;
 //! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
+//! - `wording` turns requests into commands of a strong keyspace, and their outcomes into replies;
 //! - `inspect` shows a shard to the outside, and `gate` admits requests;
-//! - `available` and `strong` coordinate the requests for keys of their keyspaces, and `scan` lists keys;
+//! - `available` and `journal` coordinate the requests for keys of their keyspaces, and `scan` lists and counts keys. `registers`
+//!   serves strong keys until all members know journals;
 //! - `replica` answers the reads and merges the writes of other nodes;
 //! - `repair` delivers hints, transfers partitions and runs anti-entropy;
 //! - `gc` removes tombstones and expired values;
@@ -25,13 +27,15 @@ mod timers;
 mod store;
 
 mod context;
+mod wording;
 
 mod gate;
 mod inspect;
 
 mod available;
+mod journal;
+mod registers;
 mod scan;
-mod strong;
 
 mod replica;
 
@@ -43,24 +47,28 @@ mod parts;
 mod shard;
 
 pub use crate::version::{ExpireWhen, Expiry};
-pub use client::{Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, WriteReply};
+pub use client::{
+    Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Together, WriteReply,
+};
 pub use inspect::Inspected;
 #[cfg(feature = "std")]
-pub use inspect::backup::{BackupCopies, BackupKey, BackupRange};
+pub use inspect::backup::{BackupCopies, BackupKey, BackupRange, BackupSource, JournalRead, backup_entry};
 pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
 pub use io::{
-    Config, Counters, DiskReport, Input, KeyCount, Output, Priority, Snapshot, ToControl, Work, WorkDone,
-    wanted_by, wanted_by_input,
+    Config, Counters, DiskReport, Input, KeyCount, Output, Priority, Snapshot, Tables, ToControl, Work,
+    WorkDone, wanted_by, wanted_by_input,
 };
 pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;
-pub use store::{Audit, read_cell, version_of};
+pub use store::{Audit, JournalId, read_cell, version_of};
 #[cfg(feature = "std")]
 pub use store::{Loader, OldShard, ShardFacts, ShardRecord};
-pub use strong::{Draft, Found};
 pub use throttle::Throttle;
+pub use wording::call_from_script;
+#[cfg(feature = "std")]
+pub use wording::run_on_draft;
 
 #[cfg(test)]
 mod tests;

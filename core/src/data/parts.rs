@@ -4,13 +4,15 @@ use super::available::Available;
 use super::client::{Client, Op};
 use super::context::{Context, Envelope, Part};
 use super::gc::Gc;
+use super::journal::Journals;
 use super::pending::PartId;
+use super::registers::{NEEDS_JOURNALS, Registers};
 use super::repair::Repair;
 use super::replica::Replica;
 use super::scan::Scans;
-use super::strong::Strong;
+
 use crate::base::{MemberId, Order, PartitionId};
-use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
+use crate::message::{DataMessage, HAS_REGISTERS, OpId, RefusedWhy, WriteAnswer};
 use crate::ring::ClusterView;
 use alloc::vec::Vec;
 
@@ -20,7 +22,8 @@ pub const IN_FLIGHT_MAX: usize = 100_000;
 #[derive(Debug, Clone)]
 pub struct Parts {
     pub available: Available,
-    pub strong: Strong,
+    pub journals: Journals,
+    pub registers: Registers,
     pub scans: Scans,
     pub replica: Replica,
     pub repair: Repair,
@@ -29,14 +32,24 @@ pub struct Parts {
 
 impl Parts {
     pub fn new(cx: &Context) -> Parts {
-        let (available, strong, scans) = (Available::new(), Strong::new(cx), Scans::new());
-        Parts { available, strong, scans, replica: Replica::new(), repair: Repair::new(), gc: Gc::new(cx) }
+        let (available, journals, registers, scans) =
+            (Available::new(), Journals::new(cx), Registers::new(cx), Scans::new());
+        Parts {
+            available,
+            journals,
+            registers,
+            scans,
+            replica: Replica::new(),
+            repair: Repair::new(),
+            gc: Gc::new(cx),
+        }
     }
     #[inline]
     pub fn get(&mut self, id: PartId) -> &mut dyn Part {
         match id {
             PartId::Available => &mut self.available,
-            PartId::Strong => &mut self.strong,
+            PartId::Registers if HAS_REGISTERS => &mut self.registers,
+            PartId::Journal | PartId::Following | PartId::Registers => &mut self.journals,
             PartId::Scan => &mut self.scans,
             PartId::Replica => &mut self.replica,
             PartId::Handoff | PartId::Transfer | PartId::AntiEntropy => self.repair.part(id),
@@ -45,14 +58,23 @@ impl Parts {
     }
     #[inline]
     pub fn op_count(&self) -> usize {
-        self.available.op_count() + self.strong.op_count() + self.scans.op_count() + self.repair.op_count()
+        self.available.op_count()
+            + self.journals.op_count()
+            + self.registers.op_count()
+            + self.scans.op_count()
+            + self.repair.op_count()
     }
     #[inline]
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         match op {
+            Op::Scan { .. } if cx.has_journals(client.keyspace) => self.journals.on_request(cx, client, op),
             Op::Scan { .. } | Op::Count { .. } => self.scans.on_request(cx, client, &op),
             _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
-                self.strong.on_request(cx, client, op)
+                match cx.view().extension.is_in_force() {
+                    true => self.journals.on_request(cx, client, op),
+                    false if HAS_REGISTERS => self.registers.on_request(cx, client, op),
+                    false => cx.refuse(client.id, NEEDS_JOURNALS),
+                }
             }
             _ => self.available.on_request(cx, client, op),
         }
@@ -64,7 +86,7 @@ impl Parts {
             return;
         }
         let head = Envelope { from, partition, op: message.op() };
-        if matches!(message, Write(_) | Forward(_) | Strong(_)) {
+        if matches!(message, Write(_) | Forward(_) | Strong(_) | Journal(_)) {
             cx.tell_pressure(head);
         }
         match message {
@@ -77,7 +99,9 @@ impl Parts {
             Forward(_) if self.op_count() >= IN_FLIGHT_MAX => {}
             Forward(put) => self.available.on_forward(cx, head, put),
             ForwardAnswer { op, answer } => self.available.on_forward_answer(cx, from, op, answer),
-            Strong(message) => self.strong.on_message(cx, head, message),
+            Journal(message) => self.journals.on_message(cx, head, message),
+            Strong(message) if HAS_REGISTERS => self.registers.on_message(cx, head, message),
+            Strong(_) => {}
             Scan(_) | ScanPage { .. } | Count { .. } | CountAnswer { .. } => {
                 self.scans.on_message(cx, head, message)
             }
@@ -100,17 +124,25 @@ impl Parts {
         if old.is_none_or(|old| old.topology.epoch != cx.epoch()) {
             self.gc.advance_trusted_time(cx);
             self.repair.on_topology(cx, old);
-            self.strong.forget_promises(cx);
+            self.registers.forget_promises(cx);
         }
         self.repair.on_view(cx, old);
-        self.strong.revise_proposing(cx);
+        self.journals.on_view(cx);
+        if HAS_REGISTERS {
+            if cx.view().extension.is_in_force() {
+                self.registers.freeze(cx);
+            }
+            self.registers.revise_proposing(cx);
+        }
         let Some(old) = old else { return };
         // Requests follow the view, oldest first. Other operations time out and begin again.
-        let mut ops: Vec<OpId> = self.available.op_ids().chain(self.strong.op_ids()).collect();
+        let mut ops: Vec<OpId> = self.available.op_ids().chain(self.registers.op_ids()).collect();
         ops.order();
         for op in ops {
             self.available.revise(cx, op, old);
-            self.strong.revise_ask(cx, op);
+            if HAS_REGISTERS {
+                self.registers.revise_ask(cx, op);
+            }
         }
     }
     /// Regular work.
@@ -119,8 +151,11 @@ impl Parts {
             return;
         }
         self.gc.advance_trusted_time(cx);
-        self.repair.tick(cx);
+        self.repair.tick(cx, &mut self.journals);
         self.gc.tick(cx);
-        self.strong.tick(cx);
+        self.journals.tick(cx);
+        if HAS_REGISTERS {
+            self.registers.tick(cx);
+        }
     }
 }

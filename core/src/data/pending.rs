@@ -19,7 +19,10 @@ const SEEN_COUNT_MAX: usize = 4_096;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PartId {
     Available,
-    Strong,
+    Registers,
+    Journal,
+    /// Catch-up and the sweep of journals.
+    Following,
     Replica,
     Handoff,
     Transfer,
@@ -44,7 +47,9 @@ impl Token {
     /// Of the read that it waits for.
     pub fn priority(self) -> Priority {
         match self.part {
-            PartId::Available | PartId::Strong | PartId::Replica | PartId::Scan => Priority::Foreground,
+            PartId::Available | PartId::Registers | PartId::Journal | PartId::Replica | PartId::Scan => {
+                Priority::Foreground
+            }
             _ => Priority::Background,
         }
     }

@@ -1,14 +1,14 @@
 //! The replica's side of reads and writes. A read is told what is stored here. A write is merged with it, and acknowledged
 //! once it is as durable as the keyspace asks.
 //!
-//! [`Replica`] owns only the requests of peers that wait for the disk or the log. `available` and `strong` say how copies merge.
+//! [`Replica`] owns only the requests of peers that wait for the disk or the log. `available` and `registers` say how copies merge.
 
 use super::available;
 use super::context::{Ack, Context, Envelope, Origin, Part};
 use super::pending::{Continuations, PartId, Token};
+use super::registers;
 use super::store::ReadResult;
 use super::store::key::{hint_key, is_hint};
-use super::strong;
 use crate::base::{Epoch, PartitionId};
 use crate::message::{DataMessage, Read, ReadAnswer, Reason, RefusedWhy, Write, WriteAnswer};
 use crate::value::RECORD_MARK;
@@ -32,8 +32,8 @@ pub struct Replica {
 /// Merges a cell, or the record of a strong key, into what is stored under an engine key.
 pub fn merge(cx: &mut Context, key: &Bytes, held: ReadResult, copy: Bytes, origin: Origin) -> Option<Ack> {
     match held {
-        Ok(held) if copy.first() == Some(&RECORD_MARK) && !is_hint(key) => {
-            strong::merge_record(cx, key, held, &copy, origin)
+        Ok(held) if crate::message::HAS_REGISTERS && copy.first() == Some(&RECORD_MARK) && !is_hint(key) => {
+            registers::merge_record(cx, key, held, &copy, origin)
         }
         held => available::merge(cx, key, held, copy, origin),
     }
@@ -46,7 +46,11 @@ impl Replica {
     pub fn on_peer_read(&mut self, cx: &mut Context, head: Envelope, read: &Read) {
         let Read { op, epoch, keyspace, target, ref key } = *read;
         cx.saw_epoch(head.from, epoch);
-        let (partition, cell_key) = cx.take_cell_key(keyspace, key);
+        let (partition, cell_key) = if cx.is_strong(keyspace) {
+            cx.stored_key(keyspace, key)
+        } else {
+            cx.take_cell_key(keyspace, key)
+        };
         let answer = ReadAnswer::Refused(RefusedWhy::NotOwner);
         match target {
             _ if partition != head.partition => {} // A peer of another Q: the handshake lets none in.

@@ -10,9 +10,10 @@
 
 use super::client::{Client, Op, Page, PageEntry, Refusal, Reply, RequestId};
 use super::context::{Context, Envelope, Part};
+use super::journal::ended_range;
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::key::place_of;
-use super::store::{HashPage, HashRange, PageResult, Paging, Stored};
+use super::store::{HashPage, HashRange, JournalId, PageRange, PageResult, Paging, Stored};
 use super::timers::Timer;
 use crate::base::{BTreeMap, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
 use crate::message::{DataMessage, Listing, OpId, PAGE_COUNT_MAX, Scan, ScannedKey};
@@ -23,6 +24,8 @@ use bytes::Bytes;
 const LIMIT_MAX: u32 = PAGE_COUNT_MAX as u32;
 /// Added to the limit of a page: the answer may be [`Listing::Dead`]. Earlier versions take it for a large limit.
 const OR_DEAD: u32 = 1 << 30;
+/// Most expired keys of a journal that a count leaves out.
+const ENDED_COUNT_MAX: u32 = 16_384;
 /// After this another owner is asked for one that is silent. A page may have to be read from a disk.
 const NEXT_AFTER: Micros = Micros::from_millis(200);
 
@@ -30,7 +33,15 @@ const NEXT_AFTER: Micros = Micros::from_millis(200);
 #[derive(Debug, Clone)]
 pub struct Scans {
     ops: Ops<ScanOp>,
-    pages: Continuations<Envelope>,
+    pages: Continuations<AfterPage>,
+}
+
+#[derive(Debug, Clone)]
+enum AfterPage {
+    /// List its keys.
+    List(Envelope),
+    /// It has the keys that have expired of so many.
+    Count(Envelope, u64),
 }
 
 /// Asks some owners of a partition, and another one where one of them does not answer.
@@ -72,11 +83,20 @@ fn earlier(end: Option<u32>, other: Option<u32>) -> Option<u32> {
     end.into_iter().chain(other).min()
 }
 
-/// `None` while the partition's trees are being rebuilt.
+/// `None` while the partition's trees are being rebuilt. Of a journal, those that have expired are among them.
 fn live_keys(cx: &Context, partition: PartitionId, keyspace: KeyspaceId) -> Option<u64> {
+    let summary = &cx.store.journal(JournalId { partition, keyspace }).state.summary;
+    if summary.is_imported {
+        return Some(summary.totals.keys);
+    }
     let live =
         cx.store.trees().get(partition, keyspace).map_or(0, |tree| u64::from(tree.live_at(cx.wall_ms())));
     cx.store.rebuild().is_complete(partition).then_some(live)
+}
+
+/// Where a journal lists the keys that have expired and are not removed yet, if it may have any.
+fn ended(cx: &Context, partition: PartitionId, keyspace: KeyspaceId) -> Option<PageRange> {
+    ended_range(cx, JournalId { partition, keyspace }, cx.wall_ms(), ENDED_COUNT_MAX)
 }
 
 impl ScanOp {
@@ -180,10 +200,13 @@ impl Scans {
         if op.page.is_none() && op.left.first() == Some(&cx.me()) {
             // A node that has just come back may have missed many writes.
             let is_stale = op.left.len() > 1 && (cx.is_refilling() || cx.status.is_behind(partition));
-            if let Some(count) = live_keys(cx, partition, client.keyspace).filter(|_| !is_stale) {
-                return cx.reply(client.id, Reply::Count(count));
+            match live_keys(cx, partition, client.keyspace).filter(|_| !is_stale) {
+                Some(count) if ended(cx, partition, client.keyspace).is_none() => {
+                    return cx.reply(client.id, Reply::Count(count));
+                }
+                Some(_) => {}
+                None => drop(op.left.remove(0)),
             }
-            op.left.remove(0);
             if op.left.is_empty() {
                 return cx.refuse(
                     client.id,
@@ -210,8 +233,12 @@ impl Scans {
             }
             // Without an answer another owner is asked.
             DataMessage::Count { op, keyspace } => {
-                if let Some(count) = live_keys(cx, partition, keyspace) {
-                    cx.send(from, partition, DataMessage::CountAnswer { op, count });
+                let Some(count) = live_keys(cx, partition, keyspace) else { return };
+                match ended(cx, partition, keyspace) {
+                    Some(range) => {
+                        cx.read_page(range, Paging::Plain, self.pages.add(AfterPage::Count(head, count)))
+                    }
+                    None => cx.send(from, partition, DataMessage::CountAnswer { op, count }),
                 }
             }
             DataMessage::CountAnswer { op, count } => self.end(cx, op, Ok(Reply::Count(count))),
@@ -234,6 +261,7 @@ impl Scans {
         let without_reading = if !cx.partition(partition).owners.contains(&cx.me())
             || cx.is_refilling()
             || cx.status.is_behind(partition)
+            || cx.has_journals(keyspace)
         {
             Some((None, Listing::Refused))
         } else if may_skip && cx.store.rebuild().is_complete(partition) {
@@ -249,13 +277,19 @@ impl Scans {
         }
         let range =
             HashRange { partition, keyspace, from: hash, to: u32::MAX }.page(limit.min(cx.page_limit()));
-        cx.read_page(range, Paging::ByHash, self.pages.add(head));
+        cx.read_page(range, Paging::ByHash, self.pages.add(AfterPage::List(head)));
     }
 }
 
 impl Part for Scans {
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
-        let Envelope { from: to, partition, op } = self.pages.take(token);
+        let Envelope { from: to, partition, op } = match self.pages.take(token) {
+            AfterPage::List(head) => head,
+            AfterPage::Count(head, count) => {
+                let count = count.saturating_sub(page.map_or(0, |page| page.entries.len() as u64));
+                return cx.answer(head, DataMessage::CountAnswer { op: head.op, count });
+            }
+        };
         let Ok(page) = page.map(HashPage::from) else {
             let (keys, listing) = (Vec::new(), Listing::Refused);
             return cx.send(to, partition, DataMessage::ScanPage { op, keys, next: None, listing });

@@ -5,17 +5,19 @@ use super::context::Context;
 use super::gate::{self, Gate};
 use super::inspect;
 #[cfg(feature = "std")]
-use super::inspect::backup::{self, BackupKey, BackupRange};
+use super::inspect::backup::BackupSource;
 use super::inspect::picture::{self, Copies, HintCount, ShardPicture};
-use super::io::{Config, Counters, DiskReport, Input, Output, Snapshot, Wanted, WorkDone};
+use super::io::{Config, Counters, DiskReport, Input, Output, Snapshot, Tables, Wanted, WorkDone};
+use super::journal::Tools;
 use super::parts::{IN_FLIGHT_MAX, Parts};
 use super::store::Store;
 use super::timers::Timer;
-use crate::base::{Kept, MemberId, Micros, Now, PartitionId};
+use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId};
 use crate::lsm::{self, BlockCache};
 use crate::message::{DataMessage, TreeSums};
-use crate::ring::{ClusterView, partition_of_key};
+use crate::ring::ClusterView;
 use crate::storage::Storage;
+use crate::value::Interpreter;
 use crate::version::Hlc;
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -26,6 +28,8 @@ pub struct Shard {
     cx: Context,
     gate: Gate,
     parts: Parts,
+    /// The driver was told to make steps, and has not yet.
+    awaits_steps: bool,
 }
 
 impl Shard {
@@ -37,7 +41,7 @@ impl Shard {
         cache: &mut BlockCache,
     ) -> Result<(Shard, Kept, lsm::Recovery), lsm::Error> {
         let (cx, kept, recovery) = Context::open(now, config, storage, cache)?;
-        Ok((Shard { gate: Gate::default(), parts: Parts::new(&cx), cx }, kept, recovery))
+        Ok((Shard { gate: Gate::default(), parts: Parts::new(&cx), cx, awaits_steps: false }, kept, recovery))
     }
     /// See [`lsm::Db::close`]. Only the ends of work may be handed in afterwards. Then it can be tried again if it said `false`.
     pub fn close(&mut self, storage: &mut dyn Storage, cache: &mut BlockCache) -> bool {
@@ -67,6 +71,20 @@ impl Shard {
         self.begin_input(now);
         self.on_request(id, request);
         self.end_input();
+    }
+    /// Answers an [`Output::MakeSteps`]: runs the commands and scripts that wait for journals. Only here a shard reads tables itself.
+    pub fn make_steps(&mut self, now: Now, tables: &mut dyn Tables, interpreter: &mut dyn Interpreter) {
+        self.begin_input(now);
+        self.awaits_steps = false;
+        while self.parts.journals.is_due() {
+            self.parts.journals.begin_requests(&mut self.cx);
+            self.end_input();
+            self.parts.journals.make_steps(
+                &mut self.cx,
+                &mut Tools { tables: &mut *tables, interpreter: &mut *interpreter },
+            );
+            self.end_input();
+        }
     }
     /// What to do next; drain until `None`.
     #[inline]
@@ -133,6 +151,9 @@ impl Shard {
         }
     }
     fn poll_store(&mut self) -> Option<Output> {
+        if self.parts.journals.is_due() && !core::mem::replace(&mut self.awaits_steps, true) {
+            return Some(Output::MakeSteps);
+        }
         self.cx.timers.trim(|op, part| !self.parts.get(part).has_op(op));
         self.cx.poll_store()
     }
@@ -207,7 +228,7 @@ impl Shard {
     /// Runs the timers that are due, and then delivers the messages of this shard to itself.
     #[inline(never)]
     fn run_due(&mut self) {
-        let Shard { cx, gate, parts } = self;
+        let Shard { cx, gate, parts, .. } = self;
         for token in cx.store.take_expired(cx.now().mono) {
             parts.get(token.part).on_sync(cx, token, false);
         }
@@ -216,7 +237,12 @@ impl Shard {
                 Timer::Deadline(op, part) => parts.get(part).on_deadline(cx, op),
                 Timer::Hedge(op, part) => parts.get(part).on_hedge(cx, op),
                 Timer::SyncLog => cx.store.on_sync_timer(cx.wants_periodic_sync()),
-                Timer::AntiEntropy => parts.repair.compare_next(cx),
+                Timer::AntiEntropy if cx.try_view().is_some() => {
+                    parts.repair.compare_next(cx);
+                    parts.journals.compare_next(cx);
+                }
+                Timer::AntiEntropy => {}
+                Timer::Steps => parts.journals.end_yielding(),
                 Timer::Census => parts.gc.on_census_timer(cx),
                 Timer::Sweep => parts.gc.on_sweep_timer(cx),
                 Timer::Rebuild => cx.rebuild_next(),
@@ -258,9 +284,7 @@ impl Shard {
     }
     /// Whether requests for that key are for this shard.
     pub fn serves_key(&self, key: &[u8]) -> bool {
-        self.cx
-            .try_view()
-            .is_some_and(|view| self.cx.serves(partition_of_key(key, view.topology.partition_count())))
+        self.cx.try_view().is_some_and(|view| self.cx.serves(view.partition_of(KeyspaceId(0), key)))
     }
     /// Adds to the error of an [`Output::Unreadable`] which file it is about.
     pub fn locate(
@@ -276,13 +300,13 @@ impl Shard {
     pub fn is_reading_cells(&self) -> bool {
         self.cx.store.rebuild().is_under_way()
     }
-    /// The newest stamp in the cells that were read since the start.
+    /// The newest stamp in its journals, and in the cells that were read since the start.
     pub fn newest_stamp_read(&self) -> Hlc {
         self.cx.store.newest_read()
     }
     /// The latest expiry of a value that was removed since the start, in Unix milliseconds. No clock may make it lie ahead.
     pub fn removed_end_ms(&self) -> u64 {
-        self.parts.gc.removed_end_ms()
+        self.parts.gc.removed_end_ms().max(self.parts.journals.removed_end_ms())
     }
     /// Starts or stops recording events.
     pub fn set_trace(&mut self, on: bool) {
@@ -297,9 +321,12 @@ impl Shard {
     pub fn take_trace_into(&mut self, words: &mut Vec<u32>) {
         self.cx.trace.take_into(words);
     }
-    /// Partitions of which this shard holds anything, with the sum over their trees: what checkers compare.
+    /// Partitions of which this shard holds anything, with the sum over their trees and journals: what checkers compare.
     pub fn held(&self) -> impl Iterator<Item = (PartitionId, u128)> + '_ {
-        self.cx.store.trees().held().map(|partition| (partition, self.cx.store.trees().root(partition)))
+        let (store, count) =
+            (&self.cx.store, self.cx.try_view().map_or(0, |view| view.topology.partition_count()));
+        let held = (0..count).map(PartitionId).filter(|partition| store.holds(*partition));
+        held.map(|partition| (partition, inspect::root(&self.cx, partition)))
     }
     /// Operations in flight, reads that wait for the disk, and waits for the log: what is bounded.
     pub fn load(&self) -> [usize; 3] {
@@ -342,24 +369,13 @@ impl Shard {
     pub fn hint_counts(&self) -> Vec<HintCount> {
         picture::hint_counts(&self.cx)
     }
+    /// What a backup reads from; `None` before the node is a member, and while its data is void.
+    #[cfg(feature = "std")]
+    pub fn backup(&mut self) -> Option<BackupSource<'_>> {
+        BackupSource::of(&mut self.cx)
+    }
     #[cfg(test)]
     pub(super) fn context(&mut self) -> &mut Context {
         &mut self.cx
-    }
-}
-
-#[cfg(feature = "std")]
-impl Shard {
-    /// The view by which this shard works; `None` before the node is a member, and while its data is void.
-    pub fn backup_view(&self) -> Option<Arc<ClusterView>> {
-        self.cx.try_view().filter(|_| !self.cx.status.is_void).cloned()
-    }
-    /// All ranges in which it has hints.
-    pub fn hinted_ranges(&self) -> Vec<BackupRange> {
-        backup::hinted_ranges(&self.cx)
-    }
-    /// A read of `range` that starts at `from`, for any thread to run, and the time through which the partition is repaired.
-    pub fn backup_scan(&mut self, range: BackupRange, from: &BackupKey) -> (lsm::Scan, Hlc) {
-        backup::scan(&mut self.cx, range, from)
     }
 }

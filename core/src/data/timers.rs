@@ -36,6 +36,8 @@ pub enum Timer {
     Sweep,
     /// The next page of cells is put into their trees.
     Rebuild,
+    /// Scripts may run again.
+    Steps,
 }
 
 /// Times at which something is due. Two lanes take the many timers of requests, which come nearly in order, at the cost

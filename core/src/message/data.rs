@@ -8,6 +8,7 @@ mod codec;
 pub(super) use codec::{read_refused, refused};
 
 use super::StrongMessage;
+use super::journal::JournalMessage;
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
 use crate::version::{Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
@@ -401,6 +402,8 @@ pub enum DataMessage {
     Pressure { steps: u8 },
     /// About a key of a strong keyspace.
     Strong(StrongMessage),
+    /// About the journal of a strong keyspace's partition.
+    Journal(JournalMessage),
 }
 
 impl DataMessage {
@@ -434,6 +437,7 @@ impl DataMessage {
             DataMessage::SumsTold { .. } => 36,
             DataMessage::Pressure { .. } => 49,
             DataMessage::Strong(message) => message.kind(),
+            DataMessage::Journal(message) => message.kind(),
         }
     }
     /// The operation that it belongs to, as its asker names it (the sender of a question, the receiver of an answer);
@@ -463,6 +467,7 @@ impl DataMessage {
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,
             DataMessage::Strong(message) => message.op(),
+            DataMessage::Journal(message) => message.op,
             DataMessage::TreeDigest { .. }
             | DataMessage::TreeRoots { .. }
             | DataMessage::TreeBranches { .. }
@@ -485,6 +490,7 @@ impl DataMessage {
             }
             DataMessage::PullRest(_, held) => 64 + held.len() * size_of::<TreeSums>(),
             DataMessage::Strong(message) => message.weight(),
+            DataMessage::Journal(message) => message.weight(),
             _ => 64,
         }
     }

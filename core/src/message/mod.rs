@@ -6,6 +6,7 @@
 mod control;
 mod data;
 mod frame;
+mod journal;
 mod space;
 mod strong;
 mod vote;
@@ -20,6 +21,10 @@ pub use data::{
     TreeSums, Write, WriteAnswer,
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
+pub use journal::{
+    Ask, Decline, Head, JournalMessage, Page as JournalPage, Step, StepId, StepParts, Summary, Votes,
+    Word as JournalWord,
+};
 pub use strong::{Change, ChangeAnswer, Look, Looked, StrongMessage, Vote};
 pub use vote::{Answer, Ballot, Proposal, Question};
 
@@ -45,6 +50,16 @@ pub enum PeerMessage {
 pub const DATA_KIND_FIRST: u32 = 256;
 
 impl PeerMessage {
+    /// If it is a part of a large answer: the bytes of the parts before it.
+    pub fn earlier_part_bytes(&self) -> usize {
+        match self {
+            PeerMessage::Data {
+                message: DataMessage::Journal(JournalMessage { word: JournalWord::Answer { offset, .. }, .. }),
+                ..
+            } => *offset as usize,
+            _ => 0,
+        }
+    }
     /// What trace events say of it: its kind, about how many bytes it has, and the operation that it belongs to (2).
     pub fn traced(&self) -> [u32; 4] {
         let (kind, bytes, op) = match self {
@@ -109,3 +124,6 @@ impl PeerMessage {
         Ok(message)
     }
 }
+
+/// Whether this build can meet strong keys of format 1. The module for WebAssembly cannot, and need not hold their code.
+pub const HAS_REGISTERS: bool = cfg!(not(target_arch = "wasm32"));

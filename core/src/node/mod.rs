@@ -14,7 +14,7 @@ pub use picture::{
     actors, dot_text, key_picture, node_picture, suspicions,
 };
 pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
-pub use route::{Addressee, Wanted, addressee, partition_of, shard_of, told, wanted};
+pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};
 
 use crate::base::{MemberId, Micros, Now, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
@@ -22,6 +22,7 @@ use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
 use crate::lsm;
 use crate::message::PeerMessage;
 use crate::ring::ClusterView;
+use crate::value::Interpreter;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -114,6 +115,8 @@ pub enum Output {
         /// What to run.
         work: Work,
     },
+    /// Call [`Node::make_steps`] for this shard.
+    MakeSteps(ShardIndex),
     /// For the operator's log.
     Notice(Notice),
 }
@@ -137,8 +140,7 @@ impl Node {
         self.now = now;
         match input {
             Input::Request { id, request } => {
-                let partition_count = self.view().map(|view| view.topology.partition_count());
-                let shard = shard_of(&request, partition_count, self.shards.len() as u8);
+                let shard = shard_of(&request, self.view().map(|view| &**view), self.shards.len() as u8);
                 self.shard(shard, data::Input::Request { id, request });
             }
             Input::HungUp { first, last } => {
@@ -165,6 +167,17 @@ impl Node {
                     }
                 }
             }
+        }
+    }
+    /// See [`Shard::make_steps`].
+    pub fn make_steps(
+        &mut self,
+        index: ShardIndex,
+        tables: &mut dyn data::Tables,
+        interpreter: &mut dyn Interpreter,
+    ) {
+        if let Some(shard) = self.shards.get_mut(usize::from(index.0)) {
+            shard.make_steps(self.now, tables, interpreter);
         }
     }
     fn shard(&mut self, index: ShardIndex, input: data::Input) {
@@ -204,7 +217,12 @@ impl Node {
         for index in 0..self.shards.len() {
             while let Some(output) = self.shards[index].poll() {
                 has_moved = true;
+                // The log write of this turn is to cover the steps.
+                let makes_steps = matches!(output, data::Output::MakeSteps);
                 self.on_shard(ShardIndex(index as u8), output);
+                if makes_steps {
+                    break;
+                }
             }
         }
         has_moved
@@ -235,6 +253,7 @@ impl Node {
             }
             data::Output::LogSync(sync) => self.out.push_back(Output::LogSync { shard, sync }),
             data::Output::Work { id, work } => self.out.push_back(Output::Work { shard, id, work }),
+            data::Output::MakeSteps => self.out.push_back(Output::MakeSteps(shard)),
             // Whoever drives a node by itself sees its disk by itself.
             data::Output::Unreadable { .. } => {}
             data::Output::Control(word) => self.control.handle(self.now, told(word)),

@@ -5,7 +5,7 @@ use crate::base::{PartitionId, ShardIndex};
 use crate::control::{self, Destination, Notice};
 use crate::data::{self, Op, Request, ToControl};
 use crate::message::{ControlMessage, PeerMessage};
-use crate::ring::{ClusterView, partition_of_key};
+use crate::ring::ClusterView;
 use alloc::sync::Arc;
 
 /// Who within a node a message or request is for.
@@ -25,17 +25,14 @@ pub fn addressee(message: &PeerMessage, shard_count: u8) -> Addressee {
     }
 }
 
-/// The partition that a request is about, in a cluster of `partition_count`.
-pub fn partition_of(request: &Request, partition_count: u16) -> PartitionId {
-    match &request.op {
-        Op::Scan { partition, .. } | Op::Count { partition } => *partition,
-        op => op.key().map_or(PartitionId(0), |key| partition_of_key(key, partition_count)),
-    }
-}
-
 /// The shard that takes a request. Before the topology is known any shard will do: it refuses.
-pub fn shard_of(request: &Request, partition_count: Option<u16>, shard_count: u8) -> ShardIndex {
-    partition_count.map_or(ShardIndex(0), |count| ShardIndex::of(partition_of(request, count), shard_count))
+pub fn shard_of(request: &Request, view: Option<&ClusterView>, shard_count: u8) -> ShardIndex {
+    let partition = match (&request.op, view) {
+        (_, None) => PartitionId(0),
+        (Op::Scan { partition, .. } | Op::Count { partition }, _) => *partition,
+        (op, Some(view)) => view.partition_of(request.keyspace, op.key().map_or(&[][..], |key| key)),
+    };
+    ShardIndex::of(partition, shard_count)
 }
 
 /// What an output of the control plane is for.

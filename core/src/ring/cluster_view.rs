@@ -4,7 +4,7 @@
 
 use super::extension::Extension;
 use super::view::{Liveness, View};
-use crate::base::{MemberId, Micros, Now, Order};
+use crate::base::{KeyspaceId, MemberId, Micros, Now, Order, PartitionId};
 use alloc::{sync::Arc, vec::Vec};
 use core::ops::Deref;
 
@@ -73,6 +73,11 @@ impl ClusterView {
             behind: Vec::new(),
             comparison: None,
         }
+    }
+    /// The partition of a key.
+    #[inline]
+    pub fn partition_of(&self, keyspace: KeyspaceId, key: &[u8]) -> PartitionId {
+        self.extension.partition_of(keyspace, key, self.topology.partition_count())
     }
     /// How long an answer of a member takes at least; 0 for one nearby.
     pub fn round_trip(&self, id: MemberId) -> Micros {

@@ -4,12 +4,13 @@
 //! topology of format 5 has the extension behind its other bytes.
 //!
 //! ```text
-//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┤    a count before each list
+//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ [single] ┤    a count before each list
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
+use super::slot::partition_of_key;
 use super::topology::Topology;
-use crate::base::{DecodeError, Epoch, MemberId, PartitionId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use alloc::vec::Vec;
 
 /// The first peer protocol whose members read an [`Extension`] and follow the rules that depend on one.
@@ -35,6 +36,8 @@ pub struct Extension {
     pub former_lineages: Vec<u64>,
     /// The epoch of such a lineage from which the keyspaces and users were taken over.
     pub recovered_epoch: Epoch,
+    /// A bit for each strong keyspace whose keys are all in one partition.
+    pub single: u16,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -52,6 +55,19 @@ impl Extension {
     /// Whether the rules that need all members are in force.
     pub fn is_in_force(&self) -> bool {
         self.protocol >= EXTENSION_PROTOCOL
+    }
+    /// Whether all keys of a keyspace are in one partition.
+    #[inline]
+    pub fn is_single(&self, keyspace: KeyspaceId) -> bool {
+        self.single.checked_shr(u32::from(keyspace.0)).is_some_and(|bits| bits & 1 != 0)
+    }
+    /// The partition of a key, in a cluster of `partition_count`.
+    #[inline]
+    pub fn partition_of(&self, keyspace: KeyspaceId, key: &[u8], partition_count: u16) -> PartitionId {
+        match self.is_single(keyspace) {
+            true => PartitionId(u16::from(keyspace.0) % partition_count.max(1)),
+            false => partition_of_key(key, partition_count),
+        }
     }
     /// Whether acknowledged writes of a partition may be lost, and nobody has accepted that.
     #[inline]
@@ -89,6 +105,9 @@ impl Extension {
         w.varint(self.former_lineages.len() as u64);
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
+        if self.single != 0 {
+            w.u16(self.single);
+        }
     }
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
         let mut extension = Extension { protocol: r.u16()?, ..Extension::default() };
@@ -114,6 +133,7 @@ impl Extension {
             extension.former_lineages.push(r.u64()?);
         }
         extension.recovered_epoch = Epoch(r.varint()?);
+        extension.single = if r.remaining() > 0 { r.u16()? } else { 0 };
         Ok(extension)
     }
 }

@@ -7,7 +7,7 @@ use crate::base::BTreeMap;
 use crate::base::{Micros, Random};
 use crate::data::{ExpireWhen, Expiry, Op, ReadReply, Reply, Request};
 use crate::ring::Mode;
-use crate::value::{self, Update, When};
+use crate::value::{self, Lifetime, Update, When};
 use crate::version::{Resolve, encode_context};
 use alloc::format;
 use bytes::Bytes;
@@ -236,7 +236,7 @@ impl Plan {
             },
             Asked::Delete { .. } => Op::Delete { key, context: self.context, w: None },
             Asked::PutIfAbsent => {
-                let (value, expiry) = (value_of(number, 0), Expiry::Never);
+                let (value, expiry) = (value_of(number, 0), Lifetime::Forever);
                 let update = Update::Set { value, expiry, when: When::Absent, returns_old: false };
                 Op::Update { key, update: update.into() }
             }

@@ -37,6 +37,7 @@ impl Hazard {
             Bug::AwayLeavesTwoVoters => (Hazard::Away, 8, 0),
             Bug::OldFolderBelieved => (Hazard::OldFolders, 8, 1),
             Bug::EmptiedWithoutSources => (Hazard::OldFolders, 8, 4),
+            Bug::StepTrustsOneClock => (Hazard::Clocks, 2, 1),
             Bug::LossNotNoticed => (Hazard::LostDisks, 4, 1),
             Bug::RecoverKeepsOneCopy => (Hazard::LostDisks, 4, 2),
             _ => return None,

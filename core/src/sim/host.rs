@@ -153,7 +153,11 @@ impl Host {
                 // An interactive simulation has no checkpoints, so that its tables show only keys.
                 checkpoint_from_bytes: options.events_max.filter(|_| options.seed % 4 == 1).map(|_| 0),
                 collect_after: options.collect_after,
-                hint_bytes_max: 64 << 20,
+                // Where few steps are kept, an owner that lags has to copy its journals.
+                hint_bytes_max: match options.mode {
+                    crate::ring::Mode::Strong => [0, 8 << 10, 64 << 20][(options.seed / 2 % 3) as usize],
+                    _ => 64 << 20,
+                },
                 engine: engine.clone(),
                 sabotage: options.sabotage,
                 trace: true,

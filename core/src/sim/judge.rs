@@ -7,7 +7,7 @@ use super::operator::Leaving;
 use super::script::{Action, Line, NodeIndex};
 use super::verdict::{Checker, Verdict, Violation, ViolationPicture};
 use super::world::World;
-use crate::base::{Micros, PartitionId, Sabotage};
+use crate::base::{KeyspaceId, Micros, PartitionId, Sabotage};
 use crate::data::{Audit, read_cell};
 use crate::node::{Code, Problem};
 use crate::ring::{ClusterView, Durability, Liveness, Mode, partition_of_key};
@@ -238,6 +238,13 @@ impl World {
             self.report(Checker::C4, text);
         }
         self.judge_history(&finals);
+        for (_, view, audit) in
+            audits.iter().filter(|_| self.options.mode == Mode::Strong).collect::<Vec<_>>()
+        {
+            self.judge_banks(audit, &|key| {
+                Some(view.partition_of(KeyspaceId(0), key)).filter(|partition| view.owns(*partition))
+            });
+        }
     }
     /// What the owners of a key hold together, and who disagrees.
     fn final_key(

@@ -19,6 +19,9 @@ use alloc::{format, vec::Vec};
 /// How soon a node is started again that found no space to start with.
 const START_AGAIN_AFTER: Micros = Micros::from_millis(300);
 
+/// The first peer protocol that has strong keyspaces.
+const STRONG_PROTOCOL: u16 = 3;
+
 impl World {
     fn address(node: NodeIndex, port: u16) -> String {
         format!("n{}:{port}", node.0)
@@ -40,6 +43,7 @@ impl World {
         let is_first = node == NodeIndex(0) && host.life == 0;
         let start = if is_first {
             Start::Bootstrap(Birth {
+                is_single: false,
                 lineage: checksum(&options.seed.to_le_bytes()) | 1,
                 partitions: options.partitions,
                 n: options.n,
@@ -55,7 +59,11 @@ impl World {
         };
         // In a run with upgrades, the nodes of the beginning run the oldest build up to their first restart.
         let is_former = options.upgrades && !has_lived && node.0 < options.nodes;
-        host.protocol = if is_former { Protocols::ALL.oldest } else { Protocols::ALL.newest };
+        host.protocol = match is_former {
+            true if options.mode == crate::ring::Mode::Strong => STRONG_PROTOCOL,
+            true => Protocols::ALL.oldest,
+            false => Protocols::ALL.newest,
+        };
         let config = control::Config {
             name: node.to_string(),
             store: host.store,

@@ -28,6 +28,7 @@ mod script;
 mod swarm;
 mod word;
 
+mod bank;
 mod client;
 mod filling;
 mod guest;
@@ -43,6 +44,8 @@ mod verdict;
 mod picture;
 mod tree_picture;
 
+#[cfg(test)]
+pub(crate) use bank::Teller;
 pub use checkers::{
     Act, Call, ControlChecker, FinalKey, HeldChecker, Needed, Order, QuorumChecker, inventions, lost_acks,
     order_of, zombies,

@@ -53,6 +53,9 @@ impl World {
             for client in 0..self.clients.len() {
                 self.think(client as u16);
             }
+            if self.options.mode == Mode::Strong && !self.clients.is_empty() {
+                self.begin_banking();
+            }
         }
     }
     /// A client waits a while before its next operation: its think time.

@@ -13,7 +13,7 @@ use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
 use crate::base::{BTreeMap, Micros};
 use crate::data::read_cell;
-use crate::message::{DataMessage, PeerMessage, StrongMessage};
+use crate::message::{DataMessage, JournalWord as Word, PeerMessage};
 use crate::node::{Code, Disk, Facts, Input, Problem, problems};
 use crate::ring::Mode;
 use crate::version::Stamp;
@@ -160,8 +160,8 @@ impl World {
     }
     /// No strong key is voted on while its partition is merged: the voters may lack its newest value.
     pub(super) fn judge_vote(&mut self, from: NodeIndex, message: &PeerMessage) {
-        if let PeerMessage::Data { partition, message: DataMessage::Strong(StrongMessage::Vote(vote)) } =
-            message
+        if let PeerMessage::Data { partition, message: DataMessage::Journal(vote) } = message
+            && matches!(vote.word, Word::Prepare { .. } | Word::Accept { .. })
             && let Some(view) = self.node(from).and_then(|node| node.view())
             && view.extension.is_merging(*partition)
             && view.partition(*partition).is_some_and(|state| state.since == vote.since)

@@ -284,7 +284,7 @@ impl Options {
         options
     }
     /// The options of a seed whose keyspace is strong. In half of the seeds members collect what is dead, in a third of them nodes
-    /// leave.
+    /// leave, in half of them pages are short, and some begin with registers and are upgraded.
     pub fn strong(seed: u64) -> Options {
         let mut options = Options::drawn(seed);
         options.decide();
@@ -294,6 +294,10 @@ impl Options {
         if seed.is_multiple_of(3) {
             options.shrink();
         }
+        if seed % 4 >= 2 {
+            options.page_cells = 1 + (seed / 4 % 3) as u32;
+        }
+        options.upgrades = seed % 5 == 4 && options.leavers == 0;
         options
     }
     fn decide(&mut self) {
@@ -486,7 +490,17 @@ impl Options {
                 (faults.kills, faults.power) = (Level::High, Level::High);
                 strict_quorum(self);
             }
-            Bug::RequestStampedAgain | Bug::RequestNotRemembered | Bug::AnsweredBeforeDecision => {
+            Bug::RequestStampedAgain
+            | Bug::RequestNotRemembered
+            | Bug::AnsweredBeforeDecision
+            | Bug::IdleRequestForgotten
+            | Bug::VersionIsIndex
+            | Bug::ReadIgnoresAccepted
+            | Bug::OnlyOwnStepsRecovered
+            | Bug::LowestBallotRecovered
+            | Bug::ProposerDoesNotCatchUp
+            | Bug::AppliedByIndex
+            | Bug::OnlyLastStepKept => {
                 // Proposers that lose messages, stand still or die with a vote under way.
                 (faults.loss, faults.delay, faults.kills) = (Level::High, Level::High, Level::High);
                 strict_quorum(self);
@@ -497,21 +511,17 @@ impl Options {
                 strict_quorum(self);
                 self.decide();
             }
-            Bug::MoveDecidedByOldOwners | Bug::RegistersNotTransferred => {
+            Bug::MoveDecidedByOldOwners | Bug::VotesNotInherited => {
                 (faults.joins, self.joiners) = (Level::High, 2);
                 (faults.delay, faults.cuts) = (Level::High, Level::High);
                 strict_quorum(self);
                 self.decide();
             }
-            Bug::RemovedKeyTakesAnything | Bug::RemovedRequestsForgotten => {
-                // Late messages, keys that rest after a delete, and nothing that holds up their removal.
-                *faults = FaultLevels::NONE;
-                (faults.delay, faults.duplication, faults.reordering) =
-                    (Level::High, Level::High, Level::High);
-                (self.nodes, self.keys, self.joiners, self.power_cut) = (5, 120, 0, false);
+            Bug::CopyWithoutSteps | Bug::LostStoreVotes | Bug::OwnRegistersImported => {
+                (faults.wipes, faults.cuts, faults.loss) = (Level::High, Level::High, Level::High);
                 strict_quorum(self);
                 self.decide();
-                self.collect_after = Some(Micros::from_millis(100));
+                (self.page_cells, self.upgrades) = (1, bug == Bug::OwnRegistersImported);
             }
             Bug::LowDiskRefusesAll | Bug::PartlyStoredCalledNotDone => {
                 strict_quorum(self);

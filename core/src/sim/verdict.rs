@@ -89,13 +89,23 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::VoteBeforeSync
         | Bug::PromiseBroken
         | Bug::MoveDecidedByOldOwners
-        | Bug::RegistersNotTransferred
+        | Bug::VotesNotInherited
         | Bug::ReadBelievesOneOwner
-        | Bug::RemovedKeyTakesAnything
+        | Bug::ReadIgnoresAccepted
+        | Bug::OnlyOwnStepsRecovered
+        | Bug::LowestBallotRecovered
+        | Bug::ProposerDoesNotCatchUp
+        | Bug::AppliedByIndex
+        | Bug::OnlyLastStepKept
+        | Bug::CopyWithoutSteps
+        | Bug::IdleRequestForgotten
+        | Bug::VersionIsIndex
+        | Bug::LostStoreVotes
         | Bug::AwayWithoutComparison
         | Bug::OldFolderBelieved
         | Bug::LossNotNoticed
-        | Bug::RemovedRequestsForgotten => Checker::C1,
+        | Bug::OwnRegistersImported => Checker::C1,
+        Bug::StepTrustsOneClock => Checker::C2,
     }
 }
 

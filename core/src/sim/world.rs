@@ -13,6 +13,7 @@
 //! `requests.rs` and `checkers/`, and at last `judge.rs`. A few violations are noticed here, where they show: a run
 //! without end (C10), a node that wants to be woken again and again (C12), a node that cannot read its own disk.
 
+use super::bank::{Banks, Teller};
 use super::checkers::bounds;
 use super::checkers::{
     AbandonedChecker, AbsentChecker, ControlChecker, HeldChecker, Needed, QuorumChecker, StaleChecker,
@@ -64,6 +65,8 @@ pub(super) enum Event {
     Watch,
     /// A client begins its next operation.
     ClientBegins(u16),
+    /// A client of a bank asks.
+    BankAsked,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -97,6 +100,7 @@ pub struct World {
     pub(super) network: Network,
     pub(super) hosts: Vec<Host>,
     pub(super) clients: Vec<Client>,
+    pub(super) banks: Banks,
     pub(super) habits: Habits,
     /// Operations a second, all clients together.
     pub(super) load: u32,
@@ -157,7 +161,6 @@ impl World {
             Bug::DeleteCountedAlone,
             Bug::VoidDataKept,
             Bug::DeletionNotKept,
-            Bug::RemovedKeyTakesAnything,
         ]);
         let is_wild =
             |line: &Line| matches!(line.action, Action::Clock(_, ms) if ms.unsigned_abs() >= 3_600_000);
@@ -167,6 +170,7 @@ impl World {
             network: Network::new(options.seed),
             hosts: hosts.collect(),
             clients: clients.collect(),
+            banks: Banks::new(options.seed),
             habits: match () {
                 () if is_stubborn => habits.stubborn(),
                 () if is_hasty => habits.hasty(),
@@ -447,6 +451,7 @@ impl World {
             Event::OperatorAsks(node) => self.ask_for(node),
             Event::OperatorLooks => self.follow_problems(),
             Event::Watch => self.watch(),
+            Event::BankAsked => self.begin_banking(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
             Event::ClientGivesUp { requester, op } => self.give_up(requester, op),
@@ -519,7 +524,19 @@ impl World {
             self.host(at).and_then(|host| host.node.as_mut()).and_then(|node| node.poll())
         {
             match output {
-                Output::Reply { id, reply } => self.on_reply(id, reply),
+                Output::Reply { id, reply } => {
+                    if let Some(reply) = self.on_bank_reply(id, reply) {
+                        self.on_reply(id, reply);
+                    }
+                }
+                Output::MakeSteps(shard) => {
+                    let Host { node, disks, caches, .. } = &mut self.hosts[usize::from(at.0)];
+                    let tables = &mut (
+                        &disks[usize::from(shard.0)] as &dyn crate::storage::Storage,
+                        &mut caches[usize::from(shard.0)],
+                    );
+                    node.iter_mut().for_each(|node| node.make_steps(shard, tables, &mut Teller));
+                }
                 Output::Send { to, message } => self.send(at, to, message),
                 Output::Log { shard, write, is_synced: false } => {
                     // In the turn itself, as natively.

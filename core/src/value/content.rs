@@ -1,4 +1,4 @@
-//! The content of a register: a value, and the last request of each node that asked for a change.
+//! The content of a key's register, as format 1 has them: a value, and the last request of each node that asked for a change.
 //!
 //! A node that hears no answer hands its request to another proposer, which may find that it was done already. So the content
 //! remembers requests with their outcomes, and each is carried out once. A node has one request per key under way and stamps
@@ -10,7 +10,7 @@
 //!  request: ├ actor u64 ┼ stamp u64 ┼ outcomes ┼ outcome… ┤                                             numbers are varints unless sized
 //! ```
 
-use super::{MESSAGE_BYTES_MAX, Misfit, Outcome, Update};
+use super::{Held, MESSAGE_BYTES_MAX, Misfit, Outcome, Update, Version};
 use crate::base::{DecodeError, Reader, Writer};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -23,28 +23,6 @@ const REMEMBERED_MS: u64 = 120_000;
 const REQUESTS_MAX: usize = 64;
 /// The type of a value that is a string: others may follow.
 const STRING: u8 = 0;
-
-/// Names the update that made a value what it is. `Version::default()` is that of no value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Version {
-    /// The memory of the node that asked for it.
-    pub actor: Actor,
-    /// The stamp of its request.
-    pub stamp: Hlc,
-    /// Which of the request's updates, from 0.
-    pub index: u32,
-}
-
-/// A value.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
-    /// Its bytes.
-    pub bytes: Bytes,
-    /// When it ends, in Unix milliseconds.
-    pub ends_ms: Option<u64>,
-    /// What made it so.
-    pub version: Version,
-}
 
 /// Updates that one node asks for, to be carried out together and once.
 #[derive(Debug, Clone, Copy)]
@@ -158,7 +136,7 @@ impl Content {
             let one = |update| self.change(update, version, now_ms, bytes_max);
             return Outcome::All(Some(updates.iter().map(one).collect()));
         }
-        let (next, outcome) = update.next(self.live(now_ms), bytes_max);
+        let (next, outcome) = update.next(self.live(now_ms), now_ms, bytes_max);
         if let Some(next) = next {
             self.held = next.map(|(bytes, ends_ms)| Held { bytes, ends_ms, version });
         }

@@ -1,26 +1,38 @@
-//! What a key of a strong keyspace holds, and how updates change it.
+//! What the keys of a strong keyspace hold, and the commands that change them.
 //!
-//! In such a keyspace the owners of a key decide one [`Content`] after another. A content is a value, and the last requests
-//! that changed it with their [`Outcome`]s: an [`Update`] that comes a second time is answered, not done again. Read `content`
-//! first.
+//! A [`Command`] is a plain function over a [`Draft`]: it reads records, and leaves its changes in a write set. A [`Transaction`] is
+//! several commands that take effect together. Read `draft` first, then `command`. `layout` has the records.
 //!
 //! `value` knows no voters, no ballots and no disks, and it is told what time it is.
 
+mod command;
 mod content;
 mod decimal;
+mod draft;
+mod layout;
 mod outcome;
+mod transaction;
 mod update;
 
-pub use content::{Content, Held, Request, Version};
+pub use command::{Command, Interpreter, Script};
+pub use content::{Content, Request};
 pub use decimal::Decimal;
+pub use draft::{Draft, NoRecords, Records, Stop, Time, WriteSet};
+pub use layout::{
+    BEHIND_ENDS, BEHIND_KEYS, Held, KEY_MARK, Totals, Version, end_record, hash_of, key_head, key_in,
+    key_record,
+};
 pub use outcome::{Misfit, Outcome};
-pub use update::{Update, When};
+pub use transaction::{Answers, Transaction, Verdict};
+pub use update::{Lifetime, Update, When};
 
-/// The first byte of what an owner holds of a key of a strong keyspace: that of a cell of format 1.
+/// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.
 pub const RECORD_MARK: u8 = 2;
 
-/// Most bytes of a content, a request or its outcomes: the largest value and a little more. The rest of a frame is for the key,
-/// and for what the estimates leave out.
+/// Most bytes of a request, or of the changes of a step: the largest value and a little more. The rest of a frame is for what the
+/// estimates leave out.
 pub const MESSAGE_BYTES_MAX: u64 = crate::version::CELL_VALUE_BYTES_MAX as u64 + (256 << 10);
+/// Most bytes of the outcomes of one transaction. They travel in parts.
+pub const ANSWER_BYTES_MAX: u32 = 65 << 20;
 /// What an update or an outcome takes beside its values, as a rule at most.
 const ITEM_BYTES: u64 = 40;

@@ -17,7 +17,7 @@ pub enum Update {
         /// By this.
         value: Bytes,
         /// When that ends.
-        expiry: Expiry,
+        expiry: Lifetime,
         /// On this condition.
         when: When,
         /// Answered by the value before, instead of whether it is done.
@@ -33,7 +33,7 @@ pub enum Update {
     /// Changes when the value ends.
     Expire {
         /// The new end.
-        expiry: Expiry,
+        expiry: Lifetime,
         /// On this condition.
         when: ExpireWhen,
         /// Answered by the value, instead of whether its end has changed.
@@ -47,13 +47,67 @@ pub enum Update {
     Append(Bytes),
     /// Overwrites the value from this offset on, with zeros before that if it is shorter. Answered by its length.
     Overwrite(u32, Bytes),
-    /// Several, one after the other, as one step. None of them is of this kind.
+    /// Several, one after the other, as one step of a register. None of them is of this kind.
     All {
         /// On this condition.
         when: When,
         /// In this order. Answered by [`Outcome::All`].
         updates: Vec<Update>,
     },
+}
+
+/// What a write says about the end of its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lifetime {
+    /// That of the value that it replaces.
+    Keep,
+    /// It never ends.
+    Forever,
+    /// It ends at this time, in Unix milliseconds.
+    Until(u64),
+    /// It ends so many milliseconds after the time of its step.
+    For(u64),
+}
+
+impl From<Expiry> for Lifetime {
+    fn from(expiry: Expiry) -> Lifetime {
+        match expiry {
+            Expiry::Keep => Lifetime::Keep,
+            Expiry::Never => Lifetime::Forever,
+            Expiry::At(at_ms) => Lifetime::Until(at_ms),
+        }
+    }
+}
+
+impl Lifetime {
+    /// When a value ends that is written at `now_ms` in place of one that ends at `old_ms`.
+    pub fn ends_ms(self, old_ms: Option<u64>, now_ms: u64) -> Option<u64> {
+        match self {
+            Lifetime::Keep => old_ms,
+            Lifetime::Forever => None,
+            Lifetime::Until(at_ms) => Some(at_ms),
+            Lifetime::For(span_ms) => Some(now_ms.saturating_add(span_ms).min(i64::MAX as u64)),
+        }
+    }
+    /// The first three kinds have the bytes of an [`Expiry`].
+    fn encode(self, w: &mut Writer<'_>) {
+        let (kind, ms) = match self {
+            Lifetime::Keep => (0, 0),
+            Lifetime::Forever => (1, 0),
+            Lifetime::Until(at_ms) => (2, at_ms),
+            Lifetime::For(span_ms) => (3, span_ms),
+        };
+        w.u8(kind);
+        w.varint(ms);
+    }
+    fn decode(r: &mut Reader<'_>) -> Result<Lifetime, DecodeError> {
+        Ok(match (r.u8()?, r.varint()?) {
+            (0, _) => Lifetime::Keep,
+            (2, at_ms) => Lifetime::Until(at_ms),
+            (3, span_ms) => Lifetime::For(span_ms),
+            _ => Lifetime::Forever,
+        })
+    }
 }
 
 /// A condition on the value that is there.
@@ -150,11 +204,34 @@ impl Update {
             _ => true,
         }
     }
+    /// Whether it is there to store new data.
+    pub fn adds_data(&self) -> bool {
+        match self {
+            Update::Read | Update::Delete { .. } | Update::Expire { .. } => false,
+            Update::All { updates, .. } => updates.iter().any(Update::adds_data),
+            _ => true,
+        }
+    }
+    /// What it says about the end of the value, if anything.
+    pub fn lifetime(&self) -> Option<Lifetime> {
+        match self {
+            Update::Set { expiry, .. } | Update::Expire { expiry, .. } => Some(*expiry),
+            _ => None,
+        }
+    }
+    /// Whether what it writes or answers depends on the value that is there, beyond whether there is one.
+    pub fn depends_on_value(&self) -> bool {
+        match self {
+            Update::Set { expiry, when: When::Always, returns_old: false, .. } => *expiry == Lifetime::Keep,
+            _ => !matches!(self, Update::Delete { when: When::Always, returns_old: false }),
+        }
+    }
     /// What follows the live value `held`: `None` if that stays as it is, else its bytes and its end, or nothing.
     #[allow(clippy::type_complexity)] // Two answers, each of which may be "nothing".
     pub(super) fn next(
         &self,
         held: Option<&Held>,
+        now_ms: u64,
         bytes_max: u32,
     ) -> (Option<Option<(Bytes, Option<u64>)>>, Outcome) {
         let existed = held.is_some();
@@ -170,7 +247,7 @@ impl Update {
             Update::Read | Update::All { .. } => (None, Outcome::Found(held.cloned())),
             Update::Set { value, expiry, when, returns_old } => {
                 let is_met = when.is_met(held);
-                let next = is_met.then(|| Some((value.clone(), expiry.at_ms(ends_ms))));
+                let next = is_met.then(|| Some((value.clone(), expiry.ends_ms(ends_ms, now_ms))));
                 (next, done(*returns_old, is_met))
             }
             Update::Delete { when, returns_old } => {
@@ -178,7 +255,7 @@ impl Update {
                 ((is_met && existed).then_some(None), done(*returns_old, is_met))
             }
             Update::Expire { expiry, when, returns_value } => {
-                let new = expiry.at_ms(ends_ms);
+                let new = expiry.ends_ms(ends_ms, now_ms);
                 let next =
                     held.filter(|_| when.allows(ends_ms, new)).map(|held| Some((held.bytes.clone(), new)));
                 let is_met = next.is_some();
@@ -287,14 +364,14 @@ impl Update {
             0 => Update::Read,
             1 => {
                 let returns_old = r.u8()? != 0;
-                let (when, expiry) = (When::decode(r)?, Expiry::decode(r)?);
+                let (when, expiry) = (When::decode(r)?, Lifetime::decode(r)?);
                 Update::Set { value: r.owned()?, expiry, when, returns_old }
             }
             2 => Update::Delete { returns_old: r.u8()? != 0, when: When::decode(r)? },
             3 => {
                 let returns_value = r.u8()? != 0;
                 let when = ExpireWhen::decode(r)?;
-                Update::Expire { expiry: Expiry::decode(r)?, when, returns_value }
+                Update::Expire { expiry: Lifetime::decode(r)?, when, returns_value }
             }
             4 => Update::Add(r.u64()? as i64),
             5 => Update::AddDecimal(Decimal(r.u128()? as i128)),

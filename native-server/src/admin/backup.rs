@@ -1,14 +1,16 @@
-//! `/backup/survey` and `/backup/page`: what `kvorum backup` reads from a member. With `member=NAME` this node relays the
-//! request, so the command needs to reach only one admin port. A node keeps no state for a backup.
+//! `/backup/survey`, `/backup/page` and `/backup/journal`: what `kvorum backup` reads from a member. With `member=NAME` this node relays the
+//! request, so the command needs to reach only one admin port. A node keeps only some steps for a backup.
 
 use super::Admin;
-use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
+use crate::backup::wire::{self, Cursor, JournalQuery, Page, PageQuery, Survey};
 use crate::disk::Disk;
+use crate::hex::from_hex;
 use crate::reactor::{ShardMail, ShardTables};
 use axum::extract::{Query, State};
-use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
-use kvorum_core::data::{BackupKey, BackupRange, Shard};
+use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, Reader, ShardIndex};
+use kvorum_core::data::{BackupKey, BackupRange, BackupSource, JournalId, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError};
+use kvorum_core::message::{JournalPage, StepId};
 use kvorum_core::ring::{ClusterView, Folder};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -47,6 +49,22 @@ pub async fn page(
     answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_page(&admin, query)).await
 }
 
+/// `GET /backup/journal`.
+pub async fn journal(
+    State(admin): State<Admin>,
+    Query(asked): Query<Asked>,
+    Query(query): Query<JournalQuery>,
+) -> Vec<u8> {
+    // They go into the path that is relayed.
+    let (Some(from), Some(cursor)) =
+        (from_hex(query.from.as_bytes()), from_hex(query.cursor.as_deref().unwrap_or_default().as_bytes()))
+    else {
+        return wire::encode::<Page>(Err("the cursor is not valid".into()));
+    };
+    let cursor = query.cursor.is_some().then_some(cursor);
+    answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_journal_page(&admin, &query, from, cursor)).await
+}
+
 async fn answer<T: wire::Body>(
     admin: &Admin,
     asked: Asked,
@@ -71,11 +89,11 @@ async fn answer<T: wire::Body>(
 async fn at_shard<T: Send + 'static>(
     admin: &Admin,
     index: usize,
-    look: impl FnOnce(&mut Shard, &Disk) -> T + Send + 'static,
+    look: impl FnOnce(&mut BackupSource<'_>, &Disk) -> T + Send + 'static,
 ) -> Result<(Arc<ClusterView>, T), String> {
     let (sender, receiver) = oneshot::channel();
     let look = move |shard: &mut Shard, disk: &Disk, _: &Arc<ShardTables>| {
-        let _ = sender.send(shard.backup_view().map(|view| (view, look(shard, disk))));
+        let _ = sender.send(shard.backup().map(|mut source| (source.view(), look(&mut source, disk))));
     };
     admin.shared.tell_shard(index, ShardMail::Look(Box::new(look)));
     let (view, found) =
@@ -97,7 +115,13 @@ async fn own_survey(admin: &Admin) -> Result<Survey, String> {
         views.push(view);
     }
     let newest = views.iter().max_by_key(|view| view.topology.epoch).ok_or(STOPPING)?;
-    Ok(Survey { store: admin.shared.settings.store(), now_ms, hinted, topology: (*newest.topology).clone() })
+    Ok(Survey {
+        store: admin.shared.settings.store(),
+        now_ms,
+        hinted,
+        topology: (*newest.topology).clone(),
+        single: newest.extension.single,
+    })
 }
 
 async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
@@ -117,11 +141,19 @@ async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
     // One scan is enough, unless it ends among the keys of the first hash.
     loop {
         let first = from.clone();
-        let begin = move |shard: &mut Shard, disk: &Disk| (shard.backup_scan(range, &first), disk.clone());
-        let (view, ((scan, through), mut disk)) = at_shard(admin, index, begin).await?;
+        let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
+            (shard.scan(range, &first), shard.heads(range.partition), disk.clone())
+        };
+        let (view, ((scan, through), heads, mut disk)) = at_shard(admin, index, begin).await?;
         let since = view.partition(range.partition).ok_or("there is no such partition")?.since;
         if view.topology.member(view.me).is_none_or(|me| me.refilling) {
             return Err("it is being refilled, or has left".into());
+        }
+        if !query.journals && !heads.is_empty() {
+            return Err(
+                "this command is too old to read strong keys: use the `kvorum` of the cluster's version"
+                    .into(),
+            );
         }
         disk.set_open_max(OPEN_FILES_MAX);
         let read = tokio::task::spawn_blocking(move || scan.run(&disk, &mut BlockCache::new(0)));
@@ -140,7 +172,44 @@ async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
             next => {
                 let next = next.as_ref().map_or(Cursor::END, Cursor::of);
                 copies.retain(|(key, _)| Cursor::of(key) < next);
-                return Ok(Page { since, through, next, copies });
+                return Ok(Page { since, through, next, copies, heads });
+            }
+        }
+    }
+}
+
+async fn own_journal_page(
+    admin: &Admin,
+    query: &JournalQuery,
+    from: Vec<u8>,
+    cursor: Option<Vec<u8>>,
+) -> Result<Option<JournalPage>, String> {
+    let settings = &admin.shared.settings;
+    if query.store != settings.store() {
+        return Err("a node with another data folder answers at its admin address".into());
+    }
+    let from = StepId::decode(&mut Reader::new(&from)).map_err(|_| "the cursor is not valid")?;
+    let id = JournalId { partition: PartitionId(query.partition), keyspace: KeyspaceId(query.keyspace) };
+    let index = usize::from(ShardIndex::of(id.partition, settings.shard_count).0);
+    let _reader = READERS.acquire().await;
+    loop {
+        let cursor = cursor.clone();
+        let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
+            (shard.begin_page(id, from, cursor.as_deref()), disk.clone())
+        };
+        let (_, (read, mut disk)) = at_shard(admin, index, begin).await?;
+        let read = match read {
+            Ok(read) => read,
+            Err(page) => return Ok(page.map(|page| *page)),
+        };
+        disk.set_open_max(OPEN_FILES_MAX);
+        let scanned =
+            tokio::task::spawn_blocking(move || (read.scan.run(&disk, &mut BlockCache::new(0)), read));
+        match scanned.await.map_err(|_| STOPPING)? {
+            (Err(EngineError::Superseded), _) => {} // A compaction has removed a table meanwhile.
+            (page, read) => {
+                let page = page.map_err(|error| error.to_string())?;
+                return Ok(at_shard(admin, index, |shard, _| shard.end_page(read, page)).await?.1);
             }
         }
     }

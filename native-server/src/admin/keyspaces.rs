@@ -22,6 +22,9 @@ pub struct KeyspaceQuery {
     /// It is to be made.
     #[serde(default)]
     new: bool,
+    /// All its keys are to share one journal.
+    #[serde(default)]
+    single: bool,
     mode: Option<Mode>,
     resolve: Option<Resolve>,
     r: Option<u8>,
@@ -41,7 +44,7 @@ impl KeyspaceQuery {
         keyspace.resolve = self.resolve.unwrap_or(keyspace.resolve);
         keyspace.durability = self.durability.unwrap_or(keyspace.durability);
         (keyspace.r, keyspace.w) = (self.r.unwrap_or(keyspace.r), self.w.unwrap_or(keyspace.w));
-        (KeyspaceWish { keyspace, is_new: self.new }, known.is_some())
+        (KeyspaceWish { keyspace, is_new: self.new, is_single: self.single }, known.is_some())
     }
 }
 
@@ -92,6 +95,18 @@ async fn judge(
         query.map_err(|rejected| problem(StatusCode::BAD_REQUEST, "ERR", rejected.body_text()))?;
     let view = admin.shared.view().ok_or_else(no_member)?;
     let (request, is_there) = query.request(&view);
+    let conflict = |why: &str| problem(StatusCode::CONFLICT, "ERR", why.into());
+    if query.single && !view.extension.is_in_force() {
+        return Err(conflict("a single keyspace needs all members to run this version"));
+    }
+    if is_there
+        && (query.new || query.single)
+        && query.single != view.extension.is_single(request.keyspace.id)
+    {
+        return Err(conflict(
+            "that keyspace already exists with other settings: `kvorum keyspace list` shows them",
+        ));
+    }
     request.judge(&view).map_err(|obstacle| match obstacle.is_passing {
         true => problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", obstacle.why),
         false if !is_there && !query.new => problem(StatusCode::NOT_FOUND, "ERR", obstacle.why),

@@ -156,6 +156,7 @@ fn router(admin: Admin) -> Router {
         .route("/members/{name}/events", get(relay::events))
         .route("/backup/survey", get(backup::survey))
         .route("/backup/page", get(backup::page))
+        .route("/backup/journal", get(backup::journal))
         .merge(keys(&admin))
         .nest("/keyspace/{number}", keys(&admin))
         .merge(shared)

@@ -61,6 +61,8 @@ struct Cluster {
     keyspaces: Vec<kvorum_core::ring::Keyspace>,
     /// All of them.
     databases: Vec<kvorum_core::ring::Keyspace>,
+    /// The numbers of those whose keys share one journal.
+    single_databases: Vec<u8>,
     nodes: Vec<Node>,
     /// Those of all members that answer.
     problems: Vec<Reported>,
@@ -235,6 +237,12 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
         protocol: view.extension.is_in_force().then_some(view.extension.protocol),
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),
+        single_databases: topology
+            .keyspaces
+            .iter()
+            .filter(|it| view.extension.is_single(it.id))
+            .map(|it| it.id.0)
+            .collect(),
         nodes: topology.members.iter().map(node).collect(),
         problems: problems::merge(answers.values().flat_map(|local| &local.problems)),
         moving: topology

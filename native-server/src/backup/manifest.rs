@@ -27,6 +27,9 @@ pub struct Manifest {
     pub began_ms: u64,
     /// Members that could not be read for some or all of the time, with the reason.
     pub without: BTreeMap<String, String>,
+    /// A bit for each keyspace whose keys share one journal.
+    #[serde(default)]
+    pub single: u16,
     /// How many keys each keyspace has.
     pub(super) key_counts: BTreeMap<u8, u64>,
     pub(super) keys: Seal,
@@ -59,6 +62,7 @@ impl Manifest {
             written_by: env!("CARGO_PKG_VERSION").into(),
             began_ms,
             without: BTreeMap::new(),
+            single: 0,
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
             keys: Seal::default(),
             topology: BASE64_STANDARD.encode(bytes),

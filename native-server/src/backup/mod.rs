@@ -5,7 +5,7 @@
 //! `server/restore.rs` makes a data folder from it. This module knows no sockets and no engine.
 
 mod folder;
-mod keys;
+pub(crate) mod keys;
 mod manifest;
 
 pub mod wire;

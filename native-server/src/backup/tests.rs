@@ -105,7 +105,13 @@ fn a_backup_that_fails_removes_its_own_files_and_no_others() {
 #[test]
 fn a_page_that_was_cut_off_is_not_taken_for_a_shorter_one() {
     let copies = vec![(BackupKey::default(), cell(1, Some("milk"))); 2];
-    let page = Page { since: Epoch(1), through: Hlc(2), next: Cursor::END, copies: copies.clone() };
+    let page = Page {
+        since: Epoch(1),
+        through: Hlc(2),
+        next: Cursor::END,
+        copies: copies.clone(),
+        heads: Vec::new(),
+    };
     let bytes = Bytes::from(wire::encode(Ok(page)));
     assert_eq!(wire::decode::<Page>(&bytes).unwrap().copies, copies);
     assert!((0..bytes.len()).all(|length| wire::decode::<Page>(&bytes.slice(..length)).is_err()));

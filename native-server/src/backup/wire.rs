@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use kvorum_core::data::{BackupKey, BackupRange};
+use kvorum_core::message::{Head, JournalPage};
 use kvorum_core::ring::Topology;
 use kvorum_core::version::Hlc;
 use serde::Deserialize;
@@ -21,6 +22,8 @@ impl Cursor {
     /// Behind all keys.
     pub const END: Cursor = Cursor(1 << 40);
 
+    /// The last place.
+    pub const LAST: Cursor = Cursor((1 << 40) - 1);
     /// The place of a key.
     pub fn of(key: &BackupKey) -> Cursor {
         Cursor(u64::from(key.keyspace.0) << 32 | u64::from(key.hash))
@@ -42,14 +45,41 @@ pub struct PageQuery {
     pub hints_for: Option<u16>,
     /// Where the page begins.
     pub from: Cursor,
+    /// The asker reads journals. One of format 1 does not.
+    #[serde(default)]
+    pub journals: bool,
+}
+
+/// Which page of a journal is wanted: see [`kvorum_core::message::JournalWord::Fetch`].
+#[derive(Debug, Clone, Deserialize)]
+pub struct JournalQuery {
+    /// As in [`PageQuery`].
+    pub store: u64,
+    /// Of which partition.
+    pub partition: u16,
+    /// Of which keyspace.
+    pub keyspace: u8,
+    /// The encoded step, in hexadecimal digits.
+    pub from: String,
+    /// Likewise, if records are wanted.
+    pub cursor: Option<String>,
+}
+
+impl JournalQuery {
+    /// The path and query that ask for it.
+    pub fn path(&self) -> String {
+        let JournalQuery { store, partition, keyspace, from, cursor } = self;
+        let cursor = cursor.as_ref().map_or_else(String::new, |cursor| format!("&cursor={cursor}"));
+        format!("/backup/journal?store={store}&partition={partition}&keyspace={keyspace}&from={from}{cursor}")
+    }
 }
 
 impl PageQuery {
     /// The path and query that ask for it.
     pub fn path(&self) -> String {
-        let PageQuery { store, partition, hints_for, from: Cursor(from) } = self;
+        let PageQuery { store, partition, hints_for, from: Cursor(from), journals } = self;
         let hints = hints_for.map_or_else(String::new, |target| format!("&hints_for={target}"));
-        format!("/backup/page?store={store}&partition={partition}&from={from}{hints}")
+        format!("/backup/page?store={store}&partition={partition}&from={from}&journals={journals}{hints}")
     }
 }
 
@@ -64,6 +94,8 @@ pub struct Survey {
     pub hinted: Vec<BackupRange>,
     /// The newest topology that it knows.
     pub topology: Topology,
+    /// See [`kvorum_core::ring::Extension::single`].
+    pub single: u16,
 }
 
 /// All copies that a member stores between two cursors.
@@ -77,6 +109,8 @@ pub struct Page {
     pub next: Cursor,
     /// Keys with their stored bytes.
     pub copies: Vec<(BackupKey, Bytes)>,
+    /// How far the journals of the partition went, if they were asked for and serve its strong keys.
+    pub heads: Vec<(KeyspaceId, Head)>,
 }
 
 /// The content of an answer.
@@ -122,6 +156,9 @@ impl Body for Survey {
             w.u16(range.hints_for.map_or(0, |target| target.0));
         }
         self.topology.encode(w.0);
+        if self.single != 0 {
+            w.u16(self.single);
+        }
     }
     fn decode(r: &mut Reader<'_>) -> Result<Survey, DecodeError> {
         let (store, now_ms, mut hinted) = (r.u64()?, r.u64()?, Vec::new());
@@ -129,7 +166,8 @@ impl Body for Survey {
             hinted
                 .push(BackupRange { partition: PartitionId(r.u16()?), hints_for: Some(MemberId(r.u16()?)) });
         }
-        Ok(Survey { store, now_ms, hinted, topology: Topology::decode(r)? })
+        let topology = Topology::decode(r)?;
+        Ok(Survey { store, now_ms, hinted, topology, single: if r.remaining() > 0 { r.u16()? } else { 0 } })
     }
 }
 
@@ -145,6 +183,10 @@ impl Body for Page {
             w.bytes(&key.key);
             w.bytes(stored);
         }
+        for (keyspace, head) in &self.heads {
+            w.u8(keyspace.0);
+            head.encode(w);
+        }
     }
     fn decode(r: &mut Reader<'_>) -> Result<Page, DecodeError> {
         let (since, through, next) = (Epoch(r.u64()?), Hlc(r.u64()?), Cursor(r.u64()?));
@@ -153,6 +195,20 @@ impl Body for Page {
             let key = BackupKey { keyspace: KeyspaceId(r.u8()?), hash: r.u32()?, key: r.owned()? };
             copies.push((key, r.owned()?));
         }
-        Ok(Page { since, through, next, copies })
+        let mut heads = Vec::new();
+        while r.remaining() > 0 {
+            heads.push((KeyspaceId(r.u8()?), Head::decode(r)?));
+        }
+        Ok(Page { since, through, next, copies, heads })
+    }
+}
+
+/// A page of a journal, or nothing.
+impl Body for Option<JournalPage> {
+    fn encode(&self, w: &mut Writer<'_>) {
+        self.iter().for_each(|page| page.encode(w));
+    }
+    fn decode(r: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        (r.remaining() > 0).then(|| JournalPage::decode(r)).transpose()
     }
 }

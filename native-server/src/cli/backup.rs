@@ -1,6 +1,7 @@
 //! `kvorum backup DIR` and `kvorum backup verify DIR`.
 
 mod collect;
+mod journal;
 
 use super::client::Client;
 use super::{AdminOptions, say};
@@ -62,6 +63,7 @@ fn back_up(folder: &Path, admin: &AdminOptions) -> Result<String, String> {
     let client = Client::new(admin);
     let mut collector = Collector::begin(&client)?;
     let mut backup = Unfinished::create(folder, Manifest::new(collector.topology(), collector.began_ms))?;
+    backup.manifest.single = collector.single();
     let count = collector.topology().partition_count();
     let bar = ProgressBar::new(u64::from(count)).with_finish(ProgressFinish::AndClear);
     for partition in (0..count).map(PartitionId) {
@@ -71,6 +73,7 @@ fn back_up(folder: &Path, admin: &AdminOptions) -> Result<String, String> {
             entries.iter().try_for_each(|entry| backup.push(entry))?;
             from = next;
         }
+        collector.read_journals(partition, &mut |entry| backup.push(entry))?;
         bar.inc(1);
     }
     backup.manifest.without = collector.without;
@@ -100,6 +103,13 @@ impl Members for Client {
         ask(self, &format!("/backup/survey{}", query.unwrap_or_default()))
     }
     fn page(&self, name: &str, query: PageQuery) -> Result<Page, String> {
+        ask(self, &format!("{}&member={}", query.path(), percent_encode(name.as_bytes())))
+    }
+    fn journal_page(
+        &self,
+        name: &str,
+        query: &wire::JournalQuery,
+    ) -> Result<Option<kvorum_core::message::JournalPage>, String> {
         ask(self, &format!("{}&member={}", query.path(), percent_encode(name.as_bytes())))
     }
 }

@@ -24,6 +24,10 @@ pub enum KeyspaceCommand {
         /// resolved later. `strong`: linearizable; each request needs a majority of the key's owners
         #[arg(long, value_parser = ["available", "strong"], default_value = "available")]
         mode: String,
+        /// With --mode strong: all keys share one journal, so any transaction or script is atomic, as in one Redis. Its data must fit
+        /// one node, and one thread runs it. Cannot be changed later
+        #[arg(long)]
+        single: bool,
         /// How concurrent writes are resolved: the latest wins, or all are kept. Cannot be changed later
         #[arg(long, value_parser = ["lww", "siblings"], default_value = "lww")]
         resolve: String,
@@ -72,8 +76,9 @@ struct Plan {
 pub fn run(command: &KeyspaceCommand) -> u8 {
     let (said, is_change) = match command {
         KeyspaceCommand::List { admin } => (list(admin), false),
-        KeyspaceCommand::Create { number, mode, resolve, settings, admin } => {
-            let path = format!("/keyspace?number={number}&new=true&mode={mode}&resolve={resolve}");
+        KeyspaceCommand::Create { number, mode, single, resolve, settings, admin } => {
+            let single = if *single { "&single=true" } else { "" };
+            let path = format!("/keyspace?number={number}&new=true&mode={mode}&resolve={resolve}{single}");
             (change(&path, settings, admin), true)
         }
         KeyspaceCommand::Alter { number, settings, admin } => {
@@ -96,7 +101,8 @@ fn list(admin: &AdminOptions) -> Result<String, String> {
         let Keyspace { id, n, r, w, .. } = keyspace;
         let resolve = if keyspace.is_strong() { "" } else { &keyspace.resolve };
         let [id, n, r, w] = [id, n, r, w].map(u8::to_string);
-        [id, keyspace.mode.clone(), n, r, w, resolve.into(), keyspace.durability.clone()]
+        let single = if status.single_databases.contains(&keyspace.id) { ",single" } else { "" };
+        [id, keyspace.mode.clone() + single, n, r, w, resolve.into(), keyspace.durability.clone()]
     };
     Ok(columns(std::iter::once(head).chain(status.databases.iter().map(row))))
 }

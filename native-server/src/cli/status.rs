@@ -40,6 +40,8 @@ pub struct Status {
     #[serde(default)]
     pub databases: Vec<Keyspace>,
     #[serde(default)]
+    pub single_databases: Vec<u8>,
+    #[serde(default)]
     problems: Vec<Reported>,
 }
 

@@ -52,6 +52,10 @@ pub enum Answer {
     Written,
     /// `KV.EXPLAIN`.
     Explained,
+    /// `EVAL`: the interpreter has encoded it.
+    Script,
+    /// `RENAME` answers OK, and `RENAMENX` (`true`) whether it is done. Both need their source.
+    Renamed(bool),
     /// `WATCH`: OK, and the version goes here.
     Watched(Arc<OnceLock<Version>>),
 }
@@ -122,10 +126,18 @@ pub fn reply_bytes(reply: &Reply) -> usize {
 fn rare_reply_bytes(reply: &Reply) -> usize {
     match reply {
         Reply::Read(read) => read.cell.iter().flat_map(Cell::siblings).map(value_bytes).sum(),
-        Reply::Updated(Outcome::Value(Some(value))) => value.len(),
-        Reply::Updated(Outcome::Found(Some(held))) => held.bytes.len(),
+        Reply::Updated(outcome) => outcome_bytes(outcome),
         Reply::Together(Some(replies)) => replies.iter().map(reply_bytes).sum(),
         Reply::Page(page) => page.entries.iter().map(|entry| entry.key.len() + LISTED_KEY_BYTES).sum(),
+        _ => 0,
+    }
+}
+
+fn outcome_bytes(outcome: &Outcome) -> usize {
+    match outcome {
+        Outcome::Value(Some(value)) => value.len(),
+        Outcome::Found(Some(held)) => held.bytes.len(),
+        Outcome::All(Some(outcomes)) => outcomes.iter().map(outcome_bytes).sum(),
         _ => 0,
     }
 }
@@ -150,10 +162,6 @@ fn part_of<'a>(value: Option<&'a Bytes>, part: &Part) -> &'a [u8] {
 }
 
 impl Answer {
-    /// Whether the answer to a read contains values, and not only facts about them.
-    pub(super) fn has_value(&self) -> bool {
-        matches!(self, Answer::Value | Answer::Values(_) | Answer::Part(_) | Answer::Siblings(_))
-    }
     /// The bytes of the values in the answer.
     pub fn bytes(&self, reply: &Reply, moment: Moment) -> usize {
         let Reply::Read(read) = reply else { return reply_bytes(reply) };
@@ -214,7 +222,8 @@ impl Answer {
                 Some(sibling) => match sibling.expires_at_ms() {
                     None => -1,
                     Some(at) => {
-                        let millis = if *is_time { at } else { at.saturating_sub(moment.now_ms) };
+                        let millis =
+                            if *is_time { at } else { at.saturating_sub(read.judged_at(moment.now_ms)) };
                         match in_millis {
                             true => millis as i64,
                             // Rounded as in Redis, so that a fresh `EX 10` reads 10.

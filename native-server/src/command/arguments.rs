@@ -66,6 +66,10 @@ pub enum Deadline {
 }
 
 impl Deadline {
+    /// Whether it is a span from now.
+    pub fn is_relative(self) -> bool {
+        matches!(self, Deadline::InSeconds | Deadline::InMillis)
+    }
     /// The option of that name.
     pub fn of_option(word: &[u8]) -> Option<Deadline> {
         let options = [

@@ -7,12 +7,13 @@ use super::arguments::{
 };
 use super::description::refusal_of;
 use super::rename::Rename;
+use super::step::{KEY_COUNT_MAX, OneStep, Scope, needs_journals};
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
 use super::{AdminCall, acl, bits, login, rights, script, strong};
 use super::{Answer, NodeFacts, Session, Spec, Task, TaskKind, Verb, find, local};
 use crate::hex::from_hex;
-use crate::resp::{Args, Limits, Parser, Protocol, Replies, Step};
+use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{ExpireWhen, Expiry, Op};
@@ -155,9 +156,29 @@ fn plan_known(
     if let Some(plan) =
         about_keys(spec, args, (session.keyspace, || strong::is_strong(session, node)), now_ms)
     {
-        return plan;
+        return match plan {
+            Ok(Plan::Run(task)) => in_one_step(task, Scope::of(session, node)).map(Plan::Run),
+            plan => plan,
+        };
     }
     plan_other(spec, args, session, node, now_ms, out)
+}
+
+/// Makes one step of a command for several keys where that is possible, and refuses one that has to be one step where it is not.
+#[inline(never)]
+fn in_one_step(task: Box<Task>, scope: Scope) -> Result<Box<Task>, CommandError> {
+    if scope == Scope::Nothing {
+        return Ok(task);
+    }
+    let keys = task.keys().unwrap_or_default();
+    let checked = if scope == Scope::Key { Err(needs_journals()) } else { scope.check(keys.iter().copied()) };
+    if task.is_step() {
+        return checked.map(|()| task);
+    }
+    Ok(match checked.ok().filter(|()| keys.len() <= KEY_COUNT_MAX).and_then(|()| task.as_command()) {
+        Some((op, answer)) => Task::of_step(OneStep::of(op, answer).or_else(Some(task))),
+        None => task,
+    })
 }
 
 /// A command that does not begin with its keys.
@@ -217,17 +238,8 @@ fn encoding(args: Args<'_>) -> (Op, Answer) {
     (Op::Get { key: Bytes::copy_from_slice(args.get(2)), r: None }, Answer::Encoding)
 }
 
-/// What a command of a script does to its key; `None` if it names several different keys.
-pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<Option<(Op, Answer)>, CommandError> {
-    let mut bytes = Vec::new();
-    let mut out = Replies::new(&mut bytes, Protocol::V2);
-    out.array(words.len());
-    words.iter().for_each(|word| out.bulk(word));
-    let mut parser = Parser::default();
-    let Step::Command { .. } = parser.parse(&bytes, &Limits::default()) else {
-        return Err(err("too many arguments"));
-    };
-    let args = parser.args(&bytes);
+/// What a command of a script asks for.
+pub(super) fn plan_for_script(args: Args<'_>, now_ms: u64) -> Result<(Op, Answer), CommandError> {
     let Some(spec) = find(args.get(0)) else {
         return Err(err(
             unsupported(args.get(0)).unwrap_or_else(|| "Unknown Redis command called from script".into())
@@ -237,17 +249,16 @@ pub(super) fn plan_for_script(words: &[Vec<u8>], now_ms: u64) -> Result<Option<(
         return Err(err("Wrong number of args calling Redis command from script"));
     }
     if spec.verb == Verb::Object && is(args.get(1), "encoding") && args.len() == 3 {
-        return Ok(Some(encoding(args)));
+        return Ok(encoding(args));
     }
-    match about_keys(spec, args, (Keyspace::STRONG, || true), now_ms) {
-        Some(Ok(Plan::Ask { op, answer })) => Ok(Some((op, answer))),
-        Some(Ok(Plan::Run(task))) => Ok(task.as_one_request()),
-        Some(Err(error)) => Err(error),
-        _ => Err(err(format!(
-            "This Redis command is not allowed from script: '{}' does not work on a single key",
-            spec.name
-        ))),
-    }
+    let request = match about_keys(spec, args, (Keyspace::STRONG, || true), now_ms).transpose()? {
+        Some(Plan::Ask { op, answer }) if spec.verb != Verb::KvExplain => Some((op, answer)),
+        Some(Plan::Run(task)) => task.as_command(),
+        _ => None,
+    };
+    request.ok_or_else(|| {
+        err(format!("This Redis command is not allowed from script: '{}' does not name its keys", spec.name))
+    })
 }
 
 /// What a command is to do that names its keys; `None` for any other.
@@ -263,8 +274,8 @@ fn about_keys(
     Some(match spec.verb {
         Verb::Get => read(Answer::Value),
         Verb::Set => set(args, is_strong, now_ms),
-        Verb::SetEx => set_for(spec, args, Deadline::InSeconds, now_ms),
-        Verb::PSetEx => set_for(spec, args, Deadline::InMillis, now_ms),
+        Verb::SetEx => set_for(spec, args, Deadline::InSeconds, is_strong(), now_ms),
+        Verb::PSetEx => set_for(spec, args, Deadline::InMillis, is_strong(), now_ms),
         Verb::SetNx
         | Verb::GetSet
         | Verb::GetDel
@@ -276,7 +287,9 @@ fn about_keys(
         | Verb::Append
         | Verb::SetRange
         | Verb::MSetNx
-        | Verb::KvCas => strong::needs_strong(is_strong()).and_then(|()| strong::plan(spec, args)),
+        | Verb::RenameNx
+        | Verb::Copy
+        | Verb::KvCas => strong::needs_strong(is_strong()).and_then(|()| strong::plan(spec, args, keyspace)),
         Verb::GetEx => get_ex(args, is_strong(), now_ms),
         Verb::MGet => {
             let keys: Vec<Bytes> = args.from(1).iter().map(Bytes::copy_from_slice).collect();
@@ -299,10 +312,10 @@ fn about_keys(
             2 => read(Answer::Lives(1)),
             _ => Ok(run(TaskKind::Tally { keys: keys_of(args), delete: false, count: 0 })),
         },
-        Verb::Expire => expire(spec, args, Deadline::InSeconds, now_ms),
-        Verb::PExpire => expire(spec, args, Deadline::InMillis, now_ms),
-        Verb::ExpireAt => expire(spec, args, Deadline::AtSeconds, now_ms),
-        Verb::PExpireAt => expire(spec, args, Deadline::AtMillis, now_ms),
+        Verb::Expire => expire(spec, args, Deadline::InSeconds, is_strong(), now_ms),
+        Verb::PExpire => expire(spec, args, Deadline::InMillis, is_strong(), now_ms),
+        Verb::ExpireAt => expire(spec, args, Deadline::AtSeconds, is_strong(), now_ms),
+        Verb::PExpireAt => expire(spec, args, Deadline::AtMillis, is_strong(), now_ms),
         Verb::Ttl => read(Answer::Ends { in_millis: false, is_time: false }),
         Verb::PTtl => read(Answer::Ends { in_millis: true, is_time: false }),
         Verb::ExpireTime => read(Answer::Ends { in_millis: false, is_time: true }),
@@ -361,6 +374,9 @@ impl<'a> ExpiryOption<'a> {
         self.deadline = Some((deadline, args.get(at + 1)));
         Ok(2)
     }
+    fn is_relative(&self) -> bool {
+        self.deadline.is_some_and(|(deadline, _)| deadline.is_relative())
+    }
     /// What it comes to; without an option and with the word, that.
     #[inline]
     fn expiry(&self, word: Expiry, now_ms: u64, command: &str) -> Result<Option<Expiry>, CommandError> {
@@ -400,14 +416,20 @@ fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan
         condition = Some(when);
         at += taken;
     }
-    let expiry = expiry.expiry(Expiry::Keep, now_ms, "set")?.unwrap_or(Expiry::Never);
-    if condition.is_none() && !returns {
+    let (is_relative, expiry) =
+        (expiry.is_relative(), expiry.expiry(Expiry::Keep, now_ms, "set")?.unwrap_or(Expiry::Never));
+    if condition.is_none() && !returns && !(is_relative && is_strong()) {
         return Ok(Plan::Ask { op: put(args.get(1), args.get(2), expiry), answer: Answer::Ok });
     }
     strong::needs_strong(is_strong())?;
     let (key, value) = (Bytes::copy_from_slice(args.get(1)), Bytes::copy_from_slice(args.get(2)));
     let when = condition.unwrap_or(When::Always);
-    let update = Update::Set { value, expiry, when, returns_old: returns };
+    let update = Update::Set {
+        value,
+        expiry: strong::lifetime(expiry, is_relative, now_ms),
+        when,
+        returns_old: returns,
+    };
     Ok(Plan::Ask { op: Op::Update { key, update: update.into() }, answer: Answer::Ok })
 }
 
@@ -421,8 +443,24 @@ fn samples(args: Args<'_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn set_for(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Result<Plan, CommandError> {
+fn set_for(
+    spec: &Spec,
+    args: Args<'_>,
+    deadline: Deadline,
+    is_strong: bool,
+    now_ms: u64,
+) -> Result<Plan, CommandError> {
     let expiry = deadline.of_write(args.get(2), now_ms, spec.name)?;
+    if is_strong {
+        let (key, value) = (Bytes::copy_from_slice(args.get(1)), Bytes::copy_from_slice(args.get(3)));
+        let update = Update::Set {
+            value,
+            expiry: strong::lifetime(expiry, true, now_ms),
+            when: When::Always,
+            returns_old: false,
+        };
+        return Ok(Plan::Ask { op: Op::Update { key, update: update.into() }, answer: Answer::Ok });
+    }
     Ok(Plan::Ask { op: put(args.get(1), args.get(3), expiry), answer: Answer::Ok })
 }
 
@@ -452,12 +490,18 @@ fn get_ex(args: Args<'_>, is_strong: bool, now_ms: u64) -> Result<Plan, CommandE
         return Ok(Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Value });
     };
     if is_strong {
-        return Ok(strong::get_ex(key, expiry));
+        return Ok(strong::get_ex(key, strong::lifetime(expiry, option.is_relative(), now_ms)));
     }
     Ok(run(TaskKind::GetThenExpire { key, expiry, value: None, step: 0 }))
 }
 
-fn expire(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Result<Plan, CommandError> {
+fn expire(
+    spec: &Spec,
+    args: Args<'_>,
+    deadline: Deadline,
+    is_strong: bool,
+    now_ms: u64,
+) -> Result<Plan, CommandError> {
     let (mut nx, mut xx, mut gt, mut lt) = (false, false, false, false);
     for option in args.from(3).iter() {
         let known = [("nx", &mut nx), ("xx", &mut xx), ("gt", &mut gt), ("lt", &mut lt)];
@@ -485,7 +529,14 @@ fn expire(spec: &Spec, args: Args<'_>, deadline: Deadline, now_ms: u64) -> Resul
     let number = integer(args.get(2))?;
     let at = deadline.at_ms(number, now_ms);
     let at = at.ok_or_else(|| err(format!("invalid expire time in '{}' command", spec.name)))?;
-    let op = Op::Expire { key: Bytes::copy_from_slice(args.get(1)), expiry: Expiry::At(at), when };
+    let (key, expiry) = (Bytes::copy_from_slice(args.get(1)), Expiry::At(at));
+    let op = match is_strong {
+        true => {
+            let expiry = strong::lifetime(expiry, deadline.is_relative(), now_ms);
+            Op::Update { key, update: Update::Expire { expiry, when, returns_value: false }.into() }
+        }
+        false => Op::Expire { key, expiry, when },
+    };
     Ok(Plan::Ask { op, answer: Answer::Existed })
 }
 

@@ -1,11 +1,11 @@
-//! `RENAME` in a strong keyspace. Its keys may have different owners, so it is not one step: it copies the value with its expiry,
+//! `RENAME` across slots of a strong keyspace. Its keys may have different owners, so it is not one step: it copies the value with its expiry,
 //! and deletes the source only if that is unchanged. Otherwise it copies again. So no write to the source is lost.
 
 use super::Moment;
 use super::answer::{refusal_message, refuse};
 use crate::resp::Replies;
 use bytes::Bytes;
-use kvorum_core::data::{Expiry, Found, Op, Refusal, Reply, version_of};
+use kvorum_core::data::{Expiry, Op, Refusal, Reply, version_of};
 use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Outcome, Update, Version, When};
 
@@ -55,9 +55,13 @@ impl Rename {
     pub(super) fn on_reply(&mut self, reply: &Reply, moment: Moment) -> Result<(), Refusal> {
         (self.state, self.next) = match (self.state, reply) {
             (State::Reading, Reply::Read(read)) => {
-                match Found::of(read, moment.now_ms).zip(read.cell.as_ref()) {
+                match read
+                    .winner(moment.now_ms)
+                    .and_then(|it| Some((it.value()?.clone(), it.expires_at_ms())))
+                    .zip(read.cell.as_ref())
+                {
                     None if self.copy_count == 0 => (State::NoSuchKey, None),
-                    Some((Found { bytes: value, ends_ms }, cell)) if self.source != self.target => {
+                    Some(((value, ends_ms), cell)) if self.source != self.target => {
                         self.value_bytes = value.len();
                         let (key, expiry) = (self.target.clone(), ends_ms.map_or(Expiry::Never, Expiry::At));
                         (

@@ -44,7 +44,7 @@ pub fn check(
     // A transaction that is refused does nothing, and ends where its client ends it.
     match spec.verb {
         Verb::Multi => session.queue = Some(Queue::refused()),
-        Verb::Exec | Verb::Discard => (session.queue, session.watched) = (None, None),
+        Verb::Exec | Verb::Discard => (session.queue, session.watched) = (None, Vec::new()),
         _ => {}
     }
     Err(error)

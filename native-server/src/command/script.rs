@@ -1,12 +1,11 @@
-//! `EVAL` and its kin: runs a Lua script on one key of a strong keyspace, as one step.
+//! `EVAL` and its kin: a Lua script is a command of a strong keyspace, which the proposer of its journal runs once.
 //!
-//! Read `run` first, which makes the step. `call` carries out the commands of a script, `lua` is the interpreter, and `library` has
-//! the functions that scripts can use.
+//! Read `call` first, which carries out the commands of a script. `lua` is the interpreter, `library` has the functions that scripts can
+//! use, and `local` runs the scripts that need no journal.
 
 mod call;
-mod run;
+mod local;
 mod scripts;
-mod speculation;
 
 mod convert;
 mod library;
@@ -14,14 +13,18 @@ mod limits;
 mod lua;
 mod value;
 
-pub use run::{Command, Exec, Run};
+pub use call::Lua;
+pub use local::LocalRun;
 pub use scripts::{Script, Scripts};
 
 use super::arguments::{CommandError, err, integer, is, syntax, unknown_subcommand};
-use super::{NodeFacts, Plan, Session, Spec, Task, TaskKind, Verb, strong};
+use super::step::{OneStep, Scope};
+use super::{Answer, NodeFacts, Plan, Session, Spec, Task, Verb};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use call::Call;
+use kvorum_core::data::Op;
+use kvorum_core::value::Command;
 use std::time::Duration;
 
 /// `EVAL`, `EVALSHA` and `SCRIPT`.
@@ -43,12 +46,9 @@ pub fn plan(
     if keys > args.len() - 3 {
         return Err(err("Number of keys can't be greater than number of args"));
     }
-    if keys > 1 {
-        return Err(err("not done: a script can use at most one key, because keys live on different nodes"));
-    }
-    let only_reads = matches!(spec.verb, Verb::EvalRo | Verb::EvalShaRo);
-    if keys == 1 && !only_reads {
-        strong::needs_strong(strong::is_strong(session, node))?;
+    let (only_reads, scope) = (matches!(spec.verb, Verb::EvalRo | Verb::EvalShaRo), Scope::of(session, node));
+    if !(only_reads && keys == 1) {
+        scope.check(args.from(3).iter().take(keys))?;
     }
     let script = match spec.verb {
         Verb::Eval | Verb::EvalRo => scripts.load(args.get(1), false)?,
@@ -57,16 +57,25 @@ pub fn plan(
             message: "No matching script. Please use EVAL.".into(),
         })?,
     };
+    let user = session.login().filter(|_| session.is_restricted()).map(|login| login.user.name.as_str());
     let call = Call {
+        script: &script,
         is_read_only: only_reads || script.is_read_only()?,
-        script,
-        user: session.login().filter(|_| session.is_restricted()).map(|login| login.user.clone()),
-        key: (keys == 1).then(|| Bytes::copy_from_slice(args.get(3))),
-        arguments: args.from(3 + keys).iter().map(Bytes::copy_from_slice).collect(),
+        protocol: session.protocol,
+        user,
     };
+    let call =
+        call.with(args.from(3).iter().take(keys).map(Bytes::copy_from_slice).collect(), args.from(3 + keys));
+    let has_journal = scope == Scope::Keyspace || (scope == Scope::Slot && keys > 0);
+    let local = (!has_journal).then(|| local_run(call.keys.first().cloned(), session, node, now_ms));
+    let step = OneStep::of(Op::Command(Box::new(Command::Script(Box::new(call)))), Answer::Script);
+    Ok(Plan::Run(Task::of_step(step.run_by(local))))
+}
+
+/// A run of scripts on this node, with the rights of a session.
+pub fn local_run(key: Option<Bytes>, session: &Session, node: &dyn NodeFacts, now_ms: u64) -> LocalRun {
     let time = Duration::from_micros(node.settings().tuning.request_time().0);
-    let run = Run::new(call, session.keyspace, now_ms, time);
-    Ok(Plan::Run(Box::new(Task::new(TaskKind::Script(Box::new(run))))))
+    LocalRun::new(key, session.login().map(|login| login.user.clone()), now_ms, time)
 }
 
 fn scripts_command(

@@ -144,8 +144,8 @@ pub struct Session {
     pub keyspace: KeyspaceId,
     /// Commands behind a `MULTI`.
     pub queue: Option<Queue>,
-    /// The key that it watches.
-    pub watched: Option<Watched>,
+    /// The keys that it watches.
+    pub watched: Vec<Watched>,
 }
 
 impl Session {
@@ -159,7 +159,7 @@ impl Session {
             reply_mode: ReplyMode::On,
             keyspace: KeyspaceId(0),
             queue: None,
-            watched: None,
+            watched: Vec::new(),
         };
         session.set_login(login);
         session

@@ -2,14 +2,15 @@
 //! with `-NOAPSAFE`, because concurrent updates would be lost there.
 
 use super::arguments::{CommandError, err, integer, is, not_an_integer, syntax};
-use super::{Answer, NodeFacts, Plan, Session, Spec, Verb};
+use super::step::OneStep;
+use super::{Answer, NodeFacts, Plan, Session, Spec, Task, Verb};
 use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
-use kvorum_core::base::{Reader, Writer};
+use kvorum_core::base::{KeyspaceId, Reader, Writer};
 use kvorum_core::data::{Expiry, Op};
 use kvorum_core::ring::{Keyspace, Mode};
-use kvorum_core::value::{Decimal, Misfit, Outcome, Update, Version, When};
+use kvorum_core::value::{Command, Decimal, Lifetime, Misfit, Outcome, Update, Version, When};
 
 const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
  /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes";
@@ -34,9 +35,9 @@ fn bytes(argument: &[u8]) -> Bytes {
 }
 
 /// What a command does to its key. It has the right number of arguments.
-pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
+pub fn plan(spec: &Spec, args: Args<'_>, keyspace: KeyspaceId) -> Result<Plan, CommandError> {
     let set = |value: &[u8], when, returns_old| {
-        let (value, expiry) = (bytes(value), Expiry::Never);
+        let (value, expiry) = (bytes(value), Lifetime::Forever);
         Update::Set { value, expiry, when, returns_old }
     };
     let by = |sign: i64| {
@@ -50,10 +51,11 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
             return Err(err("wrong number of arguments for 'msetnx' command"));
         }
         Verb::MSetNx => {
-            return Err(err(
-                "not done: several keys cannot be set atomically, because keys live on different nodes",
-            ));
+            let pairs = args.from(1).iter().map(bytes).collect();
+            return Ok(one_step(Command::SetAll { pairs, only_if_absent: true }, Answer::Existed));
         }
+        Verb::RenameNx => return Ok(one_step(copy(args, false, true), Answer::Renamed(true))),
+        Verb::Copy => return Ok(one_step(copy(args, replaces(args, keyspace)?, false), Answer::Existed)),
         Verb::GetSet => set(args.get(2), When::Always, true),
         Verb::GetDel => Update::Delete { when: When::Always, returns_old: true },
         Verb::Incr => Update::Add(1),
@@ -82,6 +84,41 @@ pub fn plan(spec: &Spec, args: Args<'_>) -> Result<Plan, CommandError> {
     };
     let answer = if spec.verb == Verb::KvCas { Answer::Ok } else { Answer::Existed };
     Ok(Plan::Ask { op: Op::Update { key: bytes(args.get(1)), update: update.into() }, answer })
+}
+
+fn one_step(command: Command, answer: Answer) -> Plan {
+    Plan::Run(Task::of_step(OneStep::of(Op::Command(Box::new(command)), answer)))
+}
+
+fn copy(args: Args<'_>, replaces: bool, moves: bool) -> Command {
+    Command::Copy { keys: Box::new([bytes(args.get(1)), bytes(args.get(2))]), replaces, moves }
+}
+
+/// Judges the arguments of `COPY`. Returns whether it may replace its target.
+fn replaces(args: Args<'_>, keyspace: KeyspaceId) -> Result<bool, CommandError> {
+    let (mut replaces, mut options) = (false, args.from(3).iter());
+    while let Some(option) = options.next() {
+        if is(option, "replace") {
+            replaces = true;
+        } else if integer(options.next().filter(|_| is(option, "db")).ok_or_else(syntax)?)?
+            != i64::from(keyspace.0)
+        {
+            return Err(err("Copying to another database is not allowed in cluster mode"));
+        }
+    }
+    if args.get(1) == args.get(2) {
+        Err(err("source and destination objects are the same"))
+    } else {
+        Ok(replaces)
+    }
+}
+
+/// What an expiry that was planned at `now_ms` means. One that `is_relative` counts from the time of its step, not from this node's clock.
+pub fn lifetime(expiry: Expiry, is_relative: bool, now_ms: u64) -> Lifetime {
+    match expiry {
+        Expiry::At(at_ms) if is_relative => Lifetime::For(at_ms.saturating_sub(now_ms)),
+        expiry => expiry.into(),
+    }
 }
 
 /// The condition that an option of `SET` names, and how many arguments that takes.
@@ -130,7 +167,9 @@ impl Answer {
     /// Words the outcome of an update.
     pub(super) fn encode_outcome(&self, outcome: &Outcome, out: &mut Replies<'_>) {
         match (self, outcome) {
-            (Answer::Ok, Outcome::Done { .. }) => out.ok(),
+            (Answer::Script, Outcome::Value(Some(encoded))) => out.raw(encoded),
+            (Answer::Renamed(_), Outcome::Unmet { existed: false }) => out.error("ERR", "no such key"),
+            (Answer::Ok | Answer::Renamed(false), Outcome::Done { .. }) => out.ok(),
             (Answer::Ok, Outcome::Unmet { .. }) => out.null(),
             (_, Outcome::Done { .. }) => out.integer(1),
             (_, Outcome::Unmet { .. }) => out.integer(0),
@@ -138,7 +177,11 @@ impl Answer {
             (_, Outcome::Value(Some(value))) => out.value(value),
             (_, Outcome::Value(None) | Outcome::Found(None)) => out.null(),
             (_, Outcome::Found(Some(held))) => out.value(&held.bytes),
-            (_, Outcome::All(_)) => out.error("ERR", "internal error: unexpected reply from a shard"),
+            (_, Outcome::All(Some(outcomes))) => {
+                out.array(outcomes.len());
+                outcomes.iter().for_each(|outcome| self.encode_outcome(outcome, out));
+            }
+            (_, Outcome::All(None)) => out.error("ERR", "internal error: unexpected reply from a shard"),
             (_, Outcome::Misfit(misfit)) => {
                 let error = match misfit {
                     Misfit::NoInteger => not_an_integer(),
@@ -153,7 +196,7 @@ impl Answer {
 }
 
 /// `GETEX` with an option: reads and changes the end in one step.
-pub fn get_ex(key: Bytes, expiry: Expiry) -> Plan {
+pub fn get_ex(key: Bytes, expiry: Lifetime) -> Plan {
     let when = kvorum_core::data::ExpireWhen::Always;
     Plan::Ask {
         op: Op::Update { key, update: Update::Expire { expiry, when, returns_value: true }.into() },

@@ -23,7 +23,7 @@ macro_rules! verbs {
 verbs! {
     Get, Set, SetEx, PSetEx, SetNx, GetSet, GetDel, GetEx, Incr, Decr, IncrBy, DecrBy, IncrByFloat, Append,
     SetRange, MSetNx, MGet, MSet, StrLen, GetRange, GetBit, BitCount, BitPos, SubStr, Del, Unlink, Exists,
-    Touch, Type, Expire, PExpire, ExpireAt, PExpireAt, Ttl, PTtl, ExpireTime, PExpireTime, Persist, Rename, Scan,
+    Touch, Type, Expire, PExpire, ExpireAt, PExpireAt, Ttl, PTtl, ExpireTime, PExpireTime, Persist, Rename, RenameNx, Copy, Scan,
     Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
     EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
     ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, KvGet, KvPut, KvDel, KvCas, KvExplain,

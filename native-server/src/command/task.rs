@@ -4,7 +4,7 @@
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
 use super::measured::Measured;
 use super::rename::Rename;
-use super::script;
+use super::step::OneStep;
 use super::transaction::Transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk};
 use crate::glob;
@@ -13,6 +13,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
+use kvorum_core::value::Command;
 use kvorum_core::version::Sibling;
 use std::collections::VecDeque;
 
@@ -117,10 +118,10 @@ pub enum TaskKind {
         /// Keys of the partitions that have answered.
         sum: u64,
     },
-    /// `EXEC`.
+    /// `EXEC` of commands that each run by themselves.
     Transaction(Box<Transaction>),
-    /// `EVAL`, or `EXEC` on one key with scripts.
-    Script(Box<script::Run>),
+    /// What is one step of a strong keyspace, and `EVAL`.
+    Step(Box<OneStep>),
     /// `FLUSHDB`.
     Flush {
         /// Pages still to be asked.
@@ -152,6 +153,9 @@ impl Task {
     pub fn new(kind: TaskKind) -> Task {
         Task { keyspace: KeyspaceId(0), kind, outstanding: 0, refusal: None, listed_bytes: 0 }
     }
+    pub(super) fn of_step(step: OneStep) -> Box<Task> {
+        Box::new(Task::new(TaskKind::Step(Box::new(step))))
+    }
     /// Whether it must replace nothing that is written after its client has gone. `FLUSHDB` deletes whatever it finds.
     pub fn respects_newer(&self) -> bool {
         !matches!(self.kind, TaskKind::Flush { .. })
@@ -171,7 +175,7 @@ impl Task {
     pub fn answer_bytes(&self) -> usize {
         match &self.kind {
             TaskKind::Transaction(transaction) => transaction.answer_bytes(),
-            TaskKind::Script(run) => run.answer_bytes(),
+            TaskKind::Step(step) => step.answer_bytes(),
             TaskKind::Measured(write) => write.answer_bytes(),
             TaskKind::Rename(rename) => rename.value_bytes(),
             TaskKind::Get { values, bytes, .. } if !values.is_empty() => *bytes,
@@ -187,7 +191,7 @@ impl Task {
             TaskKind::Tally { keys, .. } => keys.iter().collect(),
             TaskKind::GetThenExpire { key, .. } => vec![key],
             TaskKind::Rename(rename) => rename.keys(),
-            TaskKind::Script(run) => run.key().into_iter().collect(),
+            TaskKind::Step(step) => step.keys(),
             _ => return None,
         };
         Some(keys.into_iter().map(|key| &key[..]).collect())
@@ -209,11 +213,28 @@ impl Task {
             _ => return None,
         })
     }
-    pub(super) fn is_script(&self) -> bool {
-        matches!(self.kind, TaskKind::Script(_))
+    /// One request that does the same in a journal, if there is one.
+    pub(super) fn as_command(&self) -> Option<(Op, Answer)> {
+        let (command, answer) = match &self.kind {
+            TaskKind::Step(step) => return step.as_request(),
+            TaskKind::Get { keys, .. } => (Command::GetAll(keys.clone()), Answer::Value),
+            TaskKind::Set { pairs } => {
+                let pairs = pairs.iter().flat_map(|(key, value)| [key.clone(), value.clone()]).collect();
+                (Command::SetAll { pairs, only_if_absent: false }, Answer::Ok)
+            }
+            TaskKind::Tally { keys, delete, .. } => {
+                (Command::Count { keys: keys.clone().into(), deletes: *delete }, Answer::Existed)
+            }
+            TaskKind::Rename(rename) => {
+                let keys = Box::new([rename.keys()[0].clone(), rename.keys()[1].clone()]);
+                (Command::Copy { keys, replaces: true, moves: true }, Answer::Renamed(false))
+            }
+            _ => return None,
+        };
+        Some((Op::Command(Box::new(command)), answer))
     }
-    pub(super) fn into_script(self) -> Option<Box<script::Run>> {
-        if let TaskKind::Script(run) = self.kind { Some(run) } else { None }
+    pub(super) fn is_step(&self) -> bool {
+        matches!(self.kind, TaskKind::Step(_))
     }
     /// Whether it keeps values that it reads now for its answer.
     fn keeps_values(&self) -> bool {
@@ -241,19 +262,20 @@ impl Task {
             _ => 0,
         }
     }
-    /// The size of an answer that a script has just made. The task does not go on until that is judged.
-    pub fn script_answer_bytes(&self) -> Option<usize> {
+    /// The room that a step needs for its answer. The task does not go on until that is granted.
+    pub fn wanted_room(&self) -> Option<usize> {
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.next_task()?.script_answer_bytes(),
-            TaskKind::Script(run) => run.unjudged_bytes(),
+            _ if self.refusal.is_some() => None,
+            TaskKind::Transaction(transaction) => transaction.next_task()?.wanted_room(),
+            TaskKind::Step(step) => step.wanted_room(),
             _ => None,
         }
     }
-    /// Keeps that answer, or discards the run, which has written nothing yet. Then the script runs again at the next pull.
-    pub fn judge_script_answer(&mut self, is_kept: bool) {
+    /// There is that room now.
+    pub fn grant_room(&mut self) {
         match &mut self.kind {
-            TaskKind::Transaction(transaction) => transaction.judge_script_answer(is_kept),
-            TaskKind::Script(run) => run.judge(is_kept),
+            TaskKind::Transaction(transaction) => transaction.grant_room(),
+            TaskKind::Step(step) => step.grant_room(),
             _ => {}
         }
     }
@@ -263,7 +285,7 @@ impl Task {
             TaskKind::Transaction(transaction) => {
                 self.can_continue() && transaction.next_task().is_some_and(Task::is_script_due)
             }
-            TaskKind::Script(run) => self.can_continue() && run.is_script_due(),
+            TaskKind::Step(step) => self.can_continue() && step.is_script_due(),
             _ => false,
         }
     }
@@ -272,7 +294,7 @@ impl Task {
         let may_ask = self.outstanding < WINDOW && self.refusal.is_none();
         match &self.kind {
             TaskKind::Transaction(transaction) => may_ask && transaction.can_continue(),
-            TaskKind::Script(run) => may_ask && (run.can_continue() || run.unjudged_bytes().is_some()),
+            TaskKind::Step(step) => may_ask && step.can_continue(),
             _ => false,
         }
     }
@@ -313,7 +335,9 @@ impl Task {
                 (0, Op::Count { partition: PartitionId((*next - 1) as u16) })
             }),
             TaskKind::Transaction(transaction) => transaction.pull(),
-            TaskKind::Script(run) => run.pull().map(|op| (0, op)),
+            TaskKind::Step(step) => {
+                step.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?.map(|op| (0, op))
+            }
             TaskKind::Rename(rename) => rename.pull().map(|op| (0, op)),
             TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
@@ -338,6 +362,13 @@ impl Task {
         self.outstanding -= 1;
         if let TaskKind::Transaction(transaction) = &mut self.kind {
             return transaction.on_reply(number, reply, moment);
+        }
+        if let TaskKind::Step(step) = &mut self.kind {
+            let Err(refusal) = step.on_reply(reply, moment) else { return };
+            return match step.take_fallback(&refusal) {
+                Some(fallback) => *self = Task { keyspace: self.keyspace, ..*fallback },
+                None => self.refuse(refusal),
+            };
         }
         if let TaskKind::Flush { keys, deleting, .. } = &mut self.kind
             && let Some((key, tries)) = deleting.get_mut((u32::MAX - number) as usize).and_then(Option::take)
@@ -412,12 +443,7 @@ impl Task {
                     self.refuse(refusal);
                 }
             }
-            TaskKind::Transaction(_) => {} // Taken above.
-            TaskKind::Script(run) => {
-                if let Err(refusal) = run.on_reply(&reply, moment) {
-                    self.refuse(refusal);
-                }
-            }
+            TaskKind::Transaction(_) | TaskKind::Step(_) => {} // Taken above.
             TaskKind::Flush { walk, keys, .. } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
@@ -434,7 +460,7 @@ impl Task {
     }
     /// Whether all is asked and answered. Ask [`Task::pull`] first, for as long as it [can continue](Task::can_continue).
     pub fn is_finished(&self) -> bool {
-        self.outstanding == 0 && self.script_answer_bytes().is_none()
+        self.outstanding == 0 && self.wanted_room().is_none()
     }
     /// Appends the answer.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
@@ -454,7 +480,7 @@ impl Task {
             }
             TaskKind::Set { .. } | TaskKind::Flush { .. } => out.ok(),
             TaskKind::Transaction(transaction) => transaction.encode(view, out),
-            TaskKind::Script(run) => run.encode(out),
+            TaskKind::Step(step) => step.encode(view, out),
             TaskKind::Measured(write) => write.encode(view, out),
             TaskKind::Tally { count, .. } => out.integer(*count),
             TaskKind::GetThenExpire { value, .. } => match value {

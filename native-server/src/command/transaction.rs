@@ -3,8 +3,8 @@
 //! Each command is judged when it is gathered, so a transaction that is refused has done nothing. It is
 //! planned at `EXEC`, for a time to live counts from then.
 //!
-//! On one key of a strong keyspace all commands are one step, and `WATCH` of that key makes it depend on nothing having
-//! changed. On several keys each command is a step by itself. They go out together, and those of one slot keep their order.
+//! If all keys are of one slot of a strong keyspace, all commands are one step, and `WATCH` makes that depend on nothing having changed.
+//! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order.
 
 mod execution;
 mod order;
@@ -13,9 +13,10 @@ pub use execution::Transaction;
 
 use super::arguments::{CommandError, err, is};
 use super::plan::plan_one;
-use super::script::{Command, Exec};
+use super::script::local_run;
+use super::step::{KEY_COUNT_MAX, OneStep, Part, Scope, Shape};
 use super::task::Task;
-use super::{Answer, NodeFacts, Plan, Session, Spec, TaskKind, Verb, find, rights, strong};
+use super::{Answer, NodeFacts, Plan, Session, Spec, TaskKind, Verb, find, rights};
 use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use execution::Step;
@@ -26,6 +27,8 @@ use std::sync::{Arc, OnceLock};
 /// Most commands of a transaction, and the bytes of their arguments.
 const COMMANDS_MAX: usize = 10_000;
 const BYTES_MAX: usize = 64 << 20;
+/// Most bytes that a client may watch: its keys, each with [`COMMAND_BYTES`].
+const WATCHED_BYTES_MAX: usize = 256 << 10;
 /// Memory for a queued command and for each of its arguments, beside their bytes.
 const COMMAND_BYTES: usize = 128;
 const ARGUMENT_BYTES: usize = 8;
@@ -218,37 +221,50 @@ pub fn plan(
         Verb::Exec => return exec(session, node, now_ms),
         Verb::Discard => {
             session.queue.take().ok_or_else(|| err("DISCARD without MULTI"))?;
-            session.watched = None;
+            session.watched = Vec::new();
         }
         Verb::Watch if session.queue.is_some() => return Err(err("WATCH inside MULTI is not allowed")),
         Verb::Watch => return watch(args, session, node),
         // A queued UNWATCH comes too late: EXEC judges the watch first, and ends it anyway.
         _ if session.queue.is_some() => {}
-        _ => session.watched = None,
+        _ => session.watched = Vec::new(),
     }
     out.ok();
     Ok(Plan::Answered)
 }
 
 fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, CommandError> {
-    strong::needs_strong(strong::is_strong(session, node))?;
-    let key = Bytes::copy_from_slice(args.get(1));
-    let is_other = session.watched.as_ref().is_some_and(|watched| watched.key != key);
-    if is_other || args.from(2).iter().any(|other| other != &key[..]) {
-        return Err(err(
-            "not done: only one key can be watched at a time, because keys live on different nodes",
-        ));
+    let keys = || session.watched.iter().map(|watched| &watched.key[..]).chain(args.from(1).iter());
+    Scope::of(session, node).check(keys())?;
+    let is_new = |key: &&[u8]| session.watched.iter().all(|watched| watched.key != key);
+    let bytes = |key: &[u8]| key.len() + COMMAND_BYTES;
+    let known: usize = session.watched.iter().map(|watched| bytes(&watched.key)).sum();
+    if args.len() > WATCHED_BYTES_MAX / COMMAND_BYTES
+        || known + args.from(1).iter().filter(is_new).map(bytes).sum::<usize>() > WATCHED_BYTES_MAX
+    {
+        return Err(err("not done: a client can watch about 1,500 keys, with 256 KiB in all"));
     }
-    // The first look counts, as in Redis.
-    let watched =
-        session.watched.get_or_insert_with(|| Watched { key: key.clone(), version: Arc::default() });
-    let answer = Answer::Watched(watched.version.clone());
-    Ok(Plan::Ask { op: Op::Get { key, r: None }, answer })
+    let mut reads = Vec::new();
+    for key in args.from(1).iter().map(Bytes::copy_from_slice) {
+        // The first look counts, as in Redis.
+        let at = session.watched.iter().position(|watched| watched.key == key).unwrap_or_else(|| {
+            session.watched.push(Watched { key: key.clone(), version: Arc::default() });
+            session.watched.len() - 1
+        });
+        reads.push((Op::Get { key, r: None }, Answer::Watched(session.watched[at].version.clone())));
+    }
+    Ok(match <[_; 1]>::try_from(reads) {
+        Ok([(op, answer)]) => Plan::Ask { op, answer },
+        Err(reads) => {
+            let reads = reads.into_iter().map(|(op, answer)| (Some(op), Part::Reply(answer)));
+            Plan::Run(Task::of_step(OneStep::new(reads.collect(), Vec::new(), Shape::Ok)))
+        }
+    })
 }
 
 fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {
     let queue = session.queue.take().ok_or_else(|| err("EXEC without MULTI"))?;
-    let watched = session.watched.take();
+    let watched = std::mem::take(&mut session.watched);
     if queue.is_broken {
         return Err(abort("one of its commands was refused"));
     }
@@ -264,54 +280,61 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         }
         steps.push(step);
     }
-    let watched_key = watched.as_ref().map(|watched| &watched.key[..]);
-    let key = strong::is_strong(session, node).then(|| only_key(&steps, watched_key)).flatten();
-    if watched.is_some() && key.is_none() {
-        return Err(abort("after WATCH all commands must use the watched key"));
-    }
-    let (protocol, watched) = (session.protocol, watched.map(|watched| watched.version));
-    let kind = match key {
-        Some(key) if steps.iter().any(|step| matches!(step, Step::Run(_))) => {
-            with_scripts(key, steps, Exec { protocol, watched })
+    let (scope, protocol) = (Scope::of(session, node), session.protocol);
+    let by_itself =
+        |steps| Box::new(Task::new(TaskKind::Transaction(Box::new(Transaction::new(steps, protocol)))));
+    let Some(commands) = commands_of_one_step(&steps, &watched, scope) else {
+        if !watched.is_empty() {
+            return Err(abort("after WATCH all commands must name keys of the watched keys' slot"));
         }
-        key => {
-            TaskKind::Transaction(Box::new(Transaction::new(steps, key.map(|key| (key, watched)), protocol)))
+        let asked = || steps.iter().filter(|step| !matches!(step, Step::Encoded(_)));
+        if scope == Scope::Keyspace && asked().count() > 1 && asked().any(|step| step.keys().is_none()) {
+            return Err(abort(
+                "a command about all keys, such as DBSIZE or FLUSHDB, cannot be part of a step: send it by itself",
+            ));
         }
+        return Ok(Plan::Run(by_itself(steps)));
     };
-    Ok(Plan::Run(Box::new(Task::new(kind))))
+    let has_script = commands.iter().any(|(op, _)| matches!(op, Some(Op::Command(_))));
+    let key = watched
+        .first()
+        .map(|watched| &watched.key)
+        .or_else(|| commands.iter().find_map(|(op, _)| op.as_ref()?.key()))
+        .cloned();
+    let has_several_keys =
+        steps.iter().flat_map(Step::keys).flatten().any(|other| Some(other) != key.as_deref());
+    let local = (scope == Scope::Key && has_script).then(|| local_run(key, session, node, now_ms));
+    let fallback = (watched.is_empty() && has_several_keys).then(|| by_itself(steps));
+    Ok(Plan::Run(Task::of_step(OneStep::new(commands, watched, Shape::Exec).run_by(local).or_else(fallback))))
 }
 
-/// The key that is watched or used, if there is no other one and the commands can be one step.
-fn only_key(steps: &[Step], watched: Option<&[u8]>) -> Option<Bytes> {
-    let mut only = watched;
+/// The requests and answers of commands that can be one step.
+fn commands_of_one_step(
+    steps: &[Step],
+    watched: &[Watched],
+    scope: Scope,
+) -> Option<Vec<(Option<Op>, Part)>> {
+    let mut keys: Vec<&[u8]> = watched.iter().map(|watched| &watched.key[..]).collect();
     for step in steps {
-        let can_be_part = match step {
-            Step::Ask(op, _) => !matches!(op, Op::Explain { .. }),
-            Step::Run(task) => task.is_script(),
-            _ => true,
-        };
-        if !can_be_part || step.keys()?.into_iter().any(|key| *only.get_or_insert(key) != key) {
-            return None;
-        }
+        keys.extend(step.keys()?);
     }
-    only.map(Bytes::copy_from_slice)
-}
-
-/// One step of commands on `key`, whose only tasks are scripts.
-fn with_scripts(key: Bytes, steps: Vec<Step>, exec: Exec) -> TaskKind {
-    let (mut commands, mut last_run) = (Vec::with_capacity(steps.len()), None);
-    for step in steps {
-        match step {
-            Step::Ask(op, answer) => commands.push(Command::Request(op, answer)),
-            Step::Encoded(bytes) => commands.push(Command::Encoded(bytes)),
-            Step::Run(task) => {
-                last_run = task.into_script();
-                commands.extend(last_run.iter_mut().flat_map(|run| run.take_commands()));
-            }
-            Step::Awaited(_) | Step::Replied(..) | Step::Ran(_) => unreachable!("no step has begun"),
-        }
+    let has_place = !keys.is_empty()
+        || (scope == Scope::Keyspace && steps.iter().any(|step| matches!(step, Step::Run(_))));
+    if !has_place
+        || (watched.is_empty() && keys.len() > KEY_COUNT_MAX)
+        || scope.check(keys.into_iter()).is_err()
+    {
+        return None;
     }
-    let mut run = last_run.expect("the transaction has a script");
-    run.set_transaction(key, commands, exec);
-    TaskKind::Script(run)
+    let command = |step: &Step| match step {
+        Step::Encoded(encoded) => Some((None, Part::Encoded(encoded.clone()))),
+        Step::Ask(op, answer) if !matches!(op, Op::Explain { .. }) => {
+            Some((Some(op.clone()), Part::Reply(answer.clone())))
+        }
+        Step::Run(task) if scope != Scope::Key || task.is_step() => {
+            task.as_command().map(|(op, answer)| (Some(op), Part::Reply(answer)))
+        }
+        _ => None,
+    };
+    steps.iter().map(command).collect()
 }

@@ -218,7 +218,8 @@ impl Link {
         };
         let queued = self.out.len() - self.out_at;
         let limit = if self.is_up() { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED };
-        if queued > limit {
+        // The parts of one answer come all at once.
+        if queued > limit + message.earlier_part_bytes() {
             return false;
         }
         if queued == 0 {

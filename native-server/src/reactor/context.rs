@@ -145,10 +145,7 @@ impl<'a> Context<'a> {
         let request = Request { keyspace, deadline, since, op };
         let shard = match self.out.shards.len() {
             1 => 0,
-            count => {
-                let partition_count = self.view.as_ref().map(|view| view.topology.partition_count());
-                usize::from(shard_of(&request, partition_count, count as u8).0)
-            }
+            count => usize::from(shard_of(&request, self.view.as_deref(), count as u8).0),
         };
         self.out.shards[shard].requests.push((pack(self.thread, waiter), request));
     }

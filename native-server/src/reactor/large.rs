@@ -34,7 +34,7 @@ pub struct LargeWrites {
 /// Bytes of the value that a request writes, if it is a large one; else 0.
 #[inline]
 pub fn large_bytes(op: &Op) -> usize {
-    let bytes = op.value_bytes();
+    let bytes = op.carried_bytes();
     if bytes >= LARGE_BYTES { bytes } else { 0 }
 }
 

@@ -57,6 +57,16 @@ enum Lane {
     Foreground,
 }
 
+/// These reads may wait for the disk. A shard does them only for what a step needs beyond the keys that its requests name.
+impl kvorum_core::data::Tables for &ShardTables {
+    fn read(&mut self, read: &TableRead) -> kvorum_core::lsm::ReadDone {
+        read.run_shared(&self.tables.view(Reach::AllBlocks), *self)
+    }
+    fn scan(&mut self, scan: &Scan) -> Result<kvorum_core::lsm::ScanPage, kvorum_core::lsm::Error> {
+        scan.run_shared(&self.tables.view(Reach::AllBlocks), *self)
+    }
+}
+
 impl ShardTables {
     /// Of the shard of that index.
     pub fn new(shard: usize, tables: Arc<Tables>, cache: BlockCache) -> Arc<ShardTables> {

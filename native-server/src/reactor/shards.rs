@@ -10,7 +10,7 @@ use super::mailbox::Mail;
 use super::readers::{Query, Read};
 use super::shared_shard::{ShardDriver, ShardMail, SharedShard};
 use super::transit::COUNTED_BYTES;
-use crate::command::reply_bytes;
+use crate::command::{Lua, reply_bytes};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
     Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
@@ -201,7 +201,9 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
 
     /// Performs all outputs of a shard.
     fn perform(&mut self, driver: &mut ShardDriver) {
-        let now = self.cx.now;
+        let (now, access) = (self.cx.now, &self.cx.shared.settings.access);
+        let users = |name: &[u8]| access.user(name);
+        let mut lua = Lua::new(&users);
         loop {
             self.send_ready(driver);
             let Some(output) = driver.shard.poll() else { break };
@@ -225,6 +227,7 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                         self.cx.shared.is_damaged.store(true, Ordering::Relaxed);
                     }
                 }
+                Output::MakeSteps => driver.shard.make_steps(now, &mut &*driver.tables, &mut lua),
                 Output::LogSync(sync) => driver.workers.sync(sync),
                 Output::Work { id, work: Work::Job(job) } => driver.workers.run(id, job),
                 Output::Work { id, work: Work::Keep(write) } => driver.workers.keep(id, write),

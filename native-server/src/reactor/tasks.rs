@@ -17,7 +17,7 @@ use super::mailbox::Calls;
 use super::read_turns::{ReadSize, Reader};
 use super::transit::is_repeatable;
 use super::work_list::WorkList;
-use crate::command::reply_bytes;
+use crate::command::{Task, reply_bytes};
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::{Op, Refusal, Reply};
 use requests::TaskRequests;
@@ -60,18 +60,10 @@ struct Entry {
     origin: TaskOrigin,
     request_count: u32,
     requests: TaskRequests,
-    script_room: ScriptRoom,
     /// Shards were told that nobody waits for the requests of this generation.
     is_hung_up: bool,
     /// It has written while shards were behind, and neither goes on nor ends before then.
     throttled_until: Option<Micros>,
-}
-
-/// A script whose answer finds no room is discarded before it writes, and runs again when there is room.
-#[derive(Clone, Copy)]
-enum ScriptRoom {
-    Needed(usize),
-    Reserved(usize),
 }
 
 /// Why a task makes no more requests for now.
@@ -142,7 +134,6 @@ impl Tasks {
             origin,
             request_count: 0,
             requests: TaskRequests::default(),
-            script_room: ScriptRoom::Reserved(0),
             is_hung_up: false,
             throttled_until: None,
         });
@@ -265,7 +256,7 @@ impl Entry {
             if self.throttled_until.is_some() {
                 return Stop::Throttled;
             }
-            if !self.admit_script(client) {
+            if !self.grant_room(client) {
                 return Stop::Paused;
             }
             if self.requests.is_full() {
@@ -334,10 +325,7 @@ impl Entry {
 
     /// What the task holds for its answer, and the room that is reserved for more.
     fn held_bytes(&mut self) -> usize {
-        let script_bytes = if let ScriptRoom::Reserved(bytes) = self.script_room { bytes } else { 0 };
-        self.running.task().map_or(0, |task| task.answer_bytes())
-            + self.requests.reserved_bytes()
-            + script_bytes
+        self.running.task().map_or(0, |task| task.answer_bytes()) + self.requests.reserved_bytes()
     }
 
     /// Makes room for what the task holds and for `bytes` more. Only clients that are still connected are counted.
@@ -349,23 +337,12 @@ impl Entry {
         held + bytes == 0 || client.make_room(bytes, true)
     }
 
-    /// Keeps the answer that a script has just made, if there is room. Else returns false until there is room for a second run.
-    fn admit_script(&mut self, client: &mut Option<&mut Connection>) -> bool {
-        if let Some(bytes) = self.running.task().and_then(|task| task.script_answer_bytes()) {
-            self.script_room = ScriptRoom::Reserved(0);
-            let is_kept = self.make_room(client, bytes);
-            if !is_kept {
-                self.script_room = ScriptRoom::Needed(bytes);
-            }
-            self.running.task().into_iter().for_each(|task| task.judge_script_answer(is_kept));
-        }
-        if let ScriptRoom::Needed(bytes) = self.script_room {
-            if !self.make_room(client, bytes) {
-                return false;
-            }
-            self.script_room = ScriptRoom::Reserved(bytes);
-        }
-        true
+    /// Gives a step the room that its answer needs. Returns false until there is some.
+    fn grant_room(&mut self, client: &mut Option<&mut Connection>) -> bool {
+        let Some(bytes) = self.running.task().and_then(|task| task.wanted_room()) else { return true };
+        let has_room = self.make_room(client, bytes);
+        self.running.task().filter(|_| has_room).into_iter().for_each(Task::grant_room);
+        has_room
     }
 }
 

@@ -13,9 +13,12 @@ pub const UNANSWERED_WRITE: Refusal = Refusal::InDoubt { acks: 0, needed: 1 };
 /// The refusal for a request that was sent and never answered.
 pub fn unanswered(op: &Op) -> Refusal {
     match op {
-        Op::Put { .. } | Op::Delete { .. } | Op::Expire { .. } | Op::Update { .. } | Op::Together { .. } => {
-            UNANSWERED_WRITE
-        }
+        Op::Put { .. }
+        | Op::Delete { .. }
+        | Op::Expire { .. }
+        | Op::Update { .. }
+        | Op::Command(_)
+        | Op::Together(_) => UNANSWERED_WRITE,
         _ => UNANSWERED_READ,
     }
 }

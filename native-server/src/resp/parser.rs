@@ -120,9 +120,13 @@ pub struct OwnedArgs {
 impl OwnedArgs {
     /// Copies them.
     pub fn of(args: Args<'_>) -> OwnedArgs {
+        OwnedArgs::of_words((0..args.len()).map(|index| args.get(index)))
+    }
+    /// The same for words that no parser has read.
+    pub fn of_words<'w>(words: impl Iterator<Item = &'w [u8]> + Clone) -> OwnedArgs {
         let mut owned = OwnedArgs::default();
-        owned.bytes.reserve_exact(args.iter().map(<[u8]>::len).sum());
-        for argument in args.iter() {
+        owned.bytes.reserve_exact(words.clone().map(<[u8]>::len).sum());
+        for argument in words {
             let from = owned.bytes.len() as u32;
             owned.bytes.extend_from_slice(argument);
             owned.ranges.push((from, owned.bytes.len() as u32));

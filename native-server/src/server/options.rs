@@ -80,6 +80,9 @@ pub struct ServerOptions {
     /// Consistency mode of database 0; database 1 is always strong (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "available")]
     pub mode: ModeFlag,
+    /// With --mode strong: all keys of database 0 share one journal, so any transaction or script is atomic. Its data must fit one node
+    #[arg(long)]
+    pub single: bool,
     /// When a replica acknowledges a write (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value = "always")]
     pub durability: DurabilityFlag,
@@ -292,6 +295,9 @@ impl ServerOptions {
     }
     /// What does not fit, in one sentence with what to do.
     pub fn check(&self, addresses: Addresses) -> Result<Addresses, String> {
+        if self.single && !matches!(self.mode, ModeFlag::Strong) {
+            return Err("only a strong keyspace can be single: give --mode strong with --single".into());
+        }
         let (by_password, by_certificate) =
             (("--password-file", self.password_file.is_some()), ("--certs", self.certs.is_some()));
         let ports = [
@@ -397,6 +403,7 @@ impl ServerOptions {
                 ModeFlag::Available => Mode::Available,
                 ModeFlag::Strong => Mode::Strong,
             },
+            is_single: self.single,
             keyspaces: 1,
         }))
     }

@@ -16,7 +16,7 @@ use kvorum_core::base::ShardIndex;
 use kvorum_core::control::Control;
 use kvorum_core::data::Loader;
 use kvorum_core::lsm::{Error as EngineError, Options as EngineOptions};
-use kvorum_core::ring::partition_of_key;
+use kvorum_core::ring::Extension;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
@@ -89,10 +89,16 @@ fn claim(root: &Path) -> Result<File, String> {
 fn load(backup: &Backup, options: &RestoreOptions, bar: &ProgressBar) -> Result<(), String> {
     let shards = options.shards.unwrap_or_else(|| shard_count::default_for(memory::default_bytes()));
     let mut data = DataDir::for_restore(&options.data, shards, random()?)?;
-    let kept = Control::restored(backup.topology.clone(), data.store, new_lineage(random()?));
+    let kept = Control::restored(
+        backup.topology.clone(),
+        backup.manifest.single,
+        data.store,
+        new_lineage(random()?),
+    );
     let mut kept = kept.map_err(|error| error.to_string())?;
     let failed = |error: EngineError| format!("cannot write to {}: {error}", options.data.display());
-    let mut loaders = Vec::new();
+    let (mut loaders, extension) =
+        (Vec::new(), Extension { single: backup.manifest.single, ..Extension::default() });
     for index in 0..data.shard_count {
         let mut disk = Disk::open(data.shard(index)).map_err(|error| failed(error.into()))?;
         disk.set_open_max(8);
@@ -102,7 +108,7 @@ fn load(backup: &Backup, options: &RestoreOptions, bar: &ProgressBar) -> Result<
     }
     backup.read(|Entry { keyspace, key, stored }| {
         bar.inc(1);
-        let partition = partition_of_key(&key, backup.topology.partition_count());
+        let partition = extension.partition_of(keyspace, &key, backup.topology.partition_count());
         let shard = ShardIndex::of(partition, data.shard_count);
         loaders[usize::from(shard.0)].put(partition, keyspace, &key, &stored).map_err(failed)
     })?;

@@ -12,6 +12,7 @@ mod starts;
 mod stops;
 
 mod commands;
+mod journals;
 mod keyspaces;
 mod pipelines;
 mod reads;

@@ -213,7 +213,7 @@ fn a_lock_has_one_holder_and_only_that_one_releases_it() {
     let name = clients[0].ask(&["SCRIPT", "LOAD", RELEASE]).unwrap().text().unwrap();
     assert_eq!(clients[0].ask(&["EVALSHA", &name, "1", "lock", "them"]).unwrap(), Reply::Integer(1));
     assert!(ask(&mut clients[0], "EVALSHA 0 1 lock them").error().starts_with("NOSCRIPT"));
-    assert!(ask(&mut clients[0], "EVAL return(1) 2 a b").error().contains("one key"));
+    assert!(ask(&mut clients[0], "EVAL return(1) 2 a b").error().starts_with("CROSSSLOT"));
     // Scripts that only read are for every keyspace.
     let mut plain = cluster[0].client();
     for client in [&mut clients[0], &mut plain] {

@@ -183,12 +183,9 @@ fn others_are_served_between_slow_scripts() {
     let cluster = Cluster::start(1, &[]);
     let (mut slow, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
     for keys in ["0", "1 k"] {
-        let mut lines = vec![format!("EVAL {ENDLESS} {keys}"); SCRIPTS];
-        lines.insert(0, "MULTI".into());
-        pipeline(&mut slow, &lines);
-        send(&mut slow, &["EXEC"]);
+        let lines = vec![format!("EVAL {ENDLESS} {keys}"); SCRIPTS];
         let served = std::thread::scope(|scope| {
-            let answer = scope.spawn(|| assert_eq!(slow.receive().unwrap().items().len(), SCRIPTS));
+            let answer = scope.spawn(|| assert_eq!(pipeline(&mut slow, &lines).len(), SCRIPTS));
             let mut served = 0;
             while !answer.is_finished() {
                 assert_eq!(other.ask(&["MGET", "a", "b"]).unwrap().items().len(), 2);
@@ -198,6 +195,19 @@ fn others_are_served_between_slow_scripts() {
         });
         assert!(served >= SCRIPTS / 4, "another client got {served} answers");
     }
+}
+
+#[test]
+fn the_scripts_of_a_transaction_share_a_limit_of_time() {
+    let cluster = Cluster::start(1, &[]);
+    let mut client = client(&cluster[0], "1");
+    let mut lines = vec![format!("EVAL {ENDLESS} 1 k"); 6];
+    lines.insert(0, "MULTI".into());
+    lines.extend(["EVAL return(1) 1 k".into(), "INCR k".into()]);
+    pipeline(&mut client, &lines);
+    let answer = client.ask(&["EXEC"]).unwrap();
+    assert!(answer.items()[..7].iter().all(|item| item.error().contains("took too long")), "{answer:?}");
+    assert_eq!(answer.items()[7], Reply::Integer(1));
 }
 
 #[test]
@@ -231,7 +241,7 @@ fn a_script_hears_why_a_command_is_refused() {
         ("redis.call('mget', 'k', 'other')", "ERR Script attempted to access a non local key"),
         (
             "local t = {} for i = 1, 80 do t[i] = 'k' end redis.call('mget', unpack(t))",
-            "ERR the values total more than 64 MiB",
+            "ERR not done: a command, transaction or script on strong keys may",
         ),
     ] {
         let answer = client.ask(&["EVAL", script, "1", "k"]).unwrap();

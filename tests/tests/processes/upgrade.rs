@@ -9,14 +9,14 @@ use kvorum_tests::wait::until_true;
 use std::net::SocketAddr;
 
 /// An older build: the binary that `KVORUM_FORMER_BIN` names, else this one, speaking only that protocol.
-fn downgrade(node: &mut Node, protocol: &str) {
+pub fn downgrade(node: &mut Node, protocol: &str) {
     match std::env::var_os("KVORUM_FORMER_BIN") {
         Some(former) => node.binary = former.into(),
         None => node.flags.extend(["--peer-protocol", protocol].map(String::from)),
     }
 }
 
-fn upgrade(node: &mut Node) {
+pub fn upgrade(node: &mut Node) {
     node.binary = kvorum_tests::node::binary();
     node.flags.clear();
 }

@@ -59,4 +59,8 @@ export const MESSAGE_KINDS = Object.freeze({
   302: "Changed",
   303: "RepairRound",
   305: "Pressure",
+  309: "Decided",
+  310: "Fetch",
+  311: "Page",
+  312: "Compare",
 });

@@ -86,6 +86,7 @@ export const en = {
   "flight.forward": "handed on",
   "flight.vote": "ballot",
   "flight.voted": "vote",
+  "flight.decided": "decided",
   "flight.probe": "probe",
   "flight.gossip": "gossip",
   "flight.repair": "repair",

@@ -115,6 +115,7 @@ export const ko = translated({
   "flight.forward": "넘김",
   "flight.vote": "투표 요청",
   "flight.voted": "투표",
+  "flight.decided": "결정됨",
   "flight.probe": "상태 확인",
   "flight.gossip": "가십",
   "flight.repair": "복구",

@@ -42,6 +42,7 @@ export type FlightLabel =
   | "flight.forward"
   | "flight.vote"
   | "flight.voted"
+  | "flight.decided"
   | "flight.request"
   | "flight.answer"
   | "flight.repair"
@@ -69,6 +70,9 @@ const LOOKS: ReadonlyMap<string, Look> = new Map([
   ...["TreeDigest", "TreeRoots", "TreeBranches", "TreeLeaves", "TreeKeys", "TreeWant"].map((name) => [name, REPAIR] as const),
   ["Vote", look("request", "flight.vote")],
   ["Voted", look("ack", "flight.voted")],
+  ["Decided", look("ack", "flight.decided")],
+  ["Fetch", look("request", "flight.repair")],
+  ["Page", look("answer", "flight.repair")],
   ["Look", look("request", "flight.read")],
   ["Seen", look("answer", "flight.readAnswer")],
   ["Change", look("request", "flight.forward")],
@@ -79,7 +83,7 @@ const LOOKS: ReadonlyMap<string, Look> = new Map([
   ["ScanPage", look("answer", "flight.answer")],
   ["Count", look("request", "flight.request")],
   ["CountAnswer", look("answer", "flight.answer")],
-  ...["HintsAsked", "HintsKept", "Round", "RepairRound", "RoundDone", "SumsAsked", "SumsTold", "Pressure"].map((name) => [name, REPAIR] as const),
+  ...["HintsAsked", "HintsKept", "Round", "RepairRound", "RoundDone", "SumsAsked", "SumsTold", "Pressure", "Compare"].map((name) => [name, REPAIR] as const),
 ]);
 
 /** How a message of that kind is drawn; one that this page does not know yet is a small ring. */

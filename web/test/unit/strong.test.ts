@@ -104,7 +104,10 @@ describe("a strong cluster", () => {
       const next = await askOne(app, verb, through);
       expect(next).toMatchObject({ verb, entry: through, coordinator: proposer, outcome: "done", ballot: { ms: first.ballot?.ms, step: index + 1, askedUs: null } });
     }
-    expect(await askOne(app, "get", other)).toMatchObject({ verb: "get", coordinator: other, outcome: "done", ballot: null, received: { values: [] } });
+    // An owner reads for a node that is none.
+    const read = await askOne(app, "get", other);
+    expect(read).toMatchObject({ verb: "get", entry: other, outcome: "done", ballot: null, received: { values: [] } });
+    expect(owners).toContain(read.coordinator);
   }, PATIENCE_MS);
 
   it("decides together what comes together, and each request has its votes", async () => {

@@ -21,8 +21,8 @@ fn of_two_modes_for_one_number_the_first_decided_is_for_life() {
         let available = Keyspace { id: KeyspaceId(2), ..first };
         let strong = Keyspace { id: KeyspaceId(2), ..Keyspace::strong(3) };
         for _ in 0..8 {
-            world.furnish(1, KeyspaceWish { keyspace: available.clone(), is_new: true });
-            world.furnish(2, KeyspaceWish { keyspace: strong.clone(), is_new: true });
+            world.furnish(1, KeyspaceWish { keyspace: available.clone(), is_new: true, is_single: false });
+            world.furnish(2, KeyspaceWish { keyspace: strong.clone(), is_new: true, is_single: false });
             world.run(250);
         }
         let made = shown(&world, 2).unwrap();
@@ -31,9 +31,10 @@ fn of_two_modes_for_one_number_the_first_decided_is_for_life() {
         let wish = KeyspaceWish {
             keyspace: Keyspace { durability: Durability::Interval, ..made.clone() },
             is_new: false,
+            is_single: false,
         };
         for _ in 0..8 {
-            world.furnish(1, KeyspaceWish { keyspace: other.clone(), is_new: false });
+            world.furnish(1, KeyspaceWish { keyspace: other.clone(), is_new: false, is_single: false });
             world.furnish(2, wish.clone());
             world.run(250);
         }

@@ -119,6 +119,7 @@ impl World {
         let index = self.nodes.len();
         let start = if index == 0 {
             Start::Bootstrap(Birth {
+                is_single: false,
                 lineage: 77,
                 partitions: self.q,
                 n: self.n,

@@ -98,7 +98,10 @@ impl Available {
     ) {
         let Client { id: request, keyspace, deadline, .. } = client;
         let r = r.unwrap_or_else(|| cx.keyspace(keyspace).r);
-        let (partition, cell_key) = cx.take_cell_key(keyspace, &key);
+        let (partition, cell_key) = match purpose {
+            ReadFor::Explain => cx.stored_key(keyspace, &key),
+            _ => cx.take_cell_key(keyspace, &key),
+        };
         if matches!(purpose, ReadFor::Client)
             && decides_alone(cx, partition, Purpose::Read, r)
             && get_directly(cx, request, &key, &cell_key)
@@ -363,7 +366,7 @@ impl Available {
             ReadFor::Expire(new) => self.change_expiry(cx, op, cell, new),
             ReadFor::Put(put) => self.put_after_read(cx, op.request, cell.as_ref(), *put),
             ReadFor::Client | ReadFor::Explain => {
-                cx.reply(op.request, Reply::Read(ReadReply { cell, is_live: false }))
+                cx.reply(op.request, Reply::Read(ReadReply { cell, time_ms: 0 }))
             }
         }
         ENDED

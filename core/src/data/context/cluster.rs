@@ -5,9 +5,10 @@
 use super::Context;
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, ShardIndex};
 use crate::data::client::Refusal;
-use crate::data::store::{Until, key};
+use crate::data::store::{JournalId, Until, key};
 use crate::quorum::{Plan, Purpose};
 use crate::ring::{ClusterView, Durability, Folder, Keyspace, Mode, PartitionState};
+use crate::value::{hash_of, key_record};
 use crate::version::{Hlc, Resolve, SKEW_MS_MAX};
 use alloc::sync::Arc;
 use bytes::Bytes;
@@ -69,6 +70,17 @@ impl Context {
     pub fn take_cell_key(&mut self, keyspace: KeyspaceId, key: &[u8]) -> (PartitionId, Bytes) {
         self.store.take_prefetched(keyspace, key).unwrap_or_else(|| self.cell_key(keyspace, key))
     }
+    /// The partition of a user key of any keyspace, and the engine key under which its value lies here.
+    pub fn stored_key(&self, keyspace: KeyspaceId, key: &[u8]) -> (PartitionId, Bytes) {
+        let Some(view) = self.view.as_ref().filter(|_| self.has_journals(keyspace)) else {
+            return self.cell_key(keyspace, key);
+        };
+        let id = JournalId { partition: view.partition_of(keyspace, key), keyspace };
+        match self.store.has_registers(id) {
+            true => (id.partition, self.cell_key(keyspace, key).1),
+            false => (id.partition, self.store.record_key(id, &key_record(hash_of(key), key))),
+        }
+    }
     pub fn plan(&self, partition: PartitionId, needed: u8, purpose: Purpose) -> Plan {
         let plan = Plan::new(self.view(), partition, needed, purpose, self.config.sabotage);
         plan.expect("the shard admits only partitions that exist")
@@ -88,6 +100,11 @@ impl Context {
     #[inline]
     pub fn is_strong(&self, id: KeyspaceId) -> bool {
         self.try_keyspace(id).is_some_and(|keyspace| keyspace.mode == Mode::Strong)
+    }
+    /// Whether a keyspace is strong and served by journals. Until all members know those, each strong key has a register.
+    #[inline]
+    pub fn has_journals(&self, id: KeyspaceId) -> bool {
+        self.is_strong(id) && self.view().extension.is_in_force()
     }
     /// What happens to concurrent values in a keyspace.
     #[inline]

@@ -96,7 +96,7 @@ impl Context {
             _ => Refusal::PartlyStored { needed, full: self.names_of(full) },
         }
     }
-    fn names_of(&self, members: &[MemberId]) -> String {
+    pub fn names_of(&self, members: &[MemberId]) -> String {
         let name = |id: &MemberId| {
             let member = self.view().topology.member(*id);
             member.map_or_else(|| format!("member {}", id.0), |member| member.name.clone())

@@ -69,7 +69,7 @@ impl Context {
         let [low, high] = split(stamp.hlc.0);
         self.trace_op(Kind::Stamped, id, &[low, high, u32::from(stamp.member.0)]);
     }
-    /// Tells under which ballot a strong key is voted on.
+    /// Tells under which ballot a step is voted on.
     pub fn trace_balloted(&mut self, id: OpId, ballot: Ballot, step: u32) {
         let [low, high] = split(ballot.round);
         self.trace_op(Kind::Balloted, id, &[low, high, u32::from(ballot.member), step]);

@@ -79,7 +79,7 @@ impl Context {
             Timer::AntiEntropy => ANTI_ENTROPY_EVERY + Micros(self.random.below(ANTI_ENTROPY_EVERY.0 / 4)),
             Timer::Tick => TICK_EVERY,
             Timer::Census => CENSUS_EVERY,
-            Timer::Deadline(..) | Timer::Hedge(..) | Timer::Sweep | Timer::Rebuild => return,
+            Timer::Deadline(..) | Timer::Hedge(..) | Timer::Sweep | Timer::Rebuild | Timer::Steps => return,
         };
         self.timers.set(self.now.mono + every, timer);
     }
@@ -97,6 +97,7 @@ impl Context {
     }
     pub fn tick_store(&mut self) {
         self.store.tick(&mut self.out, self.now.mono);
+        self.store.tend_steps(self.now.mono, self.config.hint_bytes_max);
         self.tick_pressures();
         // A folder that may be an old copy is left as it is.
         if self.view.as_ref().is_some_and(|view| view.folder == Folder::Current) {

@@ -3,7 +3,8 @@
 //!
 //! Expiry happens without a write, so only a walk over all cells finds it. The walk reads one page a second, which
 //! costs a shard nothing that can be measured. The gauges are those of the last complete walk. Each expiry is counted
-//! once, by the walk or by the sweep, whichever comes to the key first.
+//! once, by the walk or by the sweep, whichever comes to the key first. Journals count their own keys: the walk reads their
+//! records only so that damage is found.
 
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId};
 use crate::data::context::{Context, Part};
@@ -72,7 +73,7 @@ impl Census {
             self.counted_ms = self.counting_ms;
             self.counting_ms = cx.wall_ms().max(self.counted_ms);
         }
-        let (first, to) = key::cells_range();
+        let (first, to) = key::keys_range();
         let from = self.next.clone().unwrap_or(first);
         cx.read_page(
             PageRange { from, to, limit: PAGE_COUNT, bytes_max: PAGE_BYTES },

@@ -1,5 +1,5 @@
-//! Deletes from the store what nothing needs any more: tombstones, expired values, and what cells have seen of actors long
-//! gone.
+//! Deletes from the store what nothing needs any more: tombstones, expired values, what cells have seen of actors long
+//! gone, and registers that a journal has imported.
 //!
 //! It may go once its partition is *repaired through* the time of its death: then no copy of what it replaced can come
 //! back (`rounds.rs`). A member without others knows that at once, but trusts its clock only so far (`trusted_time.rs`).
@@ -11,8 +11,10 @@ use super::census::Census;
 use crate::base::{Bug, Micros, PartitionId};
 use crate::data::context::Context;
 use crate::data::pending::{PartId, Token};
-use crate::data::store::key::{Place, place_in};
-use crate::data::store::{PageRange, PageResult, Paging, ReadResult, Stored, StoredCell, Unreadable};
+use crate::data::store::key::{Place, hash_range, place_in};
+use crate::data::store::{
+    JournalId, PageRange, PageResult, Paging, ReadResult, Stored, StoredCell, Unreadable,
+};
 use crate::data::timers::Timer;
 use crate::lsm::{self, Purpose};
 use crate::version::{Cell, Collected, Hlc};
@@ -56,7 +58,16 @@ impl Sweep {
     }
     /// Looks for leaves that hold garbage, unless others are being swept.
     pub fn begin(&mut self, cx: &mut Context) {
-        if self.rest.is_some() || !cx.store.trees().expects_any() {
+        if self.rest.is_some() {
+            return;
+        }
+        let imported =
+            cx.store.journals().iter().map(|(id, _)| id).find(|id| has_imported_registers(cx, *id));
+        if let Some(id) = imported {
+            self.rest = Some(hash_range(id.partition, id.keyspace, 0, u32::MAX));
+            return self.go_on(cx);
+        }
+        if !cx.store.trees().expects_any() {
             return;
         }
         let count = cx.view().topology.partition_count();
@@ -79,6 +90,7 @@ impl Sweep {
         for (cell_key, value) in page.entries {
             let (Some(place), Ok(held)) = (place_in(&cell_key), Stored::decode(&value)) else { continue };
             if cx.has_bug(Bug::SeenForgottenEarly)
+                || is_imported(cx, &place)
                 || held.collected(free_through(cx, &place, &held)) != Collected::Whole
             {
                 found += 1;
@@ -116,6 +128,7 @@ impl Sweep {
             cx.store.put_cell(Purpose::Adding, cx.now(), cell_key, Some(&old), &new).map(|_| ())
         };
         let written = match (held.collected(free_through(cx, &place, &held)), held) {
+            (_, held) if is_imported(cx, &place) => cx.store.remove(cx.now(), cell_key, &held).map(|_| ()),
             (Collected::Whole, Stored::Cell(cell)) if cx.has_bug(Bug::SeenForgottenEarly) => {
                 let mut left = cell.clone();
                 left.forget_replaced();
@@ -137,6 +150,23 @@ impl Sweep {
             Err(_) => retry(cx, cell_key, RETRY_AFTER_MS),
         }
     }
+}
+
+/// Whether it is a register that a journal has taken in.
+fn is_imported(cx: &Context, place: &Place<&[u8]>) -> bool {
+    cx.store
+        .journal(JournalId { partition: place.partition, keyspace: place.keyspace })
+        .state
+        .summary
+        .is_imported
+}
+
+/// Whether such registers of a journal are left.
+fn has_imported_registers(cx: &Context, id: JournalId) -> bool {
+    cx.store.trees().get(id.partition, id.keyspace).is_some_and(|tree| !tree.is_empty())
+        && cx.store.journal(id).state.summary.is_imported
+        && cx.store.rebuild().is_complete(id.partition)
+        && cx.store.refusing().is_none_or(|error| error == lsm::Error::NoSpace)
 }
 
 /// By when something of a cell must have been dead to go. A node alone removes a cell without a live value whatever its

@@ -1,22 +1,26 @@
 //! What a backup needs from the data plane: reads the copies that one shard stores, and merges the copies of a key from
-//! several members into one. It changes nothing, and knows neither the network nor the files of a backup.
+//! several members into one. It changes no data, and knows neither the network nor the files of a backup.
 
-use crate::base::{DecodeError, KeyspaceId, MemberId, PartitionId, Reader, Sabotage};
+use crate::base::{DecodeError, KeyspaceId, MemberId, Micros, PartitionId, Reader, Sabotage};
 use crate::data::context::Context;
 use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range, place_of};
-use crate::data::store::{Record, Stored};
-use crate::lsm::Scan;
+use crate::data::store::{JournalId, PageRead, Record, Stored};
+use crate::lsm::{Scan, ScanPage};
+use crate::message::{Ballot, Head, JournalPage as Page, StepId};
 use crate::register::{Acceptor, Proposal};
-use crate::ring::{Keyspace, Mode};
-use crate::value::Content;
+use crate::ring::{ClusterView, Keyspace, Mode};
+use crate::value::{Content, Held, key_in};
 use crate::version::{Cell, Collected, Hlc};
-use alloc::vec::Vec;
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 /// Most records of one scan. The shard's thread copies up to this many from its memtable.
 const SCAN_COUNT_MAX: u32 = 2_048;
 /// A scan ends with the record that reaches this size.
 const SCAN_BYTES_MAX: u32 = 1 << 20;
+
+/// How long after its last page the steps that a backup needs are kept.
+const STEPS_KEPT_FOR: Micros = Micros::from_secs(10);
 
 /// The records that a shard stores for one partition: its own copies, or its hints for one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,19 +51,84 @@ impl BackupKey {
     }
 }
 
-pub fn hinted_ranges(cx: &Context) -> Vec<BackupRange> {
-    let counts = cx.store.hints().counts();
-    counts.map(|(target, partition, _)| BackupRange { partition, hints_for: Some(target) }).collect()
+/// The read of a journal's page.
+#[derive(Debug, Clone)]
+pub struct JournalRead {
+    /// For any thread to run.
+    pub scan: Scan,
+    read: PageRead,
 }
 
-pub fn scan(cx: &mut Context, range: BackupRange, from: &BackupKey) -> (Scan, Hlc) {
-    let mut first = cell_key(range.partition, from.keyspace, from.hash, &from.key);
-    let (_, mut end) = partition_range(range.partition);
-    if let Some(target) = range.hints_for {
-        (first, end) = (hint_key(target, &first), hint_key(target, &end));
+/// A shard, as a backup reads from it.
+#[derive(Debug)]
+pub struct BackupSource<'a>(&'a mut Context);
+
+impl BackupSource<'_> {
+    pub(in crate::data) fn of(cx: &mut Context) -> Option<BackupSource<'_>> {
+        (cx.try_view().is_some() && !cx.status.is_void).then_some(BackupSource(cx))
     }
-    let scan = cx.store.scan(first, end, SCAN_COUNT_MAX, SCAN_BYTES_MAX);
-    (scan, cx.store.repaired().through(range.partition))
+    /// The view by which the shard works.
+    pub fn view(&self) -> Arc<ClusterView> {
+        self.0.view().clone()
+    }
+    /// All ranges in which it has hints.
+    pub fn hinted_ranges(&self) -> Vec<BackupRange> {
+        let counts = self.0.store.hints().counts();
+        counts.map(|(target, partition, _)| BackupRange { partition, hints_for: Some(target) }).collect()
+    }
+    /// A read of `range` that starts at `from`, for any thread to run, and the time through which the partition is repaired.
+    pub fn scan(&mut self, range: BackupRange, from: &BackupKey) -> (Scan, Hlc) {
+        let mut first = cell_key(range.partition, from.keyspace, from.hash, &from.key);
+        let (_, mut end) = partition_range(range.partition);
+        if let Some(target) = range.hints_for {
+            (first, end) = (hint_key(target, &first), hint_key(target, &end));
+        }
+        let scan = self.0.store.scan(first, end, SCAN_COUNT_MAX, SCAN_BYTES_MAX);
+        (scan, self.0.store.repaired().through(range.partition))
+    }
+    /// How far the journals of a partition go, if they have any steps.
+    pub fn heads(&mut self, partition: PartitionId) -> Vec<(KeyspaceId, Head)> {
+        let (view, mut heads) = (self.view(), Vec::new());
+        for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
+            if self.0.has_journals(keyspace) {
+                heads.push((keyspace, self.0.store.head(JournalId { partition, keyspace })));
+            }
+        }
+        heads.retain(|(_, head)| head.top > 0);
+        heads
+    }
+    /// The read of a journal's page, as [`crate::message::JournalWord::Fetch`] asks for it. The steps after `from` are kept for a while.
+    pub fn begin_page(
+        &mut self,
+        id: JournalId,
+        from: StepId,
+        cursor: Option<&[u8]>,
+    ) -> Result<JournalRead, Option<Box<Page>>> {
+        let cx = &mut *self.0;
+        let (read, range) = cx.store.begin_page(id, from, cursor, SCAN_COUNT_MAX)?;
+        let needed = if cursor.is_some_and(<[u8]>::is_empty) { cx.store.journal(id).applied() } else { from };
+        cx.store.pin_steps(id, needed.index, cx.now().mono + STEPS_KEPT_FOR);
+        Ok(JournalRead { scan: cx.store.scan(range.from, range.to, range.limit, range.bytes_max), read })
+    }
+    /// The page of what that has read; `None` if the journal was replaced meanwhile.
+    pub fn end_page(&mut self, read: JournalRead, page: ScanPage) -> Option<Page> {
+        self.0.store.end_page(read.read, page)
+    }
+}
+
+/// The key of a journal's record and its value as a backup has it, which is as a register; `None` if it is no key, or has expired by
+/// `now_ms`.
+pub fn backup_entry(
+    record_key: &Bytes,
+    record: &Bytes,
+    now_ms: u64,
+) -> Result<Option<(Bytes, Bytes)>, DecodeError> {
+    let Some((_, key)) = key_in(record_key) else { return Ok(None) };
+    let (content, ballot) =
+        (Content::holding(Some(Held::of_record(record)?)), Ballot { round: 1, member: 0, nonce: 0 });
+    let register =
+        Record(Acceptor::new(ballot, Some(Proposal { ballot, step: 0, value: content.to_bytes() })));
+    Ok(content.live(now_ms).map(|_| (record_key.slice_ref(key), register.to_bytes())))
 }
 
 /// The stored copies of one key.

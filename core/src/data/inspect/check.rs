@@ -1,7 +1,8 @@
 //! Reads all that a stopped shard holds, and names what is damaged. `kvorum check` does that; a start reads only a part.
 
-use crate::data::store::Store;
+use crate::data::store::{JournalId, State, Store};
 use crate::lsm::{self, BlockCache};
+use crate::message::StepId;
 use crate::storage::Storage;
 use alloc::vec::Vec;
 
@@ -19,6 +20,8 @@ pub struct Inspected {
     pub deleted: u64,
     /// Writes kept for other members.
     pub hints: u64,
+    /// Each journal with its last applied step, and a sum over its records. Owners that have applied the same step have the same sum.
+    pub journals: Vec<(JournalId, StepId, u64)>,
     /// Each place that cannot be read.
     pub damage: Vec<lsm::Error>,
 }
@@ -31,9 +34,20 @@ impl Inspected {
         let damage = store.rebuild_all(storage, &mut cache)?;
         let mut found = Inspected { damage, hints: store.hints().count(), ..Inspected::default() };
         found.tables = store.stats().tables.iter().sum();
-        for (_, _, tree) in store.trees().all() {
-            found.keys += u64::from(tree.live);
-            found.deleted += u64::from(tree.dead);
+        for (partition, keyspace, tree) in store.trees().all() {
+            if !store.journal(JournalId { partition, keyspace }).state.summary.is_imported {
+                found.keys += u64::from(tree.live);
+                found.deleted += u64::from(tree.dead);
+            }
+        }
+        for id in store.journals().ids(&|_, journal| journal.applied().index > 0) {
+            let State { applied, ref summary, .. } = store.journal(id).state;
+            found.keys += if summary.is_imported { summary.totals.keys } else { 0 };
+            match store.verify_journal(id, storage, &mut cache) {
+                Ok(sum) => found.journals.push((id, applied, sum)),
+                Err(error) if found.damage.contains(&error) => {}
+                Err(error) => found.damage.push(error),
+            }
         }
         Ok(found)
     }

@@ -2,7 +2,7 @@
 //! has to know cells.
 
 use crate::base::{MemberId, PartitionId};
-use crate::data::store::Stored;
+use crate::data::store::read_cell;
 use crate::ring::{Liveness, View, slot_of};
 use crate::version::Cell;
 use alloc::string::String;
@@ -83,7 +83,7 @@ fn holder(json: &mut String, view: &View, member: MemberId, answer: Option<&Opti
     match answer {
         None => json.push_str("\"no answer\""),
         Some(None) => json.push_str("null"),
-        Some(Some(bytes)) => match Stored::decode(bytes).map(Stored::into_cell) {
+        Some(Some(bytes)) => match read_cell(bytes) {
             Err(_) => json.push_str("\"damaged\""),
             Ok(None) => json.push_str("null"),
             Ok(Some(cell)) => cell_text(json, &cell, wall_ms),

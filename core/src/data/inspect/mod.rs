@@ -14,6 +14,7 @@ pub use explain::explain;
 
 use super::context::Context;
 use super::io::{Counters, Snapshot};
+use super::store::JournalId;
 use crate::base::{KeyspaceId, PartitionId};
 use crate::message::TreeSums;
 use alloc::vec::Vec;
@@ -21,7 +22,7 @@ use alloc::vec::Vec;
 pub fn snapshot(cx: &Context) -> Snapshot {
     let partitions =
         cx.try_view().into_iter().flat_map(|_| cx.partitions()).filter(|partition| has_trees(cx, *partition));
-    let roots: Vec<_> = partitions.map(|partition| (partition, cx.store.trees().root(partition))).collect();
+    let roots: Vec<_> = partitions.map(|partition| (partition, root(cx, partition))).collect();
     Snapshot {
         shard: cx.config().shard,
         counters: gauged(cx),
@@ -29,6 +30,12 @@ pub fn snapshot(cx: &Context) -> Snapshot {
         disk: cx.store.disk(),
         roots,
     }
+}
+
+/// One sum over all that is held of a partition; 0 for nothing.
+pub fn root(cx: &Context, partition: PartitionId) -> u128 {
+    let journals = cx.store.journals().of(partition);
+    journals.fold(cx.store.trees().root(partition), |sum, (_, journal)| sum.wrapping_add(journal.root()))
 }
 
 pub fn tree_sums(cx: &Context, partition: PartitionId, branch: Option<u8>) -> Option<TreeSums> {
@@ -51,12 +58,27 @@ pub fn gauged(cx: &Context) -> Counters {
     // Added up by number first: there is a tree for each partition, and this runs ten times a second.
     let mut live = [None; 1 << u8::BITS];
     cx.store.trees().all().for_each(|(partition, keyspace, tree)| {
-        if view.owns(partition) {
+        if view.owns(partition)
+            && !cx.store.journal(JournalId { partition, keyspace }).state.summary.is_imported
+        {
             due = due.min(tree.due());
             *live[usize::from(keyspace.0)].get_or_insert(0) += u64::from(tree.live_at(now_ms));
             counters.tombstones += u64::from(tree.dead);
         }
     });
+    for (id, journal) in
+        cx.store.journals().iter().filter(|(id, it)| view.owns(id.partition) && it.state.summary.is_imported)
+    {
+        let totals = journal.state.summary.totals;
+        *live[usize::from(id.keyspace.0)].get_or_insert(0) += totals.keys;
+        let left = totals.end_seconds.wrapping_sub(totals.expiring.wrapping_mul(now_ms / 1_000));
+        let (seconds, count) =
+            ((left as i64).max(0) as u64, counters.keyspaces.entry(id.keyspace).or_default());
+        count.expiring += totals.expiring;
+        count.expiring_ms = count.expiring_ms.saturating_add(seconds.saturating_mul(1_000));
+        counters.expiring_keys += totals.expiring;
+        counters.expiring_seconds = counters.expiring_seconds.saturating_add(seconds);
+    }
     counters.uncollected_seconds = counters.uncollected_seconds.max((now_ms / 1_000).saturating_sub(due));
     counters.stamps_ahead_seconds = cx.store.clock().last().millis().saturating_sub(now_ms) / 1_000;
     for (keyspace, live) in (0..=u8::MAX).zip(live) {

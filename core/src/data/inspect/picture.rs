@@ -2,8 +2,8 @@
 
 use crate::base::{KeyspaceId, MemberId, PartitionId};
 use crate::data::context::Context;
-use crate::data::store::Stored;
 use crate::data::store::key::{self, Bound, cell_of_hint, place_of};
+use crate::data::store::read_cell;
 use crate::lsm::{self, BlockCache, ReadAnswer, ReadPlace};
 use crate::storage::Storage;
 use crate::version::Cell;
@@ -138,7 +138,7 @@ pub struct Copies {
 /// Reads blocks as a look-up does.
 pub fn picture(cx: &Context, key: Option<&[u8]>, disk: &dyn Storage, cache: &mut BlockCache) -> ShardPicture {
     let partition_count = cx.try_view().map_or(1, |view| view.topology.partition_count());
-    let engine_key = key.map(|key| cx.cell_key(KeyspaceId(0), key).1);
+    let engine_key = key.map(|key| cx.stored_key(KeyspaceId(0), key).1);
     let seen = cx.store.picture(engine_key.as_deref());
     let neighbour = |found: &Bytes| {
         let place = place_of(found)?;
@@ -183,7 +183,7 @@ pub fn picture(cx: &Context, key: Option<&[u8]>, disk: &dyn Storage, cache: &mut
 }
 
 pub fn table_reads(cx: &Context, key: &[u8]) -> Vec<lsm::TableRead> {
-    let (partition, cell_key) = cx.cell_key(KeyspaceId(0), key);
+    let (partition, cell_key) = cx.stored_key(KeyspaceId(0), key);
     let hint_keys = cx.store.hints().targets().map(|target| key::hint_key(target, &cell_key));
     let keys = hint_keys.chain([cell_key.clone()]).filter(|_| cx.serves(partition));
     keys.map(|key| cx.store.table_read(&key)).collect()
@@ -195,11 +195,11 @@ pub fn copies(
     storage: &dyn Storage,
     cache: &mut BlockCache,
 ) -> Result<Copies, lsm::Error> {
-    let (_, engine_key) = cx.cell_key(KeyspaceId(0), key);
+    let (_, engine_key) = cx.stored_key(KeyspaceId(0), key);
     let mut look = |key: &[u8]| -> Result<Option<Cell>, lsm::Error> {
         let found = cx.store.read_now(key, storage, cache)?;
         // A cell that does not decode is damage: it is shown as absent here, and reported by whoever reads it.
-        Ok(found.and_then(|bytes| Stored::decode(&bytes).ok()).and_then(Stored::into_cell))
+        Ok(found.and_then(|bytes| read_cell(&bytes).ok().flatten()))
     };
     let own = look(&engine_key)?;
     let mut hints = Vec::new();

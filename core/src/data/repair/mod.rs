@@ -15,6 +15,7 @@ mod transfer;
 pub use anti_entropy::AntiEntropy;
 
 use super::context::{Context, Envelope, Part};
+use super::journal::Journals;
 use super::pending::PartId;
 use crate::base::{MemberId, Now};
 use crate::message::{DataMessage, OpId, WriteAnswer};
@@ -90,7 +91,7 @@ impl Repair {
     pub fn on_time(&mut self, cx: &mut Context, last: Now) {
         self.catch_up.notice_pause(cx, last);
     }
-    pub fn tick(&mut self, cx: &mut Context) {
+    pub fn tick(&mut self, cx: &mut Context, journals: &mut Journals) {
         self.catch_up.tick(cx);
         self.handoff.tick(cx);
         self.handoff.tell_returned(cx);
@@ -99,14 +100,12 @@ impl Repair {
         }
         // Nothing may be merged with void data.
         if !cx.status.is_void {
-            self.transfer.tick(cx);
+            self.transfer.tick(cx, journals);
         }
     }
     /// Starts anti-entropy with the next peer.
     pub fn compare_next(&mut self, cx: &mut Context) {
-        if cx.try_view().is_some() {
-            self.anti_entropy.on_timer(cx);
-        }
+        self.anti_entropy.on_timer(cx);
     }
     /// Garbage collection has it compare the owners.
     pub fn anti_entropy(&mut self) -> &mut AntiEntropy {

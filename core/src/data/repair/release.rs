@@ -22,7 +22,7 @@ pub fn drop_if_released(cx: &mut Context, partition: PartitionId, state: &Partit
         cx.status.is_void || cx.view().folder != Folder::Current || cx.view().extension.is_merging(partition)
     };
     if (is_released || is_early)
-        && cx.store.trees().holds(partition)
+        && cx.store.holds(partition)
         && !may_be_needed(cx)
         && cx.store.drop_partition(partition).is_ok()
     {

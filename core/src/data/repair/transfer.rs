@@ -3,7 +3,7 @@
 //! A partition is *merged* when this node has merged every cell of enough owners, and each of them had adopted the
 //! epoch of the move before it answered. Enough are as many as meet every write quorum of the owners. Only durable
 //! cells count. Further owners hold little that is new. So the new owner names the sums of its trees, and they send only the
-//! cells of branches whose sums differ.
+//! cells of branches whose sums differ. Then it takes over the votes of the same owners in the partition's journals.
 //!
 //! After `kvorum recover --keep`, or when old copies are accepted as they are, nobody knows who holds what. Each owner of such
 //! a *merging* partition merges it from all members.
@@ -16,6 +16,7 @@ use crate::base::trace::Kind;
 use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
 use crate::data::context::{Context, Envelope, Origin, Part};
 use crate::data::io::ToControl;
+use crate::data::journal::{Inherited, Journals};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::replica::merge;
 use crate::data::store::key::{place_of, range_from};
@@ -69,6 +70,8 @@ struct Want {
     pulling: Option<OpId>,
     /// The owner that was tried last, so that another one is next.
     tried: Option<MemberId>,
+    /// The cells of enough owners are merged, and their votes are being taken over.
+    is_inheriting: bool,
     /// Enough owners are merged, and the log is being synced.
     is_syncing: bool,
 }
@@ -149,7 +152,7 @@ impl Transfer {
         self.wanted.remove(&partition)
     }
     /// Repeats reports, and begins pulls.
-    pub fn tick(&mut self, cx: &mut Context) {
+    pub fn tick(&mut self, cx: &mut Context, journals: &mut Journals) {
         for (&partition, &(epoch, is_refill)) in &self.merged {
             let report = if is_refill {
                 Report::Refilled { partition, epoch }
@@ -172,6 +175,22 @@ impl Transfer {
         }
         self.ask_repaired(cx);
         self.begin_pulls(cx);
+        self.inherit(cx, journals);
+    }
+    /// Goes on with the journals of the partitions whose cells are merged.
+    fn inherit(&mut self, cx: &mut Context, journals: &mut Journals) {
+        let inheriting = self.wanted.iter().filter(|(_, want)| want.is_inheriting && !want.is_syncing);
+        for partition in inheriting.map(|(partition, _)| *partition).collect::<Vec<_>>() {
+            let want = self.want(partition);
+            match journals.inherit(cx, partition, want.since, &want.done) {
+                Inherited::All => self.sync_merged(cx, partition),
+                Inherited::Open => {}
+                Inherited::Silent(source) => {
+                    want.done.retain(|done| *done != source);
+                    want.is_inheriting = false;
+                }
+            }
+        }
     }
     /// Asks an owner how far each group is repaired of which a partition comes here: a pull of next to nothing.
     fn ask_repaired(&mut self, cx: &mut Context) {
@@ -196,7 +215,10 @@ impl Transfer {
     /// Begins as many pulls as there is room for.
     fn begin_pulls(&mut self, cx: &mut Context) {
         let mut running = self.wanted.values().filter(|want| want.pulling.is_some()).count();
-        let idle = self.wanted.iter().filter(|(_, want)| want.pulling.is_none() && !want.is_syncing);
+        let idle = self
+            .wanted
+            .iter()
+            .filter(|(_, want)| want.pulling.is_none() && !want.is_syncing && !want.is_inheriting);
         for partition in idle.map(|(partition, _)| *partition).collect::<Vec<_>>() {
             if running < PULLS_MAX {
                 running += usize::from(self.pull_next(cx, partition));
@@ -212,7 +234,10 @@ impl Transfer {
         let (mut sources, enough) = sources(view, partition, state);
         sources.retain(|source| !want.done.contains(source));
         if want.done.len() >= enough && !sources.iter().any(|source| is_needed(view, state, *source)) {
-            self.sync_merged(cx, partition);
+            want.is_inheriting = view.topology.keyspaces.iter().any(|keyspace| cx.has_journals(keyspace.id));
+            if !want.is_inheriting {
+                self.sync_merged(cx, partition);
+            }
             return false;
         }
         sources.order_by_key(|source| !is_needed(view, state, *source));
@@ -286,7 +311,8 @@ impl Transfer {
         let is_refused = ack.is_some_and(|ack| matches!(ack.answer, WriteAnswer::Refused(_)));
         if is_refused && let Some(want) = place_of(cell_key).and_then(|at| self.wanted.get_mut(&at.partition))
         {
-            (want.done, want.pulling, want.is_syncing) = (Members::new(), None, false);
+            (want.done, want.pulling, want.is_inheriting, want.is_syncing) =
+                (Members::new(), None, false, false);
         }
         !is_refused
     }

@@ -2,6 +2,7 @@
 //! compare it with what was promised.
 
 use super::checkpoint;
+use super::journal::{read_journals, verify};
 use super::key::{cells_range, hints_range, place_of, place_of_hint};
 use super::repaired::Repaired;
 use super::stored::Stored;
@@ -17,7 +18,7 @@ use bytes::Bytes;
 /// Everything that one shard's engine holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Audit {
-    /// Cells by partition, keyspace and key.
+    /// Cells, and the records of strong keys, by partition, keyspace and key.
     pub cells: BTreeMap<(PartitionId, KeyspaceId, Bytes), Bytes>,
     /// Hints by target and the cell that they are about; an empty one is a note.
     pub hints: BTreeMap<(MemberId, PartitionId, KeyspaceId, Bytes), Bytes>,
@@ -86,6 +87,13 @@ impl Audit {
             return Err(lsm::Error::InvalidArgument("the checkpoint of its trees is not that of its cells"));
         }
         audit.roots = trees.held().map(|partition| (partition, trees.root(partition))).collect();
+        for (id, journal) in read_journals(&mut db, storage, &mut cache)?.iter() {
+            let root = audit.roots.entry(id.partition).or_default();
+            *root = root.wrapping_add(journal.root());
+            verify((&mut db, storage, &mut cache), id, &journal.state, &mut |key, record| {
+                audit.cells.insert((id.partition, id.keyspace, key), record.clone());
+            })?;
+        }
         Ok(audit)
     }
 }

@@ -72,7 +72,7 @@ impl Unsynced {
 
 impl Store {
     #[inline]
-    fn durable(&self, until: Until) -> Ticket {
+    pub(super) fn durable(&self, until: Until) -> Ticket {
         if until == Until::Synced { self.db.synced() } else { self.db.written() }
     }
     /// Whether everything written so far is that durable.

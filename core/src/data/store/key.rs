@@ -1,8 +1,11 @@
-//! Engine keys: how cells, hints and system records are laid out in the one `Db` of a shard.
+//! Engine keys: how cells, journals, hints and system records are laid out in the one `Db` of a shard.
 //!
 //! ```text
 //!  cells:  0x01 ‖ partition u16 ‖ keyspace u8 ‖ hash u32 ‖ user key        all big-endian, so that a partition is a range
+//!  strong: 0x02 ‖ partition u16 ‖ keyspace u8 ‖ copy u8 ‖ record key       see `value/layout.rs`
 //!  hints:  0x03 ‖ target u16 ‖ (a cell's key from `partition` on)
+//!  state:  0x04 ‖ 0 ‖ partition u16 ‖ keyspace u8                          of a journal: see `journal.rs`
+//!  steps:  0x04 ‖ 1 ‖ partition u16 ‖ keyspace u8 ‖ index u64
 //!  system: 0x05 ‖ what u8
 //!  trees:  0x07 ‖ partition u16 ‖ keyspace u8                              with 0xfe, the engine's annotations: a checkpoint
 //! ```
@@ -16,7 +19,9 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 const CELLS: u8 = 1;
+const RECORDS: u8 = 2;
 const HINTS: u8 = 3;
+const JOURNALS: u8 = 4;
 const SYSTEM: u8 = 5;
 const TREES: u8 = 7;
 
@@ -24,6 +29,73 @@ const TREES: u8 = 7;
 const CELL_PREFIX_BYTES: usize = 8;
 /// Bytes before the user key in a hint's engine key.
 const HINT_PREFIX_BYTES: usize = CELL_PREFIX_BYTES + 2;
+
+/// Bytes before the record key in the engine key of a journal's record.
+pub const RECORD_PREFIX_BYTES: usize = 5;
+
+/// Names a journal: a strong keyspace has one for each partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct JournalId {
+    /// Which partition.
+    pub partition: PartitionId,
+    /// Of which keyspace.
+    pub keyspace: KeyspaceId,
+}
+
+/// Appends the engine key of a record.
+#[inline]
+pub fn push_record_key(bytes: &mut Vec<u8>, id: JournalId, copy: u8, record_key: &[u8]) {
+    let [high, low] = id.partition.0.to_be_bytes();
+    bytes.extend_from_slice(&[RECORDS, high, low, id.keyspace.0, copy]);
+    bytes.extend_from_slice(record_key);
+}
+
+/// All records of one copy. No record key begins with 0xff.
+pub fn records_range(id: JournalId, copy: u8) -> KeyRange {
+    let mut end = Vec::new();
+    push_record_key(&mut end, id, copy, &[u8::MAX]);
+    let end = Bytes::from(end);
+    (end.slice(..RECORD_PREFIX_BYTES), end)
+}
+
+pub fn state_key(id: JournalId) -> [u8; 5] {
+    let [high, low] = id.partition.0.to_be_bytes();
+    [JOURNALS, 0, high, low, id.keyspace.0]
+}
+
+pub fn step_key(id: JournalId, index: u64) -> [u8; 13] {
+    let ([high, low], mut key) = (id.partition.0.to_be_bytes(), [0; 13]);
+    key[..5].copy_from_slice(&[JOURNALS, 1, high, low, id.keyspace.0]);
+    key[5..].copy_from_slice(&index.to_be_bytes());
+    key
+}
+
+/// The states of all journals.
+pub fn states_range() -> KeyRange {
+    (Bytes::from_static(&[JOURNALS, 0]), Bytes::from_static(&[JOURNALS, 1]))
+}
+
+/// The journal that a record, a state or a step belongs to; `None` for any other engine key.
+pub fn journal_of(engine_key: &[u8]) -> Option<JournalId> {
+    let ([RECORDS, high, low, keyspace, ..] | [JOURNALS, _, high, low, keyspace, ..]) = *engine_key else {
+        return None;
+    };
+    Some(JournalId {
+        partition: PartitionId(u16::from_be_bytes([high, low])),
+        keyspace: KeyspaceId(keyspace),
+    })
+}
+
+/// All cells, and the records of all journals.
+pub fn keys_range() -> KeyRange {
+    (Bytes::from_static(&[CELLS]), Bytes::from_static(&[RECORDS + 1]))
+}
+
+/// All that belongs to a partition: cells, journals and hints.
+#[cfg(feature = "std")]
+pub fn data_range() -> KeyRange {
+    (Bytes::from_static(&[CELLS]), Bytes::from_static(&[JOURNALS + 1]))
+}
 
 /// What stands in the system column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

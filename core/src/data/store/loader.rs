@@ -1,12 +1,16 @@
 //! Fills the engine of a new shard with the keys of a backup or of other shards, before any node runs on it.
 
-use super::key::{SystemKey, cell_key, system_key};
+use super::journal::{ByJournal, State};
+use super::key::{JournalId, SystemKey, cell_key, push_record_key, state_key, system_key};
 use super::reshard::{ShardFacts, ShardRecord};
 use super::stored::Stored;
-use crate::base::{Kept, KeyspaceId, PartitionId, ShardIndex, hash_key};
+use crate::base::{Kept, KeyspaceId, PartitionId, ShardIndex, Writer};
 use crate::lsm::{Batch, BlockCache, Db, Error, Options};
+use crate::message::{Ballot, StepId, Summary};
 use crate::storage::Storage;
+use crate::value::{Draft, Held, NoRecords, Time, Totals, hash_of};
 use crate::version::{Clock, Hlc};
+use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// Records are written once they add up to this size.
@@ -22,6 +26,8 @@ pub struct Loader<S> {
     batch_bytes: usize,
     /// Ahead of every stamp that was loaded, so that new writes win even if the new machine's clock is behind.
     clock: Clock,
+    /// Of the strong keys that were loaded.
+    journals: ByJournal<Totals>,
 }
 
 impl<S: Storage> Loader<S> {
@@ -29,7 +35,15 @@ impl<S: Storage> Loader<S> {
     pub fn open(mut storage: S, options: Options) -> Result<Loader<S>, Error> {
         let mut cache = BlockCache::new(0);
         let (db, _) = Db::open(&mut storage, &mut cache, options)?;
-        Ok(Loader { storage, cache, db, batch: Batch::new(), batch_bytes: 0, clock: Clock::restored(Hlc(0)) })
+        Ok(Loader {
+            storage,
+            cache,
+            db,
+            batch: Batch::new(),
+            batch_bytes: 0,
+            clock: Clock::restored(Hlc(0)),
+            journals: ByJournal::default(),
+        })
     }
     /// Adds a key with what [`crate::data::BackupCopies::merged`] returned for it.
     pub fn put(
@@ -40,10 +54,31 @@ impl<S: Storage> Loader<S> {
         stored: &Bytes,
     ) -> Result<(), Error> {
         let unreadable = |why| Error::Unreadable { table: None, key: key.clone(), why };
-        Stored::decode(stored).map_err(unreadable)?.observe(&mut self.clock);
-        self.batch.put(&cell_key(partition, keyspace, (hash_key(key) >> 32) as u32, key), stored, false);
+        match Stored::decode(stored).map_err(unreadable)? {
+            Stored::Record(register) => {
+                let Some(held) = register.held().map_err(unreadable)? else { return Ok(()) };
+                self.put_strong(JournalId { partition, keyspace }, key, held);
+            }
+            cell => {
+                cell.observe(&mut self.clock);
+                self.batch.put(&cell_key(partition, keyspace, hash_of(key), key), stored, false);
+            }
+        }
         self.batch_bytes += key.len() + stored.len();
         if self.batch_bytes >= BATCH_BYTES { self.write(false) } else { Ok(()) }
+    }
+    fn put_strong(&mut self, id: JournalId, key: &[u8], held: Held) {
+        self.clock.observe(held.version.stamp);
+        let (totals, records) = (self.journals.get_mut(id), &mut NoRecords);
+        let mut draft = Draft::new(records, *totals, Time::UNKNOWN);
+        draft.insert(key, held);
+        let set = draft.finish();
+        for (record_key, record) in set.changes.iter() {
+            let mut engine_key = Vec::new();
+            push_record_key(&mut engine_key, id, 0, record_key);
+            self.batch.put(&engine_key, record.as_deref().unwrap_or_default(), false);
+        }
+        *totals = set.totals;
     }
     /// Adds a record of another shard as it is.
     pub fn put_record(&mut self, record: &ShardRecord) -> Result<(), Error> {
@@ -79,6 +114,15 @@ impl<S: Storage> Loader<S> {
             if let Some(bytes) = bytes {
                 self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
             }
+        }
+        for (id, totals) in self.journals.iter() {
+            // As if one step had written all keys.
+            let applied = StepId { name: Ballot { round: 1, member: 0, nonce: 0 }, index: 1 };
+            let (summary, mut bytes) =
+                (Summary { totals: *totals, is_imported: true, ..Summary::default() }, Vec::new());
+            State { promised: applied.name, applied, summary, ..State::default() }
+                .encode(&mut Writer(&mut bytes));
+            self.batch.put(&state_key(id), &bytes, false);
         }
         self.sync()?;
         match self.db.close(&mut self.storage, &mut self.cache) {

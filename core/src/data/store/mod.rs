@@ -4,7 +4,8 @@
 //! Whoever writes a cell also passes in the old one, so trees, key counts and the hint ledger are kept up to date without
 //! another read.
 //!
-//! - `key` lays out the engine's keys, and `stored` reads its values: cells, and the `record`s of strong keys.
+//! - `key` lays out the engine's keys, and `stored` reads its values: cells, and the `record`s of registers.
+//! - `journal` is what an owner holds of a strong keyspace's partition. `steps` changes that, and `copies` copies it.
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
 //! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
@@ -21,6 +22,10 @@ mod durable;
 mod page;
 mod prefetch;
 mod reads;
+
+mod copies;
+mod journal;
+mod steps;
 
 mod engine;
 mod space;
@@ -44,8 +49,11 @@ mod loader;
 mod reshard;
 
 pub use audit::Audit;
+pub use copies::PageRead;
 pub use durable::Until;
 pub use groups::{group_of, partitions_of};
+pub use journal::{ByJournal, State};
+pub use key::JournalId;
 pub use key_map::KeyMap;
 #[cfg(feature = "std")]
 pub use loader::Loader;
@@ -87,6 +95,7 @@ pub struct Store {
     db: Db,
     /// Empty between writes.
     batch: lsm::Batch,
+    journals: steps::Journals,
     /// Derived.
     trees: Trees,
     /// How much of the trees is still to be made.
@@ -175,6 +184,7 @@ impl Store {
         let repaired = Repaired::read(&mut read)?;
         let kept = KeptFiles::read(storage, kept, in_files.unwrap_or(0))?;
         let mut store = Store {
+            journals: steps::Journals::new(journal::read_journals(&mut db, storage, cache)?),
             is_kept_in_files: in_files == Some(KEPT_SLOT_COUNT),
             hidden_bytes: 0,
             unexplained_bytes: Some(db.stored_bytes()),
@@ -338,7 +348,11 @@ impl Store {
         self.emptied
     }
     pub fn newest_read(&self) -> Hlc {
-        self.newest_read
+        let states = self.journals().iter().map(|(_, journal)| &journal.state);
+        let newest = |state: &State| {
+            state.summary.requests.iter().map(|it| it.1).max().unwrap_or(Hlc(state.applied.name.round))
+        };
+        states.map(newest).fold(self.newest_read, Hlc::max)
     }
     pub fn trusted_kept(&self) -> Option<Micros> {
         self.trusted_kept
@@ -499,17 +513,19 @@ impl Store {
     pub fn keep_ceiling(&mut self) -> Result<(), lsm::Error> {
         if self.push_ceiling() { self.write_batch(|| Purpose::Essential).map(|_| ()) } else { Ok(()) }
     }
-    /// Drops all cells of a partition.
+    /// Drops all cells and journals of a partition.
     pub fn drop_partition(&mut self, partition: PartitionId) -> Result<(), lsm::Error> {
         let (from, to) = key::partition_range(partition);
         self.batch.delete_range(&from, &to);
         self.drop_saved_trees(partition);
+        self.push_journals_dropped(partition);
         self.write(|| Purpose::Removal)?;
+        self.forget_journals(Some(partition));
         self.trees.drop_partition(partition);
         self.rebuild.on_removed(partition);
         Ok(())
     }
-    /// Throws away all cells and all hints, because the topology of `epoch` says that they are void. What else is kept is written
+    /// Throws away all cells, journals and hints, because the topology of `epoch` says that they are void. What else is kept is written
     /// again, so that nothing has to be read any more of tables that may be damaged.
     pub fn empty(&mut self, epoch: Epoch) -> Result<(), lsm::Error> {
         let (from, to) = key::whole_range();
@@ -533,6 +549,7 @@ impl Store {
         self.write(|| Purpose::Removal)?;
         (self.trees, self.rebuild, self.hints) = Default::default();
         self.checkpoints.on_removed();
+        self.forget_journals(None);
         (self.repaired, self.emptied, self.trusted_kept) = (repaired, epoch, None);
         Ok(())
     }

@@ -1,12 +1,13 @@
 //! Range reads: consecutive cells page by page, for scans, transfers, anti-entropy, handoff and garbage collection.
 
-use super::key::{Place, hash_range, place_of};
+use super::key::{JournalId, Place, RECORD_PREFIX_BYTES, hash_range, journal_of, place_of};
 use super::{Store, Unreadable};
 use crate::base::{BTreeMap, KeyspaceId, PartitionId};
 use crate::data::io::{Outbox, Work};
 use crate::data::pending::Token;
 use crate::lsm::{self, ScanPage};
 use crate::message::Position;
+use crate::value::key_in;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -101,6 +102,9 @@ impl Store {
 }
 
 fn position(cell_key: &Bytes) -> Option<Position> {
+    if let Some(JournalId { keyspace, .. }) = journal_of(cell_key) {
+        return key_in(cell_key.get(RECORD_PREFIX_BYTES..)?).map(|(hash, _)| Position { keyspace, hash });
+    }
     place_of(cell_key).map(|Place { keyspace, hash, .. }| Position { keyspace, hash })
 }
 

@@ -4,12 +4,13 @@
 //! was not used lately are each a miss of the CPU's caches, and one leads to the next. Those of different keys do not depend on
 //! each other, so here they overlap. The engine keys that this takes are kept for the requests.
 
-use super::Store;
-use super::key::{place, place_in, push_cell_key};
+use super::key::{place, place_in, push_cell_key, push_record_key};
+use super::{JournalId, Store};
 use crate::base::{KeyspaceId, PartitionId};
 use crate::data::io::Wanted;
 use crate::lsm::TOUCH_COUNT;
-use crate::ring::View;
+use crate::ring::{ClusterView, Mode};
+use crate::value::key_head;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -33,7 +34,7 @@ impl Store {
     #[inline]
     pub fn prefetch<'a, T>(
         &mut self,
-        view: &View,
+        view: &ClusterView,
         done: usize,
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
@@ -42,14 +43,28 @@ impl Store {
             self.touch(view, rest.iter().take(TOUCH_COUNT).filter_map(key_of));
         }
     }
-    fn touch<'a>(&mut self, view: &View, wanted: impl Iterator<Item = Wanted<'a>>) {
+    fn touch<'a>(&mut self, view: &ClusterView, wanted: impl Iterator<Item = Wanted<'a>>) {
         let (mut found, mut written, mut lengths) = ([0; TOUCH_COUNT], [0; TOUCH_COUNT], [0; TOUCH_COUNT]);
         let mut places = [(PartitionId(0), KeyspaceId(0), 0); TOUCH_COUNT];
         let (mut count, mut written_count, mut owned) = (0, 0, 0);
+        let strong = view
+            .topology
+            .keyspaces
+            .iter()
+            .fold(0u16, |bits, it| bits | u16::from(it.mode == Mode::Strong) << (it.id.0 % 16));
         let mut keys = Vec::with_capacity(32 * TOUCH_COUNT);
         for (keyspace, key, is_write) in wanted.filter(|(_, key, _)| key.len() <= KEY_BYTES_MAX) {
-            let ((partition, hash), start) = (place(key, view.topology.partition_count()), keys.len());
-            push_cell_key(&mut keys, partition, keyspace, hash, key);
+            let ((mut partition, hash), start) = (place(key, view.topology.partition_count()), keys.len());
+            if strong >> (keyspace.0 % 16) & 1 == 0 {
+                push_cell_key(&mut keys, partition, keyspace, hash, key);
+            } else {
+                if view.extension.is_single(keyspace) {
+                    partition = view.partition_of(keyspace, key);
+                }
+                let id = JournalId { partition, keyspace };
+                push_record_key(&mut keys, id, self.journal(id).state.copy, &key_head(hash));
+                keys.extend_from_slice(key);
+            }
             found[count] = self.db.hash(&keys[start..]);
             lengths[count] = (keys.len() - start) as u8;
             if is_write {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 /// Memory cannot answer a read. It is to be handed to [`Store::read_later`].
 #[must_use]
-pub struct Miss(Option<lsm::TableRead>);
+pub struct Miss(pub(super) Option<lsm::TableRead>);
 
 /// The disk could not be read.
 #[derive(Debug, Clone, Copy)]

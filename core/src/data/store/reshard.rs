@@ -1,7 +1,7 @@
 //! Reads the shards of a stopped node, so that a [`super::Loader`] for each new shard can be filled with all that they hold.
 
 use super::Store;
-use super::key::{cells_range, hints_range, place_in, place_of_hint};
+use super::key::{data_range, journal_of, place_in, place_of_hint};
 use super::repaired::Repaired;
 use super::stored::Stored;
 use crate::base::{Epoch, Kept, Micros, PartitionId};
@@ -22,7 +22,7 @@ pub struct OldShard<S> {
     store: Store,
 }
 
-/// A cell or a hint, as the engine holds it.
+/// A cell, a hint or a part of a journal, as the engine holds it.
 #[derive(Debug, Clone)]
 pub struct ShardRecord {
     /// It says to which shard the record belongs.
@@ -89,10 +89,11 @@ impl<S: Storage> OldShard<S> {
     }
     /// The records from an engine key on, which may be empty, and the key of the next page.
     pub fn page(&mut self, from: Bytes) -> Result<(Vec<ShardRecord>, Option<Bytes>), Error> {
-        let scan = self.store.scan(from.max(cells_range().0), hints_range(None).1, PAGE_COUNT, PAGE_BYTES);
+        let scan = self.store.scan(from.max(data_range().0), data_range().1, PAGE_COUNT, PAGE_BYTES);
         let page = scan.uncached().run(&self.storage, &mut self.cache)?;
         let record = |(key, value): (Bytes, Bytes)| {
             let partition = place_in(&key).map(|place| place.partition);
+            let partition = partition.or_else(|| Some(journal_of(&key)?.partition));
             let partition = partition.or_else(|| Some(place_of_hint(&key)?.1.partition));
             Ok(ShardRecord { partition: partition.ok_or_else(|| super::no_cell(&key))?, key, value })
         };

@@ -2,7 +2,7 @@
 //!
 //! The engine decides which writes fit (`lsm/reserve.rs`).
 
-use super::{Record, Store, group_of};
+use super::{RECORD_OVERHEAD_BYTES, Record, Store, group_of};
 use crate::base::{Micros, PartitionId};
 use crate::data::io::{DiskReport, Outbox, Work};
 use crate::lsm::{self, Purpose};
@@ -102,7 +102,12 @@ impl Store {
     pub(super) fn tend_space(&mut self, out: &mut Outbox, now: Micros) {
         self.measure(out);
         if let Some(bytes) = self.unexplained_bytes.take_if(|_| !self.rebuild.is_under_way()) {
-            self.hidden_bytes += bytes.saturating_sub(self.hints.bytes());
+            let states = self.journals().iter().map(|(_, journal)| &journal.state);
+            let of_journals = states.map(|state| {
+                let totals = state.summary.totals;
+                totals.bytes + 2 * RECORD_OVERHEAD_BYTES * (totals.keys + totals.expiring) + state.kept_bytes
+            });
+            self.hidden_bytes += bytes.saturating_sub(self.hints.bytes() + of_journals.sum::<u64>());
         }
         let (db, disk, hidden) = (&self.db, &mut self.disk, self.hidden_bytes);
         let removed = db.uncompacted_bytes();

@@ -4,7 +4,7 @@
 use super::record::Record;
 use super::tree::{Weight, sum_seed};
 use crate::base::{DecodeError, KeyspaceId};
-use crate::value::{RECORD_MARK, Version};
+use crate::value::{Held, KEY_MARK, RECORD_MARK, Version};
 use crate::version::{Body, Cell, Clock, Collected, Dot, ExpiryMark, Hlc, Sibling, Stamp};
 use bytes::Bytes;
 
@@ -38,7 +38,7 @@ impl Stored {
     #[inline]
     pub fn decode(bytes: &Bytes) -> Result<Stored, DecodeError> {
         match bytes.first() {
-            Some(&RECORD_MARK) => Record::decode(bytes).map(Stored::Record),
+            Some(&RECORD_MARK) if crate::message::HAS_REGISTERS => Record::decode(bytes).map(Stored::Record),
             _ => Cell::decode(bytes).map(Stored::Cell),
         }
     }
@@ -129,7 +129,10 @@ impl Stored {
 
 /// Reads what a node keeps of a key of any keyspace, as readers see it; `None` if nothing was ever written.
 pub fn read_cell(bytes: &Bytes) -> Result<Option<Cell>, DecodeError> {
-    Stored::decode(bytes).map(Stored::into_cell)
+    match bytes.first() {
+        Some(&KEY_MARK) => Held::of_record(bytes).map(|held| Some(cell_of(&held))),
+        _ => Stored::decode(bytes).map(Stored::into_cell),
+    }
 }
 
 /// The version of a value of a strong keyspace that was read as a cell.
@@ -140,7 +143,7 @@ pub fn version_of(cell: &Cell) -> Version {
 }
 
 /// A value of a strong keyspace as a cell: its dot and its stamp are its version.
-pub fn cell_of(held: &crate::value::Held) -> Cell {
+pub fn cell_of(held: &Held) -> Cell {
     let version = held.version;
     let stamp = Stamp { hlc: version.stamp, member: version.actor.member() };
     Cell::first(Sibling {

@@ -14,6 +14,7 @@ mod strong;
 
 mod catch_up;
 mod pressure;
+mod registers;
 mod replica;
 
 mod anti_entropy;

@@ -1,19 +1,14 @@
 //! Stories of strong keyspaces: locks whose owners do not agree on the time, and reads of a key that changes.
 
-use super::alone::Alone;
 use super::world::{PATIENCE, World};
-use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
-use crate::data::{Expiry, Op, Refusal, Reply};
-use crate::message::{Ballot, Change, DataMessage, Question, RefusedWhy, StrongMessage, Vote};
-use crate::ring::Keyspace;
-use crate::value::{Outcome, Update, When};
-use crate::version::{Actor, Hlc};
+use crate::base::{KeyspaceId, Micros};
+use crate::data::{Expiry, JournalId, Op, Refusal, Reply, Together};
+use crate::message::{DataMessage, JournalMessage, JournalWord as Word};
+use crate::value::{ANSWER_BYTES_MAX, Lifetime, Outcome, Update, When};
 use alloc::format;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// Between the clocks that differ most.
-const APART_MS: u64 = 400;
 /// How long a lock is taken for.
 const LOCK_MS: u64 = 1_000;
 
@@ -28,9 +23,9 @@ fn change(world: &mut World, at: u16, update: Update) -> bool {
     }
 }
 
-/// As `SET lock token NX PX 1000`: the node that is asked says when that ends.
+/// As `SET lock token NX PX 1000`.
 fn take(world: &mut World, at: u16, token: &Bytes) -> bool {
-    let expiry = Expiry::At(world.wall_ms_of(at) + LOCK_MS);
+    let expiry = Lifetime::For(LOCK_MS);
     change(world, at, Update::Set { value: token.clone(), expiry, when: When::Absent, returns_old: false })
 }
 
@@ -40,7 +35,7 @@ fn give_back(world: &mut World, at: u16, token: &Bytes) -> bool {
 }
 
 #[test]
-fn locks_have_one_holder_at_a_time_and_end_early_by_no_more_than_clocks_differ() {
+fn locks_have_one_holder_at_a_time_and_last_their_time_although_clocks_differ() {
     let (mut taken, mut shortest, mut longest) = (0, u64::MAX, 0);
     for ahead in [[0, 200, 400], [400, 0, 200], [200, 400, 0]] {
         let mut world = World::strong(3, 3);
@@ -58,7 +53,7 @@ fn locks_have_one_holder_at_a_time_and_end_early_by_no_more_than_clocks_differ()
                 if let Some((old, since)) = held.replace((token.clone(), world.wall_ms())) {
                     let lasted = before.saturating_sub(since) + 20;
                     (shortest, longest) = (shortest.min(lasted), longest.max(lasted));
-                    assert!(lasted >= LOCK_MS - APART_MS, "it ended after {lasted} ms");
+                    assert!(lasted >= LOCK_MS, "it ended after {lasted} ms");
                     assert!(
                         !give_back(&mut world, (at + 1) % 3, &old),
                         "who held it before releases that of another"
@@ -70,10 +65,7 @@ fn locks_have_one_holder_at_a_time_and_end_early_by_no_more_than_clocks_differ()
         let (token, _) = held.expect("somebody has it");
         assert!(give_back(&mut world, 1, &token) && take(&mut world, 2, &token));
     }
-    assert!(
-        taken > 20 && shortest < LOCK_MS && longest <= LOCK_MS + APART_MS + 50,
-        "{taken}, {shortest}, {longest}"
-    );
+    assert!(taken > 20 && longest <= LOCK_MS + 50, "{taken}, {shortest}, {longest}");
 }
 
 /// No two owners agree for long on a key that is written all the time: then a vote decides what a reader is told.
@@ -122,10 +114,7 @@ fn a_key_that_was_written_before_is_decided_in_one_round() {
     assert_eq!(count(&mut world, 0), 1);
     world.run(60_000);
     world.holds_back = |sent| {
-        matches!(
-            &sent.message,
-            DataMessage::Strong(StrongMessage::Vote(Vote { question: Question::Prepare(_), .. }))
-        )
+        matches!(&sent.message, DataMessage::Journal(JournalMessage { word: Word::Prepare { .. }, .. }))
     };
     assert_eq!([0, 1, 2].map(|at| count(&mut world, at)), [2, 3, 4]);
 }
@@ -188,6 +177,28 @@ fn a_read_without_a_majority_is_not_done() {
     );
 }
 
+/// As when the disks of the others are full.
+#[test]
+fn a_step_that_only_one_owner_can_accept_holds_up_no_read() {
+    let mut world = World::strong(3, 3);
+    let proposer = world.place("hits").1[0];
+    world.holds_back = |sent| {
+        sent.from != sent.to
+            && matches!(&sent.message, DataMessage::Journal(JournalMessage { word: Word::Accept { .. }, .. }))
+    };
+    count_up(&mut world, proposer);
+    world.run(10);
+    let reads = [0, 1, 2].map(|at| world.ask(at, 0, Op::Get { key: Bytes::from_static(b"hits"), r: None }));
+    world.run(100);
+    for read in reads {
+        assert!(
+            matches!(world.reply(read), Some(Reply::Read(read)) if read.cell.is_none()),
+            "{:?}",
+            world.reply(read)
+        );
+    }
+}
+
 #[test]
 fn timers_of_a_key_that_never_rests_do_not_pile_up() {
     let mut world = World::strong(5, 3);
@@ -237,55 +248,6 @@ fn a_client_of_a_busy_key_waits_a_millisecond_for_others_that_do_not_come_back()
     }
 }
 
-fn strong_alone() -> (Alone, Bytes) {
-    let mut node = Alone::new(3, &[]);
-    node.arrange(|topology| topology.keyspaces[0] = Keyspace { id: KeyspaceId(0), ..Keyspace::strong(3) });
-    let key = node.key();
-    (node, key)
-}
-
-#[test]
-fn a_vote_that_follows_a_refusal_for_lack_of_space_is_repeated_if_it_gets_no_answer() {
-    let (mut node, key) = strong_alone();
-    node.ask(Op::Update { key: key.clone(), update: Update::Add(1).into() });
-    let questions = core::mem::take(&mut node.sent);
-    let (actor, stamp) = (Actor::new(MemberId(1), 1), Hlc::from_millis(node.now.wall.as_millis()));
-    let (keyspace, updates) = (KeyspaceId(0), alloc::vec![Update::Read]);
-    let read = Change { op: 7, since: Epoch(1), keyspace, key, actor, stamp, lifetime_ms: 900, updates };
-    node.hear(1, PartitionId(0), DataMessage::Strong(StrongMessage::Change(read)));
-    node.sent = questions;
-    node.answer(|_, message| {
-        let DataMessage::Strong(StrongMessage::Vote(Vote { op, .. })) = *message else { return None };
-        Some(DataMessage::Strong(StrongMessage::Voted {
-            op,
-            answer: Err(RefusedWhy::DiskFull),
-            through: Hlc(0),
-        }))
-    });
-    let is_for_read = |sent: &(_, _, _)| {
-        matches!(sent.2, DataMessage::Strong(StrongMessage::Vote(Vote { adds: Some(0), .. })))
-    };
-    assert!(core::mem::take(&mut node.sent).iter().any(is_for_read));
-    node.wait(Micros::from_millis(300));
-    assert!(node.sent.iter().any(is_for_read));
-}
-
-#[test]
-fn a_member_that_is_away_shows_no_proposer_what_it_holds() {
-    let (mut node, key) = strong_alone();
-    for (round, is_away) in [(1, false), (2, true)] {
-        node.arrange(|topology| topology.members[0].away = is_away);
-        let question = Question::Prepare(Ballot { round, member: 1, nonce: 1 });
-        let vote =
-            Vote { op: 7, since: Epoch(1), keyspace: KeyspaceId(0), key: key.clone(), question, adds: None };
-        let heard = node.hear(1, PartitionId(0), DataMessage::Strong(StrongMessage::Vote(vote)));
-        let [DataMessage::Strong(StrongMessage::Voted { answer, .. })] = &heard[..] else {
-            panic!("{heard:?}")
-        };
-        assert_eq!(answer.is_err(), is_away);
-    }
-}
-
 #[test]
 fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
     let mut world = World::strong(3, 3);
@@ -300,31 +262,117 @@ fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
     let put =
         Op::Put { key: key.clone(), value: value.clone(), context: None, expiry: Expiry::Never, w: None };
     let update = Update::Expire {
-        expiry: Expiry::Never,
+        expiry: Lifetime::Forever,
         when: crate::version::ExpireWhen::Always,
         returns_value: true,
     };
     let get_ex = Op::Update { key: key.clone(), update: update.into() };
-    let twice =
-        |op: &Op| Op::Together { key: key.clone(), when: When::Always, ops: alloc::vec![op.clone(); 2] };
+    let twice = |op: &Op| {
+        let ops = alloc::vec![op.clone(); 2];
+        Op::Together(
+            Together { key: key.clone(), watched: Vec::new(), ops, answer_bytes_max: ANSWER_BYTES_MAX }
+                .into(),
+        )
+    };
     let mut ask = |at, ops: &[Op]| -> Vec<Reply> {
         let requests: Vec<u64> = ops.iter().map(|op| world.ask(at, 0, op.clone())).collect();
         world.run(50);
         requests.iter().map(|request| world.reply(*request).cloned().expect("it is answered")).collect()
     };
     assert!(matches!(ask(0, core::slice::from_ref(&put))[..], [Reply::Written(_)]));
-    let mut refused_count = 0;
     for at in 0..3 {
         // The second and the third share a request.
         let answers = ask(at, &[get_ex.clone(), get_ex.clone(), get_ex.clone()]);
         assert!(answers.iter().all(|answer| *answer == Reply::Updated(Outcome::Value(Some(value.clone())))));
-        for op in [twice(&get), twice(&put)] {
-            match ask(at, &[op]).remove(0) {
-                Reply::Refused(Refusal::Invalid(_)) => refused_count += 1,
-                reply => assert!(matches!(reply, Reply::Together(Some(_)))),
-            }
-        }
-        assert!(matches!(&ask(at, core::slice::from_ref(&get))[..], [Reply::Read(read)] if read.is_live));
+        let twice_over =
+            |replies: &[Reply]| replies.iter().all(|it| matches!(it, Reply::Read(_) | Reply::Updated(_)));
+        assert!(
+            matches!(&ask(at, &[twice(&get_ex)])[..], [Reply::Together(Some(replies))] if twice_over(replies))
+        );
+        assert!(
+            matches!(&ask(at, &[twice(&get)])[..], [Reply::Together(Some(replies))] if twice_over(replies))
+        );
+        assert_eq!(ask(at, &[twice(&put)]), [Reply::Refused(Refusal::StepTooLarge)]);
     }
-    assert_eq!(refused_count, 4, "only the node that proposes needs no message");
+}
+
+fn set_for(world: &mut World, at: u16, key: &'static str, span_ms: u64) -> Reply {
+    let update = Update::Set {
+        value: key.into(),
+        expiry: Lifetime::For(span_ms),
+        when: When::Always,
+        returns_old: false,
+    };
+    let request = world.ask(at, 0, Op::Update { key: key.into(), update: update.into() });
+    world.run(400);
+    world.reply(request).cloned().expect("it is answered")
+}
+
+#[test]
+fn without_a_majority_of_clocks_that_agree_no_key_gets_an_end_and_all_else_goes_on() {
+    let mut world = World::strong(2, 2);
+    world.set_ahead(1, Micros::from_secs(7_200));
+    for at in 0..2 {
+        assert!(
+            matches!(set_for(&mut world, at, "k", 1_000), Reply::Refused(Refusal::ClocksDisagree(names)) if names == "n0 and n1")
+        );
+        assert!(matches!(world.put(at, 0, "k"), Reply::Written(_)));
+    }
+    world.set_ahead(1, Micros::from_secs(5));
+    assert!(matches!(set_for(&mut world, 1, "k", 1_000), Reply::Updated(Outcome::Done { .. })));
+}
+
+#[test]
+fn expired_keys_are_swept_and_steps_are_kept_only_for_an_owner_that_lags() {
+    let mut world = World::strong(3, 3);
+    let (partition, owners) = world.place("{t}");
+    let id = JournalId { partition, keyspace: KeyspaceId(0) };
+    let states = |world: &mut World| {
+        owners.iter().map(|owner| world.context(*owner).store.journal(id).state.clone()).collect::<Vec<_>>()
+    };
+    world.set_up(owners[2], false);
+    for (key, span_ms) in [("{t}a", 500), ("{t}b", 600), ("{t}c", 3_600_000)] {
+        set_for(&mut world, owners[0], key, span_ms);
+    }
+    world.run(3_000);
+    let first = states(&mut world).remove(0);
+    assert_eq!(
+        (first.summary.totals.keys, first.summary.totals.expired, first.kept_count),
+        (1, 2, first.applied.index)
+    );
+    world.set_up(owners[2], true);
+    world.run(5_000);
+    assert!(states(&mut world).iter().all(|state| (state.applied, state.kept_count) == (first.applied, 0)));
+    assert_eq!(world.context(owners[2]).counters.journal_copies, 0);
+}
+
+/// With a weaker durability, a power cut can take a decided step from a majority.
+#[test]
+fn an_owner_whose_history_has_lost_is_copied_anew() {
+    let mut world = World::strong(3, 3);
+    let (partition, owners) = world.place("{t}");
+    let id = JournalId { partition, keyspace: KeyspaceId(0) };
+    world.put(owners[0], 0, "{t}both");
+    world.run(2_000);
+    let before = [owners[0], owners[1]].map(|owner| world.snapshot(owner));
+    world.put(owners[0], 0, "{t}lost");
+    world.set_up(owners[2], false);
+    [owners[0], owners[1]].into_iter().zip(before).for_each(|(owner, disk)| world.restart_on(owner, disk));
+    world.put(owners[0], 0, "{t}new");
+    world.put(owners[0], 0, "{t}newer");
+    world.set_up(owners[2], true);
+    world.run(3_000);
+    assert_eq!(world.context(owners[2]).counters.journal_copies, 1);
+    assert_eq!(
+        world.context(owners[2]).store.journal(id).applied(),
+        world.context(owners[0]).store.journal(id).applied()
+    );
+    for (key, is_there) in [("{t}both", true), ("{t}lost", false), ("{t}new", true)] {
+        let read = world.ask(owners[2], 0, Op::Get { key: key.into(), r: None });
+        world.run(10);
+        assert!(
+            matches!(world.reply(read), Some(Reply::Read(read)) if read.cell.is_some() == is_there),
+            "{key}"
+        );
+    }
 }

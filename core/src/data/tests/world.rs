@@ -44,6 +44,7 @@ pub(super) struct World {
     held_back: Vec<Sent>,
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
+    has_journals: bool,
     /// What shards told their control planes about partitions.
     pub reports: Vec<(MemberId, Report)>,
 }
@@ -85,6 +86,7 @@ impl World {
             held_back: Vec::new(),
             replies: BTreeMap::new(),
             next_request: 0,
+            has_journals: true,
             reports: Vec::new(),
         };
         for entropy in 1..=u64::from(members) {
@@ -110,10 +112,7 @@ impl World {
     /// The clock of a member is wrong from now on.
     pub fn set_ahead(&mut self, member: u16, ahead: Micros) {
         self.members[usize::from(member)].ahead = ahead;
-    }
-    /// What the clock of a member shows.
-    pub fn wall_ms_of(&self, member: u16) -> u64 {
-        self.clocks_of(MemberId(member)).wall.as_millis()
+        self.publish();
     }
     /// The topology changes: its epoch is the next one, and so is that of the partition that `change` returns.
     pub fn decide(&mut self, partition: PartitionId, change: impl Fn(&mut PartitionState)) {
@@ -137,18 +136,44 @@ impl World {
     pub fn timers(&mut self, member: u16) -> usize {
         self.shard(MemberId(member)).context().timers.len()
     }
+    /// Whether all members know journals.
+    pub fn set_journals(&mut self, has_journals: bool) {
+        self.has_journals = has_journals;
+        self.publish();
+    }
+    pub fn context(&mut self, member: u16) -> &mut crate::data::context::Context {
+        self.shard(MemberId(member)).context()
+    }
+    /// The disk of a member as it is now.
+    pub fn snapshot(&self, member: u16) -> MemoryDisk {
+        self.members[usize::from(member)].disk.clone()
+    }
+    /// A member starts again, on this disk.
+    pub fn restart_on(&mut self, member: u16, mut disk: MemoryDisk) {
+        let config =
+            Config { entropy: self.now.0 + u64::from(member), ..self.context(member).config().clone() };
+        let mut cache = BlockCache::new(1 << 20);
+        let (shard, ..) = Shard::open(self.clocks(), config, &mut disk, &mut cache).unwrap();
+        self.members[usize::from(member)] = Member { ahead: Micros(0), shard, disk, cache };
+        self.publish();
+    }
     fn is_away(&self, member: MemberId) -> bool {
         self.view.liveness_of(member) == Liveness::Down
     }
     fn publish(&mut self) {
         let clocks = self.clocks();
+        let offset_of = |id| (id, crate::ring::wall_offset_ms(self.clocks_of(id)));
+        let offsets: Vec<_> = (0..self.members.len() as u16).map(MemberId).map(offset_of).collect();
+        let protocol = if self.has_journals { EXTENSION_PROTOCOL } else { 0 };
         for (index, member) in self.members.iter_mut().enumerate() {
             let view = View { me: MemberId(index as u16), ..self.view.clone() };
             let now = Now { wall: clocks.wall + member.ahead, ..clocks };
-            let extension = Arc::new(Extension { protocol: EXTENSION_PROTOCOL, ..Extension::default() });
-            member
-                .shard
-                .handle(now, Input::View(Arc::new(ClusterView { extension, ..ClusterView::plain(view) })));
+            let extension = Arc::new(Extension { protocol, ..Extension::default() });
+            let clocks = offsets.iter().copied().filter(|(id, _)| *id != view.me).collect();
+            member.shard.handle(
+                now,
+                Input::View(Arc::new(ClusterView { extension, clocks, ..ClusterView::plain(view) })),
+            );
         }
     }
     /// Lets so many milliseconds go by.
@@ -197,6 +222,11 @@ impl World {
                     let done: WorkDone = Work::run(work, disk, cache);
                     shard.handle(now, Input::Work { id, done });
                 }
+                Output::MakeSteps => shard.make_steps(
+                    now,
+                    &mut (&*disk as &dyn crate::storage::Storage, &mut *cache),
+                    &mut crate::sim::Teller,
+                ),
                 Output::Control(ToControl::Report(report)) => self.reports.push((me, report)),
                 Output::Control(_) => {}
                 Output::Unreadable { error, .. } => panic!("{me} cannot read its disk: {error}"),

@@ -6,8 +6,9 @@ use super::{
     WriteAnswer,
 };
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
-use crate::message::StrongMessage;
+use crate::message::journal::JournalMessage;
 use crate::message::space::{TAG_DISK_FULL, read_members, write_members};
+use crate::message::{HAS_REGISTERS, StrongMessage};
 use crate::value::RECORD_MARK;
 use crate::version::{Actor, Dot, Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
@@ -52,6 +53,7 @@ impl DataMessage {
             DataMessage::Count { keyspace, .. } if *keyspace != KeyspaceId(0) => TAG_COUNT,
             DataMessage::WriteAnswer { answer: WriteAnswer::HeldAfter(..), .. } => TAG_HELD_AFTER,
             DataMessage::PullRest(..) => TAG_PULL_REST,
+            DataMessage::Journal(_) => JournalMessage::TAG,
             DataMessage::ShardHintsAsked { .. } => TAG_SHARD_HINTS_ASKED,
             DataMessage::ShardHintsKept { .. } => TAG_SHARD_HINTS_KEPT,
             // Protocol 1 compared sums of encoded bytes, which say nothing about those of writes.
@@ -67,7 +69,7 @@ impl DataMessage {
     /// The least peer protocol that knows it: it is not sent to a peer that speaks an older one.
     pub fn protocol(&self) -> u16 {
         match self {
-            DataMessage::RepairRound { .. } | DataMessage::Pressure { .. } => 4,
+            DataMessage::RepairRound { .. } | DataMessage::Pressure { .. } | DataMessage::Journal(_) => 4,
             DataMessage::ShardHintsAsked { .. } | DataMessage::ShardHintsKept { .. } => 4,
             DataMessage::SumsAsked { of: SumsOf::Range(..) | SumsOf::RootsUnless(_), .. } => 4,
             _ if self.tells_of_space() => 4,
@@ -316,7 +318,9 @@ impl DataMessage {
                     sums.iter().for_each(|sum| w.u128(*sum));
                 }
             }
-            DataMessage::Strong(message) => message.encode(&mut w),
+            DataMessage::Strong(message) if HAS_REGISTERS => message.encode(&mut w),
+            DataMessage::Strong(_) => {}
+            DataMessage::Journal(message) => message.encode(&mut w),
         }
     }
     /// Reads one message from bytes that may be anything.
@@ -534,7 +538,10 @@ impl DataMessage {
                 }
                 DataMessage::SumsTold { op, sums }
             }
-            tag if StrongMessage::KINDS.contains(&tag) => DataMessage::Strong(StrongMessage::decode(tag, r)?),
+            JournalMessage::TAG => DataMessage::Journal(JournalMessage::decode(r)?),
+            tag if HAS_REGISTERS && StrongMessage::KINDS.contains(&tag) => {
+                DataMessage::Strong(StrongMessage::decode(tag, r)?)
+            }
             _ => return Err(r.error("a known data message")),
         })
     }

@@ -41,13 +41,14 @@ mod tests {
             put_back: vec![PutBack { member: MemberId(1), start: 9, epoch: Epoch(8) }],
             former_lineages: vec![6],
             recovered_epoch: Epoch(5),
+            single: 4,
         };
         bytes.clear();
         topology.encode_extended(&extension, &mut bytes);
         let tail: [&[u8]; 3] = [
             &[4, 0, 1, 2, 0, 2, 3, 0, 5, 0, 1, 7, 0], // Protocol, redundant, at risk, merging.
             &[1, 1, 0, 9, 0, 0, 0, 0, 0, 0, 0, 8],    // Put back.
-            &[1, 6, 0, 0, 0, 0, 0, 0, 0, 5],          // Former lineages, recovered epoch.
+            &[1, 6, 0, 0, 0, 0, 0, 0, 0, 5, 4, 0],    // Former lineages, recovered epoch, single.
         ];
         assert!(bytes[0] == 6 && bytes.ends_with(&tail.concat()));
         assert_eq!(Topology::decode(&mut Reader::new(&bytes)).as_ref(), Ok(&topology));

@@ -6,6 +6,7 @@
 mod abandoned;
 mod absent;
 mod counted;
+mod ledger;
 mod linear;
 mod lost;
 mod quorum;
@@ -22,6 +23,7 @@ pub use absent::AbsentChecker;
 pub use control::ControlChecker;
 pub use counted::miscounted;
 pub use held::HeldChecker;
+pub(super) use ledger::{ACCOUNT_COUNT, Ledger, Transfer};
 pub use linear::{Act, Call, Order, order_of};
 pub use lost::lost_acks;
 pub use quorum::{Needed, QuorumChecker};

@@ -1,8 +1,9 @@
 //! Updates as Redis words them, and requests that come twice.
 
 use super::*;
+use crate::value::Lifetime;
 use crate::value::{Misfit, When};
-use crate::version::{ExpireWhen, Expiry};
+use crate::version::ExpireWhen;
 
 const NOW_MS: u64 = 1_000_000;
 
@@ -11,7 +12,7 @@ fn text(value: &'static str) -> Bytes {
 }
 
 fn set(value: &'static str, when: When) -> Update {
-    Update::Set { value: text(value), expiry: Expiry::Never, when, returns_old: false }
+    Update::Set { value: text(value), expiry: Lifetime::Forever, when, returns_old: false }
 }
 
 /// Carries out updates one after the other, each in a request of its own.
@@ -79,11 +80,11 @@ fn numbers_and_parts_are_those_of_redis() {
 fn a_value_that_has_ended_is_not_there() {
     let mut key = Key::new();
     let update = |expiry, when| Update::Expire { expiry, when, returns_value: false };
-    assert_eq!(key.ask(update(Expiry::At(5), ExpireWhen::Always)), Outcome::Unmet { existed: false });
+    assert_eq!(key.ask(update(Lifetime::Until(5), ExpireWhen::Always)), Outcome::Unmet { existed: false });
     key.ask(set("a", When::Always));
     let at = NOW_MS + 10;
-    assert_eq!(key.ask(update(Expiry::At(at), ExpireWhen::HasExpiry)), Outcome::Unmet { existed: true });
-    assert_eq!(key.ask(update(Expiry::At(at), ExpireWhen::Always)), Outcome::Done { existed: true });
+    assert_eq!(key.ask(update(Lifetime::Until(at), ExpireWhen::HasExpiry)), Outcome::Unmet { existed: true });
+    assert_eq!(key.ask(update(Lifetime::Until(at), ExpireWhen::Always)), Outcome::Done { existed: true });
     assert_eq!(key.ask(Update::Append(text("b"))), Outcome::Number(2), "an end stays with the value");
     assert_eq!(key.content.newest(), Hlc::from_millis(at));
     key.now_ms = at;
@@ -156,7 +157,7 @@ fn neither_the_content_nor_the_outcomes_outgrow_a_message() {
     let large = |byte| Bytes::from(alloc::vec![byte; 9 << 20]);
     let swap = |byte| Update::Set {
         value: large(byte),
-        expiry: Expiry::Never,
+        expiry: Lifetime::Forever,
         when: When::Always,
         returns_old: true,
     };

@@ -2,16 +2,22 @@
 //! write that was acknowledged before it began:
 //!
 //! 1. Such a write is on W members, as an owner's copy or as a hint. So fewer than W members may be missing. A write of a
-//!    strong key is on a majority of its owners.
+//!    strong key is on a majority of its owners, so a journal is read as of the highest index that any of them holds.
 //! 2. A hint is deleted only after an owner has stored it. So hints are read before the owners' copies.
 //! 3. A page counts only if its member agrees on who owns the partition.
 //! 4. A tombstone may be removed between the reads of two members, and the first may have sent the deleted value. So pages
 //!    are read again if a round of collection has advanced since before they were requested.
 
+use super::journal::Records;
 use crate::backup::Entry;
+use crate::backup::wire::JournalQuery;
 use crate::backup::wire::{Cursor, Page, PageQuery, Survey};
+use crate::hex::to_hex;
+use kvorum_core::base::{KeyspaceId, Writer};
 use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
+use kvorum_core::data::backup_entry;
 use kvorum_core::data::{BackupCopies, BackupKey};
+use kvorum_core::message::{JournalPage, StepId};
 use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
 use kvorum_core::version::Hlc;
 use std::collections::BTreeMap;
@@ -30,6 +36,8 @@ pub trait Members: Sync {
     fn survey(&self, name: Option<&str>) -> Result<Survey, String>;
     /// Asks the member of that name.
     fn page(&self, name: &str, query: PageQuery) -> Result<Page, String>;
+    /// Asks the member of that name.
+    fn journal_page(&self, name: &str, query: &JournalQuery) -> Result<Option<JournalPage>, String>;
 }
 
 /// A member's own copies, or its hints for one target.
@@ -42,6 +50,7 @@ struct Source {
 /// What the surveys of all members add up to.
 struct Cluster {
     topology: Topology,
+    single: u16,
     /// The slowest clock.
     now_ms: u64,
     /// Hints that are stored later belong to writes that the backup does not promise.
@@ -52,7 +61,7 @@ struct Cluster {
 
 impl Cluster {
     fn survey(members: &impl Members) -> Result<Cluster, String> {
-        let Survey { mut topology, mut now_ms, .. } = members.survey(None)?;
+        let Survey { mut topology, mut now_ms, mut single, .. } = members.survey(None)?;
         let (asked, mut answered) = (topology.members.clone(), BTreeMap::new());
         for (member, survey) in ask_all(&asked, |member| members.survey(Some(&member.name))) {
             let survey = survey.and_then(|survey| {
@@ -61,7 +70,7 @@ impl Cluster {
                 }
                 now_ms = now_ms.min(survey.now_ms);
                 if survey.topology.epoch > topology.epoch {
-                    topology = survey.topology;
+                    (topology, single) = (survey.topology, survey.single);
                 }
                 Ok(survey.hinted)
             });
@@ -81,7 +90,7 @@ impl Cluster {
                 }
             }
         }
-        Ok(Cluster { topology, now_ms, hints, missing })
+        Ok(Cluster { topology, single, now_ms, hints, missing })
     }
     fn member(&self, id: MemberId) -> &Member {
         self.topology.member(id).expect("owners and sources are members of the topology that names them")
@@ -132,6 +141,11 @@ pub struct Collector<'a, M> {
     keyspaces: Vec<Keyspace>,
     /// The latest time through which each group of partitions is known to be repaired.
     through: [Hlc; ShardIndex::COUNT_MAX as usize],
+    /// Of the partition that is being read: its journals, each with the highest index that an owner held when it was first seen, and the
+    /// owner that has applied most.
+    journals: BTreeMap<KeyspaceId, (u64, MemberId)>,
+    /// Likewise: the keyspaces of which registers were read.
+    registers: Vec<KeyspaceId>,
 }
 
 fn group_of(partition: PartitionId) -> usize {
@@ -144,19 +158,123 @@ impl<'a, M: Members> Collector<'a, M> {
         let cluster = Cluster::survey(members)?;
         let keyspaces = cluster.topology.keyspaces.clone();
         cluster.topology.partitions.iter().try_for_each(|state| cluster.check_enough(&keyspaces, state))?;
-        let (without, through) = Default::default();
-        Ok(Collector { began_ms: cluster.now_ms, without, members, cluster, keyspaces, through })
+        let (without, through, journals, registers) = Default::default();
+        Ok(Collector {
+            began_ms: cluster.now_ms,
+            without,
+            members,
+            cluster,
+            keyspaces,
+            through,
+            journals,
+            registers,
+        })
     }
     /// The newest topology that it knows.
     pub fn topology(&self) -> &Topology {
         &self.cluster.topology
     }
-    /// The next live keys of a partition, and where the following ones begin.
+    /// See [`kvorum_core::ring::Extension::single`].
+    pub fn single(&self) -> u16 {
+        self.cluster.single
+    }
+    /// The next live keys of a partition that are in no journal, and where the following ones begin.
     pub fn read(&mut self, partition: PartitionId, from: Cursor) -> Result<(Vec<Entry>, Cursor), String> {
+        let pages = self.patiently(|collector| collector.settled_pages(partition, from))?;
+        self.note_journals(&pages);
+        if self.registers.iter().any(|keyspace| self.journals.contains_key(keyspace)) {
+            return Err(
+                "the cluster has just switched its strong keys to journals: run the command again".into()
+            );
+        }
+        let (entries, next) = self.merge(partition, pages)?;
+        self.registers.extend(
+            self.keyspaces
+                .iter()
+                .map(|it| it.id)
+                .filter(|id| entries.iter().any(|entry| entry.keyspace == *id)),
+        );
+        Ok((entries, next))
+    }
+    /// After the last [`Collector::read`] of a partition: passes on the live keys of its journals.
+    pub fn read_journals(
+        &mut self,
+        partition: PartitionId,
+        push: &mut dyn FnMut(&Entry) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let mut keyspaces: Vec<KeyspaceId> = self.journals.keys().copied().collect();
+        keyspaces.retain(|id| self.keyspaces.iter().any(|known| known.id == *id));
+        for keyspace in keyspaces {
+            let mut is_first = true;
+            let records = self.patiently(|collector| {
+                if !std::mem::take(&mut is_first) {
+                    let pages = collector.pages(partition, Cursor::LAST)?;
+                    collector.note_journals(&pages);
+                }
+                collector.journal(partition, keyspace)
+            })?;
+            records.for_each(
+                &mut |record_key, record| match backup_entry(record_key, record, self.began_ms) {
+                    Ok(entry) => entry.map_or(Ok(()), |(key, stored)| push(&Entry { keyspace, key, stored })),
+                    Err(error) => Err(format!(
+                        "a key of keyspace {} in partition {} cannot be read: {error}",
+                        keyspace.0, partition.0
+                    )),
+                },
+            )?;
+        }
+        (self.journals, self.registers) = Default::default();
+        Ok(())
+    }
+    fn note_journals(&mut self, pages: &[(Source, Page)]) {
+        let owned = || pages.iter().filter(|(source, _)| source.hints_for.is_none());
+        let heads = || {
+            owned().flat_map(|(source, page)| {
+                page.heads.iter().map(|(keyspace, head)| (*keyspace, *head, source.member))
+            })
+        };
+        for (keyspace, ..) in heads() {
+            let own = || heads().filter(|(of, ..)| *of == keyspace);
+            let top = self
+                .journals
+                .get(&keyspace)
+                .map(|known| known.0)
+                .or(own().map(|(_, head, _)| head.top).max());
+            let best = own().max_by_key(|(_, head, _)| head.applied).map(|(.., member)| member);
+            self.journals.extend(top.zip(best).map(|found| (keyspace, found)));
+        }
+    }
+    fn journal(&self, partition: PartitionId, keyspace: KeyspaceId) -> Result<Records, String> {
+        let (through, owner) = self.journals[&keyspace];
+        let owner = self.cluster.topology.member(owner).ok_or("an owner has left")?;
+        let mut fetch = |from: StepId, cursor: Option<&[u8]>| {
+            let mut step = Vec::new();
+            from.encode(&mut Writer(&mut step));
+            let (from, cursor) = (to_hex(&step), cursor.map(to_hex));
+            self.members.journal_page(
+                &owner.name,
+                &JournalQuery {
+                    store: owner.store,
+                    partition: partition.0,
+                    keyspace: keyspace.0,
+                    from,
+                    cursor,
+                },
+            )
+        };
+        Records::read(&mut fetch, through).map_err(|why| {
+            format!(
+                "partition {} of keyspace {} cannot be read from {}: {why}",
+                partition.0, keyspace.0, owner.name
+            )
+        })
+    }
+    /// Tries again, with a new survey, for as long as a restart may take.
+    fn patiently<T>(&mut self, mut attempt: impl FnMut(&mut Self) -> Result<T, String>) -> Result<T, String> {
         let mut first_failure = None;
         loop {
-            let why = match self.settled_pages(partition, from) {
-                Ok(pages) => return self.merge(partition, pages),
+            let why = match attempt(self) {
+                Ok(done) => return Ok(done),
                 Err(why) => why,
             };
             if first_failure.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
@@ -200,7 +318,13 @@ impl<'a, M: Members> Collector<'a, M> {
                 let (member, hints_for) = (cluster.member(source.member), source.hints_for.map(|id| id.0));
                 members.page(
                     &member.name,
-                    PageQuery { store: member.store, partition: partition.0, hints_for, from },
+                    PageQuery {
+                        store: member.store,
+                        partition: partition.0,
+                        hints_for,
+                        from,
+                        journals: true,
+                    },
                 )
             };
             for (source, page) in ask_all(&sources, ask).collect::<Vec<_>>() {
@@ -243,6 +367,9 @@ impl<'a, M: Members> Collector<'a, M> {
         let mut entries = Vec::new();
         for (BackupKey { keyspace, key, .. }, copies) in keys {
             let Some(settings) = self.keyspaces.iter().find(|known| known.id == keyspace) else { continue };
+            if self.journals.contains_key(&keyspace) {
+                continue; // Registers that are imported, and not deleted yet.
+            }
             let merged = copies.merged(settings, self.through[group_of(partition)], self.began_ms);
             let merged = merged.map_err(|error| {
                 format!(

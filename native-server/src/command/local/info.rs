@@ -28,7 +28,8 @@ const SECTIONS: &[&str] = &[
 /// The text of `INFO`, for the named sections or for all, to a client in `keyspace`.
 pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> String {
     // Libraries that read "cluster" here refuse to use any other database.
-    let is_cluster = keyspace == KeyspaceId(0);
+    let is_cluster =
+        keyspace == KeyspaceId(0) && !node.view().is_some_and(|view| view.extension.is_single(keyspace));
     let all = wanted.is_empty()
         || wanted.iter().any(|word| {
             ["all", "default", "everything"].iter().any(|every| word.eq_ignore_ascii_case(every.as_bytes()))

@@ -1,105 +1,172 @@
-//! One call of a script, and the commands that it sends to the copy of its key.
+//! The interpreter that the server lends to its shards: runs a call of a script, and carries out the commands of that on a draft.
 
-use super::super::arguments::is;
+use super::super::arguments::{CommandError, is};
 use super::super::plan::plan_for_script;
-use super::super::{Moment, find, rights};
-use super::limits::MEMORY_MAX;
+use super::super::{Moment, Spec, find, rights};
+use super::limits::{LATE, MEMORY_MAX, TIME_MAX};
 use super::value::Value;
 use super::{Script, lua};
 use crate::access::User;
-use crate::resp::{Protocol, Replies};
+use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
-use kvorum_core::data::Draft;
+use kvorum_core::data::{Refusal, Reply, call_from_script};
+use kvorum_core::value::{self, Draft, Interpreter};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-/// What a script hears, and its client, that asks for another key than the one it has declared.
-const UNDECLARED: &str =
-    "ERR Script attempted to access a non local key: a script can use only the key that it declares";
+/// No transaction begins in a turn in which scripts have run for so long.
+const TURN_TIME_MAX: Duration = Duration::from_millis(5);
+/// No script begins then, so this limits the scripts of one `MULTI` together.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(1_000);
 
-/// A script with its key and its arguments.
+/// What a script hears, and its client, that asks for a key that it may not use.
+const UNDECLARED: &str = "ERR Script attempted to access a non local key: a script can use only keys of the slot of those that it declares";
+
+const IS_READ_ONLY: u8 = 1;
+const SPEAKS_RESP3: u8 = 2;
+const IS_RESTRICTED: u8 = 4;
+
+/// What a call of a script says beside its keys. On the wire: add, never change.
 #[derive(Debug)]
-pub struct Call {
-    pub(super) script: Arc<Script>,
+pub(super) struct Call<'a> {
+    pub script: &'a Script,
     /// It was declared read-only.
-    pub(super) is_read_only: bool,
-    /// The user whose rights its commands need, unless that has all. The key was checked with the call.
-    pub(super) user: Option<Arc<User>>,
-    pub(super) key: Option<Bytes>,
-    pub(super) arguments: Vec<Bytes>,
+    pub is_read_only: bool,
+    /// That of its client.
+    pub protocol: Protocol,
+    /// The name of the user whose rights its commands need, unless that has all.
+    pub user: Option<&'a str>,
 }
 
-impl Call {
-    /// Runs it on a copy of its key. If it ends with an error, the copy keeps what it has written, as in Redis. If it is stopped,
-    /// the copy is as before.
-    pub(super) fn run(&self, draft: &mut Option<Draft>, now_ms: u64) -> Value {
-        let own = draft.clone().filter(|_| self.key.is_some());
-        let mut commands = Commands { call: self, draft: own, now_ms, has_used_other_key: false };
-        let mut answer = |words: &[Vec<u8>], protocol| commands.answer(words, protocol);
-        let (answer, is_stopped) = lua::run(&self.script, self.key.as_slice(), &self.arguments, &mut answer);
-        if commands.has_used_other_key {
-            return Value::Error(UNDECLARED.into());
-        }
-        if !is_stopped && commands.draft.is_some() {
-            *draft = commands.draft;
-        }
-        answer
+impl Call<'_> {
+    /// The call as the core carries it.
+    pub fn with(self, keys: Vec<Bytes>, arguments: Args<'_>) -> value::Script {
+        let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
+        let flags = flag(self.is_read_only, IS_READ_ONLY)
+            | flag(self.protocol == Protocol::V3, SPEAKS_RESP3)
+            | flag(self.user.is_some(), IS_RESTRICTED);
+        let head = [&[flags], self.script.name.as_bytes(), self.user.unwrap_or_default().as_bytes()].concat();
+        let words = [head.into(), self.script.text.clone()]
+            .into_iter()
+            .chain(arguments.iter().map(Bytes::copy_from_slice));
+        value::Script { keys, words: words.collect() }
     }
 }
 
-struct Commands<'a> {
-    call: &'a Call,
-    draft: Option<Draft>,
-    now_ms: u64,
+/// Lua, for one turn of a data thread.
+pub struct Lua<'a> {
+    /// Finds a user by its name.
+    users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
+    time: Duration,
+}
+
+impl<'a> Lua<'a> {
+    /// One that has run nothing yet.
+    pub fn new(users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>) -> Lua<'a> {
+        Lua { users, time: Duration::ZERO }
+    }
+    /// Also returns whether the script was stopped.
+    fn answer(&self, call: &value::Script, draft: &mut Draft<'_>) -> Option<(Value, bool)> {
+        let [head, text, arguments @ ..] = &call.words[..] else { return None };
+        let (&[flags, ref name @ ..], user) = head.split_first_chunk::<41>()?;
+        let stopped = |why: String| Some((Value::Error(why.into_bytes()), true));
+        if self.time >= TRANSACTION_TIME_MAX {
+            return stopped(format!("ERR {LATE}"));
+        }
+        let user = match (flags & IS_RESTRICTED != 0).then(|| (self.users)(user)) {
+            Some(None) => return stopped("NOPERM the user of the script does not exist any more".into()),
+            user => user.flatten(),
+        };
+        let script = Script { name: String::from_utf8_lossy(name).into_owned(), text: text.clone() };
+        let mut commands = Commands {
+            call,
+            draft,
+            is_read_only: flags & IS_READ_ONLY != 0,
+            user,
+            has_used_other_key: false,
+        };
+        let (answer, is_stopped) =
+            lua::run(&script, &call.keys, arguments, &mut |words, protocol| commands.answer(words, protocol));
+        if commands.has_used_other_key { stopped(UNDECLARED.into()) } else { Some((answer, is_stopped)) }
+    }
+}
+
+impl Interpreter for Lua<'_> {
+    /// A script that ends with an error keeps what it has written, as in Redis. One that is stopped does not.
+    fn run(&mut self, call: &value::Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
+        let began = Instant::now();
+        let unknown = || (Value::Error(b"ERR the call of the script is not understood".to_vec()), true);
+        let (answer, is_stopped) = self.answer(call, draft).unwrap_or_else(unknown);
+        let is_resp3 =
+            call.words.first().and_then(|head| head.first()).is_some_and(|flags| flags & SPEAKS_RESP3 != 0);
+        let mut bytes = Vec::new();
+        answer.encode(&mut Replies::new(&mut bytes, if is_resp3 { Protocol::V3 } else { Protocol::V2 }));
+        // What is beyond the limit of CPU time was a pause of the process.
+        self.time += began.elapsed().min(TIME_MAX);
+        if is_stopped { Err(bytes.into()) } else { Ok(bytes.into()) }
+    }
+    fn is_turn_over(&self) -> bool {
+        self.time >= TURN_TIME_MAX
+    }
+}
+
+struct Commands<'a, 'd> {
+    call: &'a value::Script,
+    draft: &'a mut Draft<'d>,
+    is_read_only: bool,
+    user: Option<Arc<User>>,
     has_used_other_key: bool,
 }
 
-impl Commands<'_> {
+fn error(text: &str) -> CommandError {
+    super::super::arguments::err(text.to_owned())
+}
+
+impl Commands<'_, '_> {
     fn answer(&mut self, words: &[Vec<u8>], protocol: Protocol) -> Value {
-        if self.call.is_read_only && is_write(words) {
-            return Value::Error(b"ERR Write commands are not allowed from read-only scripts.".to_vec());
-        }
-        if let Some(Err(error)) =
-            self.call.user.as_ref().map(|user| rights::permit_named(user, &name_of(words)))
-        {
-            return Value::Error(format!("{} {}", error.code, error.message).into());
-        }
-        match words {
-            [name] if is(name, "time") => {
-                let text = |number: u64| Value::Bulk(number.to_string().into_bytes());
-                Value::Array(vec![text(self.now_ms / 1_000), text(self.now_ms % 1_000 * 1_000)])
+        let args = OwnedArgs::of_words(words.iter().map(Vec::as_slice));
+        let answer = self
+            .check(find(args.as_args().get(0)), args.as_args())
+            .and_then(|()| self.run(args.as_args(), protocol));
+        answer.unwrap_or_else(|error| Value::Error(format!("{} {}", error.code, error.message).into()))
+    }
+    fn check(&self, spec: Option<&Spec>, args: Args<'_>) -> Result<(), CommandError> {
+        match (spec, &self.user) {
+            (Some(spec), _) if self.is_read_only && spec.has_flag("write") => {
+                Err(error("Write commands are not allowed from read-only scripts."))
             }
-            [name] if is(name, "ping") => Value::Status(b"PONG".to_vec()),
-            [name, text] if is(name, "ping") || is(name, "echo") => Value::Bulk(text.clone()),
-            _ => self.answer_from_draft(words, protocol),
+            (Some(spec), Some(user)) => rights::permit(user, spec, args),
+            _ => Ok(()),
         }
     }
-    fn answer_from_draft(&mut self, words: &[Vec<u8>], protocol: Protocol) -> Value {
-        let (draft, op, answer) = match (plan_for_script(words, self.now_ms), &mut self.draft) {
-            (Err(error), _) => return Value::Error(format!("{} {}", error.code, error.message).into()),
-            (Ok(Some((op, answer))), Some(draft)) if op.key() == Some(draft.key()) => (draft, op, answer),
-            _ => {
-                self.has_used_other_key = true;
-                return Value::Error(UNDECLARED.into());
+    fn run(&mut self, args: Args<'_>, protocol: Protocol) -> Result<Value, CommandError> {
+        // Whatever the script makes of this error, its transaction does nothing.
+        let stopped = |_| error("the script was stopped");
+        match (args.get(0), args.len()) {
+            (name, 1) if is(name, "time") => {
+                let (now_ms, text) = (self.draft.agreed_ms().map_err(stopped)?, |number: u64| {
+                    Value::Bulk(number.to_string().into_bytes())
+                });
+                return Ok(Value::Array(vec![text(now_ms / 1_000), text(now_ms % 1_000 * 1_000)]));
             }
-        };
-        let (reply, moment) = (draft.ask(op), Moment { now_ms: self.now_ms, lineage: 0 });
+            (name, 1) if is(name, "ping") => return Ok(Value::Status(b"PONG".to_vec())),
+            (name, 2) if is(name, "ping") || is(name, "echo") => {
+                return Ok(Value::Bulk(args.get(1).to_vec()));
+            }
+            _ => {}
+        }
+        let moment = Moment { now_ms: self.draft.now_ms(), lineage: 0 };
+        let (op, answer) = plan_for_script(args, moment.now_ms)?;
+        let reply = call_from_script(self.call, self.draft, op).map_err(stopped)?;
+        if reply == Reply::Refused(Refusal::CrossSlot) {
+            self.has_used_other_key = true;
+            return Ok(Value::Error(UNDECLARED.into()));
+        }
         if answer.bytes(&reply, moment) > MEMORY_MAX {
-            return Value::Error(b"ERR the values total more than 64 MiB: not enough memory".to_vec());
+            return Err(error("the values total more than 64 MiB: not enough memory"));
         }
         let mut bytes = Vec::new();
         answer.encode(&reply, moment, None, &mut Replies::new(&mut bytes, protocol));
-        Value::parse(&bytes)
+        Ok(Value::parse(&bytes))
     }
-}
-
-/// The name of a command as rights have it. `OBJECT` is the only one with subcommands that scripts can call.
-fn name_of(words: &[Vec<u8>]) -> Vec<u8> {
-    match words {
-        [name, _, ..] if is(name, "object") => words[..2].join(&b'|'),
-        _ => words.first().cloned().unwrap_or_default(),
-    }
-}
-
-fn is_write(words: &[Vec<u8>]) -> bool {
-    words.first().and_then(|name| find(name)).is_some_and(|spec| spec.has_flag("write"))
 }

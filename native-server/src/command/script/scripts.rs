@@ -19,7 +19,7 @@ pub struct Script {
     /// The SHA-1 of its text in hexadecimal digits.
     pub name: String,
     /// Lua 5.1.
-    pub text: Vec<u8>,
+    pub text: bytes::Bytes,
 }
 
 impl Script {
@@ -96,7 +96,7 @@ impl Scripts {
             if let Some(script) = found {
                 return Ok(script.clone());
             }
-            let script = Arc::new(Script { name: name.clone(), text: text.to_vec() });
+            let script = Arc::new(Script { name: name.clone(), text: bytes::Bytes::copy_from_slice(text) });
             if is_for_good {
                 if known.loaded.len() >= LOADED_MAX || known.loaded_bytes + text.len() > LOADED_BYTES_MAX {
                     return Err(err("not done: too many scripts are loaded; run SCRIPT FLUSH, and pass varying values as arguments"));

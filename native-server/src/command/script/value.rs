@@ -29,27 +29,9 @@ pub enum Value {
     Set(Vec<Value>),
     /// Names and values in turn.
     Map(Vec<Value>),
-    /// An answer that is in the client's protocol already.
-    Encoded(Vec<u8>),
 }
 
 impl Value {
-    /// The memory that it holds.
-    pub fn held_bytes(&self) -> usize {
-        match self {
-            Value::Nothing | Value::Boolean(_) | Value::Integer(_) => 0,
-            Value::Double(text) => text.len(),
-            Value::BigNumber(bytes)
-            | Value::Bulk(bytes)
-            | Value::Verbatim(bytes)
-            | Value::Status(bytes)
-            | Value::Error(bytes)
-            | Value::Encoded(bytes) => bytes.len(),
-            Value::Array(items) | Value::Set(items) | Value::Map(items) => {
-                items.iter().map(|item| size_of::<Value>() + item.held_bytes()).sum()
-            }
-        }
-    }
     /// Appends it for a client.
     pub fn encode(&self, out: &mut Replies<'_>) {
         let is_resp3 = out.protocol() == Protocol::V3;
@@ -70,7 +52,6 @@ impl Value {
             Value::Verbatim(text) => out.bulk(text.get(4..).unwrap_or_default()),
             Value::Status(text) => out.line(b'+', text),
             Value::Error(text) => out.line(b'-', text),
-            Value::Encoded(bytes) => out.raw(bytes),
             Value::Array(items) | Value::Set(items) | Value::Map(items) => {
                 match self {
                     Value::Set(_) => out.set(items.len()),

@@ -1,17 +1,14 @@
-//! Carries out the commands of a transaction, as one step or each by itself, and collects their answers.
+//! Carries out the commands of a transaction, each by itself, and collects their answers.
 
 use super::super::task::{GET_BYTES_MAX, TRANSACTION_TOO_LARGE, Task};
-use super::super::{Answer, Moment, refuse, reply_bytes};
+use super::super::{Answer, Moment, reply_bytes};
 use super::order::Order;
 use crate::resp::{Protocol, Replies};
-use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::data::{Op, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Version, When};
 use slab::Slab;
 use std::collections::VecDeque;
-use std::sync::{Arc, OnceLock};
 
 /// No more is asked while values of so many bytes are being written: large ones would miss their time together.
 const WRITTEN_BYTES_MAX: usize = 1 << 20;
@@ -55,8 +52,6 @@ impl Step {
 #[derive(Debug)]
 pub struct Transaction {
     steps: Vec<Step>,
-    /// The key that all of them are about, and the version that it must have, until they are asked as one step.
-    together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>,
     order: Order,
     /// Steps that may have something to ask.
     ready: VecDeque<usize>,
@@ -69,8 +64,6 @@ pub struct Transaction {
     /// Memory of the answers in `steps`.
     answer_bytes: usize,
     protocol: Protocol,
-    /// How it ended as a whole, if not by the answers of its commands.
-    end: Option<End>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -81,33 +74,18 @@ struct Request {
     value_bytes: usize,
 }
 
-#[derive(Debug)]
-enum End {
-    /// The watched key had changed.
-    Changed,
-    Refused(Refusal),
-}
-
 impl Transaction {
-    /// With `together`, no step may be a task.
-    pub(super) fn new(
-        steps: Vec<Step>,
-        together: Option<(Bytes, Option<Arc<OnceLock<Version>>>)>,
-        protocol: Protocol,
-    ) -> Transaction {
-        let order =
-            if together.is_some() { Order::default() } else { Order::new(steps.iter().map(Step::keys)) };
+    pub(super) fn new(steps: Vec<Step>, protocol: Protocol) -> Transaction {
+        let order = Order::new(steps.iter().map(Step::keys));
         Transaction {
             answer_bytes: steps.iter().map(Step::encoded_bytes).sum(),
             ready: order.first().collect(),
             steps,
-            together,
             order,
             requests: Slab::new(),
             written_bytes: 0,
             keyspace: None,
             protocol,
-            end: None,
         }
     }
     /// The task that is pulled next, if the next step is one.
@@ -131,16 +109,13 @@ impl Transaction {
             _ => 0,
         }
     }
-    /// See [`Task::judge_script_answer`].
-    pub fn judge_script_answer(&mut self, is_kept: bool) {
+    /// See [`Task::grant_room`].
+    pub fn grant_room(&mut self) {
         let Some(&index) = self.ready.front() else { return };
-        let bytes = self.next_task().and_then(Task::script_answer_bytes).unwrap_or(0);
-        let is_too_large = self.answer_bytes + bytes > GET_BYTES_MAX;
+        let is_too_large =
+            self.answer_bytes + self.next_task().and_then(Task::wanted_room).unwrap_or(0) > GET_BYTES_MAX;
         self.with_task(index, |task| {
-            task.judge_script_answer(is_kept && !is_too_large);
-            if is_too_large {
-                task.refuse(TRANSACTION_TOO_LARGE);
-            }
+            if is_too_large { task.refuse(TRANSACTION_TOO_LARGE) } else { task.grant_room() }
         });
     }
     /// The keyspace of what was pulled last, if its command has chosen one.
@@ -149,12 +124,6 @@ impl Transaction {
     }
     /// Advances one step. Returns what to ask next, if anything.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
-        if let Some((key, version)) = self.together.take() {
-            let when = version
-                .map_or(When::Always, |version| When::Unchanged(version.get().copied().unwrap_or_default()));
-            let ops = (0..self.steps.len()).filter_map(|index| self.take_op(index)).collect();
-            return Some((0, Op::Together { key, when, ops }));
-        }
         let index = *self.ready.front().filter(|_| self.can_continue())?;
         let (number, op) = match &self.steps[index] {
             Step::Run(_) => self.pull_task(index)?,
@@ -168,9 +137,9 @@ impl Transaction {
                 (0, op)
             }
         };
-        self.written_bytes += op.value_bytes();
+        self.written_bytes += op.carried_bytes();
         Some((
-            self.requests.insert(Request { step: index, number, value_bytes: op.value_bytes() }) as u32,
+            self.requests.insert(Request { step: index, number, value_bytes: op.carried_bytes() }) as u32,
             op,
         ))
     }
@@ -181,7 +150,7 @@ impl Transaction {
         let is_too_large = kept_bytes > 0 && self.answer_bytes + kept_bytes > GET_BYTES_MAX;
         let reply = if is_too_large { Reply::Refused(TRANSACTION_TOO_LARGE) } else { reply };
         let Some(Request { step, number, value_bytes }) = self.requests.try_remove(number as usize) else {
-            return self.on_replies_together(reply, moment);
+            return;
         };
         self.written_bytes -= value_bytes;
         if matches!(self.steps[step], Step::Run(_)) {
@@ -194,11 +163,7 @@ impl Transaction {
     }
     /// Appends the answer to `EXEC`.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
-        match &self.end {
-            Some(End::Changed) => return out.null_array(),
-            Some(End::Refused(refusal)) => return refuse(refusal, view, out),
-            None => out.array(self.steps.len()),
-        }
+        out.array(self.steps.len());
         for step in &self.steps {
             match step {
                 Step::Encoded(bytes) => out.raw(bytes),
@@ -254,29 +219,5 @@ impl Transaction {
         } else {
             Step::Replied(answer, reply, moment)
         };
-    }
-    fn on_replies_together(&mut self, reply: Reply, moment: Moment) {
-        match reply {
-            Reply::Together(Some(replies)) => {
-                let mut replies = replies.into_iter();
-                for index in 0..self.steps.len() {
-                    if let Step::Awaited(answer) = &self.steps[index]
-                        && let Some(reply) = replies.next()
-                    {
-                        let is_too_large = matches!(reply, Reply::Read(_))
-                            && answer.has_value()
-                            && self.answer_bytes + answer.bytes(&reply, moment) > GET_BYTES_MAX;
-                        self.keep_reply(
-                            index,
-                            if is_too_large { Reply::Refused(TRANSACTION_TOO_LARGE) } else { reply },
-                            moment,
-                        );
-                    }
-                }
-            }
-            Reply::Together(None) => self.end = Some(End::Changed),
-            Reply::Refused(refusal) => self.end = Some(End::Refused(refusal)),
-            _ => {}
-        }
     }
 }

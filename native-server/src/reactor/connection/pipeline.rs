@@ -117,7 +117,9 @@ impl Effect {
         match op {
             Op::Get { .. } | Op::Explain { .. } => Effect::Read,
             Op::Put { .. } => Effect::Write,
-            Op::Delete { .. } | Op::Expire { .. } | Op::Update { .. } | Op::Together { .. } => Effect::Change,
+            Op::Delete { .. } | Op::Expire { .. } | Op::Update { .. } | Op::Command(_) | Op::Together(_) => {
+                Effect::Change
+            }
             Op::Scan { .. } | Op::Count { .. } => Effect::None,
         }
     }

@@ -31,7 +31,16 @@ impl Members for Scripted {
             (self.change)(&mut topology);
         }
         let range = BackupRange { partition: PartitionId(0), hints_for: Some(MemberId(0)) };
-        Ok(Survey { store, now_ms: 0, hinted: Vec::from_iter((store == 3).then_some(range)), topology })
+        Ok(Survey {
+            store,
+            now_ms: 0,
+            hinted: Vec::from_iter((store == 3).then_some(range)),
+            topology,
+            single: 0,
+        })
+    }
+    fn journal_page(&self, _: &str, _: &JournalQuery) -> Result<Option<JournalPage>, String> {
+        Err("it has no journals".into())
     }
     fn page(&self, _: &str, query: PageQuery) -> Result<Page, String> {
         Ok((self.page)(query, self.count.fetch_add(1, SeqCst)))
@@ -44,7 +53,7 @@ fn milk() -> Bytes {
 
 fn holding(stored: Option<Bytes>) -> Page {
     let copies = Vec::from_iter(stored.map(|stored| (BackupKey { hash: 9, ..Default::default() }, stored)));
-    Page { since: Epoch(1), through: Hlc(0), next: Cursor::END, copies }
+    Page { since: Epoch(1), through: Hlc(0), next: Cursor::END, copies, heads: Vec::new() }
 }
 
 fn collect(members: Scripted) -> Result<Vec<Bytes>, String> {

@@ -2,11 +2,11 @@
 //! the keyspace asks.
 
 use super::asking::settle_key;
-use super::{AfterRead, Strong, StrongKey, VoteAnswer, strong_key};
-use crate::base::{Bug, Epoch, PartitionId};
+use super::{AfterRead, Registers, StrongKey, VoteAnswer, strong_key};
+use crate::base::{Epoch, PartitionId};
 use crate::data::context::{Ack, Context, Envelope, Origin, refusal_of};
 use crate::data::store::key::{place_in, place_of};
-use crate::data::store::{ReadResult, Record, Until};
+use crate::data::store::{JournalId, ReadResult, Record, Until};
 use crate::data::timers::transfer_time;
 use crate::lsm::Purpose;
 use crate::message::{
@@ -28,7 +28,7 @@ fn judge(cx: &mut Context, head: Envelope, since: Epoch, key: &StrongKey) -> Res
         cx.saw_epoch(from, since);
         return Err(RefusedWhy::Overloaded);
     }
-    if since < known {
+    if since < known || cx.view().extension.is_in_force() {
         return Err(RefusedWhy::StaleEpoch(cx.epoch()));
     }
     if key.partition != partition || !cx.owns(partition) || !cx.is_strong(key.keyspace) {
@@ -77,10 +77,18 @@ pub fn merge_record(
     }
     cx.observe(Hlc(incoming.0.promised().round));
     let mut record = held.clone().unwrap_or_else(Record::blank);
-    if origin == Origin::Transfer && cx.has_bug(Bug::RegistersNotTransferred) {
-        return None;
+    let is_frozen = cx.view().extension.is_in_force();
+    let is_collected = || {
+        origin != Origin::Transfer
+            && incoming.accepted().is_some_and(|(ballot, _)| past(cx, partition, ballot).is_some())
+    };
+    if is_frozen
+        && (cx.store.journal(JournalId { partition, keyspace: place.keyspace }).state.summary.is_imported
+            || is_collected())
+    {
+        return Some(cx.ack(place.keyspace, WriteAnswer::Held));
     }
-    if origin == Origin::Transfer {
+    if origin == Origin::Transfer || is_frozen {
         let promised = record.0.promised().max(incoming.0.promised());
         let order = |record: &Record| record.accepted();
         let newer = if order(&incoming) > order(&record) { &incoming } else { &record };
@@ -106,7 +114,7 @@ pub fn merge_record(
     Some(cx.ack(place.keyspace, WriteAnswer::Held))
 }
 
-impl Strong {
+impl Registers {
     pub(super) fn on_vote(&mut self, cx: &mut Context, head: Envelope, vote: Vote) {
         let key = strong_key(cx, vote.keyspace, vote.key.clone());
         match judge(cx, head, vote.since, &key) {
@@ -140,7 +148,7 @@ impl Strong {
     ) {
         let (partition, Vote { op, since, question, adds, .. }) = (head.partition, vote);
         let Ok(value) = value else { return self.tell_vote(cx, head, Err(RefusedWhy::Storage)) };
-        if since != cx.partition(partition).since {
+        if since != cx.partition(partition).since || cx.view().extension.is_in_force() {
             return; // The owners changed while the disk was read.
         }
         let Ok(held) = value.as_ref().map(Record::decode).transpose() else {
@@ -151,11 +159,7 @@ impl Strong {
             Question::Prepare(ballot) => *ballot,
             Question::Accept(proposal) => proposal.ballot,
         };
-        if cx.has_bug(Bug::PromiseBroken) && matches!(question, Question::Accept(_)) {
-            record = record.agreed().unwrap_or_else(Record::blank);
-        }
-        let takes_anything = held.is_none() && cx.has_bug(Bug::RemovedKeyTakesAnything);
-        if let Some(promised) = past(cx, partition, ballot).filter(|_| !takes_anything) {
+        if let Some(promised) = past(cx, partition, ballot) {
             return self.tell_vote(cx, head, Ok(Answer::Reject { ballot, promised }));
         }
         let is_prepare = matches!(question, Question::Prepare(_));
@@ -186,7 +190,7 @@ impl Strong {
     /// Sends it once the record under `cell_key` is as durable as its keyspace asks.
     fn say_when_durable(&mut self, cx: &mut Context, head: Envelope, key: &Bytes, message: StrongMessage) {
         let until = place_in(key).map_or(Until::Synced, |place| cx.until(place.keyspace));
-        if cx.store.is_record_durable(key, until) || cx.has_bug(Bug::VoteBeforeSync) {
+        if cx.store.is_record_durable(key, until) {
             cx.answer(head, DataMessage::Strong(message));
         } else {
             cx.store.wait(until, self.syncs.add((head, message)), None);

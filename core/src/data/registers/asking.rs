@@ -6,16 +6,14 @@
 //! Clients of a busy key come back right after their answer. So after a large request the next one waits a moment for them:
 //! otherwise the first to come back would get a vote of its own, and the others would wait for its end.
 
-use super::full::adds_data;
-use super::{PART, Running, Strong, StrongKey, nonce, strong_key};
+use super::{NEEDS_JOURNALS, PART, Registers, Running, StrongKey, nonce, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::base::{Bug, MemberId, Members, Micros, Order, PartitionId};
-use crate::data::client::{
-    Client, RESTAMP_WITHIN, ReadReply, Refusal, Reply, RequestId, Requester, WriteReply,
-};
+use crate::base::{MemberId, Members, Micros, Order, PartitionId};
+use crate::data::client::{Client, RESTAMP_WITHIN, Refusal, RequestId, Requester, WriteReply};
 use crate::data::context::Context;
+use crate::data::store::KeyMap;
 use crate::data::store::key::Place;
-use crate::data::store::{KeyMap, cell_of};
+use crate::data::wording::{Occasion, Worded};
 use crate::message::{Change, ChangeAnswer, DataMessage, OpId, RefusedWhy, StrongMessage};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
@@ -52,21 +50,6 @@ const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this requ
 const TOO_LARGE: Refusal = Refusal::Invalid(
     "the values that a command or transaction on a strong key sends or reads total more than 16 MiB",
 );
-
-/// How the outcome of an update is told.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Worded {
-    /// By [`Reply::Written`]: whether a value was there.
-    Written,
-    /// By [`Reply::Written`]: whether anything was changed.
-    Changed,
-    /// By [`Reply::Read`].
-    Read,
-    /// By [`Reply::Updated`].
-    Outcome,
-    /// By [`Reply::Together`], each in its own way.
-    Together(Vec<Worded>),
-}
 
 /// An update of a client.
 #[derive(Debug, Clone)]
@@ -191,7 +174,7 @@ pub(super) fn votes_needed(cx: &Context, partition: PartitionId) -> u8 {
     cx.partition(partition).owners.len() as u8 / 2 + 1
 }
 
-impl Strong {
+impl Registers {
     /// A client changes a key, or reads it by a vote.
     pub(super) fn start_change(
         &mut self,
@@ -359,13 +342,13 @@ impl Strong {
     }
     fn hand_ask(&mut self, cx: &mut Context, id: OpId, to: MemberId) {
         let (now, me, actor, wall_ms) = (cx.now().mono, cx.me(), actor(cx, self.nonce), cx.wall_ms());
-        let is_restamped = cx.has_bug(Bug::RequestStampedAgain);
-        let stamp = if is_restamped { cx.next_hlc() } else { Hlc(0) };
+        if cx.view().extension.is_in_force() {
+            return;
+        }
         let Some(op) = self.ask_op(id) else { return };
         if to != me && is_too_large(&op.updates) {
             return; // Only this node can propose it.
         }
-        op.stamp = op.stamp.max(stamp);
         // Another node may have forgotten the first copy when it refuses the second.
         op.may_be_done |=
             to != me && op.asked.iter().any(|(member, _, is_refused)| *member == to && !is_refused);
@@ -458,16 +441,15 @@ impl Strong {
             match client {
                 Some((request, ..)) if cut == Some(0) => cx.refuse(request, TOO_LARGE),
                 Some((request, _, worded)) => {
-                    cx.reply(
-                        request,
-                        word(worded, outcome, WriteReply { existed: false, acks, hinted: 0, stamp }),
-                    );
+                    let written = WriteReply { existed: false, acks, hinted: 0, stamp };
+                    let time_ms = judged_at(&outcome, cx.wall_ms());
+                    cx.reply(request, worded.reply(outcome, Occasion { time_ms, written }));
                 }
                 None => {}
             }
         }
     }
-    /// [`Strong::end_ask`], but the next request consists of `first`, if there are any.
+    /// [`Registers::end_ask`], but the next request consists of `first`, if there are any.
     fn end_ask_before(&mut self, cx: &mut Context, id: OpId, first: Vec<Asked>) -> Option<AskOp> {
         if first.is_empty() {
             return self.end_ask(cx, id);
@@ -477,6 +459,13 @@ impl Strong {
         self.begin_ask(cx, op.key.clone(), first);
         self.queue_behind(cx, &op.key, line.map(|line| line.waiting).unwrap_or_default());
         Some(op)
+    }
+    /// Ends a request that nobody will answer any more.
+    pub(super) fn abandon_ask(&mut self, cx: &mut Context, id: OpId) {
+        let is_surely_not = self.ask_op(id).is_some_and(|op| op.is_surely_not_done());
+        self.refuse_ask(cx, id, |needed| {
+            if is_surely_not { NEEDS_JOURNALS } else { Refusal::InDoubt { acks: 0, needed } }
+        });
     }
     /// Tells all who wait for a request that it has failed.
     fn refuse_ask(&mut self, cx: &mut Context, id: OpId, why: impl Fn(u8) -> Refusal) {
@@ -493,8 +482,8 @@ impl Strong {
     /// Nothing was done, for lack of space. Reads and deletions that were sent with updates that add data are asked for again.
     fn refuse_additions(&mut self, cx: &mut Context, id: OpId, refusal: Refusal) {
         let Some(op) = self.ask_op(id) else { return };
-        let has_additions = op.updates.iter().any(adds_data);
-        let rest = op.take_updates(&|_, update| has_additions && !adds_data(update));
+        let has_additions = op.updates.iter().any(Update::adds_data);
+        let rest = op.take_updates(&|_, update| has_additions && !update.adds_data());
         if rest.is_empty() {
             return self.refuse_ask(cx, id, |_| refusal.clone());
         }
@@ -553,6 +542,19 @@ impl Strong {
     }
 }
 
+/// A time at which all values that the proposer has found were live.
+fn judged_at(outcome: &Outcome, now_ms: u64) -> u64 {
+    match outcome {
+        Outcome::Found(Some(held)) => {
+            held.ends_ms.map_or(now_ms, |ends_ms| now_ms.min(ends_ms.saturating_sub(1)))
+        }
+        Outcome::All(Some(outcomes)) => {
+            outcomes.iter().fold(now_ms, |time_ms, outcome| judged_at(outcome, time_ms))
+        }
+        _ => now_ms,
+    }
+}
+
 /// A refusal in words that fit the update: of one that changes nothing there is no doubt.
 fn about(update: &Update, refusal: Refusal) -> Refusal {
     match refusal {
@@ -561,24 +563,5 @@ fn about(update: &Update, refusal: Refusal) -> Refusal {
         }
         Refusal::PartlyStored { full, .. } if !update.changes() => Refusal::DiskFull(full),
         refusal => refusal,
-    }
-}
-
-/// Tells an outcome as its request wants it. `written` is the answer to a write, but for what was there.
-pub(super) fn word(worded: Worded, outcome: Outcome, written: WriteReply) -> Reply {
-    match (worded, outcome) {
-        (Worded::Read, Outcome::Found(held)) => {
-            Reply::Read(ReadReply { cell: held.as_ref().map(cell_of), is_live: true })
-        }
-        (Worded::Written, Outcome::Done { existed }) => Reply::Written(WriteReply { existed, ..written }),
-        (Worded::Changed, outcome @ (Outcome::Done { .. } | Outcome::Unmet { .. })) => {
-            let existed = matches!(outcome, Outcome::Done { .. });
-            Reply::Written(WriteReply { existed, ..written })
-        }
-        (Worded::Together(worded), Outcome::All(outcomes)) => Reply::Together(outcomes.map(|outcomes| {
-            let both = worded.into_iter().zip(outcomes);
-            both.map(|(worded, outcome)| word(worded, outcome, written)).collect()
-        })),
-        (_, outcome) => Reply::Updated(outcome),
     }
 }

@@ -1,5 +1,5 @@
-//! Keys of strong keyspaces: a majority of a key's owners decides one value after another, with no leader and no clock to
-//! trust.
+//! Strong keys as format 1 has them, served until all members know journals: a majority of a key's owners decides one value after
+//! another. The next release deletes this folder. `store/record.rs` and `journal/importing.rs` stay, for old folders.
 //!
 //! ```text
 //!  asking      where the client is: the updates of a key become one request, which goes to a proposer
@@ -7,10 +7,9 @@
 //!  voting      at each owner: promises, accepts, tells what it holds
 //!  looking     where the client is: reads a key without a vote if a majority of its owners holds the same
 //!  full        what a vote adds to the voters' disks
-//!  draft       a copy of a key on which a script works
 //! ```
 //!
-//! [`Strong`] owns the requests, proposals and reads in flight. Through the context it writes records (`store/record.rs`).
+//! [`Registers`] owns the requests, proposals and reads in flight. Through the context it writes records (`store/record.rs`).
 //!
 //! The vote is that of a [`register`](crate::register). Four rules make it safe for keys:
 //!
@@ -26,31 +25,34 @@
 //! owners agree.
 
 mod asking;
-mod draft;
 mod full;
 mod looking;
 mod proposing;
 mod voting;
 
-pub use draft::{Draft, Found};
 pub use voting::merge_record;
 
 use super::client::{Client, Op, Refusal};
 use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, SeenRequests, Token};
 use super::store::ReadResult;
+use super::wording::{Worded, transaction_of};
 use crate::base::{BTreeMap, KeyspaceId, Micros, PartitionId, Random};
 use crate::message::{Answer, DataMessage, OpId, RefusedWhy, StrongMessage, Vote};
-use crate::value::{Update, When};
+use crate::value::{Command, Lifetime, Update, When};
 use crate::version::Hlc;
 use alloc::vec::Vec;
-use asking::{AskOp, Asking, Worded};
+use asking::{AskOp, Asking};
 use bytes::Bytes;
 use looking::LookOp;
 use proposing::Proposing;
 use voting::tell_unseen;
 
-const PART: PartId = PartId::Strong;
+const PART: PartId = PartId::Registers;
+
+/// The client's thread has seen the switch to journals a moment before this shard.
+pub const NEEDS_JOURNALS: Refusal =
+    Refusal::TryAgain("the members are switching strong keyspaces to journals");
 
 type VoteAnswer = Result<Answer<Bytes>, RefusedWhy>;
 
@@ -77,7 +79,7 @@ enum AfterRead {
 }
 
 #[derive(Debug, Clone)]
-pub struct Strong {
+pub struct Registers {
     ops: Ops<Running>,
     reads: Continuations<AfterRead>,
     /// Answers that wait for the log.
@@ -114,9 +116,9 @@ fn strong_key(cx: &mut Context, keyspace: KeyspaceId, key: Bytes) -> StrongKey {
     StrongKey { partition, keyspace, key, cell_key }
 }
 
-impl Strong {
-    pub fn new(cx: &Context) -> Strong {
-        Strong {
+impl Registers {
+    pub fn new(cx: &Context) -> Registers {
+        Registers {
             ops: Ops::default(),
             reads: Continuations::new(PART),
             syncs: Continuations::new(PART),
@@ -141,12 +143,24 @@ impl Strong {
         if matches!(op, Op::Get { .. }) {
             return self.start_look(cx, client, key);
         }
-        let (update, worded) = match asked_by(op) {
+        let (update, worded) = match asked_by(op, &key, cx.wall_ms()) {
             Ok(asked) => asked,
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
         cx.counters.puts += 1;
         self.start_change(cx, client, key, update, worded);
+    }
+    /// Journals have taken over, and no register changes any more: ends all that is in flight.
+    pub fn freeze(&mut self, cx: &mut Context) {
+        self.proposing = Proposing::new(cx.config().engine.hash_seed);
+        while let Some(id) = self.ops.ids().min() {
+            match self.ops.get(id) {
+                Some(Running::Ask(_)) => self.abandon_ask(cx, id),
+                Some(Running::Gathering(_)) => self.end_gathering(cx, id),
+                Some(Running::Look(_)) => self.expire_look(cx, id),
+                _ => drop(self.ops.remove(id)),
+            }
+        }
     }
     pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: StrongMessage) {
         match message {
@@ -173,7 +187,7 @@ impl Strong {
     }
 }
 
-impl Part for Strong {
+impl Part for Registers {
     fn on_read(&mut self, cx: &mut Context, token: Token, cell_key: &Bytes, value: ReadResult) {
         let after = self.reads.take(token);
         self.resume(cx, cell_key, value, after);
@@ -206,33 +220,29 @@ impl Part for Strong {
     }
 }
 
-/// The update that a request asks for, and how its outcome is told.
-fn asked_by(op: Op) -> Result<(Update, Worded), Refusal> {
-    Ok(match op {
-        Op::Get { .. } => (Update::Read, Worded::Read),
-        Op::Put { context: None, value, expiry, .. } => {
-            (Update::Set { value, expiry, when: When::Always, returns_old: false }, Worded::Written)
+/// The update of `key` that a request asks for at `now_ms`, and how its outcome is told.
+fn asked_by(op: Op, key: &Bytes, now_ms: u64) -> Result<(Update, Worded), Refusal> {
+    let (transaction, worded) = transaction_of(op)?;
+    let when = match &transaction.watched[..] {
+        [] => When::Always,
+        [(watched, version)] if watched == key => When::Unchanged(*version),
+        _ => return Err(NEEDS_JOURNALS),
+    };
+    let mut updates = Vec::new();
+    for command in transaction.commands {
+        let Command::Update(own, mut update) = command else { return Err(NEEDS_JOURNALS) };
+        if own != key {
+            return Err(NEEDS_JOURNALS);
         }
-        Op::Delete { context: None, .. } => {
-            (Update::Delete { when: When::Always, returns_old: false }, Worded::Written)
+        if let Update::Set { expiry, .. } | Update::Expire { expiry, .. } = &mut update
+            && let Lifetime::For(_) = *expiry
+        {
+            *expiry = expiry.ends_ms(None, now_ms).map_or(Lifetime::Forever, Lifetime::Until);
         }
-        Op::Put { .. } | Op::Delete { .. } => {
-            return Err(Refusal::Invalid("a strong keyspace has versions, not contexts: use KV.CAS"));
-        }
-        Op::Expire { expiry, when, .. } => {
-            (Update::Expire { expiry, when, returns_value: false }, Worded::Changed)
-        }
-        Op::Update { update, .. } => (*update, Worded::Outcome),
-        Op::Together { when, ops, .. } => {
-            let asked: Vec<(Update, Worded)> = ops.into_iter().map(asked_by).collect::<Result<_, _>>()?;
-            let (updates, worded): (Vec<Update>, Vec<Worded>) = asked.into_iter().unzip();
-            if updates.iter().any(|update| matches!(update, Update::All { .. })) {
-                return Err(Refusal::Invalid("one step within another"));
-            }
-            (Update::All { when, updates }, Worded::Together(worded))
-        }
-        Op::Scan { .. } | Op::Count { .. } | Op::Explain { .. } => {
-            return Err(Refusal::Invalid("it is about more than one key"));
-        }
-    })
+        updates.push(update);
+    }
+    match worded {
+        Worded::Together(_) => Ok((Update::All { when, updates }, worded)),
+        _ => updates.pop().map(|update| (update, worded)).ok_or(NEEDS_JOURNALS),
+    }
 }

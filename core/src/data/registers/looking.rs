@@ -2,13 +2,14 @@
 //! value. Otherwise a vote decides, as for an update that changes nothing.
 
 use super::asking::{is_within_reach, votes_needed};
-use super::{PART, Running, Strong, StrongKey, Worded, strong_key};
+use super::{PART, Registers, Running, StrongKey, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::base::{Bug, Epoch, MemberId, Members, Micros, Order};
+use crate::base::{Epoch, MemberId, Members, Micros, Order};
 use crate::data::client::{Client, ReadReply, Refusal, Reply, Requester};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::cell_of;
 use crate::data::timers::transfer_time;
+use crate::data::wording::Worded;
 use crate::message::{Ballot, DataMessage, Look, Looked, OpId, RefusedWhy, StrongMessage};
 use crate::quorum::Electorate;
 use crate::value::{Content, Update};
@@ -43,7 +44,7 @@ enum Found {
     Differ,
 }
 
-impl Strong {
+impl Registers {
     pub(super) fn start_look(&mut self, cx: &mut Context, client: Client, key: Bytes) {
         cx.counters.gets += 1;
         let key = strong_key(cx, client.keyspace, key);
@@ -92,7 +93,6 @@ impl Strong {
     }
     pub(super) fn on_seen(&mut self, cx: &mut Context, head: Envelope, answer: Result<Looked, RefusedWhy>) {
         let Envelope { from, op: id, .. } = head;
-        let is_gullible = cx.has_bug(Bug::ReadBelievesOneOwner);
         let now_ms = cx.wall_ms();
         let Some(Running::Look(op)) = self.ops.get_mut(id) else { return };
         match answer {
@@ -104,7 +104,7 @@ impl Strong {
             }
             Err(_) => return self.look_by_vote(cx, id),
         }
-        let found = op.found(now_ms, is_gullible);
+        let found = op.found(now_ms);
         let is_absent = op.seen.last().is_none_or(|(_, looked)| looked.accepted.is_none());
         cx.trace_answered(id, from, if is_absent { Answered::Absent } else { Answered::Cell });
         match found {
@@ -117,7 +117,10 @@ impl Strong {
                 }
                 let Some(Running::Look(op)) = self.ops.remove(id).map(|op| *op) else { return };
                 cx.trace_ended(id, Ended::Done, votes_needed(cx, op.key.partition), 0);
-                cx.reply(op.client.id, Reply::Read(ReadReply { cell: content.held().map(cell_of), is_live }));
+                cx.reply(
+                    op.client.id,
+                    Reply::Read(ReadReply { cell: content.held().map(cell_of), time_ms: now_ms }),
+                );
             }
             Found::Open => {}
             Found::Differ => {
@@ -166,7 +169,7 @@ impl Strong {
 }
 
 impl LookOp {
-    fn found(&self, now_ms: u64, is_gullible: bool) -> Found {
+    fn found(&self, now_ms: u64) -> Found {
         let through = self.seen.iter().map(|(_, looked)| looked.through).max().unwrap_or_default();
         // What was deleted so long ago may be gone at some owners: there it is the same as nothing.
         let is_gone = |looked: &&(MemberId, Looked)| {
@@ -188,7 +191,7 @@ impl LookOp {
                 let seen = self.seen.iter().find(|(seen, _)| *seen == member);
                 seen.is_some_and(|(_, other)| state(other) == state(looked) && is_free(other))
             };
-            if is_gullible || self.electorate.is_decided(agrees) {
+            if self.electorate.is_decided(agrees) {
                 let Some(accepted) = state(looked) else { return Found::Value(None) };
                 let whole = self
                     .seen

@@ -7,18 +7,9 @@ use crate::value::Update;
 /// A smaller value fits wherever any does, so its size is not told.
 const TOLD_BYTES_MIN: usize = 16 << 10;
 
-/// Whether an update may store more than was there.
-pub(super) fn adds_data(update: &Update) -> bool {
-    match update {
-        Update::Read | Update::Delete { .. } | Update::Expire { .. } => false,
-        Update::All { updates, .. } => updates.iter().any(adds_data),
-        _ => true,
-    }
-}
-
 /// [`crate::message::Vote::adds`] for a vote on these updates.
 pub(super) fn added_by<'a>(updates: impl Iterator<Item = &'a Update>) -> Option<u32> {
-    match updates.filter(|update| adds_data(update)).map(Update::bytes).max() {
+    match updates.filter(|update| update.adds_data()).map(Update::bytes).max() {
         None => Some(0),
         Some(bytes) => (bytes >= TOLD_BYTES_MIN).then_some(bytes as u32),
     }

@@ -5,11 +5,11 @@
 //! costs one vote for many of them.
 
 use super::asking::votes_needed;
-use super::full::{added_by, adds_data};
+use super::full::added_by;
 use super::voting::past;
-use super::{AfterRead, PART, Running, Strong, StrongKey, VoteAnswer, strong_key};
+use super::{AfterRead, PART, Registers, Running, StrongKey, VoteAnswer, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
+use crate::base::{Epoch, MemberId, Micros, PartitionId};
 use crate::data::client::Requester;
 use crate::data::context::{Context, Envelope};
 use crate::data::store::{KeyMap, Record};
@@ -98,7 +98,7 @@ struct Asked {
 
 impl Asked {
     fn adds_data(&self) -> bool {
-        self.updates.iter().any(adds_data)
+        self.updates.iter().any(Update::adds_data)
     }
 }
 
@@ -106,7 +106,7 @@ fn tell_change(cx: &mut Context, to: MemberId, partition: PartitionId, op: OpId,
     cx.send(to, partition, DataMessage::Strong(StrongMessage::Changed { op, answer }));
 }
 
-impl Strong {
+impl Registers {
     pub(super) fn on_change(&mut self, cx: &mut Context, head: Envelope, change: Change) {
         let Envelope { from, partition, .. } = head;
         let Change { op, since, keyspace, key, actor, stamp, lifetime_ms, updates } = change;
@@ -122,11 +122,9 @@ impl Strong {
         if !is_owner || key.partition != partition || !cx.is_strong(keyspace) || cx.is_refilling() {
             return refuse(cx, RefusedWhy::NotOwner);
         }
-        // A wrong clock would end values at the wrong time. A vote that only repairs a key has no operation. Even that has to
-        // wait for the end of a merge: a majority that lacks the newest value would decide an older one.
-        let is_merging = cx.view().extension.is_merging(partition);
+        // A wrong clock would end values at the wrong time. A vote that only repairs a key has no operation.
         if cx.wall_clock().error_ms().is_some()
-            || is_merging
+            || cx.view().extension.is_in_force()
             || (op != 0 && cx.restriction(partition, true).is_some())
         {
             return refuse(cx, RefusedWhy::NotOwner);
@@ -223,11 +221,7 @@ impl Strong {
             let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
             proposal.proposer.go_on(now, content).collect()
         } else {
-            let Some(mut electorate) = Electorate::of_partition(&view, partition) else { return };
-            if cx.has_bug(Bug::MoveDecidedByOldOwners) {
-                let owners = view.partition(partition).map(|state| state.owners.clone());
-                electorate = Electorate::new(owners.unwrap_or_default());
-            }
+            let Some(electorate) = Electorate::of_partition(&view, partition) else { return };
             let round = cx.next_hlc();
             let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
             proposal.through = Hlc(0);
@@ -289,10 +283,7 @@ impl Strong {
                 proposal.waiting.push(asked); // It came after the voters were told that nothing is added.
                 continue;
             }
-            let Asked { actor, mut stamp, ref updates, .. } = asked;
-            if cx.has_bug(Bug::RequestNotRemembered) {
-                stamp = cx.next_hlc();
-            }
+            let Asked { actor, stamp, ref updates, .. } = asked;
             let request = Request { actor, stamp, updates, is_remote: asked.from != cx.me() };
             let outcomes = proposal.content.apply(request, wall_ms, bytes_max);
             proposal.proposed.push((asked, outcomes));
@@ -356,18 +347,14 @@ impl Strong {
             Step::Open if proposal.proposer.is_busy() => {}
             Step::Open => self.vote_again(cx, &cell_key),
             Step::Promised(found) => {
-                let is_forgetful = cx.has_bug(Bug::RemovedRequestsForgotten);
-                let through = if is_forgetful { Hlc(0) } else { proposal.through };
-                let content = found.map_or(Ok(Content::absent(through)), |found| Content::decode(&found));
+                let content =
+                    found.map_or(Ok(Content::absent(proposal.through)), |found| Content::decode(&found));
                 let Ok(content) = content else { return };
                 proposal.content = content;
                 let content = self.apply(cx, &cell_key);
                 let Some(proposal) = self.proposing.0.get_mut(&cell_key) else { return };
                 let questions = proposal.proposer.propose(now, Some(content)).collect();
                 self.ask_voters(cx, &cell_key, questions);
-                if cx.has_bug(Bug::AnsweredBeforeDecision) {
-                    self.tell_outcomes(cx, &cell_key);
-                }
             }
             Step::Decided(_) => {
                 self.tell_outcomes(cx, &cell_key);

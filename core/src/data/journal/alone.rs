@@ -1,0 +1,111 @@
+//! The short way of a node that is the only owner of a partition: a transaction whose records are in memory runs as it arrives, and only
+//! its records are written. All else takes the usual way.
+
+use super::asking::{Asked, about, first_key};
+use super::expiring::time_of;
+use super::making::{Source, draft_on, purpose_of};
+use super::proposing::can_propose;
+use super::{AfterSync, Journals, is_alone};
+use crate::base::Bug;
+use crate::base::trace::{Answered, Ended, Verb};
+use crate::data::client::{Refusal, Requester, WriteReply};
+use crate::data::context::Context;
+use crate::data::store::JournalId;
+use crate::data::wording::Occasion;
+use crate::value::{Verdict, Version};
+use crate::version::{Hlc, Stamp};
+
+impl Journals {
+    /// Carries a transaction out and answers it, or gives it back.
+    #[inline]
+    pub(super) fn run_alone(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        asked: Asked,
+        may_write: bool,
+    ) -> Option<Asked> {
+        // Writes keep their order.
+        let is_next = || !may_write || self.live.get(id).is_none_or(|live| live.line.is_idle());
+        if !is_alone(cx, id.partition)
+            || !cx.store.keeps_no_steps(id)
+            || cx.store.has_registers(id)
+            || !is_next()
+            || can_propose(cx, id).is_err()
+        {
+            return Some(asked);
+        }
+        let stamp = if may_write { cx.next_hlc() } else { Hlc(0) };
+        let version = Version { actor: self.actor(cx), stamp, index: 0 };
+        let (time, summary) = (time_of(cx, id.partition), &cx.store.journal(id).state.summary);
+        let totals = summary.totals;
+        let mut source = Source::new(cx, id, None);
+        let mut draft = draft_on(&mut source, totals, time);
+        draft.version = version;
+        let verdict = asked.transaction.run(&mut draft, None);
+        let (time_ms, set) = (draft.now_ms(), draft.finish());
+        if matches!(verdict, Verdict::Stopped(_)) {
+            return Some(asked);
+        }
+        if !set.changes.is_empty() {
+            let name = self.own_ballot(cx, id);
+            // A read that cannot remove an expired key is answered all the same.
+            match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
+                Ok(()) => {
+                    cx.counters.expirations += set.totals.expired - totals.expired;
+                    self.removed_end_ms = self.removed_end_ms.max(set.removed_end_ms);
+                }
+                Err(_) if may_write => return Some(asked),
+                Err(_) => {}
+            }
+        }
+        if cx.trace.on() {
+            let (op, verb) = (cx.op_id(), if may_write { Verb::Write } else { Verb::Read });
+            cx.trace_vote(
+                op,
+                Requester::Client(asked.client),
+                verb,
+                id.partition,
+                &first_key(&asked.transaction),
+            );
+            cx.trace_asked(op, cx.me(), false, None);
+            cx.trace_answered(op, cx.me(), if may_write { Answered::Ack } else { Answered::Cell });
+            cx.trace_ended(op, Ended::Done, 1, 0);
+        }
+        let written = WriteReply {
+            existed: false,
+            acks: 1,
+            hinted: 0,
+            stamp: Some(Stamp { hlc: stamp, member: cx.me() }),
+        };
+        self.reply_when_safe(cx, id, asked, verdict, Occasion { time_ms, written });
+        None
+    }
+    /// Answers a client, once a crash cannot take back what the transaction has seen or written.
+    #[inline]
+    pub(super) fn reply_when_safe(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        asked: Asked,
+        verdict: Verdict,
+        occasion: Occasion,
+    ) {
+        let Asked { client, deadline, worded, transaction } = asked;
+        let until = cx.until(id.keyspace);
+        match worded.reply_to(verdict, occasion) {
+            Err(stop) => cx.refuse(client, super::refusal_of(cx, id, stop, &[])),
+            Ok(reply) if cx.store.is_applied_safe(id, until) || cx.has_bug(Bug::VoteBeforeSync) => {
+                cx.reply(client, reply)
+            }
+            Ok(reply) => {
+                let refusal = about(&transaction, Refusal::InDoubt { acks: 0, needed: 1 });
+                cx.store.wait(
+                    until,
+                    self.syncs.add(AfterSync::Reply(client, reply, refusal)),
+                    Some(deadline),
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Owners tell each other how far their journals go, as often as they compare trees. So one that has missed the last steps of an idle
+//! journal fetches them, and steps that all owners have applied are dropped.
+
+use super::voting::has_void_data;
+use super::{Asker, Journals, say, send};
+use crate::base::{KeyspaceId, MemberId, PartitionId, Writer, hash128};
+use crate::data::context::Context;
+use crate::data::store::{JournalId, group_of};
+use crate::message::{JournalWord as Word, StepId};
+use alloc::vec::Vec;
+
+type Positions = Vec<(PartitionId, KeyspaceId, StepId)>;
+
+/// The last applied steps of the journals of a group that this node and a peer both own.
+fn positions(cx: &mut Context, peer: MemberId, group: u8) -> Positions {
+    let is_shared = |id: JournalId| {
+        let state = cx.partition(id.partition);
+        [cx.me(), peer].iter().all(|member| state.owners.contains(member) || state.next.contains(member))
+    };
+    let ids = cx
+        .store
+        .journals()
+        .ids(&|id, journal| group_of(id.partition) == group && journal.applied().index > 0 && is_shared(id));
+    ids.into_iter().map(|id| (id.partition, id.keyspace, cx.store.head(id).applied)).collect()
+}
+
+fn digest(positions: &Positions) -> u128 {
+    let mut bytes = Vec::new();
+    let w = &mut Writer(&mut bytes);
+    for (partition, keyspace, step) in positions {
+        w.u16(partition.0);
+        w.u8(keyspace.0);
+        step.encode(w);
+    }
+    hash128(&bytes)
+}
+
+impl Journals {
+    /// Compares with the next peer.
+    pub fn compare_next(&mut self, cx: &mut Context) {
+        if cx.store.journals().iter().next().is_none() || has_void_data(cx) {
+            return;
+        }
+        // A sole owner keeps steps only for a backup.
+        for id in cx
+            .store
+            .journals()
+            .ids(&|id, journal| journal.state.kept_count > 0 && super::is_alone(cx, id.partition))
+        {
+            cx.store.drop_steps(id, u64::MAX);
+        }
+        let members = cx.view().topology.members.iter().map(|member| member.id);
+        let others: Vec<MemberId> = members.filter(|id| *id != cx.me() && super::is_heard(cx, *id)).collect();
+        self.turn += 1;
+        let Some(&peer) = others.get(self.turn % others.len().max(1)) else { return };
+        for group in cx.groups() {
+            let own = positions(cx, peer, group);
+            if let Some(&(partition, keyspace, _)) = own.first() {
+                send(cx, JournalId { partition, keyspace }, peer, 0, Word::Compare(digest(&own)));
+            }
+        }
+    }
+    pub(super) fn on_compare(&mut self, cx: &mut Context, asker: Asker, theirs: u128) {
+        if has_void_data(cx) {
+            return;
+        }
+        let steps = positions(cx, asker.from, group_of(asker.id.partition));
+        if digest(&steps) == theirs {
+            self.on_positions(cx, asker, &steps, false);
+        } else {
+            say(cx, asker, Word::Positions { steps, wants_answer: true });
+        }
+    }
+    pub(super) fn on_positions(
+        &mut self,
+        cx: &mut Context,
+        asker: Asker,
+        steps: &[(PartitionId, KeyspaceId, StepId)],
+        wants_answer: bool,
+    ) {
+        let group = group_of(asker.id.partition);
+        if has_void_data(cx) {
+            return;
+        }
+        for &(partition, keyspace, step) in steps {
+            let id = JournalId { partition, keyspace };
+            if group_of(partition) == group && cx.owns(partition) && cx.has_journals(keyspace) {
+                self.note_position(cx, id, asker.from, step);
+                self.on_decided(cx, Asker { id, ..asker }, step, 0);
+                if cx.store.journal(id).state.kept_count > 0 {
+                    cx.store.drop_steps(id, self.live.get_mut(id).follower.floor);
+                }
+            }
+        }
+        if wants_answer {
+            let steps = positions(cx, asker.from, group);
+            say(cx, asker, Word::Positions { steps, wants_answer: false });
+        }
+    }
+    /// Another owner has applied a step.
+    pub(super) fn note_position(&mut self, cx: &Context, id: JournalId, member: MemberId, applied: StepId) {
+        if member == cx.me() {
+            return;
+        }
+        let (follower, state) = (&mut self.live.get_mut(id).follower, cx.partition(id.partition));
+        follower.positions.retain(|(known, _)| *known != member);
+        follower.positions.push((member, applied.index));
+        let index_of = |owner: &MemberId| {
+            follower.positions.iter().find(|(known, _)| known == owner).map_or(0, |it| it.1)
+        };
+        let others = state.owners.iter().chain(&state.next).filter(|owner| **owner != cx.me());
+        follower.floor = follower.floor.max(others.map(index_of).min().unwrap_or(0));
+    }
+}

@@ -1,0 +1,124 @@
+//! The time of a step, and the removal of keys that have expired.
+//!
+//! One clock may keep a key, but may neither end one nor give it an end. The time of a step is the first of the owners' clocks, the
+//! proposer's own first, with which a majority of them agree. The readings are those of `control/clocks.rs`, which the monotonic clock
+//! moves on. The first owner that is up sweeps the index of keys that expire.
+
+use super::{AfterPage, Journals, electorate, is_alone, proposers};
+use crate::base::{Bug, MemberId, Micros, PartitionId};
+use crate::data::context::Context;
+use crate::data::io::Tables;
+use crate::data::store::{JournalId, PageRange, Paging};
+use crate::lsm::ScanPage;
+use crate::ring::CLOCK_TOLERANCE_MS;
+use crate::value::{Time, end_record};
+
+/// Most keys that one step removes.
+const SWEPT_COUNT_MAX: u32 = 1_000;
+/// Most journals whose sweeps begin with one tick.
+const SWEEPS_MAX: usize = 128;
+/// A journal in which keys keep expiring is swept so often.
+const SWEEP_EVERY: Micros = Micros::from_millis(1_000);
+
+/// What the clock of a member shows now, in Unix milliseconds.
+fn clock_of(cx: &Context, member: MemberId) -> Option<u64> {
+    if member == cx.me() {
+        return Some(cx.wall_clock().own().wall.as_millis());
+    }
+    let clocks = &cx.view().clocks;
+    let (_, offset_ms) = clocks[clocks.binary_search_by_key(&member, |(member, _)| *member).ok()?];
+    Some(cx.now().mono.as_millis().saturating_add_signed(offset_ms))
+}
+
+/// What the slowest clock of all members shows that this node has heard from. For a node alone, its trusted time.
+fn slowest_ms(cx: &Context) -> u64 {
+    let (view, own_ms) = (cx.view(), cx.wall_clock().own().wall.as_millis());
+    match view.clocks.iter().map(|(_, offset_ms)| *offset_ms).min() {
+        _ if cx.has_bug(Bug::StepTrustsOneClock) => own_ms,
+        Some(offset_ms) => own_ms.min(cx.now().mono.as_millis().saturating_add_signed(offset_ms)),
+        None => cx.store.alone_through().map_or(0, |through| through.millis().min(own_ms)),
+    }
+}
+
+/// What time it is for the commands of a partition.
+#[inline]
+pub(super) fn time_of(cx: &Context, partition: PartitionId) -> Time {
+    let own_ms = cx.wall_clock().own().wall.as_millis();
+    let agreed_ms = match is_alone(cx, partition) {
+        _ if cx.has_bug(Bug::StepTrustsOneClock) => Some(own_ms),
+        true => Some(cx.wall_ms()),
+        false => agreed_ms(cx, partition),
+    };
+    // While a clock is far behind, or there is no second one, it may be the right one: keys are hidden, and not removed.
+    let (time_ms, slowest_ms) = (agreed_ms.unwrap_or(0), slowest_ms(cx));
+    let is_confirmed = !cx.view().clocks.is_empty() && time_ms.abs_diff(slowest_ms) <= CLOCK_TOLERANCE_MS;
+    Time {
+        own_ms,
+        agreed_ms,
+        removes_through_ms: if is_confirmed { time_ms } else { slowest_ms.min(time_ms) },
+    }
+}
+
+fn agreed_ms(cx: &Context, partition: PartitionId) -> Option<u64> {
+    let voters = electorate(cx, partition);
+    let mut clocks =
+        core::iter::once(cx.me()).chain(voters.members()).filter_map(|member| clock_of(cx, member));
+    clocks.find(|time_ms| {
+        voters.is_decided(|member| {
+            clock_of(cx, member).is_some_and(|ms| ms.abs_diff(*time_ms) <= CLOCK_TOLERANCE_MS)
+        })
+    })
+}
+
+/// The first entries of a journal's index that have ended by that time, if there may be any.
+pub fn ended_range(cx: &Context, id: JournalId, through_ms: u64, limit: u32) -> Option<PageRange> {
+    let totals = cx.store.journal(id).state.summary.totals;
+    let [from, to] = [totals.first_end, (through_ms.saturating_add(1), 0)]
+        .map(|end| cx.store.record_key(id, &end_record(end, b"")));
+    totals.may_have_ended(through_ms).then_some(PageRange { from, to, limit, bytes_max: 1 << 20 })
+}
+
+/// What a step is to sweep, and through which time. The range goes on behind that, to find the next end.
+fn sweep_range(cx: &Context, id: JournalId) -> Option<(PageRange, u64)> {
+    let through_ms = time_of(cx, id.partition).agreed_ms?.min(slowest_ms(cx));
+    let range = ended_range(cx, id, through_ms, SWEPT_COUNT_MAX.min(cx.config().page_cells_max))?;
+    Some((PageRange { to: cx.store.record_key(id, crate::value::BEHIND_ENDS), ..range }, through_ms))
+}
+
+/// Reads that, after [`Journals::begin_sweep`] has brought it into a cache.
+pub(super) fn sweep_page(
+    cx: &mut Context,
+    id: JournalId,
+    tables: &mut dyn Tables,
+) -> Option<(ScanPage, u64)> {
+    let (range, through_ms) = sweep_range(cx, id)?;
+    let page = cx.store.scan_in_place(&mut cx.out, range, tables)?;
+    Some((page, through_ms))
+}
+
+impl Journals {
+    pub(super) fn begin_sweeps(&mut self, cx: &mut Context) {
+        let (slowest_ms, now, live) = (slowest_ms(cx), cx.now().mono, &self.live);
+        let due = cx.store.journals().ids(&|id, journal| {
+            journal.state.summary.totals.may_have_ended(slowest_ms)
+                && live.get(id).is_none_or(|live| live.proposer.sweep_at <= now)
+                && cx.owns(id.partition)
+                && proposers(cx, id.partition).first() == Some(&cx.me())
+        });
+        due.into_iter().take(SWEEPS_MAX).for_each(|id| self.begin_sweep(cx, id));
+    }
+    /// Has the first expired keys read, for a step to remove them.
+    pub(super) fn begin_sweep(&mut self, cx: &mut Context, id: JournalId) {
+        self.live.get_mut(id).proposer.sweep_at = cx.now().mono + SWEEP_EVERY;
+        if let Some((range, _)) = sweep_range(cx, id) {
+            cx.read_page(range, Paging::Plain, self.pages[1].add(AfterPage::Sweep(id)));
+        }
+    }
+    /// After a step that has swept: goes on at once if that was not enough by far.
+    pub(super) fn sweep_on(&mut self, cx: &mut Context, id: JournalId) {
+        let long_ago_ms = slowest_ms(cx).saturating_sub(SWEEP_EVERY.as_millis() / 2);
+        if cx.store.journal(id).state.summary.totals.may_have_ended(long_ago_ms) {
+            self.begin_sweep(cx, id);
+        }
+    }
+}

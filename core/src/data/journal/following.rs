@@ -1,0 +1,296 @@
+//! An owner that is behind: applies the steps that it holds, fetches those that it lacks, and copies the records if the steps are gone.
+//! Catch-up, moves and refills all go this way. No ballot is involved, and the owner votes meanwhile.
+//!
+//! A copy is built beside the old records, for those and the accepted steps may be the only other copy of a decided step
+//! (`store/copies.rs`).
+
+use super::voting::has_void_data;
+use super::{AfterPage, Asker, Journals, PART, Running, nudge, say, send};
+use crate::base::{Epoch, MemberId, Micros};
+use crate::data::context::Context;
+use crate::data::store::{JournalId, Paging};
+use crate::lsm::{self, Purpose};
+use crate::message::{JournalPage as Page, JournalWord as Word, OpId, RefusedWhy, Step, StepId};
+use crate::version::{Actor, Hlc};
+use alloc::vec::Vec;
+use bytes::Bytes;
+use smallvec::SmallVec;
+
+/// Journals that are fetched at once, beside those for which a request waits.
+const FETCH_COUNT_MAX: usize = 16;
+/// Without a page by then, a fetch is given up. It doubles up to four times, for a page may be large.
+const FETCH_TIMEOUT: Micros = Micros::from_millis(250);
+/// The pause after this node's disk has refused what was fetched.
+const REFUSED_FOR: Micros = Micros::from_millis(1_000);
+/// After so long without news, a step that was accepted and not applied is brought to an end.
+const UNDECIDED_FOR: Micros = Micros::from_millis(500);
+/// How long the answers of an applied step are kept for a request that comes again.
+const ANSWERS_KEPT_FOR: Micros = Micros::from_secs(5);
+
+/// What an owner knows of the progress of one journal.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Follower {
+    /// The greatest step that is known to be decided, and who has applied it.
+    wanted: Option<(StepId, MemberId)>,
+    /// All owners have applied the steps up to here.
+    pub floor: u64,
+    /// What other owners have said that they have applied.
+    pub positions: SmallVec<[(MemberId, u64); 2]>,
+    /// The partition's `since` under which all that was learned.
+    since: Epoch,
+    /// The fetch under way, or 0.
+    fetch: OpId,
+    /// The record key from which that asks for records, if it does.
+    cursor: Option<Bytes>,
+    timeouts: u32,
+    /// The steps are gone, or too large for this disk.
+    needs_copy: bool,
+    /// Nothing is fetched before then.
+    paused_until: Micros,
+    /// When a step was last accepted.
+    active_at: Micros,
+    /// The answers to the last request of each node, and when its step was applied.
+    answers: Vec<(Actor, Hlc, Bytes, Micros)>,
+}
+
+impl Follower {
+    pub fn wanted(&self) -> StepId {
+        self.wanted.map(|(id, _)| id).unwrap_or_default()
+    }
+    pub fn learn(&mut self, decided: StepId, source: MemberId, floor: u64) {
+        self.floor = self.floor.max(floor);
+        if decided > self.wanted() {
+            self.wanted = Some((decided, source));
+        }
+    }
+    /// Whether it will not catch up soon.
+    pub fn is_stuck(&self, now: Micros) -> bool {
+        self.needs_copy || now < self.paused_until
+    }
+    pub fn note_activity(&mut self, cx: &Context) {
+        self.active_at = cx.now().mono;
+    }
+    pub fn remember_answers(&mut self, cx: &Context, step: &Step) {
+        for (actor, stamp, bytes) in &step.answers {
+            self.answers.retain(|(known, ..)| known != actor);
+            self.answers.push((*actor, *stamp, bytes.clone(), cx.now().mono));
+        }
+    }
+    pub fn answers_to(&self, actor: Actor, stamp: Hlc) -> Option<Bytes> {
+        self.answers.iter().find(|known| (known.0, known.1) == (actor, stamp)).map(|known| known.2.clone())
+    }
+}
+
+impl Journals {
+    /// Applies what it can, and fetches the rest.
+    pub(super) fn catch_up(&mut self, cx: &mut Context, id: JournalId) {
+        // A crash or a refused write may have come between the last page and that.
+        let _ = self.use_copy(cx, id);
+        let decided = self.live.get_mut(id).follower.wanted();
+        let has_room = self.apply_accepted(cx, id, decided);
+        let (live, state, now) = (self.live.get_mut(id), &cx.store.journal(id).state, cx.now().mono);
+        let (is_urgent, follower) = (live.proposer.is_busy(), &mut live.follower);
+        let Some((_, source)) = follower.wanted.filter(|(wanted, _)| *wanted > state.applied) else {
+            (follower.wanted, follower.needs_copy) = (None, false);
+            if state.side.as_ref().is_some_and(|side| side.applied <= state.applied) {
+                let _ = cx.store.end_copy(id, false); // Else with the next step.
+            }
+            return;
+        };
+        if !has_room && source == cx.me() {
+            return; // It is applied with a later tick.
+        }
+        if follower.fetch != 0
+            || now < follower.paused_until
+            || (self.fetch_count >= FETCH_COUNT_MAX && !is_urgent)
+        {
+            return;
+        }
+        let (from, cursor) = match &state.side {
+            Some(side) => (side.applied, side.cursor.clone().filter(|_| side.applied >= side.needs)),
+            None => (state.applied, follower.needs_copy.then(Bytes::new)),
+        };
+        // A low disk follows a journal only where that leaves it with no more data than it has.
+        let own_bytes = state.summary.totals.bytes;
+        let bytes_max = if cx.store.lacks_space_for(0) { own_bytes } else { u64::MAX };
+        (follower.fetch, follower.cursor) = (cx.op_id(), cursor.clone());
+        self.fetch_count += 1;
+        self.ops.insert(follower.fetch, Running::Fetch(id));
+        cx.arm_timeout(
+            PART,
+            follower.fetch,
+            Micros(FETCH_TIMEOUT.0 << follower.timeouts.min(4)) + cx.longest_trip(id.partition),
+        );
+        send(cx, id, source, follower.fetch, Word::Fetch { from, cursor, bytes_max });
+    }
+    /// At the source.
+    pub(super) fn on_fetch(
+        &mut self,
+        cx: &mut Context,
+        asker: Asker,
+        from: StepId,
+        cursor: Option<Bytes>,
+        bytes_max: u64,
+    ) {
+        if has_void_data(cx) {
+            return say(cx, asker, Word::Refused(RefusedWhy::Refilling));
+        }
+        if cx.store.journal(asker.id).state.summary.totals.bytes > bytes_max {
+            return say(cx, asker, Word::Refused(RefusedWhy::DiskFull));
+        }
+        match cx.store.begin_page(asker.id, from, cursor.as_deref(), cx.page_limit()) {
+            Ok((read, range)) => {
+                // Somebody may wait for a few steps.
+                let (lane, paging) =
+                    if cursor.is_some() { (1, Paging::Uncached) } else { (0, Paging::Plain) };
+                cx.read_page(range, paging, self.pages[lane].add(AfterPage::Fetch(asker, read)));
+            }
+            Err(page) => say(cx, asker, page.map_or(Word::Refused(RefusedWhy::NotOwner), Word::Page)),
+        }
+    }
+    fn end_fetch(&mut self, id: JournalId) -> &mut Follower {
+        let follower = &mut self.live.get_mut(id).follower;
+        self.fetch_count -= usize::from(self.ops.remove(core::mem::take(&mut follower.fetch)).is_some());
+        follower
+    }
+    /// The source is silent or cannot help. The next owner that tells of a later step is asked.
+    pub(super) fn give_up_fetch(&mut self, cx: &mut Context, id: JournalId, is_too_large: bool) {
+        let follower = self.end_fetch(id);
+        follower.timeouts += 1;
+        if is_too_large {
+            follower.paused_until = cx.now().mono + REFUSED_FOR;
+        } else {
+            follower.wanted = None;
+        }
+        self.on_applied(cx, id);
+    }
+    pub(super) fn on_fetched(&mut self, cx: &mut Context, asker: Asker, page: Page) {
+        let id = asker.id;
+        if !matches!(self.ops.get(asker.op), Some(Running::Fetch(_))) {
+            return;
+        }
+        self.end_fetch(id).timeouts = 0;
+        if has_void_data(cx) {
+            return;
+        }
+        match self.take_page(cx, id, page).and_then(|()| self.use_copy(cx, id)) {
+            Ok(()) => {}
+            Err(lsm::Error::Overloaded) => return, // It is fetched again with the next tick.
+            Err(error) => {
+                let _ = cx.store.end_copy(id, false);
+                let follower = &mut self.live.get_mut(id).follower;
+                (follower.needs_copy, follower.paused_until) =
+                    (error == lsm::Error::NoSpace, cx.now().mono + REFUSED_FOR);
+            }
+        }
+        self.on_applied(cx, id);
+        self.catch_up(cx, id);
+        self.fetch_next(cx);
+    }
+    fn take_page(&mut self, cx: &mut Context, id: JournalId, page: Page) -> Result<(), lsm::Error> {
+        let is_low = cx.store.lacks_space_for(0);
+        let purpose = |adds: bool| {
+            if !adds {
+                Purpose::Removal
+            } else if is_low {
+                Purpose::Repair
+            } else {
+                Purpose::Adding
+            }
+        };
+        match page {
+            Page::Gone => {
+                self.live.get_mut(id).follower.needs_copy = true;
+                cx.store.end_copy(id, false)
+            }
+            Page::Records { ref records, .. } => {
+                // The copy for which it was asked may have been given up.
+                let cursor = cx
+                    .store
+                    .journal(id)
+                    .state
+                    .side
+                    .as_ref()
+                    .map_or(Some(Bytes::new()), |side| side.cursor.clone());
+                if cursor.is_none() || cursor != self.live.get_mut(id).follower.cursor {
+                    return Ok(());
+                }
+                cx.counters.transferred_cells += records.len() as u64;
+                cx.store.copy_records(id, page, purpose(true))
+            }
+            Page::Steps(steps) => steps.iter().try_for_each(|step| {
+                let state = &cx.store.journal(id).state;
+                let follows = |last: StepId| step.before() == last;
+                match &state.side {
+                    // A page from another history than these steps must not stay.
+                    Some(side) if step.id.index == side.needs.index && step.id != side.needs => {
+                        cx.store.end_copy(id, false)
+                    }
+                    Some(side) if follows(side.applied) => cx.store.copy_step(id, step, purpose(step.adds)),
+                    None if follows(state.applied) => self.apply(cx, id, step, false, purpose(step.adds)),
+                    _ => Ok(()),
+                }
+            }),
+        }
+    }
+    /// Puts a copy that is complete in the place of the records.
+    fn use_copy(&mut self, cx: &mut Context, id: JournalId) -> Result<(), lsm::Error> {
+        let state = &cx.store.journal(id).state;
+        let Some(side) = state.side.as_ref().filter(|side| side.applied.index >= side.needs.index) else {
+            return Ok(());
+        };
+        let is_forked = side.applied.index == side.needs.index && side.applied != side.needs;
+        if side.cursor.is_some() && !is_forked {
+            return Ok(());
+        }
+        let is_used = side.applied > state.applied && !is_forked;
+        cx.store.end_copy(id, is_used)?;
+        cx.counters.journal_copies += u64::from(is_used);
+        self.live.get_mut(id).follower.needs_copy = false;
+        Ok(())
+    }
+    /// Goes on with journals that wait for their turn.
+    fn fetch_next(&mut self, cx: &mut Context) {
+        if self.fetch_count < FETCH_COUNT_MAX / 2 {
+            let now = cx.now().mono;
+            let waits = |_, live: &super::Live| {
+                live.follower.wanted.is_some()
+                    && live.follower.fetch == 0
+                    && live.follower.paused_until <= now
+            };
+            self.live.ids(&waits).into_iter().for_each(|id| self.catch_up(cx, id));
+        }
+    }
+    /// The owners may have changed: what was learned from the former ones no longer counts.
+    pub(super) fn revise_follower(&mut self, cx: &mut Context, id: JournalId) {
+        let since = cx.partition(id.partition).since;
+        if self.live.get_mut(id).follower.since != since || !cx.owns(id.partition) {
+            let follower = self.end_fetch(id);
+            *follower =
+                Follower { since, answers: core::mem::take(&mut follower.answers), ..Follower::default() };
+        }
+    }
+    /// Regular work.
+    pub(super) fn tend_followers(&mut self, cx: &mut Context) {
+        let now = cx.now().mono;
+        for id in self.live.ids(&|_, live| {
+            live.follower.answers.first().is_some_and(|known| known.3 + ANSWERS_KEPT_FOR <= now)
+        }) {
+            self.live.get_mut(id).follower.answers.retain(|known| now < known.3 + ANSWERS_KEPT_FOR);
+        }
+        if has_void_data(cx) {
+            return;
+        }
+        self.fetch_next(cx);
+        // Its proposer may have died between the decision and the word of it.
+        for id in
+            cx.store.journals().ids(&|id, journal| !journal.accepted.is_empty() && cx.owns(id.partition))
+        {
+            let follower = &mut self.live.get_mut(id).follower;
+            if follower.active_at + UNDECIDED_FOR <= now && follower.wanted.is_none() {
+                follower.active_at = now;
+                nudge(cx, id, cx.store.journal(id).top());
+            }
+        }
+    }
+}

@@ -1,0 +1,499 @@
+//! Strong keyspaces: the owners of each partition decide a journal of numbered steps, one at a time and by a majority. A proposer
+//! runs commands and scripts once, and a step carries only the records that they have changed. There is no election and no lease.
+//!
+//! ```text
+//!  asking      where the client is: transactions become a request, which goes to the first owner that is up
+//!  proposing   at that owner: gets promises, recovers what was accepted before, has steps decided, answers
+//!  making      runs requests on the applied records, and makes a step of their changes
+//!  alone       the short way of a sole owner
+//!  voting      at each owner: promises, accepts, and applies what is decided
+//!  reading     runs reads outside a step, once a majority has told how far the journal goes
+//!  following   an owner that is behind fetches steps, or copies the records
+//!  comparing   owners tell each other how far they are, and drop the steps that all have
+//!  inheriting  a new or refilled owner takes over the votes of the others
+//!  importing   the first steps of a journal take in the registers of format 1
+//!  expiring    the time of a step, and the sweep of expired keys
+//! ```
+//!
+//! [`Journals`] owns all that is in flight. What is durable is in `store/journal.rs`. The rules that make it safe:
+//!
+//! - **Nothing is answered before a majority has accepted its step**, of both sets while a partition moves.
+//! - **An owner accepts across a gap, and keeps every step that it has not applied.** So one that lags votes at once.
+//! - **A step is applied only when its name is known to be decided**, not its index alone.
+//! - **A request is carried out once.** Its node stamps it once, and the journal remembers the last stamp of each node.
+//! - **Messages name the epoch in which the owners last changed.** A voter that knows other owners does not answer.
+//!
+//! Source: Multi-Paxos (Lamport, "Paxos Made Simple", §3). Differs: one undecided step at a time; reads as in Raft's thesis, §6.4,
+//! but at any owner.
+
+mod alone;
+mod asking;
+mod comparing;
+mod expiring;
+mod following;
+mod importing;
+mod inheriting;
+mod making;
+mod proposing;
+mod reading;
+mod voting;
+
+pub use expiring::ended_range;
+pub use inheriting::Inherited;
+pub use making::Tools;
+
+use super::client::{Client, Op, RESTAMP_WITHIN, Refusal, Reply, RequestId};
+use super::context::{Context, Envelope, Part};
+use super::pending::{Continuations, Ops, PartId, Token};
+use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
+use super::timers::Timer;
+use super::wording::{is_of_slot, transaction_of};
+use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random};
+use crate::message::{DataMessage, HAS_REGISTERS, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
+use crate::quorum::Electorate;
+use crate::ring::Liveness;
+use crate::value::{Stop, Transaction};
+use crate::version::{Actor, Hlc};
+use alloc::{collections::VecDeque, vec::Vec};
+use asking::{Asked, Line};
+use bytes::Bytes;
+use following::Follower;
+use inheriting::Heirs;
+use proposing::Proposer;
+use reading::{Forward, Load, Reads, Round};
+
+const PART: PartId = PartId::Journal;
+
+/// What a client hears of a change that waited while the node was paused.
+const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
+
+/// What is in flight for one journal.
+#[derive(Debug, Clone, Default)]
+struct Live {
+    line: Line,
+    proposer: Proposer,
+    reads: Reads,
+    follower: Follower,
+    /// Whether it is in [`Journals::asking`], and whether in [`Journals::stepping`].
+    is_due: [bool; 2],
+}
+
+/// An operation that waits for peers or for the disk.
+#[derive(Debug, Clone)]
+enum Running {
+    /// A request, or the pause before the next one.
+    Line(JournalId),
+    Proposer(JournalId),
+    Fetch(JournalId),
+    Round(Round),
+    Load(Load),
+    Forward(Forward),
+}
+
+/// Who waits for a record to be read. It is then in a cache.
+#[derive(Debug, Clone, Copy)]
+enum AfterRead {
+    Request(JournalId, Actor, Hlc),
+    Load(OpId),
+}
+
+#[derive(Debug, Clone)]
+enum AfterPage {
+    /// Send it to an owner that is behind.
+    Fetch(Asker, PageRead),
+    /// List its keys from that hash on, if the journal is still of that generation.
+    List(Asker, u32, u64),
+    /// Send these registers, from that hash on.
+    Registers(Asker, u32),
+    /// The first expired keys are in a cache.
+    Sweep(JournalId),
+}
+
+#[derive(Debug, Clone)]
+enum AfterSync {
+    Say(Asker, Word),
+    /// `Refusal`: what the client hears if the write fails.
+    Reply(RequestId, Reply, Refusal),
+}
+
+/// Who has asked about which journal.
+#[derive(Debug, Clone, Copy)]
+struct Asker {
+    id: JournalId,
+    from: MemberId,
+    op: OpId,
+}
+
+#[derive(Debug, Clone)]
+pub struct Journals {
+    live: ByJournal<Live>,
+    ops: Ops<Running>,
+    reads: Continuations<AfterRead>,
+    /// For clients, and for the background.
+    pages: [Continuations<AfterPage>; 2],
+    syncs: Continuations<AfterSync>,
+    /// Journals whose requests and reads begin at the end of this turn, so that they share messages.
+    asking: Vec<JournalId>,
+    /// Journals that may have a step to make, or reads to run.
+    stepping: VecDeque<JournalId>,
+    /// Scripts have used up the driver's turn.
+    is_yielding: bool,
+    /// Transactions in all lines, and reads that have no operation yet.
+    waiting_count: usize,
+    fetch_count: usize,
+    heirs: Heirs,
+    /// Picks the next peer to compare with.
+    turn: usize,
+    /// In the ballots and requests of this start.
+    nonce: u64,
+    /// The latest end of a key that a step of this shard has removed as expired, in Unix milliseconds.
+    removed_end_ms: u64,
+}
+
+impl Journals {
+    pub fn new(cx: &Context) -> Journals {
+        Journals {
+            live: ByJournal::default(),
+            ops: Ops::default(),
+            reads: Continuations::new(PART),
+            pages: [PART, PartId::Following].map(Continuations::new),
+            syncs: Continuations::new(PART),
+            asking: Vec::new(),
+            stepping: VecDeque::new(),
+            is_yielding: false,
+            waiting_count: 0,
+            fetch_count: 0,
+            heirs: Heirs::default(),
+            turn: 0,
+            nonce: Random::named(cx.config().entropy, "journals").next_u64(),
+            removed_end_ms: 0,
+        }
+    }
+    #[inline]
+    pub fn op_count(&self) -> usize {
+        self.ops.len() + self.waiting_count
+    }
+    pub fn removed_end_ms(&self) -> u64 {
+        self.removed_end_ms
+    }
+    /// A client reads, changes or lists keys of a strong keyspace.
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
+        let keyspace = client.keyspace;
+        if let Op::Scan { partition, from_hash, limit } = op {
+            return self.start_list(cx, client, JournalId { partition, keyspace }, from_hash, limit);
+        }
+        let key = op.key().map_or(&[][..], |key| key);
+        let id = JournalId { partition: cx.view().partition_of(keyspace, key), keyspace };
+        if matches!(op, Op::Command(_) | Op::Together(_))
+            && !cx.view().extension.is_single(keyspace)
+            && !is_of_slot(&op, key)
+        {
+            return cx.refuse(client.id, Refusal::CrossSlot);
+        }
+        let (transaction, worded) = match transaction_of(op) {
+            Ok(asked) => asked,
+            Err(refusal) => return cx.refuse(client.id, refusal),
+        };
+        let may_write = transaction.may_write();
+        *if may_write { &mut cx.counters.puts } else { &mut cx.counters.gets } += 1;
+        if may_write && client.since.is_some_and(|since| cx.now().wall.since(since) > RESTAMP_WITHIN) {
+            // Its client may have given up and written something newer through another node.
+            return cx.refuse(client.id, MAY_BE_OLD);
+        }
+        let asked = Asked { client: client.id, deadline: client.deadline, worded, transaction };
+        let Some(asked) = self.run_alone(cx, id, asked, may_write) else { return };
+        match within_reach(cx, id.partition) {
+            Err(refusal) => cx.refuse(client.id, refusal),
+            Ok(()) if may_write => self.queue(cx, id, asked),
+            Ok(()) => self.start_read(cx, id, asked),
+        }
+    }
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: JournalMessage) {
+        let JournalMessage { op, since, keyspace, word } = message;
+        let asker = Asker { id: JournalId { partition: head.partition, keyspace }, from: head.from, op };
+        cx.saw_epoch(head.from, since);
+        match word {
+            Word::Compare(digest) => return self.on_compare(cx, asker, digest),
+            Word::Positions { steps, wants_answer } => {
+                return self.on_positions(cx, asker, &steps, wants_answer);
+            }
+            // The sender knows a newer topology, and asks again.
+            _ if !cx.has_journals(keyspace) => return,
+            Word::Answer { .. } | Word::Declined { .. } | Word::Keys { .. } if self.is_forward(op) => {
+                return self.on_forwarded(cx, asker, word);
+            }
+            Word::Answer { attempt, offset, total, bytes } => {
+                return self.on_answer(cx, asker, attempt, (offset, total), bytes);
+            }
+            Word::Declined { attempt, why, may_be_done } => {
+                return self.on_declined(cx, asker, attempt, why, may_be_done);
+            }
+            Word::Keys { from, entries, next, .. } => {
+                return self.on_registers(cx, asker, from, (entries, next));
+            }
+            Word::Promise(votes) => return self.on_promise(cx, asker, *votes),
+            Word::Accepted { ballot, index, is_stored, applied } => {
+                return self.on_accepted(cx, asker, (ballot, index), is_stored, applied);
+            }
+            Word::Rejected { ballot, promised } => return self.on_rejected(cx, asker, ballot, promised),
+            Word::Refused(why) => return self.on_refused(cx, asker, why),
+            Word::Head(head) => return self.on_head(cx, asker, head),
+            Word::Decided { id, floor } => return self.on_decided(cx, asker, id, floor),
+            Word::Fetch { from, cursor, bytes_max } => {
+                return self.on_fetch(cx, asker, from, cursor, bytes_max);
+            }
+            Word::Page(page) => return self.on_fetched(cx, asker, *page),
+            Word::Inherit { after } => return self.on_inherit(cx, asker, since, after),
+            Word::Inheritance(votes) => return self.on_inheritance(cx, asker, *votes),
+            _ => {}
+        }
+        match (word, voting::judge(cx, asker.id, since)) {
+            (Word::Ask(ask), judged) => self.on_ask(cx, asker, ask, judged),
+            (Word::Nudge { through }, Ok(())) => self.nudge_proposer(cx, asker.id, through),
+            (Word::Prepare { ballot, after }, Ok(())) => self.on_prepare(cx, asker, ballot, after),
+            (Word::Accept { ballot, step, is_recovered, floor }, Ok(())) => {
+                self.on_accept(cx, asker, (ballot, &step), is_recovered, floor);
+            }
+            (Word::Probe, Ok(())) => {
+                let head = cx.store.head(asker.id);
+                say(cx, asker, Word::Head(head));
+            }
+            (Word::ListRegisters { from }, Ok(())) if HAS_REGISTERS => {
+                self.on_list_registers(cx, asker, from)
+            }
+            (word @ (Word::Read(_) | Word::List { .. }), judged) => self.on_query(cx, asker, word, judged),
+            (_, Err(why)) => say(cx, asker, Word::Refused(why)),
+            (_, Ok(())) => {}
+        }
+    }
+    fn on_refused(&mut self, cx: &mut Context, asker: Asker, why: RefusedWhy) {
+        if let RefusedWhy::StaleEpoch(epoch) = why {
+            cx.saw_epoch(asker.from, epoch);
+        }
+        match self.ops.get(asker.op) {
+            Some(Running::Proposer(id)) if why == RefusedWhy::DiskFull => {
+                self.on_voter_full(cx, *id, asker.from)
+            }
+            Some(Running::Fetch(id)) => self.give_up_fetch(cx, *id, why == RefusedWhy::DiskFull),
+            Some(Running::Round(_)) => self.ask_heads(cx, asker.op, true),
+            _ => {} // It is asked again.
+        }
+    }
+
+    /// Whether [`Journals::begin_requests`] or [`Journals::make_steps`] has something to do.
+    #[inline]
+    pub fn is_due(&self) -> bool {
+        !self.asking.is_empty() || (!self.stepping.is_empty() && !self.is_yielding)
+    }
+    /// Sends what has gathered during a turn.
+    pub fn begin_requests(&mut self, cx: &mut Context) {
+        for id in core::mem::take(&mut self.asking) {
+            self.live.get_mut(id).is_due[0] = false;
+            self.begin_request(cx, id);
+            self.begin_round(cx, id);
+        }
+    }
+    /// Makes the steps and runs the reads that are due, until scripts have used up the turn.
+    pub fn make_steps(&mut self, cx: &mut Context, tools: &mut Tools<'_>) {
+        while !self.is_yielding && !self.stepping.is_empty() {
+            if tools.interpreter.is_turn_over() {
+                self.is_yielding = true;
+                return cx.timers.set(cx.now().mono + Micros(1), Timer::Steps);
+            }
+            let Some(id) = self.stepping.pop_front() else { return };
+            self.live.get_mut(id).is_due[1] = false;
+            self.run_loaded(cx, id, tools);
+            self.propose(cx, id, tools);
+        }
+    }
+    /// The driver has begun another turn.
+    pub fn end_yielding(&mut self) {
+        self.is_yielding = false;
+    }
+    fn ask_soon(&mut self, id: JournalId) {
+        if !core::mem::replace(&mut self.live.get_mut(id).is_due[0], true) {
+            self.asking.push(id);
+        }
+    }
+    fn step_soon(&mut self, id: JournalId) {
+        if !core::mem::replace(&mut self.live.get_mut(id).is_due[1], true) {
+            self.stepping.push_back(id);
+        }
+    }
+
+    /// The view has changed.
+    pub fn on_view(&mut self, cx: &mut Context) {
+        for id in self.live.ids(&|_, _| true) {
+            self.revise_proposer(cx, id);
+            self.revise_follower(cx, id);
+            self.revise_request(cx, id);
+        }
+    }
+    /// Regular work.
+    pub fn tick(&mut self, cx: &mut Context) {
+        self.tend_followers(cx);
+        self.begin_sweeps(cx);
+        self.begin_imports(cx);
+        self.heirs.forget_old(cx);
+    }
+
+    /// Has the records of a transaction's keys read that memory does not know. Returns how many those are.
+    fn load(&mut self, cx: &mut Context, id: JournalId, transaction: &Transaction, after: AfterRead) -> u32 {
+        let mut count = 0;
+        transaction.for_each_key(&mut |key| {
+            let engine_key = making::engine_key_of(cx, id, key);
+            if let Err(miss) = cx.store.read(&engine_key) {
+                cx.read_later(&engine_key, miss, self.reads.add(after));
+                count += 1;
+            }
+        });
+        count
+    }
+    /// Says something about applied records, once a crash cannot take them back.
+    fn say_when_safe(&mut self, cx: &mut Context, asker: Asker, word: Word) {
+        let until = cx.until(asker.id.keyspace);
+        match cx.store.is_applied_safe(asker.id, until) {
+            true => say(cx, asker, word),
+            false => cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word)), None),
+        }
+    }
+    /// In whose name this node asks. Another one after each start, for a stamp may have been lost with the power.
+    fn actor(&self, cx: &Context) -> Actor {
+        Actor::new(cx.me(), self.nonce)
+    }
+}
+
+impl Part for Journals {
+    fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
+        match self.reads.take(token) {
+            AfterRead::Request(id, actor, stamp) => self.on_request_loaded(id, actor, stamp),
+            AfterRead::Load(op) => self.on_loaded(cx, op),
+        }
+    }
+    fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
+        match (self.pages[usize::from(token.part != PART)].take(token), page) {
+            (AfterPage::Fetch(asker, read), page) => {
+                let page = page.ok().and_then(|page| cx.store.end_page(read, page));
+                say(
+                    cx,
+                    asker,
+                    page.map_or(Word::Refused(RefusedWhy::Storage), |page| Word::Page(page.into())),
+                );
+            }
+            (AfterPage::List(asker, from, generation), page) => {
+                self.list_keys(cx, asker, (from, generation), page)
+            }
+            (AfterPage::Registers(asker, from), Ok(page)) if HAS_REGISTERS => {
+                importing::send_registers(cx, asker, from, page)
+            }
+            (AfterPage::Registers(..), _) => {}
+            (AfterPage::Sweep(id), _) => self.sweep_soon(cx, id),
+        }
+    }
+    fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
+        match self.syncs.take(token) {
+            AfterSync::Say(asker, word) if is_durable => say(cx, asker, word),
+            AfterSync::Say(asker, _) => say(cx, asker, Word::Refused(RefusedWhy::Storage)),
+            AfterSync::Reply(client, reply, _) if is_durable => cx.reply(client, reply),
+            AfterSync::Reply(client, _, refusal) => cx.refuse(client, refusal),
+        }
+    }
+    fn has_op(&self, op: OpId) -> bool {
+        self.ops.contains(op)
+    }
+    fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
+        match self.ops.get(op) {
+            Some(Running::Line(id)) => self.expire_line(cx, *id),
+            Some(Running::Fetch(id)) => self.give_up_fetch(cx, *id, false),
+            Some(Running::Load(_) | Running::Forward(_)) => self.expire_read(cx, op),
+            _ => {}
+        }
+    }
+    fn on_hedge(&mut self, cx: &mut Context, op: OpId) {
+        match self.ops.get(op) {
+            Some(Running::Line(id)) => self.hedge_request(cx, *id),
+            Some(Running::Proposer(id)) => self.tend_proposer(cx, *id),
+            Some(Running::Round(_)) => self.hedge_round(cx, op),
+            Some(Running::Forward(_)) => self.hedge_forward(cx, op),
+            _ => {}
+        }
+    }
+}
+
+fn send(cx: &mut Context, id: JournalId, to: MemberId, op: OpId, word: Word) {
+    let message = JournalMessage { op, since: cx.partition(id.partition).since, keyspace: id.keyspace, word };
+    cx.send(to, id.partition, DataMessage::Journal(message));
+}
+
+fn say(cx: &mut Context, asker: Asker, word: Word) {
+    send(cx, asker.id, asker.from, asker.op, word);
+}
+
+/// Who decides the steps of a partition.
+fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
+    use crate::base::Bug;
+    let state = cx.partition(partition);
+    if (cx.has_bug(Bug::MoveDecidedByOldOwners) && !cx.is_refilling())
+        || (cx.has_bug(Bug::LostStoreVotes) && state.next.is_empty())
+    {
+        return Electorate::new(state.owners.iter().copied());
+    }
+    Electorate::of_partition(cx.view(), partition).expect("the shard admits only partitions that exist")
+}
+
+/// Whether this node is the only owner of a partition, and stays that.
+#[inline]
+fn is_alone(cx: &Context, partition: PartitionId) -> bool {
+    let state = cx.partition(partition);
+    state.owners[..] == [cx.me()] && state.next.is_empty()
+}
+
+/// Whether a majority of a partition's owners can be reached.
+fn within_reach(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
+    let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));
+    if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
+}
+
+/// A majority of a partition's owners.
+fn votes_needed(cx: &Context, partition: PartitionId) -> u8 {
+    cx.partition(partition).owners.len() as u8 / 2 + 1
+}
+
+/// Whether a member answers, as far as this node knows.
+fn is_heard(cx: &Context, member: MemberId) -> bool {
+    member == cx.me() || cx.view().liveness_of(member) == Liveness::Up
+}
+
+/// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
+/// other's way. A silent owner is left out while another one answers: it may carry a request out and never say so.
+fn proposers(cx: &Context, partition: PartitionId) -> Members {
+    let (state, now) = (cx.partition(partition), cx.now().mono);
+    let new = state.next.iter().filter(|member| !state.owners.contains(member));
+    let mut proposers: Members =
+        state.owners.iter().chain(new).copied().filter(|owner| cx.view().is_usable(*owner)).collect();
+    if proposers.iter().any(|member| is_heard(cx, *member)) {
+        proposers.retain(|member| is_heard(cx, *member));
+    }
+    proposers.order_by_key(|member| (cx.peers.is_slow(*member, now), cx.peers.is_full(*member, now)));
+    proposers
+}
+
+/// Asks the first owner that is up to decide steps up to an index.
+fn nudge(cx: &mut Context, id: JournalId, through: u64) {
+    if let Some(&first) = proposers(cx, id.partition).first() {
+        send(cx, id, first, 0, Word::Nudge { through });
+    }
+}
+
+/// What a client hears of a transaction that did nothing. `full`: the owners that have no space.
+fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Refusal {
+    match stop {
+        Stop::NoTime => Refusal::ClocksDisagree(cx.names_of(&cx.partition(id.partition).owners)),
+        Stop::TooLarge => Refusal::StepTooLarge,
+        Stop::AnswerTooLarge(bytes) => Refusal::AnswerTooLarge(bytes),
+        Stop::DiskFull => cx.disk_full(full),
+        Stop::Unreadable | Stop::NotInMemory | Stop::NeedsStep => {
+            Refusal::Storage("an owner cannot read the key from its disk".into())
+        }
+    }
+}

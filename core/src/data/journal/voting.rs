@@ -1,0 +1,156 @@
+//! An owner's part: it promises, accepts, and applies what is decided. No vote leaves before it is as durable as the keyspace asks,
+//! and no promise before it is synced.
+
+use super::making::purpose_of;
+use super::{AfterSync, Asker, Journals, say};
+use crate::base::{Bug, Epoch};
+use crate::data::context::{Context, refusal_of};
+use crate::data::store::{JournalId, Until};
+use crate::lsm::{self, Purpose};
+use crate::message::{Ballot, JournalWord as Word, RefusedWhy, Step, StepId, Votes};
+use alloc::boxed::Box;
+
+/// Whether this node takes part in a journal with a peer that has known the owners `since` that epoch.
+pub(super) fn judge(cx: &Context, id: JournalId, since: Epoch) -> Result<(), RefusedWhy> {
+    let known = cx.partition(id.partition).since;
+    if since < known {
+        return Err(RefusedWhy::StaleEpoch(cx.epoch()));
+    }
+    if since > known {
+        return Err(RefusedWhy::Overloaded); // Its word would count among owners that it does not know yet.
+    }
+    if !cx.owns(id.partition) {
+        return Err(RefusedWhy::NotOwner);
+    }
+    if has_void_data(cx) { Err(RefusedWhy::Overloaded) } else { Ok(()) }
+}
+
+/// Whether this node's data is about to be deleted.
+#[inline]
+pub(super) fn has_void_data(cx: &Context) -> bool {
+    cx.status.is_void || cx.view().topology.is_away(cx.me())
+}
+
+/// What this node has promised, and the first step that it has accepted above an index.
+pub(super) fn votes_of(cx: &mut Context, id: JournalId, after: u64) -> Box<Votes> {
+    let head = cx.store.head(id);
+    let journal = cx.store.journal(id);
+    let next = journal.accepted.range(after.saturating_add(1)..).next().map(|(_, held)| held.clone());
+    Box::new(Votes { promised: journal.state.promised, head, after, next })
+}
+
+impl Journals {
+    /// Sends a word once all that was written to its journal is that durable.
+    pub(super) fn say_when_durable(&mut self, cx: &mut Context, asker: Asker, until: Until, word: Word) {
+        if cx.store.is_journal_durable(asker.id, until) || cx.has_bug(Bug::VoteBeforeSync) {
+            say(cx, asker, word);
+        } else {
+            cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word)), None);
+        }
+    }
+    /// Whether this node may vote under a ballot. A greater one than its own ends its proposer's lead.
+    fn admits(&mut self, cx: &mut Context, asker: Asker, ballot: Ballot) -> bool {
+        let promised = cx.store.journal(asker.id).state.promised;
+        if ballot < promised {
+            say(cx, asker, Word::Rejected { ballot, promised });
+        } else if asker.from != cx.me() {
+            self.give_way(cx, asker.id, ballot);
+        }
+        ballot >= promised
+    }
+    pub(super) fn on_prepare(&mut self, cx: &mut Context, asker: Asker, ballot: Ballot, after: u64) {
+        if !self.admits(cx, asker, ballot) {
+            return;
+        }
+        match cx.store.promise(asker.id, ballot) {
+            Ok(()) => {
+                let votes = votes_of(cx, asker.id, after);
+                self.say_when_durable(cx, asker, Until::Synced, Word::Promise(votes));
+            }
+            Err(error) => say(cx, asker, Word::Refused(refusal_of(&error))),
+        }
+    }
+    pub(super) fn on_accept(
+        &mut self,
+        cx: &mut Context,
+        asker: Asker,
+        (ballot, step): (Ballot, &Step),
+        is_recovered: bool,
+        floor: u64,
+    ) {
+        let (id, index) = (asker.id, step.id.index);
+        // Only a proposer that has applied the step before this one proposes it.
+        self.on_decided(cx, asker, step.before(), floor);
+        if !cx.has_bug(Bug::PromiseBroken) && !self.admits(cx, asker, ballot) {
+            return;
+        }
+        let applied = cx.store.head(id).applied;
+        let word = Word::Accepted { ballot, index, is_stored: index > applied.index, applied };
+        if index <= applied.index {
+            return say(cx, asker, word);
+        }
+        // A step that may be decided stands in the way of all later ones, also of deletions.
+        let least = if is_recovered { Purpose::WriteBack } else { Purpose::Adding };
+        match cx.store.accept(id, ballot, step, purpose_of(step.adds, step.freed_bytes).max(least)) {
+            Ok(()) => {
+                self.live.get_mut(id).follower.note_activity(cx);
+                self.say_when_durable(cx, asker, cx.until(id.keyspace), word);
+            }
+            Err(error) => say(cx, asker, Word::Refused(refusal_of(&error))),
+        }
+    }
+    /// The asker has applied a step, so that is decided. All owners have applied those up to `floor`.
+    pub(super) fn on_decided(&mut self, cx: &mut Context, asker: Asker, decided: StepId, floor: u64) {
+        if decided > cx.store.journal(asker.id).applied() && cx.owns(asker.id.partition) && !has_void_data(cx)
+        {
+            self.live.get_mut(asker.id).follower.learn(decided, asker.from, floor);
+            self.catch_up(cx, asker.id);
+        }
+    }
+    /// Applies the accepted steps that are known to be decided. `false` if the disk has refused one.
+    pub(super) fn apply_accepted(&mut self, cx: &mut Context, id: JournalId, decided: StepId) -> bool {
+        loop {
+            let journal = cx.store.journal(id);
+            let applied = journal.applied();
+            let [step, later] =
+                [1, 2].map(|ahead| journal.accepted.get(&(applied.index + ahead)).map(|(_, step)| step));
+            let Some(step) = step.filter(|step| step.before() == applied) else {
+                return true;
+            };
+            let is_decided = step.id == decided
+                || later.is_some_and(|later| later.before() == step.id)
+                || (cx.has_bug(Bug::AppliedByIndex) && step.id.index <= decided.index);
+            if !is_decided {
+                return true;
+            }
+            // The disk had room for it when it was accepted.
+            if self.apply(cx, id, &step.clone(), false, Purpose::Removal).is_err() {
+                return false;
+            }
+        }
+    }
+    /// Applies the step after the last applied one, which is decided. `is_lone`: this node is the only owner.
+    pub(super) fn apply(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        step: &Step,
+        is_lone: bool,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
+        let (follower, expired) =
+            (&mut self.live.get_mut(id).follower, cx.store.journal(id).state.summary.totals.expired);
+        cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.floor }, is_lone, purpose)?;
+        cx.counters.expirations += step.summary.totals.expired.saturating_sub(expired);
+        follower.remember_answers(cx, step);
+        self.on_applied(cx, id);
+        Ok(())
+    }
+    /// The applied records have changed.
+    pub(super) fn on_applied(&mut self, cx: &mut Context, id: JournalId) {
+        self.release_rounds(cx, id);
+        if self.live.get_mut(id).proposer.is_busy() {
+            self.step_soon(id);
+        }
+    }
+}

@@ -1,0 +1,360 @@
+//! Writes to a journal: promises, accepted steps, and the changes of applied ones. Each is one batch, so a crash leaves it whole
+//! or absent. Which steps are decided, the part `journal` knows.
+
+use super::journal::{ByJournal, Journal, State};
+use super::key::{JournalId, push_record_key, records_range, state_key, step_key};
+use super::{Miss, Store, Until};
+use crate::base::{Bug, Micros, PartitionId, Writer};
+use crate::data::io::{Outbox, Tables};
+use crate::lsm::{self, Purpose, ScanPage, ScanRange};
+use crate::message::{Ballot, Head, Step, StepId};
+use crate::value::{Stop, WriteSet};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// Up to so many steps are deleted one by one. Removing a range walks the memtable.
+const DELETED_ONE_BY_ONE: u64 = 256;
+/// Steps of a smaller size are mostly deleted before they reach a table.
+const FLUSHED_BYTES_MIN: u64 = 64 << 10;
+/// Most bytes of steps that a shard has accepted and not applied. They are held in memory.
+const ACCEPTED_BYTES_MAX: u64 = 64 << 20;
+
+/// The journals of a shard. Ground state, as the engine has it.
+#[derive(Debug, Clone, Default)]
+pub struct Journals {
+    pub(super) all: ByJournal<Journal>,
+    /// Stands for each journal of which nothing is held.
+    blank: Journal,
+    pub(super) accepted_bytes: u64,
+    /// The last [`Journal::generation`] given.
+    pub(super) generation: u64,
+    /// Keys and values are put together here.
+    scratch: Vec<u8>,
+}
+
+impl Journals {
+    pub(super) fn new(all: ByJournal<Journal>) -> Journals {
+        let accepted_bytes = all.iter().map(|(_, journal)| journal.accepted_bytes()).sum();
+        Journals { all, accepted_bytes, ..Journals::default() }
+    }
+}
+
+impl Store {
+    #[inline]
+    pub fn journal(&self, id: JournalId) -> &Journal {
+        self.journals.all.get(id).unwrap_or(&self.journals.blank)
+    }
+    pub fn journals(&self) -> &ByJournal<Journal> {
+        &self.journals.all
+    }
+    /// Whether anything is held of a partition.
+    pub fn holds(&self, partition: PartitionId) -> bool {
+        self.trees.holds(partition) || self.journals.all.of(partition).next().is_some()
+    }
+    /// Whether registers may be left that a journal has still to import.
+    pub fn has_registers(&self, id: JournalId) -> bool {
+        let is_held = || self.trees.get(id.partition, id.keyspace).is_some_and(|tree| !tree.is_empty());
+        !self.journal(id).state.summary.is_imported && (!self.rebuild.is_complete(id.partition) || is_held())
+    }
+    /// How far a journal goes, to be told to others.
+    pub fn head(&mut self, id: JournalId) -> Head {
+        if self.journal(id).is_private {
+            self.journals.all.get_mut(id).is_private = false;
+            if self.journal(id).stored != self.journal(id).applied() {
+                // So that owners that agree have the same root. Any vote writes it too.
+                let _ = self.write_state(id, self.journal(id).state.clone(), Purpose::Removal);
+            }
+        }
+        let journal = self.journal(id);
+        Head { applied: journal.applied(), top: journal.top(), has_registers: self.has_registers(id) }
+    }
+    /// Whether all that was written to a journal is that durable.
+    pub fn is_journal_durable(&self, id: JournalId, until: Until) -> bool {
+        self.journal(id).ticket <= self.durable(until)
+    }
+    /// Whether a crash cannot take back what a journal has applied.
+    #[inline]
+    pub fn is_applied_safe(&self, id: JournalId, until: Until) -> bool {
+        self.journal(id).lone_ticket <= self.durable(until)
+    }
+
+    /// The engine key of a record.
+    pub fn record_key(&self, id: JournalId, record_key: &[u8]) -> Bytes {
+        let mut bytes = Vec::new();
+        push_record_key(&mut bytes, id, self.journal(id).state.copy, record_key);
+        Bytes::from(bytes)
+    }
+    /// A record, if memory knows it.
+    #[inline]
+    pub fn record(&mut self, id: JournalId, record_key: &[u8]) -> Result<Option<Bytes>, Miss> {
+        let mut key = core::mem::take(&mut self.journals.scratch);
+        push_record_key(&mut key, id, self.journal(id).state.copy, record_key);
+        let found = self.peek(&key);
+        key.clear();
+        self.journals.scratch = key;
+        found
+    }
+    /// Reads a record here and now that memory does not know.
+    pub fn read_in_place(
+        &mut self,
+        out: &mut Outbox,
+        miss: Miss,
+        tables: &mut dyn Tables,
+    ) -> Result<Option<Bytes>, Stop> {
+        let Miss(Some(read)) = miss else { return Err(Stop::NotInMemory) };
+        let found = tables.read(&read).result.map_err(|error| self.on_unreadable(out, error));
+        if let Ok(Some(value)) = &found {
+            self.db.remember(read.key(), value);
+        }
+        found.map_err(|_| Stop::Unreadable)
+    }
+    /// The same for a page.
+    pub fn scan_in_place(
+        &mut self,
+        out: &mut Outbox,
+        range: super::PageRange,
+        tables: &mut dyn Tables,
+    ) -> Option<ScanPage> {
+        let super::PageRange { from, to, limit, bytes_max } = range;
+        match tables.scan(&self.db.scan(ScanRange { from, to, limit, bytes_max, reverse: false })) {
+            Err(lsm::Error::Superseded) => None,
+            page => page.map_err(|error| self.on_unreadable(out, error)).ok(),
+        }
+    }
+
+    /// Takes no smaller ballot from now on.
+    pub fn promise(&mut self, id: JournalId, ballot: Ballot) -> Result<(), lsm::Error> {
+        let state = &self.journal(id).state;
+        if ballot <= state.promised {
+            return Ok(());
+        }
+        self.write_state(id, State { promised: ballot, ..state.clone() }, Purpose::Removal)
+    }
+    /// Stores a step above the last applied one, in place of one that was accepted under a smaller ballot.
+    pub fn accept(
+        &mut self,
+        id: JournalId,
+        ballot: Ballot,
+        step: &Step,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
+        let (journal, index) = (self.journal(id), step.id.index);
+        if journal.accepted.get(&index).is_some_and(|(held, _)| *held >= ballot) {
+            return Ok(());
+        }
+        // The next step is always taken, for no gap keeps it from being applied.
+        if self.journals.accepted_bytes > ACCEPTED_BYTES_MAX && index > journal.applied().index + 2 {
+            return Err(lsm::Error::Overloaded);
+        }
+        self.promise(id, ballot)?;
+        self.push_step(id, ballot, step);
+        let ticket = self.write(|| purpose)?;
+        let journal = self.journals.all.get_mut(id);
+        journal.ticket = ticket;
+        self.journals.accepted_bytes += step.bytes().len() as u64;
+        let replaced = journal.accepted.insert(index, (ballot, step.clone()));
+        self.journals.accepted_bytes -= replaced.map_or(0, |(_, step)| step.bytes().len() as u64);
+        if self.sabotage.is(Bug::OnlyLastStepKept) {
+            journal.accepted.retain(|held, _| *held == index);
+        }
+        Ok(())
+    }
+    /// Applies the step after the last applied one. Steps up to `floor` need not be kept. `is_lone`: no other owner has it.
+    pub fn apply(
+        &mut self,
+        id: JournalId,
+        step: &Step,
+        floor: u64,
+        is_lone: bool,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
+        let (journal, index) = (self.journal(id), step.id.index);
+        let floor = journal.pinned.map_or(floor, |(needed, _)| floor.min(needed));
+        let (mut state, held) =
+            (journal.state.clone(), journal.accepted.get(&index).map(|(_, held)| held.id));
+        let mut freed_bytes = step.freed_bytes + self.push_dropped(id, &mut state, floor);
+        if floor < index {
+            if held != Some(step.id) {
+                self.push_step(id, step.id.name, step);
+            }
+            state.kept_count += 1;
+            state.kept_bytes += step.bytes().len() as u64;
+        } else if held.is_some() {
+            self.batch.delete(&step_key(id, index));
+            freed_bytes +=
+                Some(step.bytes().len() as u64).filter(|bytes| *bytes >= FLUSHED_BYTES_MIN).unwrap_or(0);
+        }
+        self.push_changes(id, state.copy, &mut step.changes());
+        (state.applied, state.promised) = (step.id, state.promised.max(step.id.name));
+        state.summary.clone_from(&step.summary);
+        self.write_state(id, state, purpose)?;
+        let journal = self.journals.all.get_mut(id);
+        if is_lone {
+            journal.lone_ticket = journal.ticket;
+        }
+        let applied = journal.accepted.remove(&index);
+        self.journals.accepted_bytes -= applied.map_or(0, |(_, step)| step.bytes().len() as u64);
+        self.hidden_bytes += freed_bytes;
+        Ok(())
+    }
+    /// Whether [`Store::apply_alone`] may be used: nobody needs the steps of this journal.
+    #[inline]
+    pub fn keeps_no_steps(&self, id: JournalId) -> bool {
+        let journal = self.journal(id);
+        journal.accepted.is_empty() && journal.state.kept_count == 0 && journal.pinned.is_none()
+    }
+    /// The only owner makes the next step under `name`, and writes only its records. After a crash the stored index may then be too
+    /// low, which does no harm as long as nobody else has seen it.
+    #[inline]
+    pub fn apply_alone(
+        &mut self,
+        id: JournalId,
+        name: Ballot,
+        set: &WriteSet,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
+        let journal = self.journal(id);
+        let applied = StepId { name, index: journal.applied().index + 1 };
+        let is_same = journal.is_private
+            && journal.applied().name == name
+            && journal.state.summary.totals == set.totals;
+        let changes = &mut set.changes.iter().map(|(key, record)| (&key[..], record.as_deref()));
+        self.push_changes(id, journal.state.copy, changes);
+        if is_same {
+            self.write(|| purpose)?;
+        } else {
+            let mut state = State { promised: name, applied, ..self.journal(id).state.clone() };
+            (state.summary.totals, state.summary.is_imported) = (set.totals, true);
+            self.write_state(id, state, purpose)?;
+        }
+        let journal = self.journals.all.get_mut(id);
+        (journal.state.applied, journal.is_private) = (applied, true);
+        (journal.ticket, journal.lone_ticket) = (self.last, self.last);
+        self.hidden_bytes += set.freed_bytes;
+        Ok(())
+    }
+    /// Deletes the kept steps up to `floor`, unless a backup needs them.
+    pub fn drop_steps(&mut self, id: JournalId, floor: u64) {
+        let journal = self.journal(id);
+        let floor = journal.pinned.map_or(floor, |(needed, _)| floor.min(needed));
+        let (mut state, count) = (journal.state.clone(), journal.state.kept_count);
+        let freed_bytes = self.push_dropped(id, &mut state, floor);
+        if state.kept_count < count && self.write_state(id, state, Purpose::Removal).is_ok() {
+            self.hidden_bytes += freed_bytes;
+        }
+    }
+    /// Keeps the steps above `index` until that time, for a backup. Of two backups the one that is further behind counts.
+    #[cfg(feature = "std")]
+    pub fn pin_steps(&mut self, id: JournalId, index: u64, until: Micros) {
+        if self.journals.all.get(id).is_some() {
+            let pinned = &mut self.journals.all.get_mut(id).pinned;
+            *pinned = Some((pinned.map_or(index, |(known, _)| known.min(index)), until));
+        }
+    }
+    /// Regular work: kept steps may take `bytes_max`, and none of a low disk. Beyond that each journal loses its older half.
+    pub fn tend_steps(&mut self, now: Micros, bytes_max: u64) {
+        let all = &self.journals.all;
+        let bytes_max = match self.disk() {
+            disk if disk.state != lsm::DiskState::Room => 0,
+            disk => disk.space.map_or(bytes_max, |_| bytes_max.min(disk.reserve_bytes / 2)),
+        };
+        let is_over = all.iter().map(|(_, journal)| journal.state.kept_bytes).sum::<u64>() > bytes_max;
+        for id in all.ids(&|_, journal| journal.pinned.is_some() || (is_over && journal.state.kept_count > 0))
+        {
+            let journal = self.journals.all.get_mut(id);
+            let floor = journal.applied().index - journal.state.kept_count / 2;
+            journal.pinned.take_if(|(_, until)| *until <= now);
+            journal
+                .pinned
+                .iter_mut()
+                .filter(|_| is_over)
+                .for_each(|(needed, _)| *needed = floor.max(*needed));
+            if is_over {
+                self.drop_steps(id, floor);
+            }
+        }
+    }
+    /// Adds the deletion of all journals of a partition to the batch. [`Store::forget_journals`] follows its write.
+    pub(super) fn push_journals_dropped(&mut self, partition: PartitionId) {
+        for (id, _) in self.journals.all.of(partition) {
+            self.batch.delete_range(&records_range(id, 0).0, &records_range(id, u8::MAX).1);
+            self.batch.delete_range(&step_key(id, 0), &step_key(id, u64::MAX));
+            self.batch.delete(&state_key(id));
+        }
+    }
+    /// Of one partition, or of all.
+    pub(super) fn forget_journals(&mut self, partition: Option<PartitionId>) {
+        for id in self.journals.all.ids(&|id, _| partition.is_none_or(|partition| id.partition == partition))
+        {
+            self.journals.accepted_bytes -= self.journal(id).accepted_bytes();
+            self.journals.all.remove(id);
+        }
+        self.journals.generation += 1;
+        self.journals.blank.generation = self.journals.generation;
+    }
+
+    /// Returns how many bytes of tables that hides.
+    fn push_dropped(&mut self, id: JournalId, state: &mut State, floor: u64) -> u64 {
+        let first = state.applied.index + 1 - state.kept_count;
+        let count = (floor.min(state.applied.index) + 1).saturating_sub(first);
+        if count == 0 {
+            return 0;
+        }
+        self.push_steps_deleted(id, first, first + count);
+        let bytes = if count == state.kept_count {
+            state.kept_bytes
+        } else {
+            state.kept_bytes / state.kept_count * count
+        };
+        (state.kept_count, state.kept_bytes) = (state.kept_count - count, state.kept_bytes - bytes);
+        if bytes >= FLUSHED_BYTES_MIN { bytes } else { 0 }
+    }
+    /// `end` is exclusive.
+    pub(super) fn push_steps_deleted(&mut self, id: JournalId, first: u64, end: u64) {
+        if end - first <= DELETED_ONE_BY_ONE {
+            (first..end).for_each(|index| self.batch.delete(&step_key(id, index)));
+        } else {
+            self.batch.delete_range(&step_key(id, first), &step_key(id, end));
+        }
+    }
+    fn push_step(&mut self, id: JournalId, ballot: Ballot, step: &Step) {
+        let mut record = Vec::with_capacity(20 + step.bytes().len());
+        ballot.encode(&mut Writer(&mut record));
+        record.extend_from_slice(step.bytes());
+        self.batch.put(&step_key(id, step.id.index), &record, false);
+    }
+    pub(super) fn push_changes(
+        &mut self,
+        id: JournalId,
+        copy: u8,
+        changes: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
+    ) {
+        let key = &mut self.journals.scratch;
+        for (record_key, record) in changes {
+            push_record_key(key, id, copy, record_key);
+            match record {
+                Some(record) => self.batch.put(key, record, false),
+                None => self.batch.delete(key),
+            }
+            key.clear();
+        }
+    }
+    /// Writes the batch together with a new state.
+    pub(super) fn write_state(
+        &mut self,
+        id: JournalId,
+        state: State,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
+        let bytes = &mut self.journals.scratch;
+        state.encode(&mut Writer(bytes));
+        self.batch.put(&state_key(id), bytes, false);
+        bytes.clear();
+        let ticket = self.write(|| purpose)?;
+        let generation = self.journal(id).generation;
+        let journal = self.journals.all.get_mut(id);
+        (journal.stored, journal.state, journal.ticket, journal.generation) =
+            (state.applied, state, ticket, generation);
+        Ok(())
+    }
+}

@@ -1,0 +1,214 @@
+//! Messages about the journal of a partition of a strong keyspace: the numbered steps that its owners decide.
+//!
+//! The node that a client reached sends an [`Ask`] to a proposer, which has a [`Step`] accepted by a majority. An owner that has
+//! missed steps sends a [`Word::Fetch`]. `codec` has the bytes.
+
+mod codec;
+mod step;
+#[cfg(test)]
+mod tests;
+
+pub use step::{Step, StepId, StepParts, Summary};
+
+use super::{Ballot, OpId, RefusedWhy};
+use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
+use crate::value::Transaction;
+use crate::version::{Actor, Hlc};
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
+use bytes::Bytes;
+
+/// One message about a journal. The partition is in its [`super::PeerMessage`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JournalMessage {
+    /// The operation that it belongs to, as its asker names it; 0 if to none.
+    pub op: OpId,
+    /// Since when the partition has its owners, as the sender knows them.
+    pub since: Epoch,
+    /// Of which keyspace.
+    pub keyspace: KeyspaceId,
+    /// What is said.
+    pub word: Word,
+}
+
+/// What is said about a journal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs)] // Each variant describes its fields.
+pub enum Word {
+    /// To a proposer. Answered by [`Word::Answer`] or [`Word::Declined`].
+    Ask(Ask),
+    /// To a proposer: decide steps up to this index, empty ones if need be.
+    Nudge { through: u64 },
+    /// To an owner: run this outside a step. Answered as [`Word::Ask`] is.
+    Read(Box<Transaction>),
+    /// To an owner: list about `limit` keys from this hash on. Answered by [`Word::Keys`] or [`Word::Declined`].
+    List { from: u32, limit: u32 },
+    /// Encoded [`crate::value::Answers`] of `total` bytes, or the part of them that begins at `offset`.
+    Answer { attempt: u32, offset: u32, total: u32, bytes: Bytes },
+    /// There is no answer here. Without `may_be_done`, this attempt has done nothing and never will.
+    Declined { attempt: u32, why: Decline, may_be_done: bool },
+
+    /// Take no smaller ballot, and tell the first step that you have accepted above the index `after`.
+    Prepare { ballot: Ballot, after: u64 },
+    /// To [`Word::Prepare`].
+    Promise(Box<Votes>),
+    /// Store this step. `is_recovered`: an earlier proposer made it. All owners have applied the steps up to `floor`.
+    Accept { ballot: Ballot, step: Step, is_recovered: bool, floor: u64 },
+    /// To [`Word::Accept`]: stored, or not because it has `applied` that index already.
+    Accepted { ballot: Ballot, index: u64, is_stored: bool, applied: StepId },
+    /// To [`Word::Prepare`] and [`Word::Accept`]: it has promised this greater ballot.
+    Rejected { ballot: Ballot, promised: Ballot },
+    /// To any question: it cannot answer now.
+    Refused(RefusedWhy),
+    /// A majority has accepted this step.
+    Decided { id: StepId, floor: u64 },
+
+    /// For a read: how far does your journal go?
+    Probe,
+    /// To [`Word::Probe`].
+    Head(Head),
+
+    /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send nothing if the records
+    /// have more than `bytes_max` bytes.
+    Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64 },
+    /// To [`Word::Fetch`].
+    Page(Box<Page>),
+    /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by [`Word::Positions`] if
+    /// that is another one there.
+    Compare(u128),
+    /// Those steps themselves. With `wants_answer` the receiver tells its own.
+    Positions { steps: Vec<(PartitionId, KeyspaceId, StepId)>, wants_answer: bool },
+    /// From an owner that takes over a vote: as [`Word::Prepare`], but nothing is promised.
+    Inherit { after: u64 },
+    /// To [`Word::Inherit`].
+    Inheritance(Box<Votes>),
+
+    /// For the import: send your registers from this hash on.
+    ListRegisters { from: u32 },
+    /// To [`Word::List`] and [`Word::ListRegisters`]: keys with their registers or nothing, from the hash `from` to the hash `next`,
+    /// exclusive. The owner has `looked_at` so many.
+    Keys { from: u32, entries: Vec<(Bytes, Bytes)>, next: Option<u32>, looked_at: u32 },
+}
+
+/// Transactions of one node, to be carried out once.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Ask {
+    /// The memory of the node that asks.
+    pub actor: Actor,
+    /// Names the request among those of that node. The same wherever it is handed to.
+    pub stamp: Hlc,
+    /// Counts how often it was handed to a proposer.
+    pub attempt: u32,
+    /// How long its clients wait, from the stamp on, in milliseconds.
+    pub lifetime_ms: u32,
+    /// These owners have no space, and the others are no majority: nothing that adds data is to be done.
+    pub full: Vec<MemberId>,
+    /// In this order.
+    pub transactions: Arc<[Transaction]>,
+}
+
+/// Why a proposer gives a request back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Decline {
+    /// It cannot propose now.
+    Refused(RefusedWhy),
+    /// This member proposes under a greater ballot.
+    Elsewhere(MemberId),
+    /// The time of the request is over.
+    TimedOut,
+    /// Requests up to this stamp are not remembered any more, so nobody can tell whether it was done.
+    Forgotten(Hlc),
+    /// It was done, and its answers are not known here.
+    AnswersLost,
+}
+
+/// How far an owner's journal goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Head {
+    /// The last step that it has applied.
+    pub applied: StepId,
+    /// The highest index that it has applied or accepted.
+    pub top: u64,
+    /// Whether it may hold registers that are still to be imported.
+    pub has_registers: bool,
+}
+
+/// What an owner has promised and accepted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Votes {
+    /// The greatest ballot.
+    pub promised: Ballot,
+    /// How far it goes.
+    pub head: Head,
+    /// As asked.
+    pub after: u64,
+    /// The first step above `after` that it has accepted and not applied, and under which ballot.
+    pub next: Option<(Ballot, Step)>,
+}
+
+/// The answer to a [`Word::Fetch`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Page {
+    /// The next steps.
+    Steps(Vec<Step>),
+    /// Those steps are gone, or the asker's last step is none of this journal: it needs a copy.
+    Gone,
+    /// Records, each as it was at some moment between two steps. They are right once the steps from `first` through `last` were
+    /// applied to them.
+    Records {
+        /// The last step that was applied before they were read.
+        first: StepId,
+        /// As of that step.
+        summary: Summary,
+        /// The last one when they had been read.
+        last: StepId,
+        /// Record keys and records.
+        records: Vec<(Bytes, Bytes)>,
+        /// The record key of the next page.
+        next: Option<Bytes>,
+    },
+}
+
+impl JournalMessage {
+    /// Its first byte on the wire.
+    pub(super) const TAG: u8 = 61;
+
+    /// Its number in traces: see [`super::DataMessage::kind`].
+    pub fn kind(&self) -> u8 {
+        match self.word {
+            Word::Prepare { .. } | Word::Accept { .. } => 41,
+            Word::Promise(_) | Word::Accepted { .. } | Word::Rejected { .. } | Word::Refused(_) => 42,
+            Word::Probe => 43,
+            Word::Head(_) => 44,
+            Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) => 45,
+            Word::Answer { .. } | Word::Declined { .. } => 46,
+            Word::List { .. } | Word::ListRegisters { .. } => 15,
+            Word::Keys { .. } => 16,
+            Word::Decided { .. } => 53,
+            Word::Fetch { .. } | Word::Inherit { .. } => 54,
+            Word::Page(_) | Word::Inheritance(_) => 55,
+            Word::Compare(_) | Word::Positions { .. } => 56,
+        }
+    }
+    /// About how many bytes it takes on a wire.
+    pub fn weight(&self) -> usize {
+        let of_pairs =
+            |pairs: &[(Bytes, Bytes)]| pairs.iter().map(|(key, value)| 4 + key.len() + value.len()).sum();
+        96 + match &self.word {
+            Word::Ask(ask) => ask.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize,
+            Word::Read(transaction) => transaction.message_bytes() as usize,
+            Word::Answer { bytes, .. } => bytes.len(),
+            Word::Accept { step, .. } => step.bytes().len(),
+            Word::Promise(votes) | Word::Inheritance(votes) => {
+                votes.next.as_ref().map_or(0, |(_, step)| step.bytes().len())
+            }
+            Word::Page(page) => match &**page {
+                Page::Steps(steps) => steps.iter().map(|step| step.bytes().len()).sum(),
+                Page::Records { records, .. } => of_pairs(records),
+                Page::Gone => 0,
+            },
+            Word::Positions { steps, .. } => 24 * steps.len(),
+            Word::Keys { entries, .. } => of_pairs(entries),
+            _ => 0,
+        }
+    }
+}

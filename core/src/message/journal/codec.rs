@@ -1,0 +1,305 @@
+//! The bytes of the messages about journals. On the wire: add, never change.
+
+use super::{Ask, Decline, Head, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
+use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
+use crate::message::Ballot;
+use crate::message::data::{read_refused, refused};
+use crate::message::space::{read_members, write_members};
+use crate::value::Transaction;
+use crate::version::{Actor, Hlc};
+use alloc::{boxed::Box, vec::Vec};
+use bytes::Bytes;
+
+type Decoded<T> = Result<T, DecodeError>;
+
+impl JournalMessage {
+    /// Appends its bytes behind the first.
+    pub(in crate::message) fn encode(&self, w: &mut Writer<'_>) {
+        w.u64(self.op);
+        w.varint(self.since.0);
+        w.u8(self.keyspace.0);
+        self.word.encode(w);
+    }
+    /// Reads on behind the first byte, from bytes that may be anything.
+    pub(in crate::message) fn decode(r: &mut Reader<'_>) -> Decoded<JournalMessage> {
+        let (op, since, keyspace) = (r.u64()?, Epoch(r.varint()?), KeyspaceId(r.u8()?));
+        Ok(JournalMessage { op, since, keyspace, word: Word::decode(r)? })
+    }
+}
+
+/// A tag and the numbers that follow it.
+fn numbers(w: &mut Writer<'_>, tag: u8, numbers: &[u64]) {
+    w.u8(tag);
+    numbers.iter().for_each(|number| w.varint(*number));
+}
+
+impl Word {
+    fn encode(&self, w: &mut Writer<'_>) {
+        match self {
+            Word::Ask(Ask { actor, stamp, attempt, lifetime_ms, full, transactions }) => {
+                numbers(w, 0, &[actor.0, stamp.0, u64::from(*attempt), u64::from(*lifetime_ms)]);
+                write_members(w, full);
+                w.varint(transactions.len() as u64);
+                transactions.iter().for_each(|transaction| transaction.encode(w));
+            }
+            Word::Nudge { through } => numbers(w, 1, &[*through]),
+            Word::Read(transaction) => {
+                w.u8(2);
+                transaction.encode(w);
+            }
+            Word::List { from, limit } => numbers(w, 3, &[u64::from(*from), u64::from(*limit)]),
+            Word::Answer { attempt, offset, total, bytes } => {
+                numbers(w, 4, &[*attempt, *offset, *total].map(u64::from));
+                w.bytes(bytes);
+            }
+            Word::Declined { attempt, why, may_be_done } => {
+                numbers(w, 5, &[u64::from(*attempt), u64::from(*may_be_done)]);
+                match why {
+                    Decline::Refused(why) => {
+                        w.u8(0);
+                        refused(w, *why);
+                    }
+                    Decline::Elsewhere(member) => numbers(w, 1, &[u64::from(member.0)]),
+                    Decline::TimedOut => w.u8(2),
+                    Decline::Forgotten(stamp) => numbers(w, 3, &[stamp.0]),
+                    Decline::AnswersLost => w.u8(4),
+                }
+            }
+            Word::Prepare { ballot, after } => {
+                numbers(w, 6, &[*after]);
+                ballot.encode(w);
+            }
+            Word::Promise(votes) => votes.encode(w, 7),
+            Word::Accept { ballot, step, is_recovered, floor } => {
+                numbers(w, 8, &[u64::from(*is_recovered), *floor]);
+                ballot.encode(w);
+                w.bytes(step.bytes());
+            }
+            Word::Accepted { ballot, index, is_stored, applied } => {
+                numbers(w, 9, &[*index, u64::from(*is_stored)]);
+                ballot.encode(w);
+                applied.encode(w);
+            }
+            Word::Rejected { ballot, promised } => {
+                w.u8(10);
+                ballot.encode(w);
+                promised.encode(w);
+            }
+            Word::Refused(why) => {
+                w.u8(11);
+                refused(w, *why);
+            }
+            Word::Decided { id, floor } => {
+                numbers(w, 12, &[*floor]);
+                id.encode(w);
+            }
+            Word::Probe => w.u8(13),
+            Word::Head(head) => {
+                w.u8(14);
+                head.encode(w);
+            }
+            Word::Fetch { from, cursor, bytes_max } => {
+                numbers(w, 15, &[*bytes_max]);
+                from.encode(w);
+                write_cursor(w, cursor);
+            }
+            Word::Page(page) => {
+                w.u8(16);
+                page.encode(w);
+            }
+            Word::Compare(digest) => {
+                w.u8(17);
+                w.u128(*digest);
+            }
+            Word::Positions { steps, wants_answer } => {
+                numbers(w, 18, &[u64::from(*wants_answer), steps.len() as u64]);
+                for (partition, keyspace, id) in steps {
+                    w.u16(partition.0);
+                    w.u8(keyspace.0);
+                    id.encode(w);
+                }
+            }
+            Word::Inherit { after } => numbers(w, 19, &[*after]),
+            Word::Inheritance(votes) => votes.encode(w, 20),
+            Word::ListRegisters { from } => numbers(w, 21, &[u64::from(*from)]),
+            Word::Keys { from, entries, next, looked_at } => {
+                numbers(
+                    w,
+                    22,
+                    &[u64::from(*from), next.map_or(0, |next| 1 + u64::from(next)), u64::from(*looked_at)],
+                );
+                write_pairs(w, entries);
+            }
+        }
+    }
+    fn decode(r: &mut Reader<'_>) -> Decoded<Word> {
+        Ok(match r.u8()? {
+            0 => {
+                let (actor, stamp) = (Actor(r.varint()?), Hlc(r.varint()?));
+                let (attempt, lifetime_ms, full) = (r.varint_u32()?, r.varint_u32()?, read_members(r)?);
+                let mut transactions = Vec::new();
+                for _ in 0..r.count(3)? {
+                    transactions.push(Transaction::decode(r)?);
+                }
+                Word::Ask(Ask { actor, stamp, attempt, lifetime_ms, full, transactions: transactions.into() })
+            }
+            1 => Word::Nudge { through: r.varint()? },
+            2 => Word::Read(Box::new(Transaction::decode(r)?)),
+            3 => Word::List { from: r.varint_u32()?, limit: r.varint_u32()? },
+            4 => Word::Answer {
+                attempt: r.varint_u32()?,
+                offset: r.varint_u32()?,
+                total: r.varint_u32()?,
+                bytes: r.owned()?,
+            },
+            5 => {
+                let (attempt, may_be_done) = (r.varint_u32()?, r.u8()? != 0);
+                let why = match r.u8()? {
+                    0 => Decline::Refused(read_refused(r)?),
+                    1 => Decline::Elsewhere(MemberId(r.varint()? as u16)),
+                    2 => Decline::TimedOut,
+                    3 => Decline::Forgotten(Hlc(r.varint()?)),
+                    4 => Decline::AnswersLost,
+                    _ => return Err(r.error("a known refusal")),
+                };
+                Word::Declined { attempt, why, may_be_done }
+            }
+            6 => Word::Prepare { after: r.varint()?, ballot: Ballot::decode(r)? },
+            7 => Word::Promise(Votes::decode(r)?),
+            8 => Word::Accept {
+                is_recovered: r.u8()? != 0,
+                floor: r.varint()?,
+                ballot: Ballot::decode(r)?,
+                step: read_step(r)?,
+            },
+            9 => Word::Accepted {
+                index: r.varint()?,
+                is_stored: r.u8()? != 0,
+                ballot: Ballot::decode(r)?,
+                applied: StepId::decode(r)?,
+            },
+            10 => Word::Rejected { ballot: Ballot::decode(r)?, promised: Ballot::decode(r)? },
+            11 => Word::Refused(read_refused(r)?),
+            12 => Word::Decided { floor: r.varint()?, id: StepId::decode(r)? },
+            13 => Word::Probe,
+            14 => Word::Head(Head::decode(r)?),
+            15 => Word::Fetch { bytes_max: r.varint()?, from: StepId::decode(r)?, cursor: read_cursor(r)? },
+            16 => Word::Page(Box::new(Page::decode(r)?)),
+            17 => Word::Compare(r.u128()?),
+            18 => {
+                let (wants_answer, mut steps) = (r.u8()? != 0, Vec::new());
+                for _ in 0..r.count(15)? {
+                    steps.push((PartitionId(r.u16()?), KeyspaceId(r.u8()?), StepId::decode(r)?));
+                }
+                Word::Positions { steps, wants_answer }
+            }
+            19 => Word::Inherit { after: r.varint()? },
+            20 => Word::Inheritance(Votes::decode(r)?),
+            21 => Word::ListRegisters { from: r.varint_u32()? },
+            22 => {
+                let (from, next) = (r.varint_u32()?, r.varint()?.checked_sub(1).map(|next| next as u32));
+                Word::Keys { from, next, looked_at: r.varint_u32()?, entries: read_pairs(r)? }
+            }
+            _ => return Err(r.error("a message about a journal")),
+        })
+    }
+}
+
+impl Head {
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        numbers(w, u8::from(self.has_registers), &[self.top]);
+        self.applied.encode(w);
+    }
+    /// Reads what [`Head::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Decoded<Head> {
+        Ok(Head { has_registers: r.u8()? != 0, top: r.varint()?, applied: StepId::decode(r)? })
+    }
+}
+
+impl Votes {
+    fn encode(&self, w: &mut Writer<'_>, tag: u8) {
+        numbers(w, tag, &[self.after, u64::from(self.next.is_some())]);
+        self.promised.encode(w);
+        self.head.encode(w);
+        if let Some((ballot, step)) = &self.next {
+            ballot.encode(w);
+            w.bytes(step.bytes());
+        }
+    }
+    fn decode(r: &mut Reader<'_>) -> Decoded<Box<Votes>> {
+        let (after, has_next, promised, head) =
+            (r.varint()?, r.u8()? != 0, Ballot::decode(r)?, Head::decode(r)?);
+        let next = if has_next { Some((Ballot::decode(r)?, read_step(r)?)) } else { None };
+        Ok(Box::new(Votes { promised, head, after, next }))
+    }
+}
+
+impl Page {
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        match self {
+            Page::Steps(steps) => {
+                numbers(w, 0, &[steps.len() as u64]);
+                steps.iter().for_each(|step| w.bytes(step.bytes()));
+            }
+            Page::Gone => w.u8(1),
+            Page::Records { first, summary, last, records, next } => {
+                w.u8(2);
+                first.encode(w);
+                summary.encode(w);
+                last.encode(w);
+                write_pairs(w, records);
+                write_cursor(w, next);
+            }
+        }
+    }
+    /// Reads what [`Page::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Decoded<Page> {
+        Ok(match r.u8()? {
+            0 => {
+                let mut steps = Vec::new();
+                for _ in 0..r.count(1)? {
+                    steps.push(read_step(r)?);
+                }
+                Page::Steps(steps)
+            }
+            1 => Page::Gone,
+            2 => {
+                let (first, summary, last) = (StepId::decode(r)?, Summary::decode(r)?, StepId::decode(r)?);
+                Page::Records { first, summary, last, records: read_pairs(r)?, next: read_cursor(r)? }
+            }
+            _ => return Err(r.error("a known page")),
+        })
+    }
+}
+
+/// A copy, for a step may be kept for long.
+fn read_step(r: &mut Reader<'_>) -> Decoded<Step> {
+    Step::decode(Bytes::copy_from_slice(r.bytes()?))
+}
+
+fn write_cursor(w: &mut Writer<'_>, cursor: &Option<Bytes>) {
+    w.u8(u8::from(cursor.is_some()));
+    cursor.iter().for_each(|cursor| w.bytes(cursor));
+}
+
+fn read_cursor(r: &mut Reader<'_>) -> Decoded<Option<Bytes>> {
+    Ok(if r.u8()? != 0 { Some(Bytes::copy_from_slice(r.bytes()?)) } else { None })
+}
+
+fn write_pairs(w: &mut Writer<'_>, pairs: &[(Bytes, Bytes)]) {
+    w.varint(pairs.len() as u64);
+    for (key, value) in pairs {
+        w.bytes(key);
+        w.bytes(value);
+    }
+}
+
+fn read_pairs(r: &mut Reader<'_>) -> Decoded<Vec<(Bytes, Bytes)>> {
+    let mut pairs = Vec::new();
+    for _ in 0..r.count(2)? {
+        pairs.push((r.owned()?, r.owned()?));
+    }
+    Ok(pairs)
+}

@@ -1,0 +1,179 @@
+//! A step of a journal: the records that some requests have changed, and what came of those requests.
+//!
+//! ```text
+//!  ├ name ┼ index ┼ name of the step before ┼ summary ┼ adds u8 ┼ freed bytes ┼ answers ┼ answer… ┼ change… ┤
+//!  summary:  ├ totals ┼ import ┼ forgotten u64 ┼ requests ┼ (actor u64 ‖ stamp u64)… ┤
+//!  answer:   ├ actor u64 ┼ stamp u64 ┼ length ┼ bytes ┤
+//!  change:   ├ length ┼ record key ┼ 0 for a deletion, else 1 + length ┼ record ┤
+//! ```
+//!
+//! Numbers are varints unless sized. On disk and on the wire: add, never change.
+
+use crate::base::{DecodeError, Reader, Writer};
+use crate::message::Ballot;
+use crate::value::{Totals, WriteSet};
+use crate::version::{Actor, Hlc};
+use alloc::{sync::Arc, vec::Vec};
+use bytes::Bytes;
+use core::ops::Deref;
+use smallvec::SmallVec;
+
+/// Names a step. Of two steps of a journal the later one is the greater. Of two histories that a power cut or an accepted loss has
+/// left, the one with the greater last step wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct StepId {
+    /// The ballot under which it was made. It keeps that when it is proposed again.
+    pub name: Ballot,
+    /// Counts from 1.
+    pub index: u64,
+}
+
+/// What a journal holds beside its records, as of one step.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Summary {
+    /// Of the records.
+    pub totals: Totals,
+    /// Whether all registers of the partition are imported.
+    pub is_imported: bool,
+    /// Until then: the hash at which the import goes on.
+    pub import_from: u32,
+    /// The newest stamp of a request that was done and is not in `requests` any more.
+    pub forgotten: Hlc,
+    /// The last request of each node that has asked lately.
+    pub requests: SmallVec<[(Actor, Hlc); 3]>,
+}
+
+/// A step with its bytes. Cheap to clone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Step(Arc<(StepParts, Bytes, usize)>);
+
+/// What a step says beside its changes.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct StepParts {
+    /// Names it.
+    pub id: StepId,
+    /// The name of the step before it.
+    pub after: Ballot,
+    /// As it is with this step.
+    pub summary: Summary,
+    /// Whether it stores new data.
+    pub adds: bool,
+    /// By how many bytes records shrink or go.
+    pub freed_bytes: u64,
+    /// The encoded answers to its requests, as far as they fit.
+    pub answers: Vec<(Actor, Hlc, Bytes)>,
+}
+
+impl StepId {
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        self.name.encode(w);
+        w.varint(self.index);
+    }
+    /// Reads what [`StepId::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Result<StepId, DecodeError> {
+        let id = StepId { name: Ballot::decode(r)?, index: r.varint()? };
+        if id.index >> 63 == 0 { Ok(id) } else { Err(r.error("the index of a step")) }
+    }
+}
+
+impl Summary {
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        self.totals.encode(w);
+        w.varint(if self.is_imported { 0 } else { 1 + u64::from(self.import_from) });
+        w.u64(self.forgotten.0);
+        w.varint(self.requests.len() as u64);
+        for (actor, stamp) in &self.requests {
+            w.u64(actor.0);
+            w.u64(stamp.0);
+        }
+    }
+    /// Reads what [`Summary::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Result<Summary, DecodeError> {
+        let (totals, import, forgotten) = (Totals::decode(r)?, r.varint()?, Hlc(r.u64()?));
+        let mut requests = SmallVec::new();
+        for _ in 0..r.count(16)? {
+            requests.push((Actor(r.u64()?), Hlc(r.u64()?)));
+        }
+        Ok(Summary {
+            totals,
+            is_imported: import == 0,
+            import_from: import.saturating_sub(1) as u32,
+            forgotten,
+            requests,
+        })
+    }
+}
+
+impl Step {
+    /// The step that makes these changes.
+    pub fn new(parts: StepParts, set: &WriteSet) -> Step {
+        let answer_bytes: usize = parts.answers.iter().map(|(.., bytes)| 20 + bytes.len()).sum();
+        let mut bytes = Vec::with_capacity(192 + answer_bytes + set.bytes as usize);
+        let w = &mut Writer(&mut bytes);
+        parts.id.encode(w);
+        parts.after.encode(w);
+        parts.summary.encode(w);
+        w.u8(u8::from(parts.adds));
+        w.varint(parts.freed_bytes);
+        w.varint(parts.answers.len() as u64);
+        for (actor, stamp, answers) in &parts.answers {
+            w.u64(actor.0);
+            w.u64(stamp.0);
+            w.bytes(answers);
+        }
+        let changes_at = w.0.len();
+        for (record_key, record) in set.changes.iter() {
+            w.bytes(record_key);
+            w.varint(record.as_ref().map_or(0, |record| 1 + record.len() as u64));
+            w.raw(record.as_deref().unwrap_or_default());
+        }
+        Step(Arc::new((parts, Bytes::from(bytes), changes_at)))
+    }
+    /// Reads a step from bytes that may be anything.
+    pub fn decode(bytes: Bytes) -> Result<Step, DecodeError> {
+        let r = &mut Reader::new(&bytes);
+        let (id, after, summary) = (StepId::decode(r)?, Ballot::decode(r)?, Summary::decode(r)?);
+        let (adds, freed_bytes, mut answers) = (r.u8()? != 0, r.varint()?, Vec::new());
+        if id.index == 0 {
+            return Err(r.error("the index of a step"));
+        }
+        for _ in 0..r.count(17)? {
+            answers.push((Actor(r.u64()?), Hlc(r.u64()?), r.owned()?));
+        }
+        let changes_at = r.offset();
+        while r.remaining() > 0 {
+            read_change(r)?;
+        }
+        Ok(Step(Arc::new((StepParts { id, after, summary, adds, freed_bytes, answers }, bytes, changes_at))))
+    }
+    /// Its bytes.
+    pub fn bytes(&self) -> &Bytes {
+        &self.0.1
+    }
+    /// The step before it.
+    pub fn before(&self) -> StepId {
+        StepId { name: self.after, index: self.id.index - 1 }
+    }
+    /// Record keys with their new records; `None` deletes.
+    pub fn changes(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
+        let (_, bytes, changes_at) = &*self.0;
+        let mut r = Reader::new(&bytes[*changes_at..]);
+        core::iter::from_fn(move || if r.remaining() > 0 { read_change(&mut r).ok() } else { None })
+    }
+}
+
+impl Deref for Step {
+    type Target = StepParts;
+
+    fn deref(&self) -> &StepParts {
+        &self.0.0
+    }
+}
+
+fn read_change<'a>(r: &mut Reader<'a>) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
+    let record_key = r.bytes()?;
+    let length = r.varint_u32()?.checked_sub(1);
+    Ok((record_key, length.map(|length| r.raw(length as usize)).transpose()?))
+}

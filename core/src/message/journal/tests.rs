@@ -1,0 +1,156 @@
+//! The bytes of the messages about journals.
+
+use super::*;
+use crate::base::{Random, Reader, Writer};
+use crate::message::DataMessage;
+use crate::value::{Answers, Command, Outcome, Script, Stop, Update, Verdict, Version, WriteSet};
+use alloc::vec;
+
+fn text(text: &'static str) -> Bytes {
+    Bytes::from_static(text.as_bytes())
+}
+
+fn transaction() -> Transaction {
+    let commands = vec![
+        Command::Update(text("a"), Update::Add(-3)),
+        Command::GetAll(vec![text("a"), text("")]),
+        Command::Count { keys: vec![text("b")], deletes: true },
+        Command::SetAll { pairs: vec![text("a"), text("1")], only_if_absent: true },
+        Command::Copy { keys: Box::new([text("a"), text("b")]), replaces: false, moves: true },
+        Command::Script(Box::new(Script { keys: vec![text("a")], words: vec![text("return 1")] })),
+    ];
+    Transaction {
+        watched: vec![(text("a"), Version::default())],
+        commands: commands.into(),
+        answer_bytes_max: 9,
+    }
+}
+
+fn samples() -> Vec<DataMessage> {
+    let (ballot, actor, stamp) = (Ballot { round: 7, member: 2, nonce: 5 }, Actor(3), Hlc(1 << 40));
+    let id = StepId { name: ballot, index: 300 };
+    let summary = Summary {
+        import_from: 8,
+        forgotten: Hlc(2),
+        requests: vec![(actor, stamp)].into(),
+        ..Summary::default()
+    };
+    let mut set = WriteSet::default();
+    set.changes.insert(text("\x01hasha"), Some(text("record")));
+    set.changes.insert(text("\x01hashb"), None);
+    let answers = vec![(actor, stamp, text("answers"))];
+    let step = Step::new(
+        StepParts { id, after: ballot, summary: summary.clone(), adds: true, freed_bytes: 4, answers },
+        &set,
+    );
+    let head = Head { applied: id, top: 302, has_registers: true };
+    let votes = |next| Box::new(Votes { promised: ballot, head, after: 300, next });
+    let pairs = vec![(text("\x01hasha"), text("record"))];
+    let mut words = vec![
+        Word::Ask(Ask {
+            actor,
+            stamp,
+            attempt: 1,
+            lifetime_ms: 900,
+            full: vec![MemberId(4)],
+            transactions: [transaction()].into(),
+        }),
+        Word::Nudge { through: 5 },
+        Word::Read(Box::new(transaction())),
+        Word::List { from: 6, limit: 10 },
+        Word::Answer { attempt: 1, offset: 2, total: 9, bytes: text("part") },
+        Word::Prepare { ballot, after: 4 },
+        Word::Promise(votes(Some((ballot, step.clone())))),
+        Word::Accept { ballot, step: step.clone(), is_recovered: true, floor: 2 },
+        Word::Accepted { ballot, index: 301, is_stored: true, applied: id },
+        Word::Rejected { ballot, promised: Ballot { round: 8, ..ballot } },
+        Word::Refused(RefusedWhy::DiskFull),
+        Word::Decided { id, floor: 3 },
+        Word::Probe,
+        Word::Head(head),
+        Word::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX },
+        Word::Fetch { from: id, cursor: None, bytes_max: 0 },
+        Word::Page(Box::new(Page::Steps(vec![step]))),
+        Word::Page(Box::new(Page::Gone)),
+        Word::Page(Box::new(Page::Records {
+            first: id,
+            summary,
+            last: id,
+            records: pairs.clone(),
+            next: Some(text("b")),
+        })),
+        Word::Compare(u128::MAX - 1),
+        Word::Positions { steps: vec![(PartitionId(9), KeyspaceId(1), id)], wants_answer: true },
+        Word::Inherit { after: 3 },
+        Word::Inheritance(votes(None)),
+        Word::ListRegisters { from: 2 },
+        Word::Keys { from: 2, entries: pairs, next: Some(0), looked_at: 1 },
+    ];
+    let stale = Decline::Refused(RefusedWhy::StaleEpoch(Epoch(3)));
+    let declines = [
+        stale,
+        Decline::Elsewhere(MemberId(2)),
+        Decline::TimedOut,
+        Decline::Forgotten(stamp),
+        Decline::AnswersLost,
+    ];
+    words.extend(declines.map(|why| Word::Declined { attempt: 2, why, may_be_done: true }));
+    words
+        .into_iter()
+        .map(|word| {
+            DataMessage::Journal(JournalMessage { op: 9, since: Epoch(4), keyspace: KeyspaceId(1), word })
+        })
+        .collect()
+}
+
+fn bytes_of(message: &DataMessage) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    message.encode(&mut bytes);
+    bytes
+}
+
+#[test]
+fn messages_read_back_and_go_only_to_peers_that_know_them() {
+    for message in samples() {
+        let bytes = bytes_of(&message);
+        let mut r = Reader::new(&bytes);
+        assert_eq!(DataMessage::decode(&mut r).as_ref(), Ok(&message));
+        assert_eq!((r.remaining(), message.protocol()), (0, 4));
+    }
+}
+
+#[test]
+fn answers_read_back() {
+    let outcomes = vec![
+        Outcome::Number(-1),
+        Outcome::All(Some(vec![Outcome::Value(None), Outcome::Value(Some(text("")))])),
+    ];
+    let mut verdicts = vec![Verdict::Done(outcomes.into()), Verdict::Changed];
+    verdicts.extend(
+        [Stop::NoTime, Stop::TooLarge, Stop::AnswerTooLarge(70_000), Stop::DiskFull, Stop::Unreadable]
+            .map(Verdict::Stopped),
+    );
+    let answers = Answers { time_ms: 1 << 41, verdicts, full: vec![MemberId(2)] };
+    assert_eq!(Answers::decode(&answers.to_bytes()), Ok(answers));
+}
+
+#[test]
+fn a_transaction_is_no_larger_than_it_says() {
+    let mut bytes = Vec::new();
+    transaction().encode(&mut Writer(&mut bytes));
+    assert!(bytes.len() as u64 <= transaction().message_bytes());
+}
+
+#[test]
+fn any_bytes_are_refused_without_panic() {
+    let mut random = Random::new(crate::base::tests::seed(1));
+    for bytes in samples().iter().map(bytes_of) {
+        for _ in 0..crate::base::tests::rounds(200) {
+            let mut damaged = bytes.clone();
+            let at = random.below(damaged.len() as u64) as usize;
+            damaged[at] = random.next_u64() as u8;
+            let _ = DataMessage::decode(&mut Reader::new(&damaged));
+            assert!(DataMessage::decode(&mut Reader::new(&bytes[..at])).is_err(), "{at} bytes of {bytes:?}");
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Clients of a strong keyspace that move money among the accounts of one hash tag, by `MULTI`, `WATCH` and scripts.
+//!
+//! Each transfer also appends its number to its bank's ledger. So the answers say in which order the transfers took effect, and
+//! `checkers/ledger.rs` can judge the history of all those keys as a whole. Some clients write keys that expire soon.
+
+use super::checkers::{ACCOUNT_COUNT, Ledger, Transfer};
+use super::host::Arrival;
+use super::verdict::{Checker, Violation};
+use super::world::{Event, World};
+use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
+use crate::data::{Audit, Op, Reply, Request, RequestId, Together, call_from_script, read_cell, version_of};
+use crate::node::Input;
+use crate::value::{
+    ANSWER_BYTES_MAX, Command, Draft, Interpreter, Lifetime, Outcome, Script, Update, Version, When,
+};
+use alloc::{boxed::Box, format, vec, vec::Vec};
+use bytes::Bytes;
+
+const BANK_COUNT: usize = 2;
+/// The ids of their requests count from here.
+const FIRST_ID: u64 = 1 << 32;
+/// A script moves nothing out of an account that would fall below this.
+const BALANCE_MIN: i64 = -4;
+
+/// The banks of a run.
+#[derive(Debug, Clone)]
+pub(super) struct Banks {
+    random: Random,
+    ledgers: [Ledger; BANK_COUNT],
+    /// By request id: the bank, what was asked, and how long its ledger was known to be then.
+    open: BTreeMap<u64, (usize, Asked, usize)>,
+    last_id: u64,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Asked {
+    /// All balances and the ledger.
+    Read,
+    /// The ledger, for a transfer that depends on it.
+    Watch,
+    /// With the length of the ledger that it has watched.
+    Transfer(u32, Option<usize>),
+    Nothing,
+}
+
+/// The ledger, or an account.
+fn key(bank: usize, account: Option<usize>) -> Bytes {
+    format!("{{b{bank}}}{}", account.map_or(9, |account| account)).into()
+}
+
+fn update(key: Bytes, update: Update) -> Op {
+    Op::Update { key, update: update.into() }
+}
+
+/// The commands of a transfer. The first answers with the length of the ledger.
+fn commands_of(bank: usize, number: u32, Transfer { from, to, amount }: Transfer) -> [Op; 3] {
+    let noted = update(key(bank, None), Update::Append(Bytes::copy_from_slice(&number.to_le_bytes())));
+    [
+        noted,
+        update(key(bank, Some(from)), Update::Add(-amount)),
+        update(key(bank, Some(to)), Update::Add(amount)),
+    ]
+}
+
+fn balance_of(value: Option<&Bytes>) -> i64 {
+    value.and_then(|value| core::str::from_utf8(value).ok()?.parse().ok()).unwrap_or(0)
+}
+
+/// The one script of the simulator: a transfer, if the account covers it. It declares only the ledger, and answers with the length of that,
+/// or with nothing.
+pub struct Teller;
+
+impl Interpreter for Teller {
+    fn run(&mut self, script: &Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
+        let Some(&[bank, from, to, amount, a, b, c, d]) = script.words.first().map(|word| &word[..]) else {
+            return Err(Bytes::new());
+        };
+        let (bank, transfer) =
+            (usize::from(bank), Transfer { from: from.into(), to: to.into(), amount: amount.into() });
+        let mut call = |op| call_from_script(script, draft, op).map_err(|_| Bytes::new());
+        let Reply::Read(read) = call(Op::Get { key: key(bank, Some(transfer.from)), r: None })? else {
+            return Err(Bytes::new());
+        };
+        let mut answer = Bytes::new();
+        if balance_of(read.winner(0).and_then(|it| it.value())) - transfer.amount >= BALANCE_MIN {
+            for op in commands_of(bank, u32::from_le_bytes([a, b, c, d]), transfer).into_iter().rev() {
+                if let Reply::Updated(Outcome::Number(length)) = call(op)? {
+                    answer = format!("{length}").into();
+                }
+            }
+        }
+        Ok(answer)
+    }
+    fn is_turn_over(&self) -> bool {
+        false
+    }
+}
+
+impl Banks {
+    pub fn new(seed: u64) -> Banks {
+        Banks {
+            random: Random::named(seed, "banks"),
+            ledgers: Default::default(),
+            open: BTreeMap::new(),
+            last_id: FIRST_ID,
+        }
+    }
+    fn new_transfer(&mut self, bank: usize) -> (u32, Transfer) {
+        let [from, to] = [(); 2].map(|()| self.random.below(ACCOUNT_COUNT as u64) as usize);
+        let transfer = Transfer { from, to, amount: self.random.between(1, 5) as i64 };
+        (self.ledgers[bank].begin(transfer), transfer)
+    }
+    fn multi(&mut self, bank: usize, watched: Option<(Version, usize)>) -> (Asked, Op) {
+        let ((number, transfer), key) = (self.new_transfer(bank), key(bank, None));
+        let (version, length) = watched.unzip();
+        let (watched, ops) =
+            (version.map(|version| (key.clone(), version)), commands_of(bank, number, transfer).into());
+        let together =
+            Together { key, watched: watched.into_iter().collect(), ops, answer_bytes_max: ANSWER_BYTES_MAX };
+        (Asked::Transfer(number, length), Op::Together(Box::new(together)))
+    }
+    fn draw(&mut self, bank: usize) -> (Asked, Op) {
+        match self.random.below(10) {
+            0..3 => {
+                let keys =
+                    [None].into_iter().chain((0..ACCOUNT_COUNT).map(Some)).map(|account| key(bank, account));
+                (Asked::Read, Op::Command(Box::new(Command::GetAll(keys.collect()))))
+            }
+            3..5 => (Asked::Watch, Op::Get { key: key(bank, None), r: None }),
+            5 => self.multi(bank, None),
+            6 => {
+                let expiry = Lifetime::For(self.random.between(100, 6_000));
+                let set = Update::Set { value: Bytes::new(), expiry, when: When::Always, returns_old: false };
+                (Asked::Nothing, update(key(bank, Some(10 + self.random.below(20) as usize)), set))
+            }
+            _ => {
+                let (number, Transfer { from, to, amount }) = self.new_transfer(bank);
+                let word = [[bank as u8, from as u8, to as u8, amount as u8], number.to_le_bytes()].concat();
+                let script = Script { keys: vec![key(bank, None)], words: vec![word.into()] };
+                (Asked::Transfer(number, None), Op::Command(Box::new(Command::Script(Box::new(script)))))
+            }
+        }
+    }
+}
+
+impl World {
+    /// Some client of a bank asks, and the next one is planned.
+    pub(super) fn begin_banking(&mut self) {
+        if self.load > 0 {
+            let bank = self.banks.random.below(BANK_COUNT as u64) as usize;
+            let drawn = self.banks.draw(bank);
+            self.ask_bank(bank, drawn);
+            let pause = Micros(self.banks.random.below(4_000_000 / u64::from(self.load) + 1));
+            self.queue.add(self.now + pause, Event::BankAsked);
+        }
+    }
+    fn ask_bank(&mut self, bank: usize, (asked, op): (Asked, Op)) {
+        let Some(host) = self.banks.random.pick(&self.hosts).filter(|host| host.node.is_some()) else {
+            return;
+        };
+        self.banks.last_id += 1;
+        self.banks.open.insert(self.banks.last_id, (bank, asked, self.banks.ledgers[bank].known_length()));
+        let request = Request {
+            keyspace: KeyspaceId(0),
+            deadline: self.now + self.habits.request_time(),
+            since: None,
+            op,
+        };
+        let what = Arrival::Input(Input::Request { id: RequestId(self.banks.last_id), request });
+        self.queue.add(self.now, Event::Arrives { at: host.index, life: host.life, what });
+    }
+    /// Takes a reply if it is for a bank, else gives it back.
+    pub(super) fn on_bank_reply(&mut self, id: RequestId, reply: Reply) -> Option<Reply> {
+        let Some((bank, asked, floor)) = self.banks.open.remove(&id.0) else { return Some(reply) };
+        let ledger = &mut self.banks.ledgers[bank];
+        let judged = match (asked, reply) {
+            (_, Reply::Refused(refusal)) if refusal.is_in_doubt() => Ok(()),
+            (Asked::Read, Reply::Updated(Outcome::All(Some(all)))) => {
+                let mut values = all
+                    .iter()
+                    .map(|outcome| if let Outcome::Value(value) = outcome { value.as_ref() } else { None });
+                let numbers = values.next().flatten().cloned().unwrap_or_default();
+                ledger.on_read(&numbers, Some(&values.map(balance_of).collect::<Vec<_>>()), floor)
+            }
+            (Asked::Watch, Reply::Read(read)) => {
+                let numbers = read.winner(0).and_then(|it| it.value()).cloned().unwrap_or_default();
+                let judged = ledger.on_read(&numbers, None, floor);
+                let watched = (read.cell.as_ref().map(version_of).unwrap_or_default(), numbers.len() / 4);
+                let transfer = self.banks.multi(bank, Some(watched));
+                self.ask_bank(bank, transfer);
+                judged
+            }
+            (Asked::Transfer(number, watched), reply) => {
+                let bytes = match reply {
+                    Reply::Together(Some(replies))
+                        if let Some(&Reply::Updated(Outcome::Number(bytes))) = replies.first() =>
+                    {
+                        bytes
+                    }
+                    Reply::Updated(Outcome::Value(answer)) => balance_of(answer.as_ref()),
+                    _ => 0,
+                };
+                ledger.on_transfer(number, (bytes as usize / 4).checked_sub(1), watched, floor)
+            }
+            _ => Ok(()),
+        };
+        self.report_bank(bank, judged);
+        None
+    }
+    /// What an owner's disk holds at the end is one more read.
+    pub(super) fn judge_banks(
+        &mut self,
+        audit: &Audit,
+        owns: &dyn Fn(&[u8]) -> Option<crate::base::PartitionId>,
+    ) {
+        for bank in 0..BANK_COUNT {
+            let Some(partition) = owns(&key(bank, None)) else { continue };
+            let value = |account| {
+                let cell =
+                    read_cell(audit.cells.get(&(partition, KeyspaceId(0), key(bank, account)))?).ok()??;
+                cell.top().value().cloned()
+            };
+            let balances: Vec<i64> =
+                (0..ACCOUNT_COUNT).map(|account| balance_of(value(Some(account)).as_ref())).collect();
+            let ledger = &mut self.banks.ledgers[bank];
+            let judged =
+                ledger.on_read(&value(None).unwrap_or_default(), Some(&balances), ledger.known_length());
+            self.report_bank(bank, judged);
+        }
+    }
+    fn report_bank(&mut self, bank: usize, judged: Result<(), &str>) {
+        if let Err(why) = judged
+            && !self.rescue.is_loss_accepted
+        {
+            self.violations.push(Violation {
+                checker: Checker::C1,
+                at: self.now,
+                text: format!("in bank {bank} {why}"),
+            });
+        }
+    }
+}
