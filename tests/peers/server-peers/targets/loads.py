@@ -38,10 +38,10 @@ class Load:
 
 def load(server: Server, mix: str, cores: Sequence[int] = (), may_refuse: bool = False, **flags: object) -> Load:
     """The flags are those of kvload."""
-    flags = {"mix": mix, "warm": 0, "values": VALUE_COUNT if mix == "set" else 1, **flags}
+    flags = {"addr": f"127.0.0.1:{server.port}", "mix": mix, "warm": 0, "values": VALUE_COUNT if mix == "set" else 1, **flags}
     pin = ["taskset", "-c", ",".join(map(str, cores))] if cores else []
     words = [word for flag, value in flags.items() for word in (f"--{flag}", str(value))]
-    command = [*pin, str(KVLOAD), "resp", "--addr", f"127.0.0.1:{server.port}", *words]
+    command = [*pin, str(KVLOAD), "resp", *words]
     told = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
     done = Load(told["ops"], sum(told["errs"].values()), told["misses"], told["secs"], told["p50"], told["p99"], told["max"])
     is_failing = done.refused + done.missed > FAILED_SHARE_MAX * done.requests and not may_refuse

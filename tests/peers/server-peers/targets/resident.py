@@ -29,18 +29,22 @@ def per_cpu_second(server: Server, mix: str, pipeline: int, requests: int) -> fl
     return rate
 
 
-def measure() -> Figures:
-    own, peer = Kvorum("resident-kvorum", 0, 2048), Valkey("resident-valkey", 1)
+def against_valkey(own: Kvorum, workloads: dict[Row, tuple[str, int, int, int]]) -> Figures:
+    peer = Valkey("resident-valkey", 1)
     own.cores = peer.cores = SERVER_CORES
     figures = {}
     with own.running_once(), peer.running_once():
         for server in (own, peer):
             load(server, "set", CLIENT_CORES, dist="seq", keys=KEYS, ops=KEYS, pipeline=16)
             server.settle()
-        for row, (mix, pipeline, requests, rounds) in WORKLOADS.items():
+        for row, (mix, pipeline, requests, rounds) in workloads.items():
             pairs = [
                 (per_cpu_second(own, mix, pipeline, requests), per_cpu_second(peer, mix, pipeline, requests))
                 for _ in range(rounds)
             ]
             figures[row] = Figure.of_ratios(pairs, "/CPU-s")
     return figures
+
+
+def measure() -> Figures:
+    return against_valkey(Kvorum("resident-kvorum", 0, 2048), WORKLOADS)

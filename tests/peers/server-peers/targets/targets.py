@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Measures Kvorum against its targets: beyond memory, in memory, and across zones. docs/bench.md has the method.
+"""Measures Kvorum against its targets: beyond memory, in memory, strong, and across zones. docs/bench.md has the method.
 
   targets.py run [GROUP ...]  measures these groups, by default all but kvrocks-fill, and keeps their figures
   targets.py table            prints the last figures of all groups, with what is wanted
   targets.py write            puts that table into RESULTS.md, docs/bench.md and the README
 
-Groups: fill, start, evicted, slow, hot, memory, zones, kvrocks-fill. A missed target is no failure; a run that
+Groups: fill, start, evicted, slow, hot, memory, strong, zones, kvrocks-fill. A missed target is no failure; a run that
 cannot prove its conditions is. ../README.md lists the environment variables.
 """
 
@@ -19,6 +19,7 @@ import time
 import cold
 import large
 import resident
+import strong
 import zones
 from results import Group, measure_and_keep, table
 from setting import KVLOAD, KVORUM, ROOT, RUN, SCALE, peer_program
@@ -33,6 +34,7 @@ GROUPS = [
     Group("slow", cold.SLOW_ROWS, cold.measure_slow, "kvrocks"),
     Group("hot", [cold.HOT], cold.measure_hot),
     Group("memory", list(resident.WORKLOADS), resident.measure, "valkey-server"),
+    Group("strong", strong.ROWS, strong.measure, "valkey-server"),
     Group("zones", list(zones.LAYOUTS), zones.measure),
 ]
 

@@ -209,12 +209,15 @@ pub fn run(o: &Opt) -> Report {
                 };
                 let set = match o.mix {
                     Mix::Set => true,
-                    Mix::Get | Mix::SGet | Mix::Incr => false,
+                    Mix::Get | Mix::SGet | Mix::Incr | Mix::Limit => false,
                     Mix::A => rng.u64() & 1 == 0,
                     Mix::B => rng.u64() % 20 == 0,
                 };
                 if o.mix == Mix::Incr {
                     c.out.extend_from_slice(b"*2\r\n$4\r\nINCR\r\n$4\r\nhits\r\n");
+                } else if o.mix == Mix::Limit {
+                    let script = "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], 1000) end return n";
+                    let _ = write!(c.out, "*4\r\n$4\r\nEVAL\r\n${}\r\n{script}\r\n$1\r\n1\r\n$5\r\nlimit\r\n", script.len());
                 } else if set {
                     let v = &vals[issued as usize % vals.len()];
                     let _ = write!(c.out, "*3\r\n$3\r\nSET\r\n$16\r\n");
