@@ -33,7 +33,7 @@ impl Options {
     }
     pub(super) fn fill(&mut self) {
         (self.faults, self.power_cut, self.away_max) = (ONLY_FULL_DISKS, false, None);
-        (self.joiners, self.leavers, self.zones) = (0, 0, false);
+        (self.joiners, self.leavers, self.zones, self.upgrades) = (0, 0, false, false);
     }
 }
 
