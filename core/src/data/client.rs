@@ -11,6 +11,8 @@ use core::fmt;
 
 /// A write takes a newer stamp at most this long after it began. Clients wait longer before they give up.
 pub(super) const RESTAMP_WITHIN: Micros = Micros::from_millis(500);
+/// The refusal of a strong change that waited longer than that while the node was paused.
+pub(super) const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
 
 /// Names a client's request on one node while it is in flight; chosen by the driver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -10,7 +10,6 @@ use super::registers::{NEEDS_JOURNALS, Registers};
 use super::repair::Repair;
 use super::replica::Replica;
 use super::scan::Scans;
-
 use crate::base::{MemberId, Order, PartitionId};
 use crate::message::{DataMessage, HAS_REGISTERS, OpId, RefusedWhy, WriteAnswer};
 use crate::ring::ClusterView;

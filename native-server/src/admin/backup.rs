@@ -124,17 +124,22 @@ async fn own_survey(admin: &Admin) -> Result<Survey, String> {
     })
 }
 
-async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
+/// The index of the shard that has a partition, if this node's data folder is the one that the asker means.
+fn shard_for(admin: &Admin, store: u64, partition: PartitionId) -> Result<usize, String> {
     let settings = &admin.shared.settings;
-    if query.store != settings.store() {
+    if store != settings.store() {
         return Err("a node with another data folder answers at its admin address".into());
     }
+    Ok(usize::from(ShardIndex::of(partition, settings.shard_count).0))
+}
+
+async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
+    let index = shard_for(admin, query.store, PartitionId(query.partition))?;
     if query.from >= Cursor::END {
         return Err("the cursor is not valid".into());
     }
     let range =
         BackupRange { partition: PartitionId(query.partition), hints_for: query.hints_for.map(MemberId) };
-    let index = usize::from(ShardIndex::of(range.partition, settings.shard_count).0);
     let key_of = |engine_key| BackupKey::decode(&engine_key).ok_or("a stored key is damaged");
     let _reader = READERS.acquire().await;
     let (mut from, mut copies) = (query.from.first_key(), Vec::new());
@@ -184,13 +189,9 @@ async fn own_journal_page(
     from: Vec<u8>,
     cursor: Option<Vec<u8>>,
 ) -> Result<Option<JournalPage>, String> {
-    let settings = &admin.shared.settings;
-    if query.store != settings.store() {
-        return Err("a node with another data folder answers at its admin address".into());
-    }
+    let index = shard_for(admin, query.store, PartitionId(query.partition))?;
     let from = StepId::decode(&mut Reader::new(&from)).map_err(|_| "the cursor is not valid")?;
     let id = JournalId { partition: PartitionId(query.partition), keyspace: KeyspaceId(query.keyspace) };
-    let index = usize::from(ShardIndex::of(id.partition, settings.shard_count).0);
     let _reader = READERS.acquire().await;
     loop {
         let cursor = cursor.clone();

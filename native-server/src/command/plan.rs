@@ -422,15 +422,8 @@ fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan
         return Ok(Plan::Ask { op: put(args.get(1), args.get(2), expiry), answer: Answer::Ok });
     }
     strong::needs_strong(is_strong())?;
-    let (key, value) = (Bytes::copy_from_slice(args.get(1)), Bytes::copy_from_slice(args.get(2)));
-    let when = condition.unwrap_or(When::Always);
-    let update = Update::Set {
-        value,
-        expiry: strong::lifetime(expiry, is_relative, now_ms),
-        when,
-        returns_old: returns,
-    };
-    Ok(Plan::Ask { op: Op::Update { key, update: update.into() }, answer: Answer::Ok })
+    let expiry = strong::lifetime(expiry, is_relative, now_ms);
+    Ok(strong::set(args.get(1), args.get(2), expiry, condition.unwrap_or(When::Always), returns))
 }
 
 /// Judges the options of `MEMORY USAGE`, which change nothing here: a string is one piece.
@@ -452,14 +445,8 @@ fn set_for(
 ) -> Result<Plan, CommandError> {
     let expiry = deadline.of_write(args.get(2), now_ms, spec.name)?;
     if is_strong {
-        let (key, value) = (Bytes::copy_from_slice(args.get(1)), Bytes::copy_from_slice(args.get(3)));
-        let update = Update::Set {
-            value,
-            expiry: strong::lifetime(expiry, true, now_ms),
-            when: When::Always,
-            returns_old: false,
-        };
-        return Ok(Plan::Ask { op: Op::Update { key, update: update.into() }, answer: Answer::Ok });
+        let expiry = strong::lifetime(expiry, true, now_ms);
+        return Ok(strong::set(args.get(1), args.get(3), expiry, When::Always, false));
     }
     Ok(Plan::Ask { op: put(args.get(1), args.get(3), expiry), answer: Answer::Ok })
 }

@@ -3,11 +3,12 @@
 
 use super::Moment;
 use super::answer::{refusal_message, refuse};
+use super::strong::held_in;
 use crate::resp::Replies;
 use bytes::Bytes;
-use kvorum_core::data::{Expiry, Op, Refusal, Reply, version_of};
+use kvorum_core::data::{Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Outcome, Update, Version, When};
+use kvorum_core::value::{Held, Outcome, Update, Version, When};
 
 /// Most copies of a source that others keep changing.
 const COPY_COUNT_MAX: u8 = 16;
@@ -54,24 +55,15 @@ impl Rename {
     /// Takes a reply that is no refusal. `Err`: others change the source too often.
     pub(super) fn on_reply(&mut self, reply: &Reply, moment: Moment) -> Result<(), Refusal> {
         (self.state, self.next) = match (self.state, reply) {
-            (State::Reading, Reply::Read(read)) => {
-                match read
-                    .winner(moment.now_ms)
-                    .and_then(|it| Some((it.value()?.clone(), it.expires_at_ms())))
-                    .zip(read.cell.as_ref())
-                {
-                    None if self.copy_count == 0 => (State::NoSuchKey, None),
-                    Some(((value, ends_ms), cell)) if self.source != self.target => {
-                        self.value_bytes = value.len();
-                        let (key, expiry) = (self.target.clone(), ends_ms.map_or(Expiry::Never, Expiry::At));
-                        (
-                            State::Copying(version_of(cell)),
-                            Some(Op::Put { key, value, context: None, expiry, w: None }),
-                        )
-                    }
-                    _ => (State::Done, None),
+            (State::Reading, Reply::Read(read)) => match held_in(read, moment.now_ms) {
+                None if self.copy_count == 0 => (State::NoSuchKey, None),
+                Some(Held { bytes: value, ends_ms, version }) if self.source != self.target => {
+                    self.value_bytes = value.len();
+                    let (key, expiry) = (self.target.clone(), ends_ms.map_or(Expiry::Never, Expiry::At));
+                    (State::Copying(version), Some(Op::Put { key, value, context: None, expiry, w: None }))
                 }
-            }
+                _ => (State::Done, None),
+            },
             (State::Copying(version), _) => {
                 (self.copy_count, self.value_bytes) = (self.copy_count + 1, 0);
                 let update = Update::Delete { when: When::Unchanged(version), returns_old: false }.into();

@@ -8,9 +8,9 @@ use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Reader, Writer};
-use kvorum_core::data::{Expiry, Op};
+use kvorum_core::data::{Expiry, Op, ReadReply, version_of};
 use kvorum_core::ring::{Keyspace, Mode};
-use kvorum_core::value::{Command, Decimal, Lifetime, Misfit, Outcome, Update, Version, When};
+use kvorum_core::value::{Command, Decimal, Held, Lifetime, Misfit, Outcome, Update, Version, When};
 
 const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
  /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes";
@@ -111,6 +111,22 @@ fn replaces(args: Args<'_>, keyspace: KeyspaceId) -> Result<bool, CommandError> 
     } else {
         Ok(replaces)
     }
+}
+
+/// The live value that a read has found, with its expiry and its version.
+pub fn held_in(read: &ReadReply, now_ms: u64) -> Option<Held> {
+    let (sibling, cell) = read.winner(now_ms).zip(read.cell.as_ref())?;
+    Some(Held {
+        bytes: sibling.value()?.clone(),
+        ends_ms: sibling.expires_at_ms(),
+        version: version_of(cell),
+    })
+}
+
+/// `SET` with a condition, a relative expiry or `GET`.
+pub fn set(key: &[u8], value: &[u8], expiry: Lifetime, when: When, returns_old: bool) -> Plan {
+    let update = Update::Set { value: bytes(value), expiry, when, returns_old };
+    Plan::Ask { op: Op::Update { key: bytes(key), update: update.into() }, answer: Answer::Ok }
 }
 
 /// What an expiry that was planned at `now_ms` means. One that `is_relative` counts from the time of its step, not from this node's clock.

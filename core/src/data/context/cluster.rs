@@ -8,7 +8,6 @@ use crate::data::client::Refusal;
 use crate::data::store::{JournalId, Until, key};
 use crate::quorum::{Plan, Purpose};
 use crate::ring::{ClusterView, Durability, Folder, Keyspace, Mode, PartitionState};
-use crate::value::{hash_of, key_record};
 use crate::version::{Hlc, Resolve, SKEW_MS_MAX};
 use alloc::sync::Arc;
 use bytes::Bytes;
@@ -78,8 +77,12 @@ impl Context {
         let id = JournalId { partition: view.partition_of(keyspace, key), keyspace };
         match self.store.has_registers(id) {
             true => (id.partition, self.cell_key(keyspace, key).1),
-            false => (id.partition, self.store.record_key(id, &key_record(hash_of(key), key))),
+            false => (id.partition, self.store.engine_key_of(id, key)),
         }
+    }
+    /// A majority of a partition's owners.
+    pub fn votes_needed(&self, partition: PartitionId) -> u8 {
+        self.partition(partition).owners.len() as u8 / 2 + 1
     }
     pub fn plan(&self, partition: PartitionId, needed: u8, purpose: Purpose) -> Plan {
         let plan = Plan::new(self.view(), partition, needed, purpose, self.config.sabotage);

@@ -154,17 +154,13 @@ impl Sweep {
 
 /// Whether it is a register that a journal has taken in.
 fn is_imported(cx: &Context, place: &Place<&[u8]>) -> bool {
-    cx.store
-        .journal(JournalId { partition: place.partition, keyspace: place.keyspace })
-        .state
-        .summary
-        .is_imported
+    cx.store.is_imported(JournalId { partition: place.partition, keyspace: place.keyspace })
 }
 
 /// Whether such registers of a journal are left.
 fn has_imported_registers(cx: &Context, id: JournalId) -> bool {
     cx.store.trees().get(id.partition, id.keyspace).is_some_and(|tree| !tree.is_empty())
-        && cx.store.journal(id).state.summary.is_imported
+        && cx.store.is_imported(id)
         && cx.store.rebuild().is_complete(id.partition)
         && cx.store.refusing().is_none_or(|error| error == lsm::Error::NoSpace)
 }

@@ -35,7 +35,7 @@ impl Inspected {
         let mut found = Inspected { damage, hints: store.hints().count(), ..Inspected::default() };
         found.tables = store.stats().tables.iter().sum();
         for (partition, keyspace, tree) in store.trees().all() {
-            if !store.journal(JournalId { partition, keyspace }).state.summary.is_imported {
+            if !store.is_imported(JournalId { partition, keyspace }) {
                 found.keys += u64::from(tree.live);
                 found.deleted += u64::from(tree.dead);
             }

@@ -58,9 +58,7 @@ pub fn gauged(cx: &Context) -> Counters {
     // Added up by number first: there is a tree for each partition, and this runs ten times a second.
     let mut live = [None; 1 << u8::BITS];
     cx.store.trees().all().for_each(|(partition, keyspace, tree)| {
-        if view.owns(partition)
-            && !cx.store.journal(JournalId { partition, keyspace }).state.summary.is_imported
-        {
+        if view.owns(partition) && !cx.store.is_imported(JournalId { partition, keyspace }) {
             due = due.min(tree.due());
             *live[usize::from(keyspace.0)].get_or_insert(0) += u64::from(tree.live_at(now_ms));
             counters.tombstones += u64::from(tree.dead);

@@ -6,7 +6,7 @@
 //! Clients of a busy journal come back right after their answer. So after a large request the next one waits a moment for them:
 //! otherwise the first to come back would get a step of its own, and the others would wait for its end.
 
-use super::{Asker, Journals, PART, Running, electorate, proposers, refusal_of, send, votes_needed};
+use super::{Asker, Journals, PART, Running, electorate, proposers, refusal_of, send};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Micros};
 use crate::data::client::{Refusal, RequestId, Requester, WriteReply};
@@ -180,7 +180,7 @@ impl Journals {
         cx.trace_ended(
             line.op,
             ended,
-            if ended == Ended::Done { votes_needed(cx, id.partition) } else { 0 },
+            if ended == Ended::Done { cx.votes_needed(id.partition) } else { 0 },
             0,
         );
         while request.clients.len() > again {
@@ -298,7 +298,7 @@ impl Journals {
         cx.trace_answered(op, from, Answered::Ack);
         let Some(request) = self.end_request(cx, id, verdicts.len(), Ended::Done) else { return };
         let (acks, stamp) =
-            (votes_needed(cx, id.partition), Some(Stamp { hlc: request.stamp, member: cx.me() }));
+            (cx.votes_needed(id.partition), Some(Stamp { hlc: request.stamp, member: cx.me() }));
         let occasion = Occasion { time_ms, written: WriteReply { existed: false, acks, hinted: 0, stamp } };
         for (client, verdict) in request.clients.into_iter().zip(verdicts) {
             let Some((client, _, worded)) = client else { continue };
@@ -317,7 +317,7 @@ impl Journals {
         may_be_done: bool,
     ) {
         let (Asker { id, from, op }, now, needed) =
-            (asker, cx.now().mono, votes_needed(cx, asker.id.partition));
+            (asker, cx.now().mono, cx.votes_needed(asker.id.partition));
         let Some(request) = self.request_of(asker, attempt) else { return };
         request.attempts[attempt as usize].2 = false;
         request.may_be_done |= may_be_done;
@@ -380,7 +380,7 @@ impl Journals {
     }
     /// The time of some clients is over.
     pub(super) fn expire_line(&mut self, cx: &mut Context, id: JournalId) {
-        let (now, needed) = (cx.now().mono, votes_needed(cx, id.partition));
+        let (now, needed) = (cx.now().mono, cx.votes_needed(id.partition));
         let line = &mut self.live.get_mut(id).line;
         if line.armed.is_none_or(|armed| now < armed) {
             return;

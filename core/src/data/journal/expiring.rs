@@ -73,9 +73,12 @@ fn agreed_ms(cx: &Context, partition: PartitionId) -> Option<u64> {
 /// The first entries of a journal's index that have ended by that time, if there may be any.
 pub fn ended_range(cx: &Context, id: JournalId, through_ms: u64, limit: u32) -> Option<PageRange> {
     let totals = cx.store.journal(id).state.summary.totals;
+    if !totals.may_have_ended(through_ms) {
+        return None;
+    }
     let [from, to] = [totals.first_end, (through_ms.saturating_add(1), 0)]
         .map(|end| cx.store.record_key(id, &end_record(end, b"")));
-    totals.may_have_ended(through_ms).then_some(PageRange { from, to, limit, bytes_max: 1 << 20 })
+    Some(PageRange { from, to, limit, bytes_max: 1 << 20 })
 }
 
 /// What a step is to sweep, and through which time. The range goes on behind that, to find the next end.

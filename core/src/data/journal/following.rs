@@ -220,14 +220,17 @@ impl Journals {
             }
             Page::Steps(steps) => steps.iter().try_for_each(|step| {
                 let state = &cx.store.journal(id).state;
-                let follows = |last: StepId| step.before() == last;
                 match &state.side {
                     // A page from another history than these steps must not stay.
                     Some(side) if step.id.index == side.needs.index && step.id != side.needs => {
                         cx.store.end_copy(id, false)
                     }
-                    Some(side) if follows(side.applied) => cx.store.copy_step(id, step, purpose(step.adds)),
-                    None if follows(state.applied) => self.apply(cx, id, step, false, purpose(step.adds)),
+                    Some(side) if step.before() == side.applied => {
+                        cx.store.copy_step(id, step, purpose(step.adds))
+                    }
+                    None if step.before() == state.applied => {
+                        self.apply(cx, id, step, false, purpose(step.adds))
+                    }
                     _ => Ok(()),
                 }
             }),

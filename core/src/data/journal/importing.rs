@@ -59,7 +59,7 @@ pub(super) fn import_step(
 
 /// At an owner, when its registers are read. One that has ended the import meanwhile may have deleted some.
 pub(super) fn send_registers(cx: &mut Context, asker: Asker, from: u32, page: ScanPage) {
-    if cx.store.journal(asker.id).state.summary.is_imported {
+    if cx.store.is_imported(asker.id) {
         let id = cx.store.head(asker.id).applied;
         return say(cx, asker, Word::Decided { id, floor: 0 });
     }

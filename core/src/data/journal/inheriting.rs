@@ -66,12 +66,10 @@ impl Journals {
     ) -> Inherited {
         let (view, now, mut inherited) = (cx.view().clone(), cx.now().mono, Inherited::All);
         for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
-            let is_elsewhere =
-                view.extension.is_single(keyspace) && view.partition_of(keyspace, b"") != partition;
-            if !cx.has_journals(keyspace) || is_elsewhere || cx.has_bug(Bug::VotesNotInherited) {
+            let id = JournalId { partition, keyspace };
+            if !cx.has_journals(keyspace) || super::is_unused(cx, id) || cx.has_bug(Bug::VotesNotInherited) {
                 continue;
             }
-            let id = JournalId { partition, keyspace };
             for &source in sources {
                 let heir = self.heirs.0.entry((id, source)).or_default();
                 if heir.since != since {

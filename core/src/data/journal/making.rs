@@ -11,7 +11,7 @@ use crate::lsm::Purpose;
 use crate::message::{Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
     ANSWER_BYTES_MAX, Answers, Draft, Interpreter, MESSAGE_BYTES_MAX, Records, Stop, Time, Totals, Verdict,
-    Version, WriteSet, hash_of, key_record,
+    Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -73,10 +73,6 @@ pub(super) fn draft_on<'a>(source: &'a mut Source<'_>, totals: Totals, time: Tim
     draft
 }
 
-pub(super) fn engine_key_of(cx: &Context, id: JournalId, key: &[u8]) -> Bytes {
-    cx.store.record_key(id, &key_record(hash_of(key), key))
-}
-
 /// How much of the disk's reserve a step may use.
 #[inline]
 pub(super) fn purpose_of(adds: bool, freed_bytes: u64) -> Purpose {
@@ -85,6 +81,12 @@ pub(super) fn purpose_of(adds: bool, freed_bytes: u64) -> Purpose {
         (false, 0) => Purpose::Tombstone,
         (false, _) => Purpose::Removal,
     }
+}
+
+/// The same for a step that is voted on. A recovered one may be decided, and then blocks all later steps, deletions too.
+pub(super) fn purpose_of_vote(step: &Step, is_recovered: bool) -> Purpose {
+    let least = if is_recovered { Purpose::WriteBack } else { Purpose::Adding };
+    purpose_of(step.adds, step.freed_bytes).max(least)
 }
 
 /// A step that is not proposed yet.

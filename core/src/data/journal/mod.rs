@@ -42,7 +42,7 @@ pub use expiring::ended_range;
 pub use inheriting::Inherited;
 pub use making::Tools;
 
-use super::client::{Client, Op, RESTAMP_WITHIN, Refusal, Reply, RequestId};
+use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply, RequestId};
 use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
@@ -63,9 +63,6 @@ use proposing::Proposer;
 use reading::{Forward, Load, Reads, Round};
 
 const PART: PartId = PartId::Journal;
-
-/// What a client hears of a change that waited while the node was paused.
-const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
 
 /// What is in flight for one journal.
 #[derive(Debug, Clone, Default)]
@@ -341,7 +338,7 @@ impl Journals {
     fn load(&mut self, cx: &mut Context, id: JournalId, transaction: &Transaction, after: AfterRead) -> u32 {
         let mut count = 0;
         transaction.for_each_key(&mut |key| {
-            let engine_key = making::engine_key_of(cx, id, key);
+            let engine_key = cx.store.engine_key_of(id, key);
             if let Err(miss) = cx.store.read(&engine_key) {
                 cx.read_later(&engine_key, miss, self.reads.add(after));
                 count += 1;
@@ -364,10 +361,10 @@ impl Journals {
 }
 
 impl Part for Journals {
-    fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
+    fn on_read(&mut self, _: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
         match self.reads.take(token) {
             AfterRead::Request(id, actor, stamp) => self.on_request_loaded(id, actor, stamp),
-            AfterRead::Load(op) => self.on_loaded(cx, op),
+            AfterRead::Load(op) => self.on_loaded(op),
         }
     }
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
@@ -441,6 +438,11 @@ fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
     Electorate::of_partition(cx.view(), partition).expect("the shard admits only partitions that exist")
 }
 
+/// Whether a journal never has keys, because its keyspace is single and lies in another partition.
+fn is_unused(cx: &Context, id: JournalId) -> bool {
+    cx.view().extension.is_single(id.keyspace) && cx.view().partition_of(id.keyspace, b"") != id.partition
+}
+
 /// Whether this node is the only owner of a partition, and stays that.
 #[inline]
 fn is_alone(cx: &Context, partition: PartitionId) -> bool {
@@ -452,11 +454,6 @@ fn is_alone(cx: &Context, partition: PartitionId) -> bool {
 fn within_reach(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
     let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));
     if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
-}
-
-/// A majority of a partition's owners.
-fn votes_needed(cx: &Context, partition: PartitionId) -> u8 {
-    cx.partition(partition).owners.len() as u8 / 2 + 1
 }
 
 /// Whether a member answers, as far as this node knows.

@@ -12,11 +12,9 @@
 use super::asking::first_key;
 use super::expiring::time_of;
 use super::importing::{Registers, import_step};
-use super::making::{Made, Tools, make, purpose_of};
+use super::making::{Made, Tools, make, purpose_of_vote};
 use super::voting::{has_void_data, judge};
-use super::{
-    AfterRead, Asker, Journals, PART, Running, electorate, is_alone, is_heard, say, send, votes_needed,
-};
+use super::{AfterRead, Asker, Journals, PART, Running, electorate, is_alone, is_heard, say, send};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, Epoch, MemberId, Members, Micros};
 use crate::data::client::Requester;
@@ -600,14 +598,7 @@ impl Journals {
         if !is_alone(cx, id.partition) {
             return self.begin_phase(cx, id, Phase::Voting(flight));
         }
-        let least = if is_recovered { lsm::Purpose::WriteBack } else { lsm::Purpose::Adding };
-        match self.apply(
-            cx,
-            id,
-            &flight.step,
-            true,
-            purpose_of(flight.step.adds, flight.step.freed_bytes).max(least),
-        ) {
+        match self.apply(cx, id, &flight.step, true, purpose_of_vote(&flight.step, is_recovered)) {
             Ok(()) => {
                 cx.trace_asked(op, cx.me(), false, None);
                 cx.trace_answered(op, cx.me(), Answered::Ack);
@@ -666,7 +657,7 @@ impl Journals {
         cx.counters.steps += 1;
         let proposer = &mut self.live.get_mut(id).proposer;
         if !flight.answered.is_empty() {
-            cx.trace_ended(proposer.op, Ended::Done, votes_needed(cx, id.partition), 0);
+            cx.trace_ended(proposer.op, Ended::Done, cx.votes_needed(id.partition), 0);
         }
         if !flight.step.summary.is_imported {
             proposer.nudged.1 = cx.now().mono + NUDGED_FOR;

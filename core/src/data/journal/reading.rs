@@ -9,7 +9,7 @@ use super::making::{Source, Tools, draft_on};
 use super::voting::judge;
 use super::{
     AfterPage, AfterRead, Asker, Journals, PART, Running, electorate, nudge, refusal_of, say, send,
-    votes_needed, within_reach,
+    within_reach,
 };
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order};
@@ -136,8 +136,7 @@ impl Journals {
         from: u32,
         limit: u32,
     ) {
-        let view = cx.view();
-        if view.extension.is_single(id.keyspace) && view.partition_of(id.keyspace, b"") != id.partition {
+        if super::is_unused(cx, id) {
             return cx
                 .reply(client.id, Reply::Page(Page { entries: Vec::new(), next_hash: None, looked_at: 0 }));
         }
@@ -264,7 +263,7 @@ impl Journals {
             };
             let waits = index < *through || (*imports && !is_imported);
             if !waits && let Some(Running::Round(mut round)) = self.ops.remove(*op).map(|round| *round) {
-                cx.trace_ended(*op, Ended::Done, votes_needed(cx, id.partition), 0);
+                cx.trace_ended(*op, Ended::Done, cx.votes_needed(id.partition), 0);
                 round.readers.append(&mut readers);
                 readers = round.readers;
             }
@@ -363,9 +362,9 @@ impl Journals {
             Reader::List(..) => 0,
         };
         self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1 }));
-        self.on_loaded(cx, op);
+        self.on_loaded(op);
     }
-    pub(super) fn on_loaded(&mut self, _: &mut Context, op: OpId) {
+    pub(super) fn on_loaded(&mut self, op: OpId) {
         let Some(Running::Load(load)) = self.ops.get_mut(op) else { return };
         load.missing -= 1;
         if load.missing == 0
@@ -474,7 +473,7 @@ impl Journals {
                 };
                 let Some(Forward { query: Query::Read(asked), .. }) = self.end_forward(op) else { return };
                 cx.trace_answered(op, from, Answered::Ack);
-                cx.trace_ended(op, Ended::Done, votes_needed(cx, id.partition), 0);
+                cx.trace_ended(op, Ended::Done, cx.votes_needed(id.partition), 0);
                 match asked.worded.reply_to(verdict, Occasion::at(time_ms)) {
                     Ok(reply) => cx.reply(asked.client, reply),
                     Err(stop) => cx.refuse(asked.client, refusal_of(cx, id, stop, &[])),
@@ -498,7 +497,7 @@ impl Journals {
             Some(Running::Forward(Forward { id, query: Query::List(client, ..), .. })) => (id, client),
             _ => return,
         };
-        cx.refuse(client, Refusal::NoQuorum { answered: 0, needed: votes_needed(cx, id.partition) });
+        cx.refuse(client, Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
     }
 }
 

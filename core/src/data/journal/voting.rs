@@ -1,7 +1,7 @@
 //! An owner's part: it promises, accepts, and applies what is decided. No vote leaves before it is as durable as the keyspace asks,
 //! and no promise before it is synced.
 
-use super::making::purpose_of;
+use super::making::purpose_of_vote;
 use super::{AfterSync, Asker, Journals, say};
 use crate::base::{Bug, Epoch};
 use crate::data::context::{Context, refusal_of};
@@ -89,9 +89,7 @@ impl Journals {
         if index <= applied.index {
             return say(cx, asker, word);
         }
-        // A step that may be decided stands in the way of all later ones, also of deletions.
-        let least = if is_recovered { Purpose::WriteBack } else { Purpose::Adding };
-        match cx.store.accept(id, ballot, step, purpose_of(step.adds, step.freed_bytes).max(least)) {
+        match cx.store.accept(id, ballot, step, purpose_of_vote(step, is_recovered)) {
             Ok(()) => {
                 self.live.get_mut(id).follower.note_activity(cx);
                 self.say_when_durable(cx, asker, cx.until(id.keyspace), word);

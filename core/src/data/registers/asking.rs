@@ -9,7 +9,7 @@
 use super::{NEEDS_JOURNALS, PART, Registers, Running, StrongKey, nonce, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{MemberId, Members, Micros, Order, PartitionId};
-use crate::data::client::{Client, RESTAMP_WITHIN, Refusal, RequestId, Requester, WriteReply};
+use crate::data::client::{Client, MAY_BE_OLD, RESTAMP_WITHIN, Refusal, RequestId, Requester, WriteReply};
 use crate::data::context::Context;
 use crate::data::store::KeyMap;
 use crate::data::store::key::Place;
@@ -42,9 +42,6 @@ const GATHER_MAX: Micros = Micros::from_millis(1);
 const WAITING_MAX: usize = 100_000;
 /// A proposer gives up so much earlier than its clients, so that they hear why.
 const WORD_TAKES: Micros = Micros::from_millis(40);
-
-/// What a client hears of a change that waited while the node was paused.
-const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
 
 /// What a client hears whose request or answer would have to go to another node, and does not fit into a message.
 const TOO_LARGE: Refusal = Refusal::Invalid(
@@ -167,11 +164,6 @@ pub(super) fn settle_key(cx: &mut Context, place: &Place) {
         updates: alloc::vec![Update::Read],
     };
     cx.send(to, partition, DataMessage::Strong(StrongMessage::Change(change)));
-}
-
-/// A majority of a partition's owners.
-pub(super) fn votes_needed(cx: &Context, partition: PartitionId) -> u8 {
-    cx.partition(partition).owners.len() as u8 / 2 + 1
 }
 
 impl Registers {
@@ -405,7 +397,7 @@ impl Registers {
             }
             ChangeAnswer::DiskFull { full, .. } => {
                 let Some(partition) = self.ask_op(id).map(|op| op.key.partition) else { return };
-                let refusal = cx.in_doubt(0, votes_needed(cx, partition), &full);
+                let refusal = cx.in_doubt(0, cx.votes_needed(partition), &full);
                 self.refuse_ask(cx, id, |_| refusal.clone());
             }
             ChangeAnswer::Refused(why) => {
@@ -435,7 +427,7 @@ impl Registers {
         let rest = cut.map(|cut| op.take_updates(&|index, _| index >= cut.max(1))).unwrap_or_default();
         let Some(op) = self.end_ask_before(cx, id, rest) else { return };
         let (acks, stamp) =
-            (votes_needed(cx, op.key.partition), Some(Stamp { hlc: op.stamp, member: cx.me() }));
+            (cx.votes_needed(op.key.partition), Some(Stamp { hlc: op.stamp, member: cx.me() }));
         cx.trace_ended(id, Ended::Done, acks, 0);
         for (client, outcome) in op.clients.into_iter().zip(outcomes) {
             match client {
@@ -470,7 +462,7 @@ impl Registers {
     /// Tells all who wait for a request that it has failed.
     fn refuse_ask(&mut self, cx: &mut Context, id: OpId, why: impl Fn(u8) -> Refusal) {
         let Some(op) = self.end_ask(cx, id) else { return };
-        let needed = votes_needed(cx, op.key.partition);
+        let needed = cx.votes_needed(op.key.partition);
         let is_doubtful = why(needed).is_in_doubt();
         cx.trace_ended(id, if is_doubtful { Ended::Unknown } else { Ended::NotDone }, 0, 0);
         for (client, update) in op.clients.into_iter().zip(&op.updates) {
@@ -510,7 +502,7 @@ impl Registers {
         }
         let next = op.clients.iter().flatten().map(|(_, deadline, _)| *deadline).min();
         let (partition, cell_key) = (op.key.partition, op.key.cell_key.clone());
-        let needed = votes_needed(cx, partition);
+        let needed = cx.votes_needed(partition);
         for (request, may_change) in over {
             let refusal = match (is_surely_not, may_change) {
                 (true, _) => Refusal::TryAgain("no owner took it in time"),

@@ -1,7 +1,7 @@
 //! Reads a key without a vote: if a majority of its owners holds the same content and has promised nothing newer, that is the
 //! value. Otherwise a vote decides, as for an update that changes nothing.
 
-use super::asking::{is_within_reach, votes_needed};
+use super::asking::is_within_reach;
 use super::{PART, Registers, Running, StrongKey, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Epoch, MemberId, Members, Micros, Order};
@@ -116,7 +116,7 @@ impl Registers {
                     return self.look_by_vote(cx, id);
                 }
                 let Some(Running::Look(op)) = self.ops.remove(id).map(|op| *op) else { return };
-                cx.trace_ended(id, Ended::Done, votes_needed(cx, op.key.partition), 0);
+                cx.trace_ended(id, Ended::Done, cx.votes_needed(op.key.partition), 0);
                 cx.reply(
                     op.client.id,
                     Reply::Read(ReadReply { cell: content.held().map(cell_of), time_ms: now_ms }),

@@ -4,7 +4,6 @@
 //! Any owner may propose. Requests that arrive during a vote wait for its end and are then decided together, so a busy key
 //! costs one vote for many of them.
 
-use super::asking::votes_needed;
 use super::full::added_by;
 use super::voting::past;
 use super::{AfterRead, PART, Registers, Running, StrongKey, VoteAnswer, strong_key};
@@ -397,7 +396,7 @@ impl Registers {
         let (partition, op) = (proposal.key.partition, proposal.op);
         let proposed = core::mem::take(&mut proposal.proposed);
         if !proposed.is_empty() {
-            cx.trace_ended(op, Ended::Done, votes_needed(cx, partition), 0);
+            cx.trace_ended(op, Ended::Done, cx.votes_needed(partition), 0);
         }
         for (asked, outcomes) in proposed {
             let answer = outcomes.map_or(ChangeAnswer::InDoubt, ChangeAnswer::Done);

@@ -83,8 +83,7 @@ pub fn merge_record(
             && incoming.accepted().is_some_and(|(ballot, _)| past(cx, partition, ballot).is_some())
     };
     if is_frozen
-        && (cx.store.journal(JournalId { partition, keyspace: place.keyspace }).state.summary.is_imported
-            || is_collected())
+        && (cx.store.is_imported(JournalId { partition, keyspace: place.keyspace }) || is_collected())
     {
         return Some(cx.ack(place.keyspace, WriteAnswer::Held));
     }

@@ -12,9 +12,10 @@
 //!
 //! On disk: add columns, never change one.
 
-use crate::base::{KeyspaceId, MemberId, PartitionId, hash_key};
+use crate::base::{KeyspaceId, MemberId, PartitionId};
 use crate::message::Position;
 use crate::ring::partition_of_key;
+use crate::value::hash_of;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -140,7 +141,7 @@ pub fn tree_key((partition, keyspace): (PartitionId, KeyspaceId)) -> [u8; 4] {
 /// The partition of a user key, and the hash by which it is ordered there.
 #[inline]
 pub fn place(key: &[u8], partition_count: u16) -> (PartitionId, u32) {
-    (partition_of_key(key, partition_count), (hash_key(key) >> 32) as u32)
+    (partition_of_key(key, partition_count), hash_of(key))
 }
 
 /// The engine key of a cell.

@@ -6,9 +6,9 @@ use super::key::{JournalId, push_record_key, records_range, state_key, step_key}
 use super::{Miss, Store, Until};
 use crate::base::{Bug, Micros, PartitionId, Writer};
 use crate::data::io::{Outbox, Tables};
-use crate::lsm::{self, Purpose, ScanPage, ScanRange};
+use crate::lsm::{self, Purpose, ScanPage};
 use crate::message::{Ballot, Head, Step, StepId};
-use crate::value::{Stop, WriteSet};
+use crate::value::{Stop, WriteSet, hash_of, key_record};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -51,10 +51,15 @@ impl Store {
     pub fn holds(&self, partition: PartitionId) -> bool {
         self.trees.holds(partition) || self.journals.all.of(partition).next().is_some()
     }
+    /// Whether a journal has imported all registers of its partition.
+    #[inline]
+    pub fn is_imported(&self, id: JournalId) -> bool {
+        self.journal(id).state.summary.is_imported
+    }
     /// Whether registers may be left that a journal has still to import.
     pub fn has_registers(&self, id: JournalId) -> bool {
         let is_held = || self.trees.get(id.partition, id.keyspace).is_some_and(|tree| !tree.is_empty());
-        !self.journal(id).state.summary.is_imported && (!self.rebuild.is_complete(id.partition) || is_held())
+        !self.is_imported(id) && (!self.rebuild.is_complete(id.partition) || is_held())
     }
     /// How far a journal goes, to be told to others.
     pub fn head(&mut self, id: JournalId) -> Head {
@@ -83,6 +88,10 @@ impl Store {
         let mut bytes = Vec::new();
         push_record_key(&mut bytes, id, self.journal(id).state.copy, record_key);
         Bytes::from(bytes)
+    }
+    /// The engine key of the record of a user key.
+    pub fn engine_key_of(&self, id: JournalId, key: &[u8]) -> Bytes {
+        self.record_key(id, &key_record(hash_of(key), key))
     }
     /// A record, if memory knows it.
     #[inline]
@@ -116,7 +125,7 @@ impl Store {
         tables: &mut dyn Tables,
     ) -> Option<ScanPage> {
         let super::PageRange { from, to, limit, bytes_max } = range;
-        match tables.scan(&self.db.scan(ScanRange { from, to, limit, bytes_max, reverse: false })) {
+        match tables.scan(&self.scan(from, to, limit, bytes_max)) {
             Err(lsm::Error::Superseded) => None,
             page => page.map_err(|error| self.on_unreadable(out, error)).ok(),
         }

@@ -1,6 +1,6 @@
 //! The interpreter that the server lends to its shards: runs a call of a script, and carries out the commands of that on a draft.
 
-use super::super::arguments::{CommandError, is};
+use super::super::arguments::{CommandError, err, is};
 use super::super::plan::plan_for_script;
 use super::super::{Moment, Spec, find, rights};
 use super::limits::{LATE, MEMORY_MAX, TIME_MAX};
@@ -118,10 +118,6 @@ struct Commands<'a, 'd> {
     has_used_other_key: bool,
 }
 
-fn error(text: &str) -> CommandError {
-    super::super::arguments::err(text.to_owned())
-}
-
 impl Commands<'_, '_> {
     fn answer(&mut self, words: &[Vec<u8>], protocol: Protocol) -> Value {
         let args = OwnedArgs::of_words(words.iter().map(Vec::as_slice));
@@ -133,7 +129,7 @@ impl Commands<'_, '_> {
     fn check(&self, spec: Option<&Spec>, args: Args<'_>) -> Result<(), CommandError> {
         match (spec, &self.user) {
             (Some(spec), _) if self.is_read_only && spec.has_flag("write") => {
-                Err(error("Write commands are not allowed from read-only scripts."))
+                Err(err("Write commands are not allowed from read-only scripts."))
             }
             (Some(spec), Some(user)) => rights::permit(user, spec, args),
             _ => Ok(()),
@@ -141,7 +137,7 @@ impl Commands<'_, '_> {
     }
     fn run(&mut self, args: Args<'_>, protocol: Protocol) -> Result<Value, CommandError> {
         // Whatever the script makes of this error, its transaction does nothing.
-        let stopped = |_| error("the script was stopped");
+        let stopped = |_| err("the script was stopped");
         match (args.get(0), args.len()) {
             (name, 1) if is(name, "time") => {
                 let (now_ms, text) = (self.draft.agreed_ms().map_err(stopped)?, |number: u64| {
@@ -163,7 +159,7 @@ impl Commands<'_, '_> {
             return Ok(Value::Error(UNDECLARED.into()));
         }
         if answer.bytes(&reply, moment) > MEMORY_MAX {
-            return Err(error("the values total more than 64 MiB: not enough memory"));
+            return Err(err("the values total more than 64 MiB: not enough memory"));
         }
         let mut bytes = Vec::new();
         answer.encode(&reply, moment, None, &mut Replies::new(&mut bytes, protocol));

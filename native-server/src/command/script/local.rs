@@ -4,10 +4,11 @@
 //! is unchanged, else they run again. That part goes with `core/src/data/registers`.
 
 use super::super::Moment;
+use super::super::strong::held_in;
 use super::Lua;
 use crate::access::User;
 use bytes::Bytes;
-use kvorum_core::data::{Expiry, Op, Refusal, Reply, Together, run_on_draft, version_of};
+use kvorum_core::data::{Expiry, Op, Refusal, Reply, Together, run_on_draft};
 use kvorum_core::value::{ANSWER_BYTES_MAX, Draft, Held, Records, Stop, Time, Totals, hash_of, key_record};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -101,14 +102,7 @@ impl LocalRun {
         self.moment = (moment, Instant::now());
         match reply {
             Reply::Read(read) => {
-                let found = read.winner(moment.now_ms).zip(read.cell.as_ref());
-                self.copy = Some(found.and_then(|(sibling, cell)| {
-                    Some(Held {
-                        bytes: sibling.value()?.clone(),
-                        ends_ms: sibling.expires_at_ms(),
-                        version: version_of(cell),
-                    })
-                }));
+                self.copy = Some(held_in(&read, moment.now_ms));
                 None
             }
             Reply::Together(Some(_)) => self.unwritten.take(),
