@@ -80,14 +80,20 @@ test("writes remove what has expired also while flushes are behind", async (cont
   await store.close();
 });
 
-test("close gives back the space of a clear", async () => {
-  const store = await open("closed");
-  await fill(store);
-  await store.clear();
-  await store.close();
-  assert.ok(contentOf("closed").length < 3 * MEMTABLE_BYTES);
-  assert.ok(!contentOf("closed").includes("secret"));
-});
+for (const syncMs of [0, 10]) {
+  test(`close gives back the space of a clear, with syncs of ${syncMs} ms`, async (context) => {
+    context.after(watchSyncs(() => pause(syncMs)).end);
+    const name = `closed ${syncMs}`;
+    const store = await open(name);
+    await fill(store);
+    await store.clear();
+    await store.close();
+    assert.deepEqual(fs.readdirSync(join(root, name)).filter((file) => file.endsWith(".sst")), []);
+    // The manifest and up to three log segments are allocated ahead, each as large as a memtable. `CURRENT` has a few bytes.
+    assert.ok(contentOf(name).length <= 4 * MEMTABLE_BYTES + 1_024);
+    assert.ok(!contentOf(name).includes("secret"));
+  });
+}
 
 test("on a full disk keys can be deleted, also after the store was opened again, and that makes room", async (context) => {
   const [name, { writeSync }] = [join(root, "brim"), fs];
