@@ -1,7 +1,7 @@
 //! Where the client is: gathers the transactions for a journal into requests, and sees each to its answer.
 //!
 //! A journal has one request under way from here; what arrives meanwhile becomes the next one. A request goes to the first owner
-//! that is up, and if that is silent to the next, under the same stamp: whoever finds it done already answers what came of it.
+//! that is up. If that owner is silent, the next one gets it under the same stamp. A proposer that finds it done returns the stored answers.
 //!
 //! Clients of a busy journal come back right after their answer. So after a large request the next one waits a moment for them:
 //! otherwise the first to come back would get a step of its own, and the others would wait for its end.
@@ -68,7 +68,7 @@ struct Request {
     stamp: Hlc,
     transactions: Arc<[Transaction]>,
     bytes: u64,
-    /// Who waits for each of them; `None` if nobody does any more.
+    /// The client of each transaction; `None` after it has timed out.
     clients: Vec<Option<(RequestId, Micros, Worded)>>,
     /// By number: to whom it was handed, when, and whether that is still to be answered.
     attempts: SmallVec<[(MemberId, Micros, bool); 2]>,
@@ -256,7 +256,7 @@ impl Journals {
         cx.trace_asked(line.op, to, false, None);
         send(cx, id, to, line.op, Word::Ask(ask));
     }
-    /// Whoever was asked may have gone: then the next one is asked at once.
+    /// Sends the request to the next proposer at once if all that were asked are gone from the view.
     pub(super) fn revise_request(&mut self, cx: &mut Context, id: JournalId) {
         let Some(request) = &mut self.live.get_mut(id).line.request else { return };
         let proposers = proposers(cx, id.partition);

@@ -30,7 +30,7 @@ const ANSWERS_KEPT_FOR: Micros = Micros::from_secs(5);
 /// What an owner knows of the progress of one journal.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Follower {
-    /// The greatest step that is known to be decided, and who has applied it.
+    /// The latest step that is known to be decided, and a member that has applied it.
     wanted: Option<(StepId, MemberId)>,
     /// All owners have applied the steps up to here.
     pub floor: u64,
@@ -140,7 +140,7 @@ impl Journals {
         }
         match cx.store.begin_page(asker.id, from, cursor.as_deref(), cx.page_limit()) {
             Ok((read, range)) => {
-                // Somebody may wait for a few steps.
+                // Steps are read in the foreground, because a client may wait for them. Whole copies are not.
                 let (lane, paging) =
                     if cursor.is_some() { (1, Paging::Uncached) } else { (0, Paging::Plain) };
                 cx.read_page(range, paging, self.pages[lane].add(AfterPage::Fetch(asker, read)));

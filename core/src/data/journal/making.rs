@@ -200,7 +200,7 @@ fn judge(verdict: Verdict, draft: &Draft<'_>, full: &[MemberId], answers: &mut A
     Verdict::Stopped(Stop::DiskFull)
 }
 
-/// Notes a request, and drops those that nobody can ask for any more, and the oldest if there are too many.
+/// Records a request for deduplication. Drops the records that have timed out, and the oldest if there are too many.
 fn remember(summary: &mut Summary, actor: Actor, stamp: Hlc, now_ms: u64) {
     let Summary { requests, forgotten, .. } = summary;
     let mut through = Hlc::from_millis(now_ms.saturating_sub(REMEMBERED_MS));

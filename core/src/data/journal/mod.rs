@@ -113,7 +113,7 @@ enum AfterSync {
     Reply(RequestId, Reply, Refusal),
 }
 
-/// Who has asked about which journal.
+/// The sender of a message, with its journal and its operation.
 #[derive(Debug, Clone, Copy)]
 struct Asker {
     id: JournalId,

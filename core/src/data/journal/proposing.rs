@@ -214,7 +214,7 @@ impl Journals {
             self.step_soon(id);
         }
     }
-    /// Somebody waits for steps up to that index.
+    /// Asks the proposer to decide steps up to that index, also without requests.
     pub(super) fn nudge_proposer(&mut self, cx: &mut Context, id: JournalId, through: u64) {
         let proposer = &mut self.live.get_mut(id).proposer;
         let known = if cx.now().mono < proposer.nudged.1 { proposer.nudged.0 } else { 0 };
