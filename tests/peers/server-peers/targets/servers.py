@@ -30,9 +30,12 @@ class Client:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.replies = self.socket.makefile("rb")
 
+    def send(self, *words: str) -> None:
+        self.socket.sendall((f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode())
+
     def ask(self, *words: str) -> str:
         """The first line of the reply, with its sign."""
-        self.socket.sendall((f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode())
+        self.send(*words)
         line = self.replies.readline().decode().strip()
         if not line:
             raise ConnectionError("the server closed the connection")
@@ -148,6 +151,15 @@ class Server:
 
     def peak_memory_bytes(self) -> int:
         return self.counter("status", "VmHWM") * 1024
+
+    def disk_bytes(self) -> int:
+        """Allocated to the files of its folder."""
+        total = 0
+        for path in self.folder.rglob("*"):
+            # A compaction may remove a file meanwhile.
+            with contextlib.suppress(FileNotFoundError):
+                total += path.stat().st_blocks * 512
+        return total
 
     def tables(self) -> list[Path]:
         return sorted(self.folder.rglob("*.sst"))

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Measures Kvorum against its targets: beyond memory, in memory, strong, and across zones. docs/bench.md has the method.
+"""Measures Kvorum against its targets: beyond memory, in memory, strong, collections, and across zones.
+docs/bench.md has the method.
 
   targets.py run [GROUP ...]  measures these groups, by default all but kvrocks-fill, and keeps their figures
   targets.py table            prints the last figures of all groups, with what is wanted
   targets.py write            puts that table into RESULTS.md, docs/bench.md and the README
 
-Groups: fill, start, evicted, slow, hot, memory, strong, zones, kvrocks-fill. A missed target is no failure; a run that
-cannot prove its conditions is. ../README.md lists the environment variables.
+Groups: fill, start, evicted, slow, hot, memory, strong, zones, kvrocks-fill, and collections. The last stands for
+collections-kvrocks, -valkey, -sizes, -list, -wake and -idle, which also run alone.
+
+A missed target is no failure; a run that cannot prove its conditions is. ../README.md lists the environment variables.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ import sys
 import time
 
 import cold
+import elements
 import large
 import resident
 import strong
@@ -35,11 +39,20 @@ GROUPS = [
     Group("hot", [cold.HOT], cold.measure_hot),
     Group("memory", list(resident.WORKLOADS), resident.measure, "valkey-server"),
     Group("strong", strong.ROWS, strong.measure, "valkey-server"),
+    Group("collections-kvrocks", list(elements.KVROCKS_ROWS.values()), elements.measure_kvrocks, "kvrocks"),
+    Group("collections-valkey", list(elements.VALKEY_ROWS.values()), elements.measure_valkey, "valkey-server"),
+    Group("collections-sizes", list(elements.SIZE_ROWS.values()), elements.measure_sizes),
+    Group("collections-list", [elements.PEAK, elements.DISK_LEFT], elements.measure_long_list),
+    Group("collections-wake", [elements.WAKE], elements.measure_wake),
+    Group("collections-idle", [elements.IDLE], elements.measure_idle),
     Group("zones", list(zones.LAYOUTS), zones.measure),
 ]
 
 
 def run(names: list[str]) -> None:
+    if "collections" in names:
+        names = [name for name in names if name != "collections"]
+        names += [group.name for group in GROUPS if group.name.startswith("collections-")]
     if unknown := set(names) - {group.name for group in GROUPS}:
         raise SystemExit(f"no group is called {', '.join(sorted(unknown))}\n\n{__doc__}")
     groups = [group for group in GROUPS if group.name in names or not (names or group.is_on_request)]
@@ -50,6 +63,8 @@ def run(names: list[str]) -> None:
     for group in groups:
         if group.peer:
             peer_program(group.peer)
+        if group.name.startswith("collections-"):
+            peer_program("valkey-benchmark")
     RUN.mkdir(parents=True, exist_ok=True)
     for group in groups:
         print(f"{group.name}:", file=sys.stderr)
