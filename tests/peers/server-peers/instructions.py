@@ -3,6 +3,8 @@
 
 The counts hardly depend on what else the machine does, so they show differences that are too small for timings. They
 cover all threads of the server, but not the kernel. The profiles stay in results/ for callgrind_annotate.
+
+Both binaries must be release builds. A debug build takes many minutes, and its counts say nothing about a release.
 """
 import os
 import re
@@ -46,6 +48,7 @@ def count(binary, name):
                 raise SystemExit(f"{binary}, {row.name}: {done['misses']} keys missing, errors {done['errs']}")
             with open(f"{server.profile}.{dump}") as profile:
                 counts[row.name] = int(re.search(r"^totals: (\d+)", profile.read(), re.M).group(1)) / done["ops"]
+            print(f"{name}, {row.name}: {counts[row.name]:,.0f} instructions, {done['secs']:.0f} s", file=sys.stderr)
     finally:
         server.stop()
         shutil.rmtree(server.dir, ignore_errors=True)
