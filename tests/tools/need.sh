@@ -111,6 +111,31 @@ for what in "$@"; do
       npm_packages tests/lint
       ;;
     clients) npm_packages tests/clients ;;
+    queues)
+      # A venv of their own, so that their redis-py need not be that of the other tests.
+      if ! cmp -s tests/clients/queues/requirements.txt .tools/queues/requirements.txt; then
+        python3 -m venv .tools/queues 2>/dev/null || { apt python3-venv; python3 -m venv .tools/queues; }
+        .tools/queues/bin/pip -q install --disable-pip-version-check -r tests/clients/queues/requirements.txt
+        cp tests/clients/queues/requirements.txt .tools/queues/
+      fi
+      npm_packages tests/clients/queues
+      has sidekiq || apt ruby-sidekiq
+      ;;
+    redis-7.4)
+      # Optional: what needs it is skipped without it.
+      if [ ! -x .tools/redis-7.4/bin/redis-server ]; then
+        if ! has micromamba; then
+          echo "notice: no Redis 7.4, because micromamba is not installed" >&2
+          continue
+        fi
+        echo "installing redis-server=7.4 (conda-forge, into .tools/redis-7.4)" >&2
+        if ! micromamba create --quiet --yes --prefix "$PWD/.tools/redis-7.4" --override-channels --channel conda-forge 'redis-server=7.4'; then
+          echo "notice: no Redis 7.4, because micromamba could not get it from conda-forge" >&2
+          # A half-made folder would stop the next attempt.
+          rm -rf .tools/redis-7.4
+        fi
+      fi
+      ;;
     php) { has php && php -r 'exit((int) !extension_loaded("redis"));'; } || apt php-cli php-redis ;;
     npm-package)
       # wasm-opt, TypeScript, the package checkers and the browser's driver, as wasm/npm's lock file names them.

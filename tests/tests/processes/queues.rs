@@ -1,0 +1,130 @@
+//! Job queues and Socket.IO's adapter, unchanged, while each of three nodes is killed once.
+//!
+//! `tests/clients/queues/run.py` runs the programs, asks for the kills and checks the jobs.
+//! `tests/tools/need.sh node queues` gets what it needs.
+
+use crate::stock_clients::root;
+use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::resp::Reply;
+use kvorum_tests::say;
+use kvorum_tests::wait::until_true;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
+
+/// The node stays away until another one has seen it down, so that the others have to go on without it.
+fn kill_and_restart(cluster: &mut Cluster, index: usize) {
+    let (name, witness) = (cluster[index].name.clone(), cluster[(index + 1) % 3].url());
+    cluster[index].kill();
+    until_true(PATIENCE, "the killed node is seen down", || {
+        Status::of(&witness).is_ok_and(|status| status.state_of(&name) == "down")
+    });
+    cluster.spawn(index);
+    cluster.wait_whole();
+}
+
+/// If this panics, the driver finds its pipes closed and ends with its children.
+fn drive(mut cluster: Cluster, args: &[&str]) {
+    let mut command = Command::new(root().join(".tools/queues/bin/python"));
+    command.arg("tests/clients/queues/run.py").args(args).args(["--jobs", "2000"]);
+    command.args(cluster.nodes.iter().map(|node| node.listen.port().to_string()));
+    command.current_dir(root()).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut driver = command.spawn().expect("`tests/tools/need.sh node queues` has been run");
+    let mut answers = driver.stdin.take().unwrap();
+    let mut killed: Vec<usize> = Vec::new();
+    for line in BufReader::new(driver.stdout.take().unwrap()).lines() {
+        let line = line.unwrap();
+        if let Some(index) = line.strip_prefix("kill ") {
+            let index: usize = index.parse().unwrap();
+            kill_and_restart(&mut cluster, index);
+            killed.push(index);
+            // If the driver has failed meanwhile, its status says so.
+            let _ = answers.write_all(b"running\n");
+        } else {
+            say(&line);
+        }
+    }
+    let status = driver.wait().unwrap();
+    assert!(status.success(), "run.py {args:?}: {status}; it says why above");
+    assert_eq!(killed, [0, 1, 2]);
+}
+
+/// With no setting but the address.
+fn in_a_single_keyspace(program: &str) {
+    let cluster = Cluster::start(3, &[]);
+    let url = cluster[0].url();
+    let created = kvorum(&["keyspace", "create", "2", "--mode", "strong", "--single", "--admin", &url]);
+    assert!(created.status.success(), "{}", complaint(&created));
+    for node in &cluster.nodes {
+        let mut client = node.client();
+        until_true(PATIENCE, "it knows the database", || {
+            client.ask(&["SELECT", "2"]).unwrap() == Reply::ok()
+        });
+    }
+    drive(cluster, &[program, "--db", "2"]);
+}
+
+/// With a hash tag, if the program takes one.
+fn in_database_1(program: &str) {
+    drive(Cluster::start(3, &[]), &[program, "--db", "1", "--tagged"]);
+}
+
+#[test]
+fn sidekiq_survives_kills_in_a_single_keyspace() {
+    in_a_single_keyspace("sidekiq");
+}
+
+#[test]
+fn sidekiq_survives_kills_in_database_1() {
+    in_database_1("sidekiq");
+}
+
+#[test]
+fn celery_survives_kills_in_a_single_keyspace() {
+    in_a_single_keyspace("celery");
+}
+
+#[test]
+fn celery_survives_kills_in_database_1() {
+    in_database_1("celery");
+}
+
+#[test]
+fn rq_survives_kills_in_a_single_keyspace() {
+    in_a_single_keyspace("rq");
+}
+
+#[test]
+fn rq_survives_kills_in_database_1() {
+    in_database_1("rq");
+}
+
+#[test]
+fn bullmq_survives_kills_in_a_single_keyspace() {
+    in_a_single_keyspace("bullmq");
+}
+
+#[test]
+fn bullmq_survives_kills_in_database_1() {
+    in_database_1("bullmq");
+}
+
+#[test]
+fn huey_survives_kills_in_a_single_keyspace() {
+    in_a_single_keyspace("huey");
+}
+
+#[test]
+fn huey_survives_kills_in_database_1() {
+    in_database_1("huey");
+}
+
+#[test]
+fn socket_io_survives_kills_in_a_single_keyspace() {
+    in_a_single_keyspace("socket.io");
+}
+
+#[test]
+fn socket_io_survives_kills_in_database_1() {
+    in_database_1("socket.io");
+}
