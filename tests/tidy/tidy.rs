@@ -118,7 +118,7 @@ fn layers_import_downward_only_and_through_their_front_door() {
 }
 
 /// The parts of `core/src/data`. Each may import only those before it.
-const DATA_PARTS: &str = "client throttle kept io pending timers store context wording inspect gate available journal registers scan replica repair gc parts shard";
+const DATA_PARTS: &str = "client throttle kept io pending timers store context wording blocked inspect gate available journal registers scan replica repair gc parts shard";
 
 #[test]
 fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle() {
@@ -177,11 +177,11 @@ fn core_uses_nothing_that_would_make_it_undecided() {
     let mut problems = Vec::new();
     for file in core_files() {
         let text = read(&file);
-        // What is drawn decides nothing.
-        let is_picture = file.file_name().is_some_and(|name| name == "picture.rs");
+        // What is drawn decides nothing, and the scores of sorted sets are what Redis says that they are.
+        let has_floats = file.file_name().is_some_and(|name| name == "picture.rs" || name == "score.rs");
         for (number, line) in code_lines(&text) {
             for (word, instead) in banned {
-                if line.contains(word) && !(is_picture && word == "f64") {
+                if line.contains(word) && !(has_floats && word == "f64") {
                     problems.push(format!("{}:{number}: `{word}`: {instead}", file.display()));
                 }
             }

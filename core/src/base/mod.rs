@@ -8,6 +8,7 @@ mod time;
 
 mod codec;
 mod format;
+mod glob;
 mod hash;
 mod random;
 
@@ -23,6 +24,7 @@ pub(crate) mod tests;
 
 pub use codec::{DecodeError, Reader, Writer, varint_len};
 pub use format::{Format, TooNew};
+pub use glob::glob_matches;
 pub use hash::{checksum, checksum_seeded, hash_key, hash128, hash128_seeded};
 pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slot};
 pub use kept::{KEPT_SLOT_COUNT, Kept};

@@ -132,6 +132,10 @@ bugs! {
     VersionIsIndex = "version-is-index",
     /// An owner that has lost its store votes on steps.
     LostStoreVotes = "lost-store-votes",
+    /// A blocked client relies on being told of new elements, and never looks by itself.
+    WaiterDoesNotPoll = "waiter-does-not-poll",
+    /// A blocked client whose time is over drops the element of a pop that was under way.
+    TimeoutDropsPop = "timeout-drops-pop",
     /// A journal imports the registers of its proposer only.
     OwnRegistersImported = "own-registers-imported",
     /// A proposer ends keys by its own clock.

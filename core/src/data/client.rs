@@ -3,7 +3,7 @@
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
-use crate::value::{Command, Outcome, Update, Version};
+use crate::value::{Command, Kind, Outcome, Update, Version};
 use crate::version::{ExpireWhen, Expiry, Stamp};
 use alloc::{boxed::Box, string::String, vec::Vec};
 use bytes::Bytes;
@@ -104,6 +104,8 @@ pub enum Op {
     Command(Box<Command>),
     /// Several requests to a strong keyspace, as one step. Answered by [`Reply::Together`].
     Together(Box<Together>),
+    /// Wait until a key of a strong keyspace is worth another look. Answered by [`Reply::Woken`], whatever the request's deadline.
+    Wait(Box<Wait>),
     /// The live keys of one partition in order of their hash. Answered by [`Reply::Page`].
     Scan {
         /// Which partition.
@@ -123,6 +125,30 @@ pub enum Op {
         /// As in [`Op::Get`].
         key: Bytes,
     },
+}
+
+/// What a blocked client waits for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Wait {
+    /// Any of these. They are in one partition.
+    pub keys: Vec<Bytes>,
+    /// With elements of this type.
+    pub kind: Kind,
+    /// An earlier wait of the same waiter is answered at once.
+    pub waiter: Waiter,
+    /// At most so long.
+    pub patience: Micros,
+}
+
+/// Names a wait on its node. The least waiter of a key is served first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Waiter {
+    /// When its command began.
+    pub since: Micros,
+    /// Whose command that is.
+    pub client: u64,
+    /// Which of the command's waits.
+    pub part: u32,
 }
 
 /// Requests that take effect together or not at all. All their keys are of one slot, unless the keyspace has one journal.
@@ -210,6 +236,7 @@ impl Op {
             | Op::Explain { key } => Some(key),
             Op::Command(command) => command.keys().next(),
             Op::Together(together) => Some(&together.key),
+            Op::Wait(wait) => wait.keys.first(),
             Op::Scan { .. } | Op::Count { .. } => None,
         }
     }
@@ -226,6 +253,8 @@ pub enum Reply {
     Updated(Outcome),
     /// To [`Op::Together`]: to each of its requests, or `None` if a watched key has changed.
     Together(Option<Vec<Reply>>),
+    /// To [`Op::Wait`]: whether a key is known to have got elements.
+    Woken(bool),
     /// To [`Op::Scan`].
     Page(Page),
     /// To [`Op::Count`].
@@ -244,9 +273,16 @@ pub struct ReadReply {
     pub cell: Option<crate::version::Cell>,
     /// For a strong key: the time at which the read took effect, in Unix milliseconds. Else 0.
     pub time_ms: u64,
+    /// The type of the value. The cell of a collection has only what its key says of it.
+    pub kind: Kind,
 }
 
 impl ReadReply {
+    /// Of a keyspace that has only strings.
+    #[inline]
+    pub fn of_string(cell: Option<crate::version::Cell>, time_ms: u64) -> ReadReply {
+        ReadReply { cell, time_ms, kind: Kind::String }
+    }
     /// The time by which expiry is judged, for an answer that is written at `now_ms`.
     #[inline]
     pub fn judged_at(&self, now_ms: u64) -> u64 {
@@ -291,6 +327,8 @@ pub struct PageEntry {
     pub hash: u32,
     /// The key.
     pub key: Bytes,
+    /// The type of its value.
+    pub kind: Kind,
 }
 
 /// Why there is no result. The three answers that a client must be able to tell apart: some say *not done*, one says
@@ -393,6 +431,10 @@ impl Refusal {
             _ if self.is_in_doubt() => "INDOUBT",
             _ => "ERR",
         }
+    }
+    /// Whether it was not done, and the same request may succeed soon.
+    pub fn may_pass(&self) -> bool {
+        !self.is_in_doubt() && self.code() != "ERR"
     }
     /// Whether the outcome is unknown. Every other refusal says that the request was not done.
     pub fn is_in_doubt(&self) -> bool {

@@ -155,7 +155,7 @@ fn depends_on_time(op: &Op) -> bool {
                 | Update::Delete { when: When::Always, returns_old: false }
         ),
         // Another node runs it, by a time on which the owners agree.
-        Op::Command(_) => false,
+        Op::Command(_) | Op::Wait(_) => false,
         Op::Together(together) => !together.watched.is_empty() || together.ops.iter().any(depends_on_time),
     }
 }

@@ -9,6 +9,7 @@
 //! - `store` has the engine and what is derived from its content;
 //! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
 //! - `wording` turns requests into commands of a strong keyspace, and their outcomes into replies;
+//! - `blocked` leads a client's blocking command through its requests;
 //! - `inspect` shows a shard to the outside, and `gate` admits requests;
 //! - `available` and `journal` coordinate the requests for keys of their keyspaces, and `scan` lists and counts keys. `registers`
 //!   serves strong keys until all members know journals;
@@ -29,6 +30,8 @@ mod store;
 mod context;
 mod wording;
 
+mod blocked;
+
 mod gate;
 mod inspect;
 
@@ -47,8 +50,10 @@ mod parts;
 mod shard;
 
 pub use crate::version::{ExpireWhen, Expiry};
+pub use blocked::{Blocked, Ending};
 pub use client::{
-    Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Together, WriteReply,
+    Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Together, Wait, Waiter,
+    WriteReply,
 };
 pub use inspect::Inspected;
 #[cfg(feature = "std")]

@@ -158,8 +158,9 @@ impl ScanOp {
         if self.answered >= self.needed {
             let end = earlier(page.end, page.dead_end);
             let listed = page.keys.values().filter(|key| key.live && end.is_none_or(|end| key.hash < end));
-            let entries: Vec<PageEntry> =
-                listed.map(|key| PageEntry { hash: key.hash, key: key.key.clone() }).collect();
+            let entries: Vec<PageEntry> = listed
+                .map(|key| PageEntry { hash: key.hash, key: key.key.clone(), kind: Default::default() })
+                .collect();
             if page.dead.is_empty() || entries.is_empty() {
                 return Some(Ok(Page { entries, next_hash: end, looked_at: page.keys.len() as u32 }));
             }

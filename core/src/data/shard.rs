@@ -243,6 +243,7 @@ impl Shard {
                 }
                 Timer::AntiEntropy => {}
                 Timer::Steps => parts.journals.end_yielding(),
+                Timer::Waits => parts.journals.end_waits(cx),
                 Timer::Census => parts.gc.on_census_timer(cx),
                 Timer::Sweep => parts.gc.on_sweep_timer(cx),
                 Timer::Rebuild => cx.rebuild_next(),

@@ -38,6 +38,8 @@ pub enum Timer {
     Rebuild,
     /// Scripts may run again.
     Steps,
+    /// The time of a blocked client is over.
+    Waits,
 }
 
 /// Times at which something is due. Two lanes take the many timers of requests, which come nearly in order, at the cost

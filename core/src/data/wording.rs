@@ -51,7 +51,7 @@ pub fn command_of(op: Op) -> Result<(Command, Worded), Refusal> {
         }
         Op::Update { key, update } => (key, *update, Worded::Outcome),
         Op::Command(command) => return Ok((*command, Worded::Outcome)),
-        Op::Together(_) | Op::Scan { .. } | Op::Count { .. } | Op::Explain { .. } => {
+        Op::Together(_) | Op::Wait(_) | Op::Scan { .. } | Op::Count { .. } | Op::Explain { .. } => {
             return Err(Refusal::Invalid("it cannot be part of a step"));
         }
     };
@@ -95,9 +95,11 @@ impl Worded {
     pub fn reply(self, outcome: Outcome, occasion: Occasion) -> Reply {
         let Occasion { time_ms, written } = occasion;
         match (self, outcome) {
-            (Worded::Read, Outcome::Found(held)) => {
-                Reply::Read(ReadReply { cell: held.as_ref().map(cell_of), time_ms })
-            }
+            (Worded::Read, Outcome::Found(held)) => Reply::Read(ReadReply {
+                cell: held.as_ref().map(cell_of),
+                time_ms,
+                kind: held.map(|held| held.kind).unwrap_or_default(),
+            }),
             (Worded::Written, Outcome::Done { existed }) => Reply::Written(WriteReply { existed, ..written }),
             (Worded::Changed, outcome @ (Outcome::Done { .. } | Outcome::Unmet { .. })) => {
                 Reply::Written(WriteReply { existed: matches!(outcome, Outcome::Done { .. }), ..written })

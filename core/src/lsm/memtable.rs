@@ -157,6 +157,7 @@ impl Memtable {
                     let from = to.split_to(from_len);
                     range_count += 1;
                     self.removals += 1;
+                    self.note_scan(); // Without an order, it costs as much.
                     self.tree.remove_range(&from, &to);
                     self.tree.slots.rows.remove_range(&from, &to);
                     self.annotations.on_range_removed(&from, &to);

@@ -12,7 +12,7 @@ pub use step::{Step, StepId, StepParts, Summary};
 
 use super::{Ballot, OpId, RefusedWhy};
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
-use crate::value::Transaction;
+use crate::value::{Kind, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -82,9 +82,14 @@ pub enum Word {
     /// To [`Word::Inherit`].
     Inheritance(Box<Votes>),
 
+    /// To an owner: tell me for a while when the key of this hash changes and is of that type.
+    Watch { hash: u64, kind: Kind },
+    /// To [`Word::Watch`]: it has so many elements now.
+    Wake { hash: u64, kind: Kind, count: u64 },
+
     /// For the import: send your registers from this hash on.
     ListRegisters { from: u32 },
-    /// To [`Word::List`] and [`Word::ListRegisters`]: keys with their registers or nothing, from the hash `from` to the hash `next`,
+    /// To [`Word::List`] and [`Word::ListRegisters`]: keys with their types or their registers, from the hash `from` to the hash `next`,
     /// exclusive. The owner has `looked_at` so many.
     Keys { from: u32, entries: Vec<(Bytes, Bytes)>, next: Option<u32>, looked_at: u32 },
 }
@@ -177,8 +182,8 @@ impl JournalMessage {
         match self.word {
             Word::Prepare { .. } | Word::Accept { .. } => 41,
             Word::Promise(_) | Word::Accepted { .. } | Word::Rejected { .. } | Word::Refused(_) => 42,
-            Word::Probe => 43,
-            Word::Head(_) => 44,
+            Word::Probe | Word::Watch { .. } => 43,
+            Word::Head(_) | Word::Wake { .. } => 44,
             Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) => 45,
             Word::Answer { .. } | Word::Declined { .. } => 46,
             Word::List { .. } | Word::ListRegisters { .. } => 15,

@@ -105,7 +105,8 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::OldFolderBelieved
         | Bug::LossNotNoticed
         | Bug::OwnRegistersImported => Checker::C1,
-        Bug::StepTrustsOneClock => Checker::C2,
+        Bug::StepTrustsOneClock | Bug::TimeoutDropsPop => Checker::C2,
+        Bug::WaiterDoesNotPoll => Checker::C12,
     }
 }
 

@@ -1,8 +1,12 @@
 //! The commands of a strong keyspace: each is a function from a [`Draft`] to an [`Outcome`].
 
-use super::{ANSWER_BYTES_MAX, Draft, ITEM_BYTES, Lifetime, Outcome, Stop, Update, When};
+use super::collections::{copy_of, restore};
+use super::{
+    ANSWER_BYTES_MAX, Call, Draft, Effect, HAS_COLLECTIONS, ITEM_BYTES, Kind, Lifetime, Misfit, Outcome,
+    Stop, Update, When,
+};
 use crate::base::{DecodeError, Reader, Writer};
-use alloc::{boxed::Box, vec::Vec};
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 /// What a client or a script asks for. All its keys are in one partition.
@@ -37,6 +41,8 @@ pub enum Command {
     },
     /// Answered by an [`Outcome::Value`] with what the [`Interpreter`] returns.
     Script(Box<Script>),
+    /// A command on collections. By itself it does nothing if its answer has more bytes than the number says.
+    Call(Arc<Call>, u32),
 }
 
 /// A call of a script. The core knows only its keys.
@@ -57,6 +63,11 @@ pub trait Interpreter {
 }
 
 impl Command {
+    /// A call whose answer may be of any size.
+    #[inline]
+    pub fn of(call: Arc<Call>) -> Command {
+        Command::Call(call, ANSWER_BYTES_MAX)
+    }
     /// The keys that it names.
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
         let (keys, stride) = match self {
@@ -65,6 +76,7 @@ impl Command {
             Command::SetAll { pairs, .. } => (&pairs[..], 2),
             Command::Copy { keys, .. } => (&keys[..], 1),
             Command::Script(script) => (&script.keys[..], 1),
+            Command::Call(call, _) => (call.keys(), 1),
         };
         keys.iter().step_by(stride)
     }
@@ -75,6 +87,7 @@ impl Command {
             Command::SetAll { pairs, .. } => {
                 pairs.iter().skip(1).step_by(2).map(Bytes::len).max().unwrap_or(0)
             }
+            Command::Call(call, _) if HAS_COLLECTIONS => call.value_bytes(),
             _ => 0,
         }
     }
@@ -89,6 +102,7 @@ impl Command {
                 | Command::SetAll { pairs: words, .. } => of(words),
                 Command::Copy { keys, .. } => of(&keys[..]),
                 Command::Script(script) => of(&script.keys) + of(&script.words),
+                Command::Call(call, _) => call.message_bytes(),
             }
     }
     /// Whether it may change anything. A script always counts as that.
@@ -96,6 +110,7 @@ impl Command {
         match self {
             Command::Update(_, update) => update.changes(),
             Command::GetAll(_) | Command::Count { deletes: false, .. } => false,
+            Command::Call(call, _) => call.definition.effect != Effect::Reads,
             _ => true,
         }
     }
@@ -103,6 +118,7 @@ impl Command {
     pub fn adds_data(&self) -> bool {
         match self {
             Command::Update(_, update) => update.adds_data(),
+            Command::Call(call, _) => call.definition.effect == Effect::Adds,
             _ => matches!(self, Command::SetAll { .. }),
         }
     }
@@ -118,6 +134,8 @@ impl Command {
             Command::Count { keys, deletes } => count(draft, keys, *deletes),
             Command::SetAll { pairs, only_if_absent } => set_all(draft, pairs, *only_if_absent),
             Command::Copy { keys, replaces, moves } => copy(draft, keys, *replaces, *moves),
+            Command::Call(call, _) if HAS_COLLECTIONS => call.run(draft),
+            Command::Call(..) => Err(Stop::Unreadable),
             Command::Script(script) => interpreter
                 .map_or(Err(Stop::NotInMemory), |interpreter| run_script(draft, script, interpreter)),
         };
@@ -130,6 +148,12 @@ impl Command {
                 w.u8(0);
                 w.bytes(key);
                 return update.encode(w);
+            }
+            Command::Call(call, _) => {
+                w.u8(6);
+                return if HAS_COLLECTIONS {
+                    call.encode(w)
+                };
             }
             Command::GetAll(keys) => ([1, 0], keys),
             Command::Count { keys, deletes } => ([2, u8::from(*deletes)], keys),
@@ -150,6 +174,9 @@ impl Command {
         let kind = r.u8()?;
         if kind == 0 {
             return Ok(Command::Update(r.owned()?, Update::decode(r)?));
+        }
+        if kind == 6 && HAS_COLLECTIONS {
+            return Ok(Command::of(Arc::new(Call::decode(r)?)));
         }
         let (flags, words) = (r.u8()?, decode_words(r)?);
         Ok(match (kind, &words[..]) {
@@ -181,9 +208,15 @@ fn decode_words(r: &mut Reader<'_>) -> Result<Vec<Bytes>, DecodeError> {
 
 fn run_update(draft: &mut Draft<'_>, key: &[u8], update: &Update) -> Result<Outcome, Stop> {
     let entry = if update.depends_on_value() { draft.find(key)? } else { draft.find_to_replace(key)? };
+    let kind = entry.live.as_ref().map_or(Kind::String, |held| held.kind);
+    if HAS_COLLECTIONS && kind != Kind::String && update.needs_string() {
+        return Ok(Outcome::Misfit(Misfit::WrongType));
+    }
     let now_ms = if matches!(update.lifetime(), Some(Lifetime::For(_))) { draft.agreed_ms()? } else { 0 };
     let (next, outcome) = update.next(entry.live.as_ref(), now_ms, draft.value_bytes_max);
     if let Some(next) = next {
+        let kind = if matches!(update, Update::Expire { .. }) { kind } else { Kind::String };
+        let next = next.map(|(bytes, ends_ms)| (kind, bytes, ends_ms));
         draft.write(entry, next.filter(|_| update.lifetime() != Some(Lifetime::For(0))))?;
     }
     Ok(outcome)
@@ -192,7 +225,9 @@ fn run_update(draft: &mut Draft<'_>, key: &[u8], update: &Update) -> Result<Outc
 fn get_all(draft: &mut Draft<'_>, keys: &[Bytes]) -> Result<Outcome, Stop> {
     let (mut values, mut bytes) = (Vec::with_capacity(keys.len()), 0);
     for key in keys {
-        let value = Outcome::Value(draft.find(key)?.live.map(|held| held.bytes));
+        let value = Outcome::Value(
+            draft.find(key)?.live.filter(|held| held.kind == Kind::String).map(|held| held.bytes),
+        );
         bytes += value.message_bytes();
         if bytes > u64::from(ANSWER_BYTES_MAX) {
             return Err(Stop::TooLarge);
@@ -234,18 +269,24 @@ fn copy(
     replaces: bool,
     moves: bool,
 ) -> Result<Outcome, Stop> {
-    let from = draft.find(source)?;
+    let mut from = draft.find(source)?;
     let Some(held) = from.live.clone() else { return Ok(Outcome::Unmet { existed: false }) };
     let to = draft.find(target)?;
     let existed = to.live.is_some();
     if existed && !replaces {
         return Ok(Outcome::Unmet { existed: true });
     }
-    if source != target {
-        draft.write(to, Some((held.bytes, held.ends_ms)))?;
-        if moves {
-            draft.write(from, None)?;
-        }
+    if source == target {
+        return Ok(Outcome::Done { existed });
+    }
+    if HAS_COLLECTIONS && !moves && held.kind != Kind::String {
+        let held = copy_of(draft, source)?.ok_or(Stop::Unreadable)?;
+        return restore(draft, target, held).map(|()| Outcome::Done { existed });
+    }
+    draft.write(to, Some((held.kind, held.bytes, held.ends_ms)))?;
+    if moves {
+        from.set_elements(None); // They are the target's now.
+        draft.write(from, None)?;
     }
     Ok(Outcome::Done { existed })
 }
@@ -257,7 +298,9 @@ fn run_script(
 ) -> Result<Outcome, Stop> {
     draft.take_stop();
     draft.begin();
+    let room = core::mem::replace(&mut draft.answer_bytes_max, ANSWER_BYTES_MAX);
     let answer = interpreter.run(script, draft);
+    draft.answer_bytes_max = room;
     draft.end(answer.is_ok());
     let (Ok(answer) | Err(answer)) = answer;
     draft.take_stop().map_or(Ok(Outcome::Value(Some(answer))), Err)

@@ -138,7 +138,8 @@ impl Content {
         }
         let (next, outcome) = update.next(self.live(now_ms), now_ms, bytes_max);
         if let Some(next) = next {
-            self.held = next.map(|(bytes, ends_ms)| Held { bytes, ends_ms, version });
+            self.held =
+                next.map(|(bytes, ends_ms)| Held { kind: super::Kind::String, bytes, ends_ms, version });
         }
         outcome
     }

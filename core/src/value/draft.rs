@@ -3,14 +3,21 @@
 //! A draft keeps the index of keys that expire and the [`Totals`] in step with the keys, and it decides when a key has expired.
 //! Nothing is stored until its [`WriteSet`] is applied. Changes can be taken back to the last [`Draft::begin`].
 
-use super::MESSAGE_BYTES_MAX;
-use super::layout::{End, Held, Totals, Version, end_in, end_record, hash_of, key_record};
-use crate::base::{BTreeMap, Reader, Writer};
+use super::layout::{
+    End, Held, Kind, Totals, Version, element_record, end_in, end_record, hash_of, key_record,
+};
+use super::{ANSWER_BYTES_MAX, Entries, Gaps, HAS_COLLECTIONS, MESSAGE_BYTES_MAX, Span, WriteSet};
+use crate::base::{BTreeMap, Random, Reader, Writer};
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::ops::Bound::{Excluded, Included};
 
-/// What a change takes in a step beside its key and its value, at most.
-const CHANGE_BYTES: u64 = 8;
+/// Up to so many records are deleted one by one. Each range that is removed slows the engine a little until it is compacted.
+pub(super) const REMOVED_ONE_BY_ONE: u64 = 1_000;
+/// With more bytes, in the collection or in the step so far, a range is removed all the same.
+const ONE_BY_ONE_BYTES_MAX: u64 = 1 << 20;
+/// Most elements that a transaction may walk over. That takes a second or two, in which its thread does nothing else.
+const WALKED_COUNT_MAX: u64 = 5_000_000;
 /// A new end rewrites its key's record. For a longer value that needs room on the disk, as a new value does.
 const REWRITTEN_BYTES_MAX: usize = 16 << 10;
 
@@ -18,6 +25,30 @@ const REWRITTEN_BYTES_MAX: usize = 16 << 10;
 pub trait Records {
     /// The record under a record key.
     fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop>;
+    /// About `limit` records from one end of a span that is not empty. It takes what it has read off the span. There may be no records
+    /// although some of the span is left.
+    fn scan(&mut self, span: &mut Span, _reverse: bool, _limit: u32) -> Result<Entries, Stop> {
+        *span = Span::default();
+        Ok(Vec::new())
+    }
+}
+
+impl Records for &BTreeMap<Bytes, Bytes> {
+    fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
+        Ok(BTreeMap::get(self, record_key).cloned())
+    }
+    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+        let mut all = self.range::<[u8], _>((Included(&span.from[..]), Excluded(&span.to[..])));
+        let mut next = || {
+            if reverse { all.next_back() } else { all.next() }
+                .map(|(key, record)| (key.clone(), record.clone()))
+        };
+        let entries = core::iter::from_fn(&mut next).take(limit as usize).collect();
+        let end =
+            next().map_or_else(|| span.ends(reverse).1.clone(), |(key, _)| Span::bound_before(&key, reverse));
+        span.take_until(end, reverse);
+        Ok(entries)
+    }
 }
 
 /// No records at all.
@@ -47,6 +78,8 @@ pub enum Stop {
     NotInMemory,
     /// It may only read, and has met a key that seems to have expired. Only a step can tell.
     NeedsStep,
+    /// It walks over more elements than a transaction may.
+    WalksTooFar,
 }
 
 /// What time it is, in Unix milliseconds.
@@ -65,42 +98,43 @@ impl Time {
     pub const UNKNOWN: Time = Time { own_ms: 0, agreed_ms: None, removes_through_ms: 0 };
 }
 
-/// Changes of records.
-#[derive(Debug, Clone, Default)]
-pub struct WriteSet {
-    /// By record key; `None` deletes.
-    pub changes: BTreeMap<Bytes, Option<Bytes>>,
-    /// As they are with the changes.
-    pub totals: Totals,
-    /// About how many bytes the changes take.
+/// The records of a spread collection.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Elements {
+    pub id: u64,
+    pub count: u64,
+    /// About their size.
     pub bytes: u64,
-    /// Whether they store new data.
-    pub adds: bool,
-    /// By how many bytes records have shrunk or gone.
-    pub freed_bytes: u64,
-    /// The latest end of a key that was removed as expired.
-    pub removed_end_ms: u64,
 }
 
-impl WriteSet {
-    fn insert(&mut self, record_key: Bytes, record: Option<Bytes>) {
-        let size = |record: &Option<Bytes>| record.as_ref().map_or(0, |bytes| bytes.len() as u64);
-        let (key_bytes, record_bytes) = (CHANGE_BYTES + record_key.len() as u64, size(&record));
-        self.bytes += record_bytes;
-        match self.changes.insert(record_key, record) {
-            Some(replaced) => self.bytes -= size(&replaced),
-            None => self.bytes += key_bytes,
-        }
-    }
-    fn append(&mut self, later: WriteSet) {
-        if self.changes.is_empty() {
-            (self.changes, self.bytes) = (later.changes, later.bytes);
-        } else {
-            later.changes.into_iter().for_each(|(record_key, record)| self.insert(record_key, record));
-        }
-        (self.totals, self.adds) = (later.totals, self.adds || later.adds);
-        self.freed_bytes += later.freed_bytes;
-        self.removed_end_ms = self.removed_end_ms.max(later.removed_end_ms);
+/// The record that a key has.
+#[derive(Debug, Clone, Copy, Default)]
+struct Stored {
+    /// What it counts in the totals.
+    bytes: u64,
+    element_count: u64,
+    ends_ms: Option<u64>,
+    /// What the index of keys that expire says of it.
+    indexed_bytes: u64,
+}
+
+impl Stored {
+    fn of(record_key: &[u8], record: &[u8], held: &Held) -> (Stored, Option<Elements>) {
+        let (bytes, elements) =
+            ((record_key.len() + record.len()) as u64, held.shape().and_then(|shape| shape.elements()));
+        let (element_count, element_bytes) =
+            elements.map_or((0, 0), |elements| (elements.count, elements.bytes));
+        // A collection's size changes too often for the index.
+        let indexed_bytes = if held.kind == Kind::String { bytes } else { 0 };
+        (
+            Stored {
+                bytes: bytes.saturating_add(element_bytes),
+                element_count,
+                ends_ms: held.ends_ms,
+                indexed_bytes,
+            },
+            elements,
+        )
     }
 }
 
@@ -110,10 +144,18 @@ pub(super) struct Entry<'k> {
     key: &'k [u8],
     hash: u32,
     record_key: Bytes,
-    /// The size and the end of the record that is there.
-    stored: Option<(u64, Option<u64>)>,
+    stored: Option<Stored>,
+    /// They are removed unless the key's next value has them too.
+    elements: Option<Elements>,
     /// Its value, unless that has expired.
     pub live: Option<Held>,
+}
+
+impl Entry<'_> {
+    /// Says which records belong to the key now.
+    pub fn set_elements(&mut self, elements: Option<Elements>) {
+        self.elements = elements;
+    }
 }
 
 /// See the module.
@@ -125,6 +167,15 @@ pub struct Draft<'a> {
     time: Time,
     /// Set when a command was stopped, for a script may swallow the error.
     stop: Option<Stop>,
+    /// With the changes: a script that pops in a loop need not walk over what it has popped.
+    gaps: Gaps,
+    random: Option<Random>,
+    /// Elements that the present transaction has walked over.
+    pub(super) walked_count: u64,
+    /// The room that the present command has for its answer.
+    pub(super) answer_bytes_max: u32,
+    /// For commands that choose by chance.
+    pub seed: u64,
     /// Of the next write.
     pub version: Version,
     /// No value gets longer.
@@ -146,6 +197,11 @@ impl<'a> Draft<'a> {
             latest: WriteSet { totals, ..WriteSet::default() },
             time,
             stop: None,
+            gaps: Gaps::default(),
+            random: None,
+            walked_count: 0,
+            answer_bytes_max: ANSWER_BYTES_MAX,
+            seed: 0,
             version: Version::default(),
             value_bytes_max: u32::MAX,
             key_bytes_max: u32::MAX,
@@ -171,6 +227,8 @@ impl<'a> Draft<'a> {
         let later = core::mem::replace(&mut self.latest, self.earlier.pop().unwrap_or_default());
         if keeps {
             self.latest.append(later);
+        } else if HAS_COLLECTIONS {
+            self.gaps = Gaps::default();
         }
     }
     /// The time that is told with answers.
@@ -200,71 +258,196 @@ impl<'a> Draft<'a> {
     }
     /// The same for a write that is the same whether the key has expired or not. It needs no agreed time.
     pub(super) fn find_to_replace<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
-        let hash = hash_of(key);
-        let record_key = key_record(hash, key);
-        let mut sets = core::iter::once(&self.latest).chain(self.earlier.iter().rev());
-        let record = match sets.find_map(|set| set.changes.get(&record_key)) {
-            Some(changed) => changed.clone(),
-            None => self.records.get(&record_key)?,
-        };
-        let live = record.as_ref().map(Held::of_record).transpose().map_err(|_| Stop::Unreadable)?;
-        let ends_ms = live.as_ref().and_then(|held| held.ends_ms);
-        let stored = record.map(|record| ((record_key.len() + record.len()) as u64, ends_ms));
-        let mut entry = Entry { key, hash, record_key, stored, live };
+        let mut entry = self.entry(key)?;
+        let ends_ms = entry.stored.and_then(|stored| stored.ends_ms);
         if let Some(ends_ms) = ends_ms.filter(|end| self.time.agreed_ms.is_some_and(|now| *end <= now)) {
             if self.only_reads {
                 return Err(Stop::NeedsStep);
             }
             entry.live = None;
-            if let Some((bytes, _)) = entry.stored.take_if(|_| ends_ms <= self.time.removes_through_ms) {
-                self.remove_expired((ends_ms, hash), key, bytes);
+            if let Some(stored) = entry.stored.take_if(|_| ends_ms <= self.time.removes_through_ms) {
+                self.remove_expired((ends_ms, entry.hash), key, stored, entry.elements.take())?;
             }
         }
         Ok(entry)
     }
-    /// Gives a key a value and an end, or deletes it.
-    pub(super) fn write(&mut self, entry: Entry<'_>, next: Option<(Bytes, Option<u64>)>) -> Result<(), Stop> {
+    /// A key with its value, expired or not.
+    #[inline]
+    fn entry<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
+        let hash = hash_of(key);
+        let record_key = key_record(hash, key);
+        let Some(record) = self.record(&record_key)? else {
+            return Ok(Entry { key, hash, record_key, stored: None, elements: None, live: None });
+        };
+        let held = Held::of_record(&record).map_err(|_| Stop::Unreadable)?;
+        let (stored, elements) = Stored::of(&record_key, &record, &held);
+        Ok(Entry { key, hash, record_key, stored: Some(stored), elements, live: Some(held) })
+    }
+    /// A record as it is with the changes.
+    #[inline]
+    pub(super) fn record(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
+        let mut sets = core::iter::once(&self.latest).chain(self.earlier.iter().rev());
+        sets.find_map(|set| set.get(record_key)).map_or_else(|| self.records.get(record_key), Ok)
+    }
+    /// Gives a key a value of some type and an end, or deletes it.
+    pub(super) fn write(
+        &mut self,
+        entry: Entry<'_>,
+        next: Option<(Kind, Bytes, Option<u64>)>,
+    ) -> Result<(), Stop> {
         let is_over =
             |end| self.time.agreed_ms.is_some_and(|now| end <= now.min(self.time.removes_through_ms));
-        let next = next.filter(|(_, ends_ms)| !ends_ms.is_some_and(is_over));
+        let next = next.filter(|(.., ends_ms)| !ends_ms.is_some_and(is_over));
         let version = self.version;
         self.version.index = version.index.wrapping_add(1);
-        self.store(entry, next.map(|(bytes, ends_ms)| Held { bytes, ends_ms, version }));
+        self.store(entry, next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version }))?;
+        self.check_size()
+    }
+    fn check_size(&self) -> Result<(), Stop> {
         if self.latest.bytes > MESSAGE_BYTES_MAX { Err(Stop::TooLarge) } else { Ok(()) }
     }
-    /// Adds a key that is not there, with its version.
+    /// Adds a key that is not there, with its version. The elements of a spread collection are the caller's to add.
     pub fn insert(&mut self, key: &[u8], held: Held) {
-        let hash = hash_of(key);
-        self.store(
-            Entry { key, hash, record_key: key_record(hash, key), stored: None, live: None },
-            Some(held),
-        );
+        let (hash, totals) = (hash_of(key), &mut self.latest.totals);
+        totals.last_id = totals.last_id.max(held.shape().map_or(0, |shape| shape.id));
+        let entry =
+            Entry { key, hash, record_key: key_record(hash, key), stored: None, elements: None, live: None };
+        let _ = self.store(entry, Some(held)); // Only the removal of elements can fail.
     }
-    fn store(&mut self, entry: Entry<'_>, next: Option<Held>) {
-        let (Entry { key, hash, record_key, stored, live }, set) = (entry, &mut self.latest);
-        let (old_bytes, old_end) = stored.unwrap_or_default();
-        if stored.is_some() {
-            set.totals.remove(old_bytes, old_end);
+    fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
+        let Entry { key, hash, record_key, stored, elements, live } = entry;
+        let record = next.as_ref().map(Held::to_record);
+        let (new, kept) = next
+            .as_ref()
+            .zip(record.as_ref())
+            .map(|(held, record)| Stored::of(&record_key, record, held))
+            .unwrap_or_default();
+        if let Some(elements) =
+            elements.filter(|old| HAS_COLLECTIONS && kept.is_none_or(|kept| kept.id != old.id))
+        {
+            self.drop_elements(elements)?;
         }
-        let (record, end) = (next.as_ref().map(Held::to_record), next.as_ref().and_then(|held| held.ends_ms));
-        let bytes = record.as_ref().map_or(0, |record| (record_key.len() + record.len()) as u64);
-        if let Some(old_end) = old_end.filter(|_| old_end != end) {
+        let (old, set) = (stored.unwrap_or_default(), &mut self.latest);
+        if stored.is_some() {
+            set.totals.remove(old.bytes, old.element_count, old.ends_ms);
+        }
+        if let Some(old_end) = old.ends_ms.filter(|_| old.ends_ms != new.ends_ms) {
             set.insert(end_record((old_end, hash), key), None);
         }
-        if let Some(end) = end.filter(|_| (old_end, old_bytes) != (end, bytes)) {
+        if let Some(end) =
+            new.ends_ms.filter(|_| (old.ends_ms, old.indexed_bytes) != (new.ends_ms, new.indexed_bytes))
+        {
             let mut size = Vec::new();
-            Writer(&mut size).varint(bytes);
+            Writer(&mut size).varint(new.indexed_bytes);
             set.insert(end_record((end, hash), key), Some(size.into()));
         }
-        if let Some(Held { bytes: value, .. }) = &next {
-            set.totals.add(bytes, end.map(|end| (end, hash)));
-            set.adds |= value.len() > REWRITTEN_BYTES_MAX || live.is_none_or(|old| old.bytes != value);
+        if let Some(Held { kind, bytes: value, .. }) = &next {
+            set.totals.add(new.bytes, new.element_count, new.ends_ms.map(|end| (end, hash)));
+            set.adds |= *kind == Kind::String
+                && (value.len() > REWRITTEN_BYTES_MAX || live.is_none_or(|old| old.bytes != value));
         }
-        set.freed_bytes += old_bytes.saturating_sub(bytes);
+        // Those of a spread collection were counted as its elements went.
+        set.freed_bytes += if old.element_count == 0 { old.bytes.saturating_sub(new.bytes) } else { 0 };
         if stored.is_some() || record.is_some() {
             set.insert(record_key, record);
         }
+        Ok(())
     }
+
+    /// For a command that chooses by chance.
+    pub(super) fn random(&mut self) -> &mut Random {
+        self.random.get_or_insert_with(|| Random::new(self.seed))
+    }
+    /// An id for the elements of a collection.
+    pub(super) fn new_id(&mut self) -> u64 {
+        self.latest.totals.last_id += 1;
+        self.latest.totals.last_id
+    }
+    /// Notes whether a collection has stored new data.
+    pub(super) fn note_added(&mut self, adds: bool) {
+        self.latest.adds |= adds;
+    }
+    /// Writes or deletes the record of an element, which frees so many bytes.
+    pub(super) fn change_element(
+        &mut self,
+        record_key: Bytes,
+        element: Option<Bytes>,
+        freed_bytes: usize,
+    ) -> Result<(), Stop> {
+        if element.is_some() {
+            self.gaps.on_put(&record_key);
+        }
+        self.latest.freed_bytes += freed_bytes as u64;
+        self.latest.insert(record_key, element);
+        self.check_size()
+    }
+    /// Deletes all records of a span of elements, which have about so many bytes.
+    pub(super) fn remove_elements(&mut self, span: Span, bytes: u64) {
+        self.latest.freed_bytes += bytes;
+        self.latest.remove(span);
+    }
+    fn drop_elements(&mut self, Elements { id, count, bytes }: Elements) -> Result<(), Stop> {
+        let all = Span { from: element_record(id, &[]), to: element_record(id.saturating_add(1), &[]) };
+        let (mut rest, mut left) = (all.clone(), count);
+        if count > REMOVED_ONE_BY_ONE || bytes.max(self.latest.bytes) > ONE_BY_ONE_BYTES_MAX {
+            self.remove_elements(all, bytes);
+            return Ok(());
+        }
+        while left > 0 && !rest.is_empty() {
+            let entries = match self.scan(&mut rest, false, left as u32) {
+                // What is damaged can still be deleted.
+                Err(Stop::Unreadable) => {
+                    self.remove_elements(all, bytes);
+                    return Ok(());
+                }
+                entries => entries?,
+            };
+            left = left.saturating_sub(entries.len() as u64);
+            entries.into_iter().for_each(|(record_key, _)| self.latest.insert(record_key, None));
+        }
+        self.latest.freed_bytes += bytes;
+        Ok(())
+    }
+    /// [`Records::scan`] with the changes.
+    pub(super) fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+        let Draft { gaps, records, earlier, latest, .. } = self;
+        let sets = || earlier.iter().chain([&*latest]);
+        let entries = gaps.scan(span, reverse, &mut |span| {
+            // A page ends where it has too many changes.
+            let mut near = span.clone();
+            for set in sets() {
+                let mut changes = set.within(&near);
+                let beyond =
+                    if reverse { changes.nth_back(limit as usize) } else { changes.nth(limit as usize) };
+                let bound = beyond.map(|(record_key, _)| Span::bound_before(record_key, reverse));
+                drop(changes);
+                near = bound.map_or(near.clone(), |bound| near.take_until(bound, reverse));
+            }
+            let mut rest = near.clone();
+            let entries = records.scan(&mut rest, reverse, limit)?;
+            let read = span.take_until(near.reached(&rest, reverse), reverse);
+            if sets().all(|set| set.removed.is_empty() && set.within(&read).next().is_none()) {
+                return Ok(entries);
+            }
+            let mut merged: BTreeMap<Bytes, Option<Bytes>> =
+                entries.into_iter().map(|(key, record)| (key, Some(record))).collect();
+            for set in sets() {
+                merged.retain(|record_key, _| !set.removed.iter().any(|span| span.contains(record_key)));
+                merged.extend(
+                    set.within(&read).map(|(record_key, record)| (record_key.clone(), record.clone())),
+                );
+            }
+            let mut entries: Entries =
+                merged.into_iter().filter_map(|(key, record)| Some((key, record?))).collect();
+            if reverse {
+                entries.reverse();
+            }
+            Ok(entries)
+        })?;
+        self.walked_count += entries.len() as u64;
+        if self.walked_count > WALKED_COUNT_MAX { Err(Stop::WalksTooFar) } else { Ok(entries) }
+    }
+
     /// Removes the keys that have expired by `through_ms`. `entries` are the first ones of the index, and `next` is the record key
     /// behind them if the index goes on. The draft may have no changes yet.
     pub fn sweep(
@@ -276,21 +459,42 @@ impl<'a> Draft<'a> {
         let mut first = next.and_then(end_in).map(|(end, _)| end);
         for (record_key, size) in entries {
             let Some((end, key)) = end_in(record_key) else { continue };
-            if end.0 > through_ms {
+            if end.0 > through_ms
+                || self.latest.bytes > ONE_BY_ONE_BYTES_MAX
+                || self.sweep_key(end, key, size).is_err()
+            {
                 first = Some(end);
                 break;
             }
-            self.remove_expired(end, key, Reader::new(size).varint().unwrap_or(0));
         }
         self.latest.totals.first_end = first.unwrap_or((u64::MAX, 0));
     }
-    fn remove_expired(&mut self, end: End, key: &[u8], bytes: u64) {
+    fn sweep_key(&mut self, end: End, key: &[u8], size: &[u8]) -> Result<(), Stop> {
+        match Reader::new(size).varint().unwrap_or(0) {
+            0 if HAS_COLLECTIONS => {
+                let entry = self.entry(key)?;
+                self.remove_expired(end, key, entry.stored.unwrap_or_default(), entry.elements)
+            }
+            bytes => self.remove_expired(end, key, Stored { bytes, ..Stored::default() }, None),
+        }
+    }
+    fn remove_expired(
+        &mut self,
+        end: End,
+        key: &[u8],
+        stored: Stored,
+        elements: Option<Elements>,
+    ) -> Result<(), Stop> {
+        match elements.filter(|_| HAS_COLLECTIONS) {
+            Some(elements) => self.drop_elements(elements)?,
+            None => self.latest.freed_bytes += stored.bytes,
+        }
         let set = &mut self.latest;
         set.insert(key_record(end.1, key), None);
         set.insert(end_record(end, key), None);
-        set.totals.remove(bytes, Some(end.0));
+        set.totals.remove(stored.bytes, stored.element_count, Some(end.0));
         set.totals.expired += 1;
-        set.freed_bytes += bytes;
         set.removed_end_ms = set.removed_end_ms.max(end.0);
+        Ok(())
     }
 }

@@ -1,8 +1,9 @@
 //! The records of a strong keyspace's partition, and the [`Totals`] that are kept beside them.
 //!
 //! ```text
-//!  1 ‖ hash u32 ‖ key              →  3 ‖ type ‖ [end] ‖ version ‖ length ‖ value      a key; type 0 is a string
-//!  3 ‖ end u64 ‖ hash u32 ‖ key    →  the size of the key's record                    the index of keys that expire
+//!  1 ‖ hash u32 ‖ key              →  3 ‖ 2 × type + has an end ‖ [end] ‖ version ‖ length ‖ value      a key
+//!  2 ‖ id u64 ‖ key of an element  →  the element                          of a large collection: see `collections`
+//!  3 ‖ end u64 ‖ hash u32 ‖ key    →  a string's size, or 0                the index of keys that expire
 //! ```
 //!
 //! Numbers in record keys are big-endian. On disk and on the wire: add, never change.
@@ -13,10 +14,50 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 const KEYS: u8 = 1;
+const ELEMENTS: u8 = 2;
 const ENDS: u8 = 3;
 /// The first byte of a key's record: that of a cell of format 2.
 pub const KEY_MARK: u8 = 3;
-const STRING: u8 = 0;
+/// Bytes before the key of an element in its record key.
+pub const ELEMENT_PREFIX_BYTES: usize = 9;
+
+/// The type of a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[allow(missing_docs)] // They are those of Redis.
+pub enum Kind {
+    #[default]
+    String = 0,
+    List = 1,
+    Set = 2,
+    SortedSet = 3,
+    Hash = 4,
+    Stream = 5,
+}
+
+impl Kind {
+    /// All types, by their numbers.
+    pub const ALL: [Kind; 6] =
+        [Kind::String, Kind::List, Kind::Set, Kind::SortedSet, Kind::Hash, Kind::Stream];
+
+    /// The type of that number.
+    #[inline]
+    pub fn of(number: u8) -> Option<Kind> {
+        Kind::ALL.get(usize::from(number)).copied()
+    }
+    /// The type in the record of a key.
+    #[inline]
+    pub fn of_record(record: &[u8]) -> Option<Kind> {
+        if let [KEY_MARK, flags, ..] = record { Kind::of(flags >> 1) } else { None }
+    }
+    /// As `TYPE` calls it.
+    pub fn name(self) -> &'static str {
+        ["string", "list", "set", "zset", "hash", "stream"][self as usize]
+    }
+    /// The type of that name, in any case.
+    pub fn named(name: &[u8]) -> Option<Kind> {
+        Kind::ALL.into_iter().find(|kind| name.eq_ignore_ascii_case(kind.name().as_bytes()))
+    }
+}
 
 /// Names the update that made a value what it is. `Version::default()` is that of no value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -32,7 +73,9 @@ pub struct Version {
 /// A value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Held {
-    /// Its bytes.
+    /// Its type.
+    pub kind: Kind,
+    /// The bytes of a string, or what the key of a collection says of it.
     pub bytes: Bytes,
     /// When it ends, in Unix milliseconds.
     pub ends_ms: Option<u64>,
@@ -48,7 +91,7 @@ pub type End = (u64, u32);
 pub struct Totals {
     /// Keys, also those that have expired and are not removed yet.
     pub keys: u64,
-    /// The bytes of their records, with the record keys.
+    /// The bytes of their records with the record keys, and about those of their elements.
     pub bytes: u64,
     /// Keys that have an end.
     pub expiring: u64,
@@ -58,6 +101,10 @@ pub struct Totals {
     pub expired: u64,
     /// The index has nothing before this place. It means nothing while no key has an end.
     pub first_end: End,
+    /// The records of elements.
+    pub elements: u64,
+    /// The last id that a collection was given.
+    pub last_id: u64,
 }
 
 impl Totals {
@@ -66,9 +113,10 @@ impl Totals {
     pub fn may_have_ended(&self, now_ms: u64) -> bool {
         self.expiring > 0 && self.first_end.0 <= now_ms
     }
-    /// Counts a key whose record has so many bytes.
-    pub fn add(&mut self, bytes: u64, end: Option<End>) {
-        (self.keys, self.bytes) = (self.keys + 1, self.bytes + bytes);
+    /// Counts a key of so many bytes, with so many records of elements.
+    pub fn add(&mut self, bytes: u64, element_count: u64, end: Option<End>) {
+        (self.keys, self.bytes) = (self.keys + 1, self.bytes.saturating_add(bytes));
+        self.elements = self.elements.saturating_add(element_count);
         if let Some(end) = end {
             self.first_end = if self.expiring == 0 { end } else { self.first_end.min(end) };
             self.expiring += 1;
@@ -76,7 +124,8 @@ impl Totals {
         }
     }
     /// Takes out what was added.
-    pub(super) fn remove(&mut self, bytes: u64, ends_ms: Option<u64>) {
+    pub(super) fn remove(&mut self, bytes: u64, element_count: u64, ends_ms: Option<u64>) {
+        self.elements = self.elements.saturating_sub(element_count);
         (self.keys, self.bytes) = (self.keys.saturating_sub(1), self.bytes.saturating_sub(bytes));
         if let Some(ends_ms) = ends_ms {
             self.expiring = self.expiring.saturating_sub(1);
@@ -85,19 +134,29 @@ impl Totals {
     }
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
-        let Totals { keys, bytes, expiring, end_seconds, expired, first_end: (end, hash) } = *self;
-        for number in [keys, bytes, expiring, end_seconds, expired, end, u64::from(hash)] {
+        let Totals { keys, bytes, expiring, end_seconds, expired, first_end: (end, hash), elements, last_id } =
+            *self;
+        for number in [keys, bytes, expiring, end_seconds, expired, end, u64::from(hash), elements, last_id] {
             w.varint(number);
         }
     }
     /// Reads what [`Totals::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Totals, DecodeError> {
-        let mut numbers = [0; 7];
+        let mut numbers = [0; 9];
         for number in &mut numbers {
             *number = r.varint()?;
         }
-        let [keys, bytes, expiring, end_seconds, expired, end, hash] = numbers;
-        Ok(Totals { keys, bytes, expiring, end_seconds, expired, first_end: (end, hash as u32) })
+        let [keys, bytes, expiring, end_seconds, expired, end, hash, elements, last_id] = numbers;
+        Ok(Totals {
+            keys,
+            bytes,
+            expiring,
+            end_seconds,
+            expired,
+            first_end: (end, hash as u32),
+            elements,
+            last_id,
+        })
     }
 }
 
@@ -129,6 +188,25 @@ pub fn key_in(record_key: &[u8]) -> Option<(u32, &[u8])> {
     Some((u32::from_be_bytes(*hash), key))
 }
 
+/// The record key of an element.
+#[inline]
+pub fn element_record(id: u64, key: &[u8]) -> Bytes {
+    let mut bytes = Vec::with_capacity(ELEMENT_PREFIX_BYTES + key.len());
+    bytes.push(ELEMENTS);
+    bytes.extend_from_slice(&id.to_be_bytes());
+    bytes.extend_from_slice(key);
+    Bytes::from(bytes)
+}
+
+/// The id of the collection and the element's key, if it is the record key of an element.
+#[inline]
+pub fn element_in(record_key: &[u8]) -> Option<(u64, &[u8])> {
+    let ([ELEMENTS, id @ ..], key) = record_key.split_first_chunk::<ELEMENT_PREFIX_BYTES>()? else {
+        return None;
+    };
+    Some((u64::from_be_bytes(*id), key))
+}
+
 /// The record key of an entry of the index.
 pub fn end_record((ends_ms, hash): End, key: &[u8]) -> Bytes {
     Bytes::from([&[ENDS], &ends_ms.to_be_bytes()[..], &hash.to_be_bytes(), key].concat())
@@ -143,22 +221,28 @@ pub fn end_in(record_key: &[u8]) -> Option<(End, &[u8])> {
 
 /// The record key behind those of all keys.
 pub const BEHIND_KEYS: &[u8] = &[KEYS + 1];
+/// The record key behind those of all elements.
+pub const BEHIND_ELEMENTS: &[u8] = &[ELEMENTS + 1];
 /// The record key behind the index.
 pub const BEHIND_ENDS: &[u8] = &[ENDS + 1];
 
 impl Held {
+    /// Whether it has not expired at that time.
+    pub fn lives_at(&self, now_ms: u64) -> bool {
+        self.ends_ms.is_none_or(|ends_ms| ends_ms > now_ms)
+    }
     /// The record of a key that holds it.
     pub fn to_record(&self) -> Bytes {
         let mut bytes = Vec::with_capacity(40 + self.bytes.len());
         let mut w = Writer(&mut bytes);
-        w.raw(&[KEY_MARK, STRING]);
+        w.u8(KEY_MARK);
         self.encode(&mut w);
         Bytes::from(bytes)
     }
     /// Reads what [`Held::to_record`] wrote, from bytes that may be anything. The value is a slice of them.
     pub fn of_record(record: &Bytes) -> Result<Held, DecodeError> {
         let mut r = Reader::within(Some(record), record);
-        if r.raw(2)? != [KEY_MARK, STRING] {
+        if r.u8()? != KEY_MARK {
             return Err(r.error("the record of a key"));
         }
         let held = Held::decode(&mut r)?;

@@ -1,30 +1,39 @@
 //! What the keys of a strong keyspace hold, and the commands that change them.
 //!
 //! A [`Command`] is a plain function over a [`Draft`]: it reads records, and leaves its changes in a write set. A [`Transaction`] is
-//! several commands that take effect together. Read `draft` first, then `command`. `layout` has the records.
+//! several commands that take effect together. Read `draft` first, then `command`. `layout` has the records, and `collections` the types beside strings.
 //!
 //! `value` knows no voters, no ballots and no disks, and it is told what time it is.
 
+mod collections;
 mod command;
 mod content;
 mod decimal;
 mod draft;
 mod layout;
 mod outcome;
+mod span;
 mod transaction;
 mod update;
+mod write_set;
 
+pub use collections::{Call, Definition, Effect, HAS_COLLECTIONS, Item, Response, Shape, Waiting};
 pub use command::{Command, Interpreter, Script};
 pub use content::{Content, Request};
 pub use decimal::Decimal;
-pub use draft::{Draft, NoRecords, Records, Stop, Time, WriteSet};
+pub use draft::{Draft, NoRecords, Records, Stop, Time};
 pub use layout::{
-    BEHIND_ENDS, BEHIND_KEYS, Held, KEY_MARK, Totals, Version, end_record, hash_of, key_head, key_in,
-    key_record,
+    BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, Held, KEY_MARK, Kind, Totals, Version,
+    element_in, element_record, end_record, hash_of, key_head, key_in, key_record,
 };
 pub use outcome::{Misfit, Outcome};
+pub use span::{Entries, Gaps, Span, after};
 pub use transaction::{Answers, Transaction, Verdict};
 pub use update::{Lifetime, Update, When};
+pub use write_set::WriteSet;
+
+use draft::{Elements, Entry, REMOVED_ONE_BY_ONE};
+use update::integer;
 
 /// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.
 pub const RECORD_MARK: u8 = 2;

@@ -1,6 +1,6 @@
 //! What became of an update: recorded with the value that it left, and told to the client.
 
-use super::{Held, ITEM_BYTES, Version};
+use super::{Held, ITEM_BYTES, Kind, Response, Version};
 use crate::base::{DecodeError, Reader, Writer};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -32,6 +32,8 @@ pub enum Outcome {
     Misfit(Misfit),
     /// What became of several updates; `None` if their condition did not hold.
     All(Option<Vec<Outcome>>),
+    /// The answer of a [`super::Call`], unless that is one number.
+    Response(Response),
 }
 
 /// Why an update does not fit what is there.
@@ -46,6 +48,8 @@ pub enum Misfit {
     NoDecimal = 2,
     /// The value would become longer than values may be, or the outcome would not fit into a message.
     TooLong = 3,
+    /// The value is no string.
+    WrongType = 6,
 }
 
 impl Outcome {
@@ -54,6 +58,7 @@ impl Outcome {
         ITEM_BYTES
             + match self {
                 Outcome::Value(Some(bytes)) | Outcome::Found(Some(Held { bytes, .. })) => bytes.len() as u64,
+                Outcome::Response(response) => response.byte_count() as u64,
                 Outcome::All(Some(outcomes)) => outcomes.iter().map(Outcome::message_bytes).sum(),
                 _ => 0,
             }
@@ -78,6 +83,10 @@ impl Outcome {
                 held.encode(w);
             }
             Outcome::Misfit(misfit) => w.u8(9 + *misfit as u8),
+            Outcome::Response(Response(bytes)) => {
+                w.u8(16);
+                w.bytes(bytes);
+            }
             Outcome::All(None) => w.u8(13),
             Outcome::All(Some(outcomes)) => {
                 w.u8(ALL);
@@ -114,6 +123,8 @@ impl Outcome {
             11 => Outcome::Misfit(Misfit::NoDecimal),
             12 => Outcome::Misfit(Misfit::TooLong),
             13 => Outcome::All(None),
+            15 => Outcome::Misfit(Misfit::WrongType),
+            16 => Outcome::Response(Response(r.owned()?)),
             _ => return Err(r.error("a known outcome")),
         })
     }
@@ -122,7 +133,7 @@ impl Outcome {
 impl Held {
     /// Appends its bytes.
     pub(super) fn encode(&self, w: &mut Writer<'_>) {
-        w.u8(u8::from(self.ends_ms.is_some()));
+        w.u8((self.kind as u8) << 1 | u8::from(self.ends_ms.is_some()));
         if let Some(ends_ms) = self.ends_ms {
             w.varint(ends_ms);
         }
@@ -131,12 +142,10 @@ impl Held {
     }
     /// Reads what [`Held::encode`] wrote.
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Held, DecodeError> {
-        let ends_ms = match r.u8()? {
-            0 => None,
-            1 => Some(r.varint()?),
-            _ => return Err(r.error("whether a value ends")),
-        };
-        Ok(Held { ends_ms, version: Version::decode(r)?, bytes: r.owned()? })
+        let flags = r.u8()?;
+        let kind = Kind::of(flags >> 1).ok_or(r.error("the type of a value"))?;
+        let ends_ms = if flags & 1 == 1 { Some(r.varint()?) } else { None };
+        Ok(Held { kind, ends_ms, version: Version::decode(r)?, bytes: r.owned()? })
     }
 }
 

@@ -47,14 +47,17 @@ impl Transaction {
     pub fn of(command: Command) -> Transaction {
         Transaction {
             watched: Vec::new(),
+            answer_bytes_max: if let Command::Call(_, bytes_max) = command {
+                bytes_max
+            } else {
+                ANSWER_BYTES_MAX
+            },
             commands: SmallVec::from_buf([command]),
-            answer_bytes_max: ANSWER_BYTES_MAX,
         }
     }
-    /// Calls `visit` with each key that it names.
-    pub fn for_each_key(&self, visit: &mut dyn FnMut(&Bytes)) {
-        self.watched.iter().for_each(|(key, _)| visit(key));
-        self.commands.iter().for_each(|command| command.keys().for_each(&mut *visit));
+    /// Whether it may read elements, which are known only once their keys are.
+    pub fn has_calls(&self) -> bool {
+        super::HAS_COLLECTIONS && self.commands.iter().any(|command| matches!(command, Command::Call(..)))
     }
     /// Whether it may change anything.
     #[inline]
@@ -75,6 +78,7 @@ impl Transaction {
         draft: &mut Draft<'_>,
         mut interpreter: Option<&mut dyn Interpreter>,
     ) -> Result<Verdict, Stop> {
+        (draft.walked_count, draft.answer_bytes_max) = (0, self.answer_bytes_max);
         for (key, version) in &self.watched {
             if draft.find(key)?.live.map(|held| held.version).unwrap_or_default() != *version {
                 return Ok(Verdict::Changed);
@@ -120,8 +124,15 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 6] =
-    [Stop::NoTime, Stop::TooLarge, Stop::DiskFull, Stop::Unreadable, Stop::NotInMemory, Stop::NeedsStep];
+const STOPS: [Stop; 7] = [
+    Stop::NoTime,
+    Stop::TooLarge,
+    Stop::DiskFull,
+    Stop::Unreadable,
+    Stop::NotInMemory,
+    Stop::NeedsStep,
+    Stop::WalksTooFar,
+];
 const FIRST_STOP: u8 = 3;
 
 impl Verdict {

@@ -156,7 +156,7 @@ impl When {
 const ALL: u8 = 8;
 
 /// The number that a value is, written in the one way that Redis takes.
-fn integer(bytes: &[u8]) -> Option<i64> {
+pub(super) fn integer(bytes: &[u8]) -> Option<i64> {
     let is_plain = matches!(bytes, [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]);
     core::str::from_utf8(bytes).ok().filter(|_| is_plain)?.parse().ok()
 }
@@ -224,6 +224,19 @@ impl Update {
         match self {
             Update::Set { expiry, when: When::Always, returns_old: false, .. } => *expiry == Lifetime::Keep,
             _ => !matches!(self, Update::Delete { when: When::Always, returns_old: false }),
+        }
+    }
+    /// Whether it reads or changes the bytes of a string, so that it does not fit a collection.
+    pub(super) fn needs_string(&self) -> bool {
+        let compares =
+            |when: &When| !matches!(when, When::Always | When::Absent | When::Present | When::Unchanged(_));
+        match self {
+            Update::Read => false,
+            Update::Set { when, returns_old, .. } | Update::Delete { when, returns_old } => {
+                *returns_old || compares(when)
+            }
+            Update::Expire { returns_value, .. } => *returns_value,
+            _ => true,
         }
     }
     /// What follows the live value `held`: `None` if that stays as it is, else its bytes and its end, or nothing.

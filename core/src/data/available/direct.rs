@@ -65,7 +65,7 @@ pub fn get_directly(cx: &mut Context, request: RequestId, key: &Bytes, cell_key:
     if let Some(cell) = &cell {
         cell.observe(cx.store.clock_mut());
     }
-    cx.reply(request, Reply::Read(ReadReply { cell, time_ms: 0 }));
+    cx.reply(request, Reply::Read(ReadReply::of_string(cell, 0)));
     true
 }
 

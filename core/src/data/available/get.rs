@@ -366,7 +366,7 @@ impl Available {
             ReadFor::Expire(new) => self.change_expiry(cx, op, cell, new),
             ReadFor::Put(put) => self.put_after_read(cx, op.request, cell.as_ref(), *put),
             ReadFor::Client | ReadFor::Explain => {
-                cx.reply(op.request, Reply::Read(ReadReply { cell, time_ms: 0 }))
+                cx.reply(op.request, Reply::Read(ReadReply::of_string(cell, 0)))
             }
         }
         ENDED

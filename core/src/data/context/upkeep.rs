@@ -79,7 +79,12 @@ impl Context {
             Timer::AntiEntropy => ANTI_ENTROPY_EVERY + Micros(self.random.below(ANTI_ENTROPY_EVERY.0 / 4)),
             Timer::Tick => TICK_EVERY,
             Timer::Census => CENSUS_EVERY,
-            Timer::Deadline(..) | Timer::Hedge(..) | Timer::Sweep | Timer::Rebuild | Timer::Steps => return,
+            Timer::Deadline(..)
+            | Timer::Hedge(..)
+            | Timer::Sweep
+            | Timer::Rebuild
+            | Timer::Steps
+            | Timer::Waits => return,
         };
         self.timers.set(self.now.mono + every, timer);
     }

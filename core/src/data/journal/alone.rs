@@ -52,6 +52,7 @@ impl Journals {
             // A read that cannot remove an expired key is answered all the same.
             match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
                 Ok(()) => {
+                    self.waiters.on_changes(cx, id, set.records());
                     cx.counters.expirations += set.totals.expired - totals.expired;
                     self.removed_end_ms = self.removed_end_ms.max(set.removed_end_ms);
                 }

@@ -10,8 +10,8 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
 use crate::message::{Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Draft, Interpreter, MESSAGE_BYTES_MAX, Records, Stop, Time, Totals, Verdict,
-    Version, WriteSet,
+    ANSWER_BYTES_MAX, Answers, Draft, Entries, HAS_COLLECTIONS, Interpreter, MESSAGE_BYTES_MAX, Records,
+    Span, Stop, Time, Totals, Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -57,6 +57,10 @@ impl Records for Source<'_> {
             self.cx.store.read_in_place(&mut self.cx.out, miss, tables)
         })
     }
+    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+        let tables = self.tables.as_deref_mut().filter(|_| HAS_COLLECTIONS).ok_or(Stop::NotInMemory)?;
+        self.cx.store.scan_elements(&mut self.cx.out, (self.id, tables), span, reverse, limit)
+    }
 }
 
 /// A draft with the limits of this node.
@@ -68,7 +72,12 @@ pub(super) fn draft_on<'a>(source: &'a mut Source<'_>, totals: Totals, time: Tim
         config.value_bytes_max,
         source.cx.view().extension.is_single(source.id.keyspace),
     );
+    let counters = &source.cx.counters;
+    let seed = config.entropy
+        ^ source.cx.now().mono.0.rotate_left(32)
+        ^ (counters.gets + counters.puts + counters.steps);
     let mut draft = Draft::new(source, totals, time);
+    draft.seed = seed;
     (draft.key_bytes_max, draft.value_bytes_max, draft.has_all_keys) = limits;
     draft
 }
@@ -110,7 +119,15 @@ pub(super) fn step_of(
     let last = cx.store.journal(id).applied();
     let (id, summary) = (StepId { name, index: last.index + 1 }, Summary { totals: set.totals, ..summary });
     Step::new(
-        StepParts { id, after: last.name, summary, adds: set.adds, freed_bytes: set.freed_bytes, answers },
+        StepParts {
+            id,
+            after: last.name,
+            summary,
+            adds: set.adds,
+            freed_bytes: set.freed_bytes,
+            answers,
+            removed: set.removed.clone(),
+        },
         set,
     )
 }

@@ -13,6 +13,7 @@
 //!  inheriting  a new or refilled owner takes over the votes of the others
 //!  importing   the first steps of a journal take in the registers of format 1
 //!  expiring    the time of a step, and the sweep of expired keys
+//!  waiting     blocked clients, and who tells them that a key has elements
 //! ```
 //!
 //! [`Journals`] owns all that is in flight. What is durable is in `store/journal.rs`. The rules that make it safe:
@@ -37,6 +38,7 @@ mod making;
 mod proposing;
 mod reading;
 mod voting;
+mod waiting;
 
 pub use expiring::ended_range;
 pub use inheriting::Inherited;
@@ -52,7 +54,7 @@ use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random};
 use crate::message::{DataMessage, HAS_REGISTERS, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
-use crate::value::{Stop, Transaction};
+use crate::value::{Command, HAS_COLLECTIONS, Stop, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{collections::VecDeque, vec::Vec};
 use asking::{Asked, Line};
@@ -61,6 +63,7 @@ use following::Follower;
 use inheriting::Heirs;
 use proposing::Proposer;
 use reading::{Forward, Load, Reads, Round};
+use waiting::Waiters;
 
 const PART: PartId = PartId::Journal;
 
@@ -139,6 +142,7 @@ pub struct Journals {
     waiting_count: usize,
     fetch_count: usize,
     heirs: Heirs,
+    waiters: Waiters,
     /// Picks the next peer to compare with.
     turn: usize,
     /// In the ballots and requests of this start.
@@ -161,6 +165,7 @@ impl Journals {
             waiting_count: 0,
             fetch_count: 0,
             heirs: Heirs::default(),
+            waiters: Waiters::default(),
             turn: 0,
             nonce: Random::named(cx.config().entropy, "journals").next_u64(),
             removed_end_ms: 0,
@@ -181,6 +186,9 @@ impl Journals {
         }
         let key = op.key().map_or(&[][..], |key| key);
         let id = JournalId { partition: cx.view().partition_of(keyspace, key), keyspace };
+        if HAS_COLLECTIONS && let Op::Wait(wait) = op {
+            return self.waiters.park(cx, id, client.id, *wait);
+        }
         if matches!(op, Op::Command(_) | Op::Together(_))
             && !cx.view().extension.is_single(keyspace)
             && !is_of_slot(&op, key)
@@ -240,6 +248,12 @@ impl Journals {
                 return self.on_fetch(cx, asker, from, cursor, bytes_max);
             }
             Word::Page(page) => return self.on_fetched(cx, asker, *page),
+            Word::Watch { hash, kind } if HAS_COLLECTIONS => {
+                return self.waiters.on_watch(cx, asker, hash, kind);
+            }
+            Word::Wake { hash, kind, count } if HAS_COLLECTIONS => {
+                return self.waiters.on_wake(cx, (asker.id, hash, kind), count);
+            }
             Word::Inherit { after } => return self.on_inherit(cx, asker, since, after),
             Word::Inheritance(votes) => return self.on_inheritance(cx, asker, *votes),
             _ => {}
@@ -332,18 +346,44 @@ impl Journals {
         self.begin_sweeps(cx);
         self.begin_imports(cx);
         self.heirs.forget_old(cx);
+        if HAS_COLLECTIONS {
+            self.waiters.tick(cx);
+        }
+    }
+    /// The time of a blocked client is over.
+    pub fn end_waits(&mut self, cx: &mut Context) {
+        if HAS_COLLECTIONS {
+            self.waiters.on_timer(cx);
+        }
     }
 
-    /// Has the records of a transaction's keys read that memory does not know. Returns how many those are.
+    /// Has the records of a transaction read that memory does not know: its keys, and once a key is known the elements that a command
+    /// names. Returns how many those are.
     fn load(&mut self, cx: &mut Context, id: JournalId, transaction: &Transaction, after: AfterRead) -> u32 {
         let mut count = 0;
-        transaction.for_each_key(&mut |key| {
-            let engine_key = cx.store.engine_key_of(id, key);
-            if let Err(miss) = cx.store.read(&engine_key) {
-                cx.read_later(&engine_key, miss, self.reads.add(after));
-                count += 1;
+        let mut read = |cx: &mut Context, engine_key: Bytes| {
+            let found = cx
+                .store
+                .read(&engine_key)
+                .map_err(|miss| cx.read_later(&engine_key, miss, self.reads.add(after)));
+            count += u32::from(found.is_err());
+            found.ok().flatten()
+        };
+        for (key, _) in &transaction.watched {
+            read(cx, cx.store.engine_key_of(id, key));
+        }
+        for command in &transaction.commands {
+            for (at, key) in command.keys().enumerate() {
+                let record = read(cx, cx.store.engine_key_of(id, key));
+                if let (Command::Call(call, _), Some(record), 0, true) =
+                    (command, record, at, HAS_COLLECTIONS)
+                {
+                    call.wanted(&record)
+                        .iter()
+                        .for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
+                }
             }
-        });
+        }
         count
     }
     /// Says something about applied records, once a crash cannot take them back.
@@ -361,10 +401,10 @@ impl Journals {
 }
 
 impl Part for Journals {
-    fn on_read(&mut self, _: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
+    fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
         match self.reads.take(token) {
-            AfterRead::Request(id, actor, stamp) => self.on_request_loaded(id, actor, stamp),
-            AfterRead::Load(op) => self.on_loaded(op),
+            AfterRead::Request(id, actor, stamp) => self.on_request_loaded(cx, id, actor, stamp),
+            AfterRead::Load(op) => self.on_loaded(cx, op),
         }
     }
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
@@ -487,6 +527,9 @@ fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Ref
     match stop {
         Stop::NoTime => Refusal::ClocksDisagree(cx.names_of(&cx.partition(id.partition).owners)),
         Stop::TooLarge => Refusal::StepTooLarge,
+        Stop::WalksTooFar => {
+            Refusal::Invalid("a command, transaction or script may walk over 5 million elements")
+        }
         Stop::AnswerTooLarge(bytes) => Refusal::AnswerTooLarge(bytes),
         Stop::DiskFull => cx.disk_full(full),
         Stop::Unreadable | Stop::NotInMemory | Stop::NeedsStep => {

@@ -109,6 +109,8 @@ pub(super) struct Waiting {
     deadline: Micros,
     /// Its records that are still being read.
     missing: u32,
+    /// Its keys are being read, and elements may follow.
+    loads_again: bool,
     /// It was in a step whose end is not known.
     may_be_done: bool,
 }
@@ -182,7 +184,8 @@ impl Journals {
             (cx.wall_ms().saturating_sub(stamp.millis()), u64::from(ask.lifetime_ms));
         let is_past = over_ms > lifetime_ms + LATE_MS_MAX;
         let deadline = now + Micros::from_millis(lifetime_ms.saturating_sub(over_ms.min(LATE_MS_MAX)));
-        let mut waiting = Waiting { asker, ask, came: now, deadline, missing: 0, may_be_done: false };
+        let mut waiting =
+            Waiting { asker, ask, came: now, deadline, missing: 0, loads_again: true, may_be_done: false };
         if let Err(why) = judged.and_then(|()| can_propose(cx, id)).and(if is_past {
             Err(RefusedWhy::Past)
         } else {
@@ -207,12 +210,20 @@ impl Journals {
         self.live.get_mut(id).proposer.queue.push(waiting);
         self.wake_proposer(cx, id);
     }
-    pub(super) fn on_request_loaded(&mut self, id: JournalId, actor: Actor, stamp: Hlc) {
+    pub(super) fn on_request_loaded(&mut self, cx: &mut Context, id: JournalId, actor: Actor, stamp: Hlc) {
         let queue = &mut self.live.get_mut(id).proposer.queue;
-        if let Some(waiting) = queue.iter_mut().find(|it| (it.ask.actor, it.ask.stamp) == (actor, stamp)) {
-            waiting.missing = waiting.missing.saturating_sub(1);
-            self.step_soon(id);
+        let Some(at) = queue.iter().position(|it| (it.ask.actor, it.ask.stamp) == (actor, stamp)) else {
+            return;
+        };
+        let waiting = &mut queue[at];
+        waiting.missing = waiting.missing.saturating_sub(1);
+        if waiting.missing == 0 && core::mem::take(&mut waiting.loads_again) {
+            for transaction in waiting.ask.transactions.clone().iter().filter(|it| it.has_calls()) {
+                let count = self.load(cx, id, transaction, AfterRead::Request(id, actor, stamp));
+                self.live.get_mut(id).proposer.queue[at].missing += count;
+            }
         }
+        self.step_soon(id);
     }
     /// Asks the proposer to decide steps up to that index, also without requests.
     pub(super) fn nudge_proposer(&mut self, cx: &mut Context, id: JournalId, through: u64) {

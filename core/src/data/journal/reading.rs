@@ -22,7 +22,8 @@ use crate::data::wording::Occasion;
 use crate::message::{Decline, Head, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::value::{
-    Answers, BEHIND_KEYS, Held, MESSAGE_BYTES_MAX, Stop, Transaction, Verdict, hash_of, key_in, key_record,
+    Answers, BEHIND_KEYS, Held, Kind, MESSAGE_BYTES_MAX, Stop, Transaction, Verdict, hash_of, key_in,
+    key_record,
 };
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -91,6 +92,8 @@ pub(super) struct Load {
     id: JournalId,
     reader: Reader,
     missing: u32,
+    /// Its keys are being read, and elements may follow.
+    loads_again: bool,
 }
 
 /// A read that an owner is to run for this node.
@@ -110,7 +113,7 @@ enum Query {
 }
 
 /// The usable voters, this node first and then the nearest.
-fn nearest(cx: &Context, voters: &Electorate) -> Members {
+pub(super) fn nearest(cx: &Context, voters: &Electorate) -> Members {
     let mut owners: Members = voters.members().filter(|owner| cx.view().is_usable(*owner)).collect();
     owners.order_by_key(|owner| (*owner != cx.me(), cx.distance(*owner)));
     owners
@@ -333,7 +336,9 @@ impl Journals {
         draft.only_reads = true;
         let (verdict, time_ms) = (transaction.run(&mut draft, None), draft.now_ms());
         match (verdict, reader) {
-            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_tables => self.load_for(cx, id, reader),
+            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_tables => {
+                self.load_for(cx, id, reader, true)
+            }
             (Verdict::Stopped(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable), reader) => {
                 self.pass_on(cx, id, reader)
             }
@@ -351,25 +356,31 @@ impl Journals {
             (_, reader) => self.pass_on(cx, id, reader),
         }
     }
-    fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader) {
+    fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader, is_first: bool) {
         let op = cx.op_id();
-        let missing = match &reader {
+        let transaction = match &reader {
             Reader::Client(asked) => {
                 cx.arm_deadline(PART, op, asked.deadline);
-                self.load(cx, id, &asked.transaction, AfterRead::Load(op))
+                &asked.transaction
             }
-            Reader::Peer(_, transaction) => self.load(cx, id, transaction, AfterRead::Load(op)),
-            Reader::List(..) => 0,
+            Reader::Peer(_, transaction) => transaction,
+            Reader::List(..) => return,
         };
-        self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1 }));
-        self.on_loaded(op);
+        let missing = self.load(cx, id, transaction, AfterRead::Load(op));
+        let loads_again = is_first && missing > 0 && transaction.has_calls();
+        self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_again }));
+        self.on_loaded(cx, op);
     }
-    pub(super) fn on_loaded(&mut self, op: OpId) {
+    pub(super) fn on_loaded(&mut self, cx: &mut Context, op: OpId) {
         let Some(Running::Load(load)) = self.ops.get_mut(op) else { return };
         load.missing -= 1;
         if load.missing == 0
-            && let Some(Running::Load(Load { id, reader, .. })) = self.ops.remove(op).map(|load| *load)
+            && let Some(Running::Load(Load { id, reader, loads_again, .. })) =
+                self.ops.remove(op).map(|load| *load)
         {
+            if loads_again {
+                return self.load_for(cx, id, reader, false);
+            }
             self.live.get_mut(id).reads.loaded.push(reader);
             self.step_soon(id);
         }
@@ -393,10 +404,11 @@ impl Journals {
         };
         let (now_ms, mut entries) = (cx.wall_ms(), Vec::new());
         for (engine_key, record) in &page.entries {
-            let is_live =
-                Held::of_record(record).is_ok_and(|held| held.ends_ms.is_none_or(|ends_ms| ends_ms > now_ms));
-            if let Some((_, key)) = key_in(&engine_key[RECORD_PREFIX_BYTES..]).filter(|_| is_live) {
-                entries.push((engine_key.slice_ref(key), Bytes::new()));
+            let held = Held::of_record(record).ok().filter(|held| held.lives_at(now_ms));
+            if let Some(((_, key), held)) = key_in(&engine_key[RECORD_PREFIX_BYTES..]).zip(held) {
+                let kind = usize::from(held.kind as u8);
+                entries
+                    .push((engine_key.slice_ref(key), Bytes::from_static(&[0, 1, 2, 3, 4, 5][kind..=kind])));
             }
         }
         let (next, looked_at) = (page.next.map(|next| next.hash), page.entries.len() as u32);
@@ -460,8 +472,10 @@ impl Journals {
         let Some(Running::Forward(forward)) = self.ops.get_mut(op) else { return };
         match (word, &forward.query) {
             (Word::Keys { entries, next, looked_at, .. }, &Query::List(client, ..)) => {
-                let entries =
-                    entries.into_iter().map(|(key, _)| PageEntry { hash: hash_of(&key), key }).collect();
+                let kind_in = |kind: Bytes| kind.first().and_then(|kind| Kind::of(*kind)).unwrap_or_default();
+                let entry =
+                    |(key, kind): (Bytes, Bytes)| PageEntry { hash: hash_of(&key), key, kind: kind_in(kind) };
+                let entries = entries.into_iter().map(entry).collect();
                 self.ops.remove(op);
                 cx.reply(client, Reply::Page(Page { entries, next_hash: next, looked_at }));
             }

@@ -141,6 +141,7 @@ impl Journals {
         cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.floor }, is_lone, purpose)?;
         cx.counters.expirations += step.summary.totals.expired.saturating_sub(expired);
         follower.remember_answers(cx, step);
+        self.waiters.on_changes(cx, id, step.changes());
         self.on_applied(cx, id);
         Ok(())
     }

@@ -119,7 +119,7 @@ impl Registers {
                 cx.trace_ended(id, Ended::Done, cx.votes_needed(op.key.partition), 0);
                 cx.reply(
                     op.client.id,
-                    Reply::Read(ReadReply { cell: content.held().map(cell_of), time_ms: now_ms }),
+                    Reply::Read(ReadReply::of_string(content.held().map(cell_of), now_ms)),
                 );
             }
             Found::Open => {}

@@ -12,6 +12,7 @@ use crate::base::BTreeMap;
 use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
 use crate::lsm::{self, BlockCache, Db, Lookup, ScanRange};
 use crate::storage::Storage;
+use crate::value::{HAS_COLLECTIONS, key_in};
 use crate::version::Hlc;
 use bytes::Bytes;
 
@@ -24,6 +25,8 @@ pub struct Audit {
     pub hints: BTreeMap<(MemberId, PartitionId, KeyspaceId, Bytes), Bytes>,
     /// The sum over each partition's trees, as its cells make them.
     pub roots: BTreeMap<PartitionId, u128>,
+    /// All records of each journal.
+    pub journals: BTreeMap<(PartitionId, KeyspaceId), BTreeMap<Bytes, Bytes>>,
     repaired: Repaired,
 }
 
@@ -37,6 +40,9 @@ impl Audit {
         self.cells.extend(other.cells);
         self.hints.extend(other.hints);
         self.roots.extend(other.roots);
+        if HAS_COLLECTIONS {
+            self.journals.extend(other.journals);
+        }
         self.repaired.join(&other.repaired);
     }
     /// Opens the engine in `storage` and reads it all.
@@ -90,8 +96,19 @@ impl Audit {
         for (id, journal) in read_journals(&mut db, storage, &mut cache)?.iter() {
             let root = audit.roots.entry(id.partition).or_default();
             *root = root.wrapping_add(journal.root());
-            verify((&mut db, storage, &mut cache), id, &journal.state, &mut |key, record| {
-                audit.cells.insert((id.partition, id.keyspace, key), record.clone());
+            verify((&mut db, storage, &mut cache), id, &journal.state, &mut |record_key, record| {
+                if let Some((_, key)) = key_in(&record_key) {
+                    audit
+                        .cells
+                        .insert((id.partition, id.keyspace, record_key.slice_ref(key)), record.clone());
+                }
+                if HAS_COLLECTIONS {
+                    audit
+                        .journals
+                        .entry((id.partition, id.keyspace))
+                        .or_default()
+                        .insert(record_key, record.clone());
+                }
             })?;
         }
         Ok(audit)

@@ -115,6 +115,7 @@ impl Store {
         self.push_changes(
             id,
             state.last_copy,
+            &[],
             &mut records.iter().map(|(key, record)| (&key[..], Some(&record[..]))),
         );
         self.write_state(id, state, purpose)
@@ -125,7 +126,7 @@ impl Store {
         let Some(side) = &mut state.side else { return Ok(()) };
         (side.applied, side.summary) = (step.id, step.summary.clone());
         if !self.sabotage.is(crate::base::Bug::CopyWithoutSteps) {
-            self.push_changes(id, state.last_copy, &mut step.changes());
+            self.push_changes(id, state.last_copy, &step.removed, &mut step.changes());
         }
         self.write_state(id, state, purpose)
     }

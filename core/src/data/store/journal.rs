@@ -19,7 +19,7 @@ use crate::base::{
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, Step, StepId, Summary};
 use crate::storage::Storage;
-use crate::value::{Held, Totals, end_record, key_in};
+use crate::value::{HAS_COLLECTIONS, Held, Totals, element_in, end_record, key_in};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
@@ -244,36 +244,51 @@ pub(super) fn read_journals(
     Ok(journals)
 }
 
-/// Reads all records of a journal, and calls `visit` with each key and its record. Fails unless the index and the totals are those of the
-/// keys. Returns a sum over all records.
+/// Reads all records of a journal, and calls `visit` with each record key and its record. Fails unless the index, the elements and the
+/// totals are those of the keys. Returns a sum over all records.
 pub(super) fn verify(
     engine: (&mut Db, &dyn Storage, &mut BlockCache),
     id: JournalId,
     state: &State,
     visit: &mut dyn FnMut(Bytes, &Bytes),
 ) -> Result<u64, lsm::Error> {
-    let (mut totals, mut sum, mut ends_sum) = (Totals::default(), 0u64, 0u64);
+    // `balance` is what the keys say of other records, less what those are: zero in the end.
+    let (mut totals, mut sum, mut balance) = (Totals::default(), 0u64, 0u64);
+    let weight_of = |id: u64| checksum(&id.to_le_bytes());
     walk(engine, records_range(id, state.copy), &mut |engine_key, record| {
         let record_key = &engine_key[RECORD_PREFIX_BYTES..];
         sum = sum.wrapping_add(checksum_seeded(record, checksum(record_key)));
+        visit(engine_key.slice_ref(record_key), record);
         let Some((hash, key)) = key_in(record_key) else {
-            ends_sum = ends_sum.wrapping_sub(checksum(record_key));
+            let element = element_in(record_key).filter(|_| HAS_COLLECTIONS);
+            balance = balance.wrapping_sub(element.map_or(checksum(record_key), |(id, _)| weight_of(id)));
             return Ok(());
         };
-        let end = Held::of_record(record)?.ends_ms.map(|ends_ms| (ends_ms, hash));
-        totals.add((record_key.len() + record.len()) as u64, end);
-        ends_sum = ends_sum.wrapping_add(end.map_or(0, |end| checksum(&end_record(end, key))));
-        visit(engine_key.slice_ref(key), record);
+        let held = Held::of_record(record)?;
+        let (end, shape) = (
+            held.ends_ms.map(|ends_ms| (ends_ms, hash)),
+            held.shape().filter(|shape| shape.id > 0).unwrap_or_default(),
+        );
+        totals.add(
+            ((record_key.len() + record.len()) as u64).saturating_add(shape.bytes),
+            shape.record_count,
+            end,
+        );
+        totals.last_id = totals.last_id.max(shape.id);
+        balance = balance.wrapping_add(end.map_or(0, |end| checksum(&end_record(end, key))));
+        balance = balance.wrapping_add(weight_of(shape.id).wrapping_mul(shape.record_count));
         Ok(())
     })?;
     let stored = state.summary.totals;
-    let is_right = Totals { expired: stored.expired, first_end: stored.first_end, ..totals } == stored
+    let last_id = totals.last_id.max(stored.last_id);
+    let is_right = Totals { expired: stored.expired, first_end: stored.first_end, last_id, ..totals }
+        == stored
         && (totals.expiring == 0 || stored.first_end <= totals.first_end);
-    match is_right && ends_sum == 0 {
+    match is_right && balance == 0 {
         true => Ok(sum),
         false => Err(unreadable(
             &state_key(id),
-            Reader::new(&[]).error("totals and an index that fit the keys of the journal"),
+            Reader::new(&[]).error("totals, elements and an index that fit the keys of the journal"),
         )),
     }
 }

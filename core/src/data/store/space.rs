@@ -105,7 +105,9 @@ impl Store {
             let states = self.journals().iter().map(|(_, journal)| &journal.state);
             let of_journals = states.map(|state| {
                 let totals = state.summary.totals;
-                totals.bytes + 2 * RECORD_OVERHEAD_BYTES * (totals.keys + totals.expiring) + state.kept_bytes
+                totals.bytes
+                    + 2 * RECORD_OVERHEAD_BYTES * (totals.keys + totals.expiring + totals.elements)
+                    + state.kept_bytes
             });
             self.hidden_bytes += bytes.saturating_sub(self.hints.bytes() + of_journals.sum::<u64>());
         }

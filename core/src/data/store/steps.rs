@@ -2,13 +2,15 @@
 //! or absent. Which steps are decided, the part `journal` knows.
 
 use super::journal::{ByJournal, Journal, State};
-use super::key::{JournalId, push_record_key, records_range, state_key, step_key};
+use super::key::{JournalId, RECORD_PREFIX_BYTES, push_record_key, records_range, state_key, step_key};
 use super::{Miss, Store, Until};
 use crate::base::{Bug, Micros, PartitionId, Writer};
 use crate::data::io::{Outbox, Tables};
-use crate::lsm::{self, Purpose, ScanPage};
+use crate::lsm::{self, Purpose, ScanPage, ScanRange};
 use crate::message::{Ballot, Head, Step, StepId};
-use crate::value::{Stop, WriteSet, hash_of, key_record};
+use crate::value::{
+    Entries, Gaps, HAS_COLLECTIONS, Span, Stop, WriteSet, after, element_in, hash_of, key_record,
+};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -19,6 +21,9 @@ const FLUSHED_BYTES_MIN: u64 = 64 << 10;
 /// Most bytes of steps that a shard has accepted and not applied. They are held in memory.
 const ACCEPTED_BYTES_MAX: u64 = 64 << 20;
 
+/// A page of elements ends with the one that reaches this size.
+const PAGE_BYTES: u32 = 256 << 10;
+
 /// The journals of a shard. Ground state, as the engine has it.
 #[derive(Debug, Clone, Default)]
 pub struct Journals {
@@ -28,6 +33,8 @@ pub struct Journals {
     pub(super) accepted_bytes: u64,
     /// The last [`Journal::generation`] given.
     pub(super) generation: u64,
+    /// Derived: engine keys at which scans have found no elements.
+    gaps: Gaps,
     /// Keys and values are put together here.
     scratch: Vec<u8>,
 }
@@ -130,6 +137,39 @@ impl Store {
             page => page.map_err(|error| self.on_unreadable(out, error)).ok(),
         }
     }
+    /// [`crate::value::Records::scan`] for the elements of a journal, here and now.
+    pub fn scan_elements(
+        &mut self,
+        out: &mut Outbox,
+        (id, tables): (JournalId, &mut dyn Tables),
+        span: &mut Span,
+        reverse: bool,
+        limit: u32,
+    ) -> Result<Entries, Stop> {
+        let (mut rest, mut failure) = (span.behind(&self.record_key(id, &[])), None);
+        let read = &mut |span: &mut Span| {
+            // The record that was popped last is often still in front.
+            let (Span { from, to }, limit) = (core::mem::take(span), limit + 1);
+            let range = ScanRange { from, to, limit, bytes_max: PAGE_BYTES, reverse };
+            let page = tables.scan(&self.db.scan(range.clone())).map_err(|error| failure = Some(error));
+            let ScanPage { entries, next } = page.map_err(|()| Stop::Unreadable)?;
+            match next {
+                Some(next) if reverse => *span = Span { from: range.from, to: after(&next) },
+                Some(next) => *span = Span { from: next, to: range.to },
+                None => {}
+            }
+            Ok(entries)
+        };
+        let found = self.journals.gaps.scan(&mut rest, reverse, read);
+        if let Some(error) = failure.filter(|error| *error != lsm::Error::Superseded) {
+            self.on_unreadable(out, error);
+        }
+        let mut entries = found?;
+        let keys = entries.iter_mut().map(|(key, _)| key).chain([&mut rest.from, &mut rest.to]);
+        keys.for_each(|key| bytes::Buf::advance(key, RECORD_PREFIX_BYTES));
+        *span = rest;
+        Ok(entries)
+    }
 
     /// Takes no smaller ballot from now on.
     pub fn promise(&mut self, id: JournalId, ballot: Ballot) -> Result<(), lsm::Error> {
@@ -193,7 +233,7 @@ impl Store {
             freed_bytes +=
                 Some(step.bytes().len() as u64).filter(|bytes| *bytes >= FLUSHED_BYTES_MIN).unwrap_or(0);
         }
-        self.push_changes(id, state.copy, &mut step.changes());
+        self.push_changes(id, state.copy, &step.removed, &mut step.changes());
         (state.applied, state.promised) = (step.id, state.promised.max(step.id.name));
         state.summary.clone_from(&step.summary);
         self.write_state(id, state, purpose)?;
@@ -227,8 +267,7 @@ impl Store {
         let is_same = journal.is_private
             && journal.applied().name == name
             && journal.state.summary.totals == set.totals;
-        let changes = &mut set.changes.iter().map(|(key, record)| (&key[..], record.as_deref()));
-        self.push_changes(id, journal.state.copy, changes);
+        self.push_changes(id, journal.state.copy, &set.removed, &mut set.records());
         if is_same {
             self.write(|| purpose)?;
         } else {
@@ -336,11 +375,21 @@ impl Store {
         &mut self,
         id: JournalId,
         copy: u8,
+        removed: &[Span],
         changes: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
     ) {
         let key = &mut self.journals.scratch;
+        for span in removed.iter().filter(|_| HAS_COLLECTIONS) {
+            push_record_key(key, id, copy, &[]);
+            let Span { from, to } = span.behind(key);
+            self.batch.delete_range(&from, &to);
+            key.clear();
+        }
         for (record_key, record) in changes {
             push_record_key(key, id, copy, record_key);
+            if HAS_COLLECTIONS && record.is_some() && element_in(record_key).is_some() {
+                self.journals.gaps.on_put(key);
+            }
             match record {
                 Some(record) => self.batch.put(key, record, false),
                 None => self.batch.delete(key),

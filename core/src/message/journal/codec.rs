@@ -5,7 +5,7 @@ use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader,
 use crate::message::Ballot;
 use crate::message::data::{read_refused, refused};
 use crate::message::space::{read_members, write_members};
-use crate::value::Transaction;
+use crate::value::{HAS_COLLECTIONS, Kind, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -93,6 +93,8 @@ impl Word {
                 numbers(w, 12, &[*floor]);
                 id.encode(w);
             }
+            Word::Watch { hash, kind } => numbers(w, 23, &[*hash, *kind as u64]),
+            Word::Wake { hash, kind, count } => numbers(w, 24, &[*hash, *kind as u64, *count]),
             Word::Probe => w.u8(13),
             Word::Head(head) => {
                 w.u8(14);
@@ -199,6 +201,14 @@ impl Word {
             22 => {
                 let (from, next) = (r.varint_u32()?, r.varint()?.checked_sub(1).map(|next| next as u32));
                 Word::Keys { from, next, looked_at: r.varint_u32()?, entries: read_pairs(r)? }
+            }
+            tag @ (23 | 24) if HAS_COLLECTIONS => {
+                let (hash, kind) = (r.varint()?, Kind::of(r.u8()?).ok_or(r.error("the type of a value"))?);
+                if tag == 23 {
+                    Word::Watch { hash, kind }
+                } else {
+                    Word::Wake { hash, kind, count: r.varint()? }
+                }
             }
             _ => return Err(r.error("a message about a journal")),
         })

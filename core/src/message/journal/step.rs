@@ -1,9 +1,10 @@
 //! A step of a journal: the records that some requests have changed, and what came of those requests.
 //!
 //! ```text
-//!  ├ name ┼ index ┼ name of the step before ┼ summary ┼ adds u8 ┼ freed bytes ┼ answers ┼ answer… ┼ change… ┤
+//!  ├ name ┼ index ┼ name of the step before ┼ summary ┼ adds u8 ┼ freed bytes ┼ answers ┼ answer… ┼ spans ┼ span… ┼ change… ┤
 //!  summary:  ├ totals ┼ import ┼ forgotten u64 ┼ requests ┼ (actor u64 ‖ stamp u64)… ┤
 //!  answer:   ├ actor u64 ┼ stamp u64 ┼ length ┼ bytes ┤
+//!  span:     ├ length ┼ first record key ┼ length ┼ record key behind the last ┤      its records are deleted first
 //!  change:   ├ length ┼ record key ┼ 0 for a deletion, else 1 + length ┼ record ┤
 //! ```
 //!
@@ -11,7 +12,7 @@
 
 use crate::base::{DecodeError, Reader, Writer};
 use crate::message::Ballot;
-use crate::value::{Totals, WriteSet};
+use crate::value::{HAS_COLLECTIONS, Span, Totals, WriteSet};
 use crate::version::{Actor, Hlc};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -62,6 +63,8 @@ pub struct StepParts {
     pub freed_bytes: u64,
     /// The encoded answers to its requests, as far as they fit.
     pub answers: Vec<(Actor, Hlc, Bytes)>,
+    /// The records of these spans are deleted before its changes are made.
+    pub removed: Vec<Span>,
 }
 
 impl StepId {
@@ -123,6 +126,11 @@ impl Step {
             w.u64(stamp.0);
             w.bytes(answers);
         }
+        w.varint(parts.removed.len() as u64);
+        for Span { from, to } in &parts.removed {
+            w.bytes(from);
+            w.bytes(to);
+        }
         let changes_at = w.0.len();
         for (record_key, record) in set.changes.iter() {
             w.bytes(record_key);
@@ -142,11 +150,23 @@ impl Step {
         for _ in 0..r.count(17)? {
             answers.push((Actor(r.u64()?), Hlc(r.u64()?), r.owned()?));
         }
+        let mut removed = Vec::new();
+        for _ in 0..r.count(2)? {
+            let span = Span::new(r.bytes()?, r.bytes()?);
+            if !HAS_COLLECTIONS || span.is_empty() {
+                return Err(r.error("a span of records"));
+            }
+            removed.push(span);
+        }
         let changes_at = r.offset();
         while r.remaining() > 0 {
             read_change(r)?;
         }
-        Ok(Step(Arc::new((StepParts { id, after, summary, adds, freed_bytes, answers }, bytes, changes_at))))
+        Ok(Step(Arc::new((
+            StepParts { id, after, summary, adds, freed_bytes, answers, removed },
+            bytes,
+            changes_at,
+        ))))
     }
     /// Its bytes.
     pub fn bytes(&self) -> &Bytes {

@@ -1,9 +1,9 @@
-//! Glob patterns as in Redis, for `KEYS`, `SCAN`, `CONFIG GET`, `COMMAND LIST` and the keys of users.
+//! Glob patterns as in Redis, for keys, elements, channels and the names of settings.
 
 /// Whether `text` matches a pattern as in Redis: `*`, `?`, `[a-z]`, `[^a]`, `\` before a literal.
 ///
 /// One star is remembered at a time, so the cost is at most the product of both lengths and nothing recurses.
-pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
+pub fn glob_matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut p, mut t) = (0, 0);
     let mut star: Option<(usize, usize)> = None;
     while t < text.len() {
@@ -85,20 +85,20 @@ mod tests {
             ("city:*:Seoul#[0-9]", "city:KR:Seoul#2", true),
             ("[", "a", false),
         ] {
-            assert_eq!(matches(pattern.as_bytes(), text.as_bytes()), expected, "{pattern} {text}");
+            assert_eq!(glob_matches(pattern.as_bytes(), text.as_bytes()), expected, "{pattern} {text}");
         }
-        assert!(!matches(&b"*a".repeat(50), &b"a".repeat(5000)[..40]));
+        assert!(!glob_matches(&b"*a".repeat(50), &b"a".repeat(5000)[..40]));
     }
 
     proptest! {
         #[test]
         fn any_pattern_ends(pattern in proptest::collection::vec(any::<u8>(), 0..20), text in proptest::collection::vec(any::<u8>(), 0..20)) {
-            let _ = matches(&pattern, &text);
+            let _ = glob_matches(&pattern, &text);
             let mut starred = pattern.clone();
             starred.retain(|byte| !b"[\\".contains(byte));
             starred.push(b'*');
             let plain: Vec<u8> = starred.iter().copied().filter(|byte| *byte != b'*').collect();
-            if !plain.contains(&b'?') { prop_assert!(matches(&starred, &plain)); }
+            if !plain.contains(&b'?') { prop_assert!(glob_matches(&starred, &plain)); }
         }
     }
 }

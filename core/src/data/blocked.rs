@@ -1,0 +1,244 @@
+//! A client's blocking command, such as `BLPOP`: which requests it makes, and when it is over. The server and the simulator drive it.
+//!
+//! It reads its keys, and sends an ordinary pop when it sees an element. Otherwise it waits until its shard says that it should look again
+//! (`journal/waiting.rs`). So no owner hands an element to a waiter, and nothing has to be handed over when a proposer dies.
+//!
+//! **A pop that is under way is awaited**, also when the time is over: the answer is its element, nothing, or that nobody knows.
+//!
+//! Keys that can change in one step are one part. Otherwise each key is a part, and they are popped one at a time, in their order.
+
+use super::client::{Op, Refusal, Reply, Wait, Waiter};
+use crate::base::{Bug, Micros, Sabotage};
+use crate::value::{Call, Command, Item, Kind, Outcome, Response, Waiting};
+use alloc::{boxed::Box, collections::VecDeque, sync::Arc, vec, vec::Vec};
+use bytes::Bytes;
+
+/// The pause after a request was not done.
+const AGAIN_AFTER: Micros = Micros::from_millis(50);
+/// One wait lasts at most so long.
+const PATIENCE_MAX: Micros = Micros::from_secs(60);
+
+/// What the number of a request says beside its part.
+const PEEK: u32 = 0;
+const POP: u32 = 1;
+const WAIT: u32 = 2;
+const END_WAIT: u32 = 3;
+const KIND_COUNT: u32 = 4;
+
+/// How a blocking command has ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Ending {
+    /// With elements, or with an error of the command.
+    Answered(Outcome),
+    /// Nothing came in time.
+    TimedOut,
+    /// By [`Blocked::unblock`], with nothing taken.
+    Unblocked,
+    /// Not done, or nobody knows.
+    Refused(Refusal),
+}
+
+#[derive(Debug, Clone, Default)]
+struct Part {
+    keys: Vec<Bytes>,
+    is_peeking: bool,
+    is_parked: bool,
+    /// A pop is likely to find something.
+    is_ready: bool,
+    /// Why its last request was not done.
+    failure: Option<Refusal>,
+    /// It has not paused since.
+    must_pause: bool,
+}
+
+/// See the module.
+#[derive(Debug, Clone)]
+pub struct Blocked {
+    call: Arc<Call>,
+    kind: Kind,
+    parts: Vec<Part>,
+    waiter: Waiter,
+    until: Option<Micros>,
+    /// It has looked at all its keys once, and found nothing.
+    is_waiting: bool,
+    is_popping: bool,
+    is_unblocked: bool,
+    ending: Option<Ending>,
+    requests: VecDeque<(u32, Op)>,
+    sabotage: Sabotage,
+}
+
+fn op_of(call: Arc<Call>) -> Op {
+    Op::Command(Box::new(Command::of(call)))
+}
+
+impl Blocked {
+    /// Begins at `now` on the driver's clock. `client` tells it from all others of its node. `is_one_step`: all its keys can change in one.
+    pub fn new(now: Micros, call: Arc<Call>, waiting: Waiting, client: u64, is_one_step: bool) -> Blocked {
+        let keys = &call.keys()[..waiting.key_count];
+        let parts = if is_one_step {
+            vec![keys.to_vec()]
+        } else {
+            keys.iter().map(|key| vec![key.clone()]).collect()
+        };
+        let mut blocked = Blocked {
+            call,
+            kind: waiting.kind,
+            parts: parts.into_iter().map(|keys| Part { keys, ..Part::default() }).collect(),
+            waiter: Waiter { since: now, client, part: 0 },
+            until: waiting.timeout_ms.and_then(|ms| now.0.checked_add(ms.checked_mul(1_000)?)).map(Micros),
+            is_waiting: false,
+            is_popping: false,
+            is_unblocked: false,
+            ending: None,
+            requests: VecDeque::new(),
+            sabotage: Sabotage::NONE,
+        };
+        (0..blocked.parts.len()).for_each(|at| blocked.peek(at));
+        blocked
+    }
+    pub(crate) fn with_sabotage(self, sabotage: Sabotage) -> Blocked {
+        Blocked { sabotage, ..self }
+    }
+    /// Its command.
+    pub fn call(&self) -> &Arc<Call> {
+        &self.call
+    }
+    /// What to ask next, with a number that comes back with its reply.
+    pub fn pull(&mut self) -> Option<(u32, Op)> {
+        self.requests.pop_front()
+    }
+    /// Whether it has found nothing, and has not ended.
+    pub fn is_waiting(&self) -> bool {
+        self.is_waiting && self.ending.is_none()
+    }
+    /// Whether a request of it may take an element.
+    pub fn is_popping(&self) -> bool {
+        self.is_popping
+    }
+    /// How it has ended. Its last requests are still to be pulled then.
+    pub fn ending(&self) -> Option<&Ending> {
+        self.ending.as_ref()
+    }
+    /// Ends it, as soon as no pop is under way.
+    pub fn unblock(&mut self, now: Micros) {
+        self.is_unblocked = true;
+        // One that was not pulled yet need not begin.
+        if let Some(at) = self.requests.iter().position(|(number, _)| number % KIND_COUNT == POP) {
+            self.requests.remove(at);
+            self.is_popping = false;
+        }
+        self.advance(now);
+    }
+    /// Takes the reply to what was asked under `number`.
+    pub fn on_reply(&mut self, now: Micros, number: u32, reply: Reply) {
+        let (at, kind) = ((number / KIND_COUNT) as usize, number % KIND_COUNT);
+        let part = &mut self.parts[at];
+        match kind {
+            PEEK => part.is_peeking = false,
+            POP => self.is_popping = false,
+            WAIT => part.is_parked = false,
+            _ => return,
+        }
+        match reply {
+            _ if self.ending.is_some() => {}
+            Reply::Woken(has_elements) => part.is_ready |= has_elements,
+            Reply::Refused(refusal) if kind != WAIT && self.is_waiting && refusal.may_pass() => {
+                (part.failure, part.must_pause) = (Some(refusal), true);
+                self.end_wait(at);
+            }
+            // It could not go on waiting, but the pop decides.
+            Reply::Refused(_) if self.is_popping => {}
+            Reply::Refused(refusal) => self.end(Ending::Refused(refusal)),
+            Reply::Updated(Outcome::Response(response)) if kind == PEEK => self.on_peeked(at, &response),
+            Reply::Updated(Outcome::Response(response)) if response.is_null() => part.failure = None,
+            Reply::Updated(_) if self.is_over(now) && self.sabotage.is(Bug::TimeoutDropsPop) => {
+                self.end(Ending::TimedOut)
+            }
+            Reply::Updated(outcome) => self.end(Ending::Answered(outcome)),
+            _ => self.end(Ending::Refused(Refusal::Invalid("internal error: unexpected reply from a shard"))),
+        }
+        self.advance(now);
+    }
+
+    fn is_over(&self, now: Micros) -> bool {
+        self.until.is_some_and(|until| until <= now)
+    }
+    fn on_peeked(&mut self, at: usize, response: &Response) {
+        let (mut last_ids, part) = (Vec::new(), &mut self.parts[at]);
+        for item in response.items() {
+            match item {
+                // A key of another type is an error only at first, as in Redis.
+                Item::Integer(kind) => part.is_ready |= kind == self.kind as i64 || !self.is_waiting,
+                Item::Bulk(id) => last_ids.push(Bytes::copy_from_slice(id)),
+                _ => {}
+            }
+        }
+        part.failure = None;
+        if self.kind == Kind::Stream && !self.is_waiting {
+            self.call = Arc::new(self.call.after_ids(&last_ids));
+        }
+    }
+    fn advance(&mut self, now: Micros) {
+        if self.ending.is_some() || self.is_popping {
+            return;
+        }
+        if self.is_unblocked {
+            return self.end(Ending::Unblocked);
+        }
+        if !self.is_waiting && self.parts.iter().any(|part| part.is_peeking) {
+            return;
+        }
+        if let Some(at) = self.parts.iter().position(|part| part.is_ready) {
+            let part = &mut self.parts[at];
+            (part.is_ready, self.is_popping) = (false, true);
+            let call = if self.parts.len() == 1 {
+                self.call.clone()
+            } else {
+                self.call.over(&self.parts[at].keys).into()
+            };
+            return self.ask(at, POP, op_of(call));
+        }
+        self.is_waiting = true;
+        if self.is_over(now) {
+            // It cannot say that there was nothing if it could not look.
+            let failure = self.parts.iter().find_map(|part| part.failure.clone());
+            return self.end(failure.map_or(Ending::TimedOut, Ending::Refused));
+        }
+        let left = self.until.map_or(PATIENCE_MAX, |until| until.since(now).min(PATIENCE_MAX));
+        for at in 0..self.parts.len() {
+            let part = &mut self.parts[at];
+            if core::mem::replace(&mut part.is_parked, true) {
+                continue;
+            }
+            let pauses = core::mem::take(&mut part.must_pause);
+            self.wait(at, WAIT, if pauses { left.min(AGAIN_AFTER) } else { left });
+            // It looks after it has begun to wait, so that it misses no change between the two.
+            if !pauses && !self.parts[at].is_peeking {
+                self.peek(at);
+            }
+        }
+    }
+    fn ask(&mut self, at: usize, kind: u32, op: Op) {
+        self.requests.push_back((at as u32 * KIND_COUNT + kind, op));
+    }
+    fn peek(&mut self, at: usize) {
+        self.parts[at].is_peeking = true;
+        let keys: Vec<&[u8]> = self.parts[at].keys.iter().map(|key| &key[..]).collect();
+        self.ask(at, PEEK, op_of(Arc::new(Call::of(".peek", &keys))));
+    }
+    fn wait(&mut self, at: usize, kind: u32, patience: Micros) {
+        let (keys, waiter) = (self.parts[at].keys.clone(), Waiter { part: at as u32, ..self.waiter });
+        self.ask(at, kind, Op::Wait(Box::new(Wait { keys, kind: self.kind, waiter, patience })));
+    }
+    /// Has a wait answered at once.
+    fn end_wait(&mut self, at: usize) {
+        if self.parts[at].is_parked {
+            self.wait(at, END_WAIT, Micros(0));
+        }
+    }
+    fn end(&mut self, ending: Ending) {
+        self.ending = Some(ending);
+        (0..self.parts.len()).for_each(|at| self.end_wait(at));
+    }
+}
