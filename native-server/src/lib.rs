@@ -27,7 +27,6 @@ pub mod unusable;
 
 pub mod clock;
 pub mod disk;
-mod glob;
 mod hex;
 pub mod keepalive;
 pub mod log;

@@ -6,6 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tracing::Level;
 
+/// How many settings Redis has for the encoding of collections.
+pub const ENCODING_COUNT: usize = 16;
+
 /// Their values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tunables {
@@ -19,6 +22,8 @@ pub struct Tunables {
     pub slow_us: i64,
     /// Most entries of the slow log.
     pub slow_count_max: u32,
+    /// What clients have set of those settings. It has no effect.
+    pub encodings: [Option<i32>; ENCODING_COUNT],
 }
 
 impl Tunables {

@@ -2,7 +2,7 @@
 
 use super::password::Hash;
 use super::rule::{KeyUse, Rule, Secret};
-use crate::glob;
+use kvorum_core::base::glob_matches;
 use std::sync::Arc;
 
 /// Most passwords of a user: a wrong login may cost a slow hash for each.
@@ -105,7 +105,7 @@ impl User {
     pub fn may_use(&self, key: &[u8], wanted: KeyUse) -> bool {
         self.keys
             .iter()
-            .any(|(allowed, pattern)| allowed.covers(wanted) && glob::matches(pattern.as_bytes(), key))
+            .any(|(allowed, pattern)| allowed.covers(wanted) && glob_matches(pattern.as_bytes(), key))
     }
     /// Whether it may use every key so.
     pub fn may_use_all(&self, wanted: KeyUse) -> bool {

@@ -2,22 +2,22 @@
 //! used when the reply comes. Refusals are encoded here too, with a code that tells "not done" from "outcome unknown".
 
 use super::arguments::integer;
-use super::bits;
-use super::strong::version_text;
+use super::strong::{WRONG_TYPE, held_in, version_text};
+use super::{bits, collections};
 use crate::hex::to_hex;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Named, ReadReply, Refusal, Reply, version_of};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Outcome, Version};
+use kvorum_core::value::{Kind, Outcome, Version};
 use kvorum_core::version::{Cell, Sibling, encode_context};
 use std::sync::{Arc, OnceLock};
 
 /// How the reply to one request is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// `GET`: the winner's value or nothing.
+    /// `GET`: the winner's value or nothing. A command on collections: what it has answered.
     Value,
     /// `SET`: OK.
     Ok,
@@ -27,7 +27,7 @@ pub enum Answer {
     Values(u32),
     /// `EXISTS` that names one key so many times: that number if it lives.
     Lives(u32),
-    /// `TYPE`: string or none.
+    /// `TYPE`.
     Type,
     /// `STRLEN`.
     Length,
@@ -105,6 +105,8 @@ pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'
     out.error(refusal.code(), &refusal_message(refusal, view));
 }
 
+/// Key, version and index add about this much to each copy of a value.
+const KEY_BYTES: u64 = 80;
 /// Memory for a key of a page beside its bytes.
 pub(super) const LISTED_KEY_BYTES: usize = 48;
 
@@ -136,6 +138,7 @@ fn rare_reply_bytes(reply: &Reply) -> usize {
 fn outcome_bytes(outcome: &Outcome) -> usize {
     match outcome {
         Outcome::Value(Some(value)) => value.len(),
+        Outcome::Response(response) => response.byte_count(),
         Outcome::Found(Some(held)) => held.bytes.len(),
         Outcome::All(Some(outcomes)) => outcomes.iter().map(outcome_bytes).sum(),
         _ => 0,
@@ -178,6 +181,7 @@ impl Answer {
     #[inline]
     pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         match (self, reply) {
+            (_, Reply::Read(read)) if read.kind != Kind::String => self.encode_collection(read, moment, out),
             (Answer::Value, Reply::Read(read)) => match read.winner(moment.now_ms).and_then(Sibling::value) {
                 Some(value) => out.value(value),
                 None => out.null(),
@@ -198,6 +202,25 @@ impl Answer {
             (_, Reply::Updated(outcome)) => self.encode_outcome(outcome, out),
             (Answer::Explained, Reply::Explained(text)) => out.bulk(text.as_bytes()),
             (_, _) => out.error("ERR", "internal error: unexpected reply from a shard"),
+        }
+    }
+    /// The key of a read holds a collection.
+    #[cold]
+    fn encode_collection(&self, read: &ReadReply, moment: Moment, out: &mut Replies<'_>) {
+        let held = held_in(read, moment.now_ms);
+        let shape = held.as_ref().and_then(|held| held.shape()).unwrap_or_default();
+        match self {
+            Answer::Lives(_) | Answer::Ends { .. } | Answer::Watched(_) => {
+                self.encode_read(read, moment, out)
+            }
+            Answer::Values(count) => {
+                out.array(*count as usize);
+                (0..*count).for_each(|_| out.null());
+            }
+            Answer::Type => out.simple(read.kind.name()),
+            Answer::Encoding => out.bulk(collections::encoding_of(read.kind, shape).as_bytes()),
+            Answer::MemoryUsage => out.integer((shape.bytes + KEY_BYTES) as i64),
+            _ => out.error("WRONGTYPE", WRONG_TYPE),
         }
     }
     fn encode_read(&self, read: &ReadReply, moment: Moment, out: &mut Replies<'_>) {
@@ -254,8 +277,7 @@ impl Answer {
             },
             Answer::MemoryUsage => match found.and_then(Sibling::value) {
                 None => out.null(),
-                // Key, version and index add about this much to each copy.
-                Some(value) => out.integer(value.len() as i64 + 80),
+                Some(value) => out.integer((value.len() as u64 + KEY_BYTES) as i64),
             },
             Answer::Siblings(asked) => {
                 if asked.with_context {

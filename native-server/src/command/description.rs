@@ -268,16 +268,18 @@ mod tests {
             let is_its_row = |row: &&str| row.split('|').nth(1).is_some_and(|names| names.contains(&name));
             let row = text.lines().find(is_its_row).expect(&name);
             assert!(row.ends_with(&format!("| {cell} |")), "docs/commands.md should say of {name}: {cell}");
-            let differs = row.contains("| differs |") || row.contains("| strong |");
-            assert_eq!(differs, cell.contains("Here:"), "{row}");
+            assert!(
+                row.contains("| strong |") || row.contains("| differs |") == cell.contains("Here:"),
+                "{row}"
+            );
         }
     }
 
     #[test]
     fn each_name_is_described_once_and_found() {
         assert!(all().is_sorted_by(|one, other| one.name < other.name));
-        assert!(refusal_of(b"LPUSH").is_some_and(|reason| reason.contains("strings only")));
-        assert!(refusal_of(b"SetBit").is_some_and(|reason| reason.contains("GET it")));
+        assert!(refusal_of(b"HEXPIRE").is_some_and(|reason| reason.contains("cannot expire")));
+        assert!(refusal_of(b"BitOp").is_some_and(|reason| reason.contains("GET it")));
         assert_eq!([refusal_of(b"get"), refusal_of(b"nosuch"), refusal_of(b"function|list")], [None; 3]);
         let names = |name| subcommands_of(name).map(|known| known.name).collect::<Vec<_>>();
         assert_eq!(names("memory").len(), 6);

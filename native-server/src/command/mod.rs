@@ -14,6 +14,8 @@ mod plan;
 
 mod answer;
 mod bits;
+mod blocking;
+pub mod collections;
 pub mod local;
 mod measured;
 mod rename;
@@ -39,6 +41,7 @@ pub mod process;
 pub use admin_call::{AdminCall, AdminCallDone};
 pub use answer::{Answer, Moment, refusal_message, refuse, reply_bytes};
 pub use arguments::{CommandError, ttl};
+pub use blocking::{Blocking, Interruption};
 pub use measured::Measured;
 pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::{Plan, plan, plan_plain};

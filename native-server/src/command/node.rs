@@ -1,7 +1,7 @@
 //! What commands may ask about their node: its settings, its load, its view of the cluster and its clients. Commands
 //! ask through the trait [`NodeFacts`], so they also work on a node that is still reading its data.
 
-use super::{ClientInfo, SlowLog};
+use super::{ClientInfo, Interruption, SlowLog};
 use crate::access::Access;
 use crate::budget::Budget;
 use crate::certificates::Certificates;
@@ -114,6 +114,8 @@ pub trait NodeFacts {
     fn clients(&self) -> Vec<Arc<ClientInfo>>;
     /// Closes a client's connection.
     fn kill(&self, client: &ClientInfo);
+    /// Ends the blocking command of a client.
+    fn unblock(&self, client: &ClientInfo, why: Interruption);
     /// Sets counters back (`CONFIG RESETSTAT`).
     fn reset_stats(&self);
 }

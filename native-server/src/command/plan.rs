@@ -10,7 +10,7 @@ use super::rename::Rename;
 use super::step::{KEY_COUNT_MAX, OneStep, Scope, needs_journals};
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
-use super::{AdminCall, acl, bits, login, rights, script, strong};
+use super::{AdminCall, acl, bits, collections, login, rights, script, strong};
 use super::{Answer, NodeFacts, Session, Spec, Task, TaskKind, Verb, find, local};
 use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
@@ -18,7 +18,7 @@ use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{ExpireWhen, Expiry, Op};
 use kvorum_core::ring::{Keyspace, SLOT_COUNT};
-use kvorum_core::value::{Update, When};
+use kvorum_core::value::{Kind, Update, When};
 use std::collections::{HashSet, VecDeque};
 
 /// What is to be done about a command.
@@ -161,6 +161,9 @@ fn plan_known(
             plan => plan,
         };
     }
+    if let Some(definition) = collections::definition_of(spec) {
+        return collections::plan(definition, args, session, node, out);
+    }
     plan_other(spec, args, session, node, now_ms, out)
 }
 
@@ -250,6 +253,9 @@ pub(super) fn plan_for_script(args: Args<'_>, now_ms: u64) -> Result<(Op, Answer
     }
     if spec.verb == Verb::Object && is(args.get(1), "encoding") && args.len() == 3 {
         return Ok(encoding(args));
+    }
+    if let Some(definition) = collections::definition_of(spec) {
+        return Ok((collections::op_of(collections::call_of(definition, args)), Answer::Value));
     }
     let request = match about_keys(spec, args, (Keyspace::STRONG, || true), now_ms).transpose()? {
         Some(Plan::Ask { op, answer }) if spec.verb != Verb::KvExplain => Some((op, answer)),
@@ -426,7 +432,7 @@ fn set(args: Args<'_>, is_strong: impl Fn() -> bool, now_ms: u64) -> Result<Plan
     Ok(strong::set(args.get(1), args.get(2), expiry, condition.unwrap_or(When::Always), returns))
 }
 
-/// Judges the options of `MEMORY USAGE`, which change nothing here: a string is one piece.
+/// Judges the options of `MEMORY USAGE`, which change nothing here: each key knows its size.
 fn samples(args: Args<'_>) -> Result<(), CommandError> {
     for at in (0..args.len()).step_by(2) {
         if !is(args.get(at), "samples") || at + 1 >= args.len() || integer(args.get(at + 1))? < 0 {
@@ -570,7 +576,7 @@ fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, CommandError> 
     let cursor = text.and_then(|text| text.parse().ok());
     let at = cursor.and_then(|cursor| place_of(cursor, partition_count));
     let mut at = Some(at.ok_or_else(|| err("invalid cursor"))?);
-    let (mut pattern, mut count) = (None, 10);
+    let (mut pattern, mut kind, mut count) = (None, None, 10);
     for option in (2..args.len()).step_by(2) {
         let (word, value) = (args.get(option), args.get(option + 1));
         if option + 1 >= args.len() {
@@ -583,15 +589,14 @@ fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, CommandError> 
                 return Err(syntax());
             }
         } else if is(word, "type") {
-            if !is(value, "string") {
-                at = None;
-            }
+            kind = Kind::named(value);
+            at = at.filter(|_| kind.is_some());
         } else {
             return Err(syntax());
         }
     }
     let walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
-    Ok(TaskKind::Scan { walk, pattern, found: Vec::new() })
+    Ok(TaskKind::Scan { walk, pattern, kind, found: Vec::new() })
 }
 
 fn count_in_slot(args: Args<'_>, node: &dyn NodeFacts) -> Result<Plan, CommandError> {

@@ -3,12 +3,13 @@
 
 use super::Moment;
 use super::answer::{refusal_message, refuse};
+use super::collections::op_of;
 use super::strong::held_in;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::data::{Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Held, Outcome, Update, Version, When};
+use kvorum_core::value::{Call, Held, Item, Kind, Outcome, Update, Version, When};
 
 /// Most copies of a source that others keep changing.
 const COPY_COUNT_MAX: u8 = 16;
@@ -29,11 +30,17 @@ pub struct Rename {
 #[derive(Debug, Clone, Copy)]
 enum State {
     Reading,
+    /// All elements of a source that had this version.
+    Dumping(Version),
     /// The source of this version.
     Copying(Version),
     Deleting,
     Done,
     NoSuchKey,
+}
+
+fn call(name: &str, words: &[&[u8]]) -> Op {
+    op_of(Call::of(name, words).into())
 }
 
 impl Rename {
@@ -57,13 +64,25 @@ impl Rename {
         (self.state, self.next) = match (self.state, reply) {
             (State::Reading, Reply::Read(read)) => match held_in(read, moment.now_ms) {
                 None if self.copy_count == 0 => (State::NoSuchKey, None),
-                Some(Held { bytes: value, ends_ms, version }) if self.source != self.target => {
+                Some(held) if self.source != self.target && held.kind != Kind::String => {
+                    (State::Dumping(held.version), Some(call(".dump", &[&self.source])))
+                }
+                Some(Held { bytes: value, ends_ms, version, .. }) if self.source != self.target => {
                     self.value_bytes = value.len();
                     let (key, expiry) = (self.target.clone(), ends_ms.map_or(Expiry::Never, Expiry::At));
                     (State::Copying(version), Some(Op::Put { key, value, context: None, expiry, w: None }))
                 }
                 _ => (State::Done, None),
             },
+            (State::Dumping(version), Reply::Updated(Outcome::Response(response))) => {
+                match response.items().next() {
+                    Some(Item::Bulk(record)) => {
+                        self.value_bytes = record.len();
+                        (State::Copying(version), Some(call(".restore", &[&self.target, record])))
+                    }
+                    _ => (if self.copy_count == 0 { State::NoSuchKey } else { State::Done }, None),
+                }
+            }
             (State::Copying(version), _) => {
                 (self.copy_count, self.value_bytes) = (self.copy_count + 1, 0);
                 let update = Update::Delete { when: When::Unchanged(version), returns_old: false }.into();

@@ -2,7 +2,7 @@
 //! `CLIENT REPLY`, a `MULTI`. [`ClientInfo`] is the part that other connections can see, with `CLIENT LIST`.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
@@ -43,6 +43,8 @@ pub struct ClientInfo {
     last_verb: AtomicU8,
     /// When that came, on the wall clock.
     last_at_us: AtomicU64,
+    /// Its command waits for elements.
+    is_blocked: AtomicBool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -68,6 +70,7 @@ impl ClientInfo {
             names,
             last_verb: u8::MAX.into(),
             last_at_us: 0.into(),
+            is_blocked: false.into(),
         }
     }
     /// Notes its latest command, and the time on the wall clock.
@@ -75,6 +78,13 @@ impl ClientInfo {
     pub fn note_command(&self, verb: Option<Verb>, at: Micros) {
         self.last_verb.store(verb.map_or(u8::MAX, |verb| verb as u8), Ordering::Relaxed);
         self.last_at_us.store(at.0, Ordering::Relaxed);
+    }
+    /// Whether its command waits for elements.
+    pub fn is_blocked(&self) -> bool {
+        self.is_blocked.load(Ordering::Relaxed)
+    }
+    pub(super) fn set_blocked(&self, is_blocked: bool) {
+        self.is_blocked.store(is_blocked, Ordering::Relaxed);
     }
     /// The user that it is logged in as.
     pub fn user(&self) -> String {
@@ -118,8 +128,9 @@ impl ClientInfo {
         let command =
             specs().get(usize::from(self.last_verb.load(Ordering::Relaxed))).map_or("NULL", |spec| spec.name);
         let Names { name, user, library, library_version, resp, keyspace } = self.with(|names| names.clone());
+        let flags = if self.is_blocked() { "b" } else { "N" };
         format!(
-            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags=N db={keyspace} sub=0 psub=0 ssub=0 multi=-1 \
+            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub=0 psub=0 ssub=0 multi=-1 \
              watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
              user={user} redir=-1 resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
             self.id, self.addr, self.laddr,

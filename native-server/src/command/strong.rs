@@ -3,7 +3,7 @@
 
 use super::arguments::{CommandError, err, integer, is, not_an_integer, syntax};
 use super::step::OneStep;
-use super::{Answer, NodeFacts, Plan, Session, Spec, Task, Verb};
+use super::{Answer, NodeFacts, Plan, Session, Spec, Task, Verb, collections};
 use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
@@ -14,6 +14,8 @@ use kvorum_core::value::{Command, Decimal, Held, Lifetime, Misfit, Outcome, Upda
 
 const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
  /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes";
+
+pub(super) const WRONG_TYPE: &str = "Operation against a key holding the wrong kind of value";
 
 /// Whether the keyspace of a session is strong.
 pub fn is_strong(session: &Session, node: &dyn NodeFacts) -> bool {
@@ -117,6 +119,7 @@ fn replaces(args: Args<'_>, keyspace: KeyspaceId) -> Result<bool, CommandError> 
 pub fn held_in(read: &ReadReply, now_ms: u64) -> Option<Held> {
     let (sibling, cell) = read.winner(now_ms).zip(read.cell.as_ref())?;
     Some(Held {
+        kind: read.kind,
         bytes: sibling.value()?.clone(),
         ends_ms: sibling.expires_at_ms(),
         version: version_of(cell),
@@ -190,6 +193,7 @@ impl Answer {
             (_, Outcome::Done { .. }) => out.integer(1),
             (_, Outcome::Unmet { .. }) => out.integer(0),
             (_, Outcome::Number(number)) => out.integer(*number),
+            (_, Outcome::Response(response)) => collections::encode(response, out),
             (_, Outcome::Value(Some(value))) => out.value(value),
             (_, Outcome::Value(None) | Outcome::Found(None)) => out.null(),
             (_, Outcome::Found(Some(held))) => out.value(&held.bytes),
@@ -204,6 +208,7 @@ impl Answer {
                     Misfit::Overflow => err("increment or decrement would overflow"),
                     Misfit::NoDecimal => err("value is not a valid float"),
                     Misfit::TooLong => too_long(),
+                    Misfit::WrongType => CommandError { code: "WRONGTYPE", message: WRONG_TYPE.into() },
                 };
                 out.error(error.code, &error.message);
             }

@@ -27,6 +27,14 @@ verbs! {
     Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
     EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
     ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, KvGet, KvPut, KvDel, KvCas, KvExplain,
+    SetBit, BitField, BitFieldRo, HSet, HSetNx, HMSet, HGet, HMGet, HGetAll, HKeys, HVals, HDel, HExists, HLen, HStrLen, HIncrBy,
+    HIncrByFloat, HRandField, HScan, HTtl, HPTtl, HExpireTime, HPExpireTime, HPersist, LPush, RPush, LPushX, RPushX, LPop, RPop,
+    LMPop, LLen, LRange, LIndex, LSet, LInsert, LRem, LTrim, LPos, LMove, RPopLPush, BLPop, BRPop, BLMPop, BLMove, BRPopLPush,
+    SAdd, SRem, SCard, SIsMember, SMIsMember, SMembers, SPop, SRandMember, SScan, SMove, SInter, SInterCard, SInterStore, SUnion,
+    SUnionStore, SDiff, SDiffStore, ZAdd, ZIncrBy, ZRem, ZCard, ZScore, ZMScore, ZRank, ZRevRank, ZCount, ZLexCount, ZRange,
+    ZRevRange, ZRangeByScore, ZRevRangeByScore, ZRangeByLex, ZRevRangeByLex, ZRangeStore, ZRemRangeByRank, ZRemRangeByScore,
+    ZRemRangeByLex, ZRandMember, ZScan, ZPopMin, ZPopMax, ZMPop, BZPopMin, BZPopMax, BZMPop, ZInter, ZInterCard, ZInterStore,
+    ZUnion, ZUnionStore, ZDiff, ZDiffStore, XAdd, XLen, XRange, XRevRange, XRead, XTrim, XDel, XSetId,
 }
 
 /// What the server needs to know about a supported command for every request.
@@ -85,7 +93,7 @@ pub fn specs() -> &'static [Spec] {
     &SPECS
 }
 
-const INDEX_SIZE: usize = 512;
+const INDEX_SIZE: usize = 1_024;
 /// Longest known name.
 const NAME_BYTES_MAX: usize = 16;
 
@@ -168,6 +176,6 @@ mod tests {
             let upper = spec.name.to_ascii_uppercase();
             assert_eq!(find(upper.as_bytes()).map(|found| found.verb), Some(spec.verb));
         }
-        assert!(["nosuch", "", "lpush", "config|get"].iter().all(|name| find(name.as_bytes()).is_none()));
+        assert!(["nosuch", "", "pfadd", "config|get"].iter().all(|name| find(name.as_bytes()).is_none()));
     }
 }

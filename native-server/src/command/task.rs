@@ -2,18 +2,19 @@
 //! collects the replies in any order, and encodes one answer. It knows no shards and no connection.
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
+use super::blocking::Blocking;
 use super::measured::Measured;
 use super::rename::Rename;
 use super::step::OneStep;
 use super::transaction::Transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk};
-use crate::glob;
 use crate::resp::Replies;
 use bytes::Bytes;
+use kvorum_core::base::glob_matches;
 use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::Command;
+use kvorum_core::value::{Command, Kind};
 use kvorum_core::version::Sibling;
 use std::collections::VecDeque;
 
@@ -83,6 +84,8 @@ pub enum TaskKind {
     },
     /// `GETDEL` and its kin, if the value may be large.
     Measured(Box<Measured>),
+    /// `BLPOP` and its kin.
+    Blocking(Box<Blocking>),
     /// `RENAME`.
     Rename(Box<Rename>),
     /// `SCAN`.
@@ -91,6 +94,8 @@ pub enum TaskKind {
         walk: ScanWalk,
         /// Only these.
         pattern: Option<Bytes>,
+        /// Only of this type.
+        kind: Option<Kind>,
         /// What matched.
         found: Vec<Bytes>,
     },
@@ -144,6 +149,10 @@ fn value_of(reply: &Reply, moment: Moment) -> Option<Bytes> {
     Sibling::value(winner).cloned()
 }
 
+fn is_string(reply: &Reply) -> bool {
+    matches!(reply, Reply::Read(read) if read.kind == Kind::String)
+}
+
 fn get(key: Bytes) -> Op {
     Op::Get { key, r: None }
 }
@@ -177,6 +186,7 @@ impl Task {
             TaskKind::Transaction(transaction) => transaction.answer_bytes(),
             TaskKind::Step(step) => step.answer_bytes(),
             TaskKind::Measured(write) => write.answer_bytes(),
+            TaskKind::Blocking(blocking) => blocking.answer_bytes(),
             TaskKind::Rename(rename) => rename.value_bytes(),
             TaskKind::Get { values, bytes, .. } if !values.is_empty() => *bytes,
             TaskKind::GetThenExpire { value, .. } => value.as_ref().map_or(0, Bytes::len),
@@ -192,6 +202,7 @@ impl Task {
             TaskKind::GetThenExpire { key, .. } => vec![key],
             TaskKind::Rename(rename) => rename.keys(),
             TaskKind::Step(step) => step.keys(),
+            TaskKind::Blocking(blocking) => blocking.call().keys().iter().collect(),
             _ => return None,
         };
         Some(keys.into_iter().map(|key| &key[..]).collect())
@@ -233,6 +244,10 @@ impl Task {
         };
         Some((Op::Command(Box::new(command)), answer))
     }
+    /// Its blocking command, if it is one.
+    pub fn blocking(&mut self) -> Option<&mut Blocking> {
+        if let TaskKind::Blocking(blocking) = &mut self.kind { Some(blocking) } else { None }
+    }
     pub(super) fn is_step(&self) -> bool {
         matches!(self.kind, TaskKind::Step(_))
     }
@@ -251,7 +266,7 @@ impl Task {
         let listed = |pattern: Option<&Bytes>| {
             let Reply::Page(page) = reply else { return 0 };
             let keys = page.entries.iter().map(|entry| &entry.key);
-            let matching = keys.filter(|key| pattern.is_none_or(|pattern| glob::matches(pattern, key)));
+            let matching = keys.filter(|key| pattern.is_none_or(|pattern| glob_matches(pattern, key)));
             matching.map(|key| key.len() + LISTED_KEY_BYTES).sum()
         };
         match &self.kind {
@@ -301,7 +316,8 @@ impl Task {
     /// What to ask next, with a number that comes back with its reply; `None` for now when as much as may be is in
     /// flight, or nothing is left.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
-        if self.outstanding >= WINDOW || self.refusal.is_some() {
+        // The waits of a blocking command cost nothing, and none may wait for another.
+        if (self.outstanding >= WINDOW && self.blocking().is_none()) || self.refusal.is_some() {
             return None;
         }
         let next = match &mut self.kind {
@@ -338,6 +354,7 @@ impl Task {
             TaskKind::Step(step) => {
                 step.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?.map(|op| (0, op))
             }
+            TaskKind::Blocking(blocking) => blocking.pull(),
             TaskKind::Rename(rename) => rename.pull().map(|op| (0, op)),
             TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
@@ -363,6 +380,9 @@ impl Task {
         if let TaskKind::Transaction(transaction) = &mut self.kind {
             return transaction.on_reply(number, reply, moment);
         }
+        if let Some(blocking) = self.blocking() {
+            return blocking.on_reply(number, reply);
+        }
         if let TaskKind::Step(step) = &mut self.kind {
             let Err(refusal) = step.on_reply(reply, moment) else { return };
             return match step.take_fallback(&refusal) {
@@ -387,7 +407,7 @@ impl Task {
         match &mut self.kind {
             TaskKind::Get { values, bytes, .. } => {
                 if let Some(value) = values.get_mut(number as usize) {
-                    *value = value_of(&reply, moment);
+                    *value = value_of(&reply, moment).filter(|_| is_string(&reply));
                     *bytes += value.as_ref().map_or(0, Bytes::len);
                 }
                 if *bytes > GET_BYTES_MAX {
@@ -407,10 +427,12 @@ impl Task {
                     *value = value_of(&reply, moment);
                 }
             }
-            TaskKind::Scan { walk, pattern, found } => {
+            TaskKind::Scan { walk, pattern, kind, found } => {
                 let Reply::Page(page) = reply else { return };
-                let keys = walk.on_page(page).into_iter().map(|entry| entry.key);
-                for key in keys.filter(|key| pattern.as_ref().is_none_or(|p| glob::matches(p, key))) {
+                let keys =
+                    walk.on_page(page).into_iter().filter(|entry| kind.is_none_or(|kind| kind == entry.kind));
+                let keys = keys.map(|entry| entry.key);
+                for key in keys.filter(|key| pattern.as_ref().is_none_or(|p| glob_matches(p, key))) {
                     self.listed_bytes += key.len() + LISTED_KEY_BYTES;
                     found.push(key);
                 }
@@ -418,7 +440,7 @@ impl Task {
             TaskKind::Keys { walk, pattern, found, bytes } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
-                for entry in page.entries.into_iter().filter(|entry| glob::matches(pattern, &entry.key)) {
+                for entry in page.entries.into_iter().filter(|entry| glob_matches(pattern, &entry.key)) {
                     *bytes += entry.key.len() + 16;
                     self.listed_bytes += entry.key.len() + LISTED_KEY_BYTES;
                     found.push(entry.key);
@@ -443,7 +465,7 @@ impl Task {
                     self.refuse(refusal);
                 }
             }
-            TaskKind::Transaction(_) | TaskKind::Step(_) => {} // Taken above.
+            TaskKind::Transaction(_) | TaskKind::Step(_) | TaskKind::Blocking(_) => {} // Taken above.
             TaskKind::Flush { walk, keys, .. } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
@@ -481,6 +503,7 @@ impl Task {
             TaskKind::Set { .. } | TaskKind::Flush { .. } => out.ok(),
             TaskKind::Transaction(transaction) => transaction.encode(view, out),
             TaskKind::Step(step) => step.encode(view, out),
+            TaskKind::Blocking(blocking) => blocking.encode(view, out),
             TaskKind::Measured(write) => write.encode(view, out),
             TaskKind::Tally { count, .. } => out.integer(*count),
             TaskKind::GetThenExpire { value, .. } => match value {
@@ -539,12 +562,16 @@ mod tests {
     #[test]
     fn a_scan_ends_after_the_last_partition() {
         let walk = ScanWalk::new(Some((PartitionId(62), 9)), 64, 10);
-        let kind = TaskKind::Scan { walk, pattern: Some(Bytes::from_static(b"b*")), found: Vec::new() };
+        let kind =
+            TaskKind::Scan { walk, pattern: Some(Bytes::from_static(b"b*")), kind: None, found: Vec::new() };
         let said = run(Task::new(kind), |op| match op {
             Op::Scan { partition, from_hash, .. } => {
                 assert!(partition.0 == 63 || from_hash == 9);
-                let key =
-                    |text: &'static str| PageEntry { hash: 1, key: Bytes::from_static(text.as_bytes()) };
+                let key = |text: &'static str| PageEntry {
+                    hash: 1,
+                    key: Bytes::from_static(text.as_bytes()),
+                    kind: Kind::String,
+                };
                 Reply::Page(Page { entries: vec![key("a"), key("b1")], next_hash: None, looked_at: 2 })
             }
             _ => panic!("a scan asks for pages"),
@@ -563,7 +590,8 @@ mod tests {
         };
         let said = run(Task::new(kind), |op| match op {
             Op::Scan { from_hash, .. } => {
-                let entries = (0..10).map(|_| PageEntry { hash: 0, key: Bytes::new() }).collect();
+                let entries =
+                    (0..10).map(|_| PageEntry { hash: 0, key: Bytes::new(), kind: Kind::String }).collect();
                 Reply::Page(Page { entries, next_hash: (from_hash == 0).then_some(7), looked_at: 10 })
             }
             _ => {

@@ -16,7 +16,7 @@ use super::plan::plan_one;
 use super::script::local_run;
 use super::step::{KEY_COUNT_MAX, OneStep, Part, Scope, Shape};
 use super::task::Task;
-use super::{Answer, NodeFacts, Plan, Session, Spec, TaskKind, Verb, find, rights};
+use super::{Answer, Blocking, NodeFacts, Plan, Session, Spec, TaskKind, Verb, collections, find, rights};
 use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use execution::Step;
@@ -114,7 +114,11 @@ pub fn gather(
             check_rights(spec, args, session, node).map(|()| Queued::Local(OwnedArgs::of(args)))
         }
         _ => match plan_queued(args, session, node, now_ms, &mut encoded) {
-            Plan::Answered if encoded.starts_with(b"-") => Err(err("")),
+            Plan::Answered
+                if encoded.starts_with(b"-") && !fails_when_run(args, &encoded, Scope::of(session, node)) =>
+            {
+                Err(err(""))
+            }
             Plan::Answered
                 if matches!(verb, Some(Verb::Time | Verb::Info | Verb::SlowLog | Verb::Cluster)) =>
             {
@@ -153,6 +157,14 @@ pub fn gather(
     Some((verb, Plan::Answered))
 }
 
+/// Whether an error is about the arguments of a command on collections. As in Redis, that is its answer, and the others are done.
+fn fails_when_run(args: Args<'_>, error: &[u8], scope: Scope) -> bool {
+    let is_call = |spec: &Spec| collections::definition_of(spec).is_some() && spec.takes(args.len());
+    find(args.get(0)).is_some_and(is_call)
+        && error.starts_with(b"-ERR")
+        && collections::check_keyspace(scope).is_ok()
+}
+
 fn check_rights(
     spec: &Spec,
     args: Args<'_>,
@@ -188,7 +200,14 @@ fn step_of(
         Queued::Local(command) => (command, true),
     };
     let mut encoded = Vec::new();
-    match plan_queued(command.as_args(), session, node, now_ms, &mut encoded) {
+    let plan = match plan_queued(command.as_args(), session, node, now_ms, &mut encoded) {
+        Plan::Ask { op, answer } => collections::with_room(&op).map_or(Plan::Ask { op, answer }, Plan::Run),
+        Plan::Run(mut task) => {
+            Plan::Run(task.blocking().and_then(Blocking::stop_waiting).map_or(task, collections::step_of))
+        }
+        plan => plan,
+    };
+    match plan {
         Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
         Plan::Run(mut task) => {
             task.set_keyspace(session.keyspace);
@@ -304,7 +323,9 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     let has_several_keys =
         steps.iter().flat_map(Step::keys).flatten().any(|other| Some(other) != key.as_deref());
     let local = (scope == Scope::Key && has_script).then(|| local_run(key, session, node, now_ms));
-    let fallback = (watched.is_empty() && has_several_keys).then(|| by_itself(steps));
+    let has_call = commands.iter().any(|(op, _)| op.as_ref().and_then(collections::call_in).is_some());
+    // Earlier versions did transactions on strings key by key, at any size.
+    let fallback = (watched.is_empty() && has_several_keys && !has_call).then(|| by_itself(steps));
     Ok(Plan::Run(Task::of_step(OneStep::new(commands, watched, Shape::Exec).run_by(local).or_else(fallback))))
 }
 

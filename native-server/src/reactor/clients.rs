@@ -19,12 +19,12 @@ use super::mailbox::{Caller, Mail};
 use super::pause::PausedSince;
 use super::shared::bump;
 use crate::budget::Account;
-use crate::command::{AdminCallDone, ClientInfo, Session, SlowCommand, Task, reply_bytes};
+use crate::command::{AdminCallDone, ClientInfo, Interruption, Session, SlowCommand, Task, reply_bytes};
 use crate::keepalive::keep_alive;
 use crate::stream::Stream;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::data::Reply;
+use kvorum_core::data::{Refusal, Reply};
 use loading::EarlyClients;
 use mio::Interest;
 use slab::Slab;
@@ -220,6 +220,11 @@ impl Clients {
     #[inline]
     pub fn on_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, reply: &Reply) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return cx.count_reply(reply) };
+        if let Reply::Refused(Refusal::AnswerTooLarge(bytes)) = reply
+            && connection.repeat_with_room(sequence, *bytes)
+        {
+            return self.dispatcher.dirty.add(place);
+        }
         let (moment, bytes) = (cx.moment(), reply_bytes(reply));
         if !connection.has_room(bytes) {
             // A write that returns a value tells the size as well.
@@ -266,11 +271,17 @@ impl Clients {
     }
 
     /// Answers a command with the result of its task.
-    pub fn end_task(&mut self, cx: &Context<'_>, place: u32, sequence: u32, task: &Task) {
+    pub fn end_task(&mut self, cx: &Context<'_>, place: u32, sequence: u32, task: &mut Task) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
         let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
         let (bytes, answered) = (task.answer_bytes(), &mut self.dispatcher.answered);
         if connection.pipeline.answer(sequence, bytes, stats, answered, |_, out| task.encode(view, out)) {
+            if let Some(blocking) = task.blocking() {
+                answered.pop(); // Its wait does not make it a slow command.
+                if blocking.closes() {
+                    connection.close();
+                }
+            }
             connection.unblock();
             connection.pipeline.set_gathered(0);
             self.dispatcher.after_answer(connection);
@@ -339,6 +350,12 @@ impl Clients {
         }
     }
 
+    /// `CLIENT UNBLOCK`.
+    pub fn unblock(&self, cx: &mut Context<'_>, id: u64, why: Interruption) {
+        let found = self.connections.iter().find(|(_, each)| each.session.info.id == id);
+        cx.out.tasks.extend(found.map(|(place, _)| TaskEvent::Interrupt { connection: place as u32, why }));
+    }
+
     /// On a node that is full, closes clients that have not logged in within `timeout`, so that they cannot lock users out.
     #[cold]
     pub fn close_anonymous(&mut self, cx: &Context<'_>, timeout: Duration) {
@@ -355,15 +372,21 @@ impl Clients {
     }
 
     /// If the users have changed, gives all clients their present rights, and closes those of deleted users.
-    pub fn refresh_logins(&mut self, cx: &Context<'_>) {
+    pub fn refresh_logins(&mut self, cx: &mut Context<'_>) {
         let epoch = cx.shared.users_epoch();
         if std::mem::replace(&mut self.users_epoch, epoch) == epoch {
             return;
         }
         for (place, connection) in &mut self.connections {
+            let before = connection.session.login().cloned();
             if !connection.session.refresh(&cx.shared.settings.access) {
                 connection.close();
                 self.dispatcher.dirty.add(place as u32);
+            }
+            if connection.session.is_restricted() && connection.session.login() != before.as_ref() {
+                cx.out
+                    .tasks
+                    .push_back(TaskEvent::Interrupt { connection: place as u32, why: Interruption::Close });
             }
         }
     }

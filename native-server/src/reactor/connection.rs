@@ -32,6 +32,7 @@ use input::Input;
 use intake::{ARGUMENT_BYTES, Intake};
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::data::{Op, Reply};
+use kvorum_core::value::ANSWER_BYTES_MAX;
 use pipeline::Pipeline;
 use std::io;
 use std::sync::Arc;
@@ -525,11 +526,23 @@ impl Connection {
         self.pipeline.end_deferral(sequence);
         let bytes = self.pipeline.awaited(sequence).map_or(0, |answer| answer.bytes(reply, moment));
         let is_next = sequence == self.pipeline.first_sequence();
-        let is_admitted = bytes <= TINY_BYTES || !is_repeatable(reply) || self.make_room(bytes, is_next);
+        let is_read = is_repeatable(reply) || self.pipeline.read_limit(sequence).is_some();
+        let is_admitted = bytes <= TINY_BYTES || !is_read || self.make_room(bytes, is_next);
         if !is_admitted {
             self.defer_read(sequence, bytes);
         }
         is_admitted
+    }
+    /// A collection was not read, because the answer needs `bytes`. Returns whether it is repeated when there is room for them.
+    #[cold]
+    pub fn repeat_with_room(&mut self, sequence: u32, bytes: u32) -> bool {
+        let Some(limit) = self.pipeline.read_limit(sequence) else { return false };
+        // A little more, for the collection may grow meanwhile.
+        *limit = bytes.saturating_add(bytes / 8).min(ANSWER_BYTES_MAX);
+        let bytes = *limit as usize;
+        self.pipeline.end_deferral(sequence);
+        self.defer_read(sequence, bytes);
+        true
     }
     /// The read of that sequence goes to its shard later: when there is room for `bytes`, or in its turn if they are 0.
     pub fn defer_read(&mut self, sequence: u32, bytes: usize) {

@@ -11,7 +11,7 @@ use super::read_turns::{ReadSize, ReadTurns};
 use super::shared::{Shared, ThreadCounters, bump};
 use super::shared_shard::ShardMail;
 use super::throttled::Throttled;
-use crate::command::{Moment, Task};
+use crate::command::{Interruption, Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::control::Input as ControlInput;
 use kvorum_core::data::{Input, Op, Refusal, Reply, Request, RequestId};
@@ -82,6 +82,8 @@ pub enum TaskEvent {
     Start { task: Box<Task>, connection: u32, sequence: u32, origin: TaskOrigin },
     /// The client of this connection has hung up.
     HangUp { connection: u32, disconnect: Arc<Disconnect> },
+    /// If the task of this connection is a blocking command, it is to end.
+    Interrupt { connection: u32, why: Interruption },
     /// The task at this place may have room for its answer now.
     Resume(u32),
     /// The task at this place waited for room, and its connection is gone.

@@ -3,7 +3,7 @@
 use super::pause::PausedSince;
 use super::transit::LargeReply;
 use super::unanswered::NOT_BEGUN;
-use crate::command::{AdminCall, AdminCallDone};
+use crate::command::{AdminCall, AdminCallDone, Interruption};
 use crate::stream::Stream;
 use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::data::{Op, Reply, RequestId};
@@ -69,6 +69,8 @@ pub enum Mail {
     Peer(Stream, SocketAddr),
     /// Close the connection of the client of this id.
     Kill(u64),
+    /// End the blocking command of the client of this id.
+    Unblock(u64, Interruption),
     /// The admin call of a client has ended.
     AdminCallDone(Caller, AdminCallDone),
     /// Requests of the admin port.

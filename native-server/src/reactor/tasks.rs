@@ -17,9 +17,10 @@ use super::mailbox::Calls;
 use super::read_turns::{ReadSize, Reader};
 use super::transit::is_repeatable;
 use super::work_list::WorkList;
-use crate::command::{Task, reply_bytes};
+use crate::command::{Interruption, Task, reply_bytes};
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::value::Outcome;
 use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
@@ -45,6 +46,10 @@ pub struct Tasks {
     /// Tasks whose script waits for a later turn.
     scripts: WorkList,
     turn: Turn,
+    /// By the place of a connection: that of its latest task, which may have ended.
+    latest: Vec<u32>,
+    /// The node stops, so no command waits for elements.
+    is_stopping: bool,
 }
 
 /// What tasks have used of this turn.
@@ -111,10 +116,27 @@ impl Tasks {
 
     pub fn on_event(&mut self, cx: &mut Context<'_>, clients: &mut Clients, event: TaskEvent) {
         match event {
-            TaskEvent::Start { task, connection, sequence, origin } => {
+            TaskEvent::Start { mut task, connection, sequence, mut origin } => {
+                if let Some(blocking) = task.blocking() {
+                    if self.is_stopping
+                        || origin.disconnect.is_some()
+                        || origin.since.is_some() && !origin.is_awaited
+                    {
+                        blocking.interrupt(Interruption::Close);
+                    }
+                    // Its client waits for as long as it takes, so none of its requests is stale.
+                    origin = TaskOrigin { read_size: origin.read_size, ..TaskOrigin::default() };
+                }
+                self.latest.resize(self.latest.len().max(connection as usize + 1), 0);
+                self.latest[connection as usize] = self.entries.vacant_key() as u32;
                 self.start(cx, clients, Running::Command { task, connection, sequence }, origin);
             }
-            TaskEvent::HangUp { connection, disconnect } => self.hang_up(cx, connection, &disconnect),
+            TaskEvent::HangUp { connection, disconnect } => {
+                if !self.interrupt(cx, clients, connection, Interruption::Close) {
+                    self.hang_up(cx, connection, &disconnect);
+                }
+            }
+            TaskEvent::Interrupt { connection, why } => _ = self.interrupt(cx, clients, connection, why),
             TaskEvent::Resume(place) => self.pull(cx, clients, place),
             TaskEvent::Orphaned(place) => self.yielded.add(place),
         }
@@ -138,6 +160,33 @@ impl Tasks {
             throttled_until: None,
         });
         self.pull(cx, clients, place as u32);
+    }
+
+    /// Ends the blocking command of a connection. Returns false if it has none.
+    fn interrupt(
+        &mut self,
+        cx: &mut Context<'_>,
+        clients: &mut Clients,
+        client: u32,
+        why: Interruption,
+    ) -> bool {
+        let Some(&place) = self.latest.get(client as usize) else { return false };
+        let blocking = match self.entries.get_mut(place as usize).map(|entry| &mut entry.running) {
+            Some(Running::Command { task, connection, .. }) if *connection == client => task.blocking(),
+            _ => None,
+        };
+        let Some(blocking) = blocking else { return false };
+        blocking.interrupt(why);
+        self.pull(cx, clients, place);
+        true
+    }
+
+    /// The node stops: ends all blocking commands.
+    pub fn stop_waiting(&mut self, cx: &mut Context<'_>, clients: &mut Clients) {
+        self.is_stopping = true;
+        for client in 0..self.latest.len() {
+            self.interrupt(cx, clients, client as u32, Interruption::Close);
+        }
     }
 
     fn hang_up(&mut self, cx: &mut Context<'_>, client: u32, disconnect: &Arc<Disconnect>) {
@@ -171,8 +220,8 @@ impl Tasks {
             Stop::Waits if entry.running.is_finished() => {
                 self.generations[place as usize] = entry.generation;
                 match self.entries.remove(place as usize).running {
-                    Running::Command { task, connection, sequence } => {
-                        clients.end_task(cx, connection, sequence, &task);
+                    Running::Command { mut task, connection, sequence } => {
+                        clients.end_task(cx, connection, sequence, &mut task);
                     }
                     Running::Calls { replies, done, .. } => done(replies),
                 }
@@ -203,7 +252,7 @@ impl Tasks {
             return;
         }
         let read_bytes = match &reply {
-            Ok(reply) => matches!(reply, Reply::Read(_)).then(|| reply_bytes(reply)),
+            Ok(reply) => tells_size(reply).then(|| reply_bytes(reply)),
             Err(bytes) => Some(*bytes),
         };
         cx.end_read(entry.waiter(place, index), &mut entry.origin.read_size, read_bytes);
@@ -343,6 +392,14 @@ impl Entry {
         let has_room = self.make_room(client, bytes);
         self.running.task().filter(|_| has_room).into_iter().for_each(Task::grant_room);
         has_room
+    }
+}
+
+/// Whether a reply shows how large the values or elements of its client are.
+fn tells_size(reply: &Reply) -> bool {
+    match reply {
+        Reply::Together(Some(replies)) => matches!(replies[..], [Reply::Updated(Outcome::Response(_))]),
+        _ => matches!(reply, Reply::Read(_)),
     }
 }
 

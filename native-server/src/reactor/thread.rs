@@ -247,6 +247,7 @@ impl<'a> DataThread<'a> {
             Mail::Client(stream, address, paused) => self.clients.add(cx, stream, address, paused),
             Mail::Peer(stream, address) => self.peers.add_inbound(cx, stream, address),
             Mail::Kill(id) => self.clients.kill(id),
+            Mail::Unblock(id, why) => self.clients.unblock(cx, id, why),
             Mail::AdminCallDone(caller, done) => self.clients.end_admin_call(cx, caller, done),
             Mail::Calls(calls) => self.tasks.start_calls(cx, &mut self.clients, calls),
             Mail::Control(input) => cx.out.control.push(input),
@@ -333,7 +334,7 @@ impl<'a> DataThread<'a> {
     fn refresh_view(&mut self) {
         self.cx.view_version = self.cx.shared.view_version();
         self.cx.view = self.cx.shared.view();
-        self.clients.refresh_logins(&self.cx);
+        self.clients.refresh_logins(&mut self.cx);
         self.peers.on_view(&self.cx);
     }
 
@@ -390,6 +391,7 @@ impl<'a> DataThread<'a> {
                         self.route_task_events();
                     }
                     self.clients.stop_reading();
+                    self.tasks.stop_waiting(&mut self.cx, &mut self.clients);
                 }
                 let since = *self.stopping_since.get_or_insert(self.cx.now.mono);
                 (self.clients.is_quiet() && self.tasks.is_empty()) || self.cx.now.mono >= since + STOP_TIMEOUT

@@ -13,6 +13,7 @@ pub const UNANSWERED_WRITE: Refusal = Refusal::InDoubt { acks: 0, needed: 1 };
 /// The refusal for a request that was sent and never answered.
 pub fn unanswered(op: &Op) -> Refusal {
     match op {
+        Op::Command(command) if !command.may_write() => UNANSWERED_READ,
         Op::Put { .. }
         | Op::Delete { .. }
         | Op::Expire { .. }

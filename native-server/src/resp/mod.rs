@@ -7,4 +7,4 @@ mod parser;
 mod reply;
 
 pub use parser::{Args, Limits, OwnedArgs, Parser, Step};
-pub use reply::{Encoded, Protocol, Replies};
+pub use reply::{Encoded, Protocol, Replies, double_text};

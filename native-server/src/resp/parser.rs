@@ -100,7 +100,7 @@ impl<'a> Args<'a> {
         }
     }
     /// All of them in order.
-    pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+    pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + Clone + use<'a> {
         let (bytes, ranges) = (self.bytes, self.ranges);
         ranges.iter().map(move |(from, to)| &bytes[*from as usize..*to as usize])
     }

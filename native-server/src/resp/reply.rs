@@ -149,6 +149,18 @@ impl<'a> Replies<'a> {
             _ => self.bulk(value),
         }
     }
+    /// The same for a part of `whole`.
+    #[inline]
+    pub fn value_in(&mut self, part: &[u8], whole: &Bytes) {
+        if part.len() < SHARED_VALUE_BYTES { self.bulk(part) } else { self.value(&whole.slice_ref(part)) }
+    }
+    /// A floating-point number; in version 2 its text.
+    pub fn double(&mut self, number: f64) {
+        match self.protocol {
+            Protocol::V2 => self.bulk(double_text(number).as_bytes()),
+            Protocol::V3 => self.line(b',', double_text(number).as_bytes()),
+        }
+    }
     /// Nothing.
     #[inline]
     pub fn null(&mut self) {
@@ -213,6 +225,23 @@ impl<'a> Replies<'a> {
             }
         }
     }
+}
+
+/// A number as Redis writes it: the shortest text that reads back as the same one.
+pub fn double_text(number: f64) -> String {
+    if number as i64 as f64 == number && number.abs() <= (1u64 << 62) as f64 {
+        return (number as i64).to_string();
+    }
+    let text = format!("{number:e}");
+    let Some((mantissa, exponent)) = text.split_once('e') else { return text.to_lowercase() };
+    let exponent: i32 = exponent.parse().unwrap_or_default();
+    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count() as i32;
+    let last = exponent + 1 - digits;
+    let is_plain = if last >= 0 { exponent < digits + 7 } else { last > -7 || exponent.abs() < 4 };
+    if is_plain {
+        return number.to_string();
+    }
+    format!("{mantissa}e{}{}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
 }
 
 #[inline]

@@ -259,6 +259,7 @@ impl ServerOptions {
             request_time_ms: self.request_time,
             slow_us: self.slowlog_log_slower_than,
             slow_count_max: self.slowlog_max_len,
+            encodings: Default::default(),
         }
     }
     /// Finds what would make a start fail, without opening a port or the data folder.

@@ -2,7 +2,7 @@
 
 use super::Next;
 use crate::command::arguments::{CommandError, arity_of, err, integer, is, syntax, unknown_subcommand};
-use crate::command::{ClientInfo, NodeFacts, ReplyMode, Session, Spec};
+use crate::command::{ClientInfo, Interruption, NodeFacts, ReplyMode, Session, Spec};
 use crate::resp::{Args, Replies};
 use std::sync::Arc;
 
@@ -49,6 +49,7 @@ pub fn client(
         }
         (b"list", _) => list(args, node, out)?,
         (b"kill", 3..) => return kill(args, session, node, out),
+        (b"unblock", 3 | 4) => unblock(args, node, out)?,
         (b"reply", 3) => {
             session.reply_mode = match args.get(2) {
                 mode if is(mode, "on") => ReplyMode::On,
@@ -80,7 +81,7 @@ pub fn client(
         (b"getredir", 2) => out.integer(-1),
         (
             b"id" | b"info" | b"getname" | b"setname" | b"setinfo" | b"kill" | b"reply" | b"no-evict"
-            | b"no-touch" | b"trackinginfo" | b"getredir",
+            | b"no-touch" | b"trackinginfo" | b"getredir" | b"unblock",
             _,
         ) => {
             return Err(arity_of(spec, &String::from_utf8_lossy(&word)));
@@ -88,6 +89,19 @@ pub fn client(
         _ => return Err(unknown_subcommand(spec, args)),
     }
     Ok(Next::GoOn)
+}
+
+fn unblock(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), CommandError> {
+    let why = match args.get(3) {
+        word if args.len() == 3 || is(word, "timeout") => Interruption::Timeout,
+        word if is(word, "error") => Interruption::Error,
+        _ => return Err(err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")),
+    };
+    let id = integer(args.get(2))?;
+    let client = node.clients().into_iter().find(|client| client.id as i64 == id && client.is_blocked());
+    client.iter().for_each(|client| node.unblock(client, why));
+    out.integer(i64::from(client.is_some()));
+    Ok(())
 }
 
 /// Whether a client is one of those meant.

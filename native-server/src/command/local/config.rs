@@ -4,10 +4,30 @@ use crate::command::arguments::{CommandError, arity_of, err, is, unknown_subcomm
 use crate::command::rights::no_member;
 use crate::command::{NodeFacts, Spec};
 use crate::resp::{Args, Replies};
-use crate::tuning::Tunables;
+use crate::tuning::{ENCODING_COUNT, Tunables};
 use kvorum_core::ring::Keyspace;
 use std::ops::RangeInclusive;
 use tracing::Level;
+
+/// How Redis encodes small collections, with its defaults. Programs and test suites set these. Kvorum keeps the numbers and ignores them.
+const ENCODING_SETTINGS: [(&str, i32); ENCODING_COUNT] = [
+    ("hash-max-listpack-entries", 128),
+    ("hash-max-listpack-value", 64),
+    ("hash-max-ziplist-entries", 128),
+    ("hash-max-ziplist-value", 64),
+    ("list-compress-depth", 0),
+    ("list-max-listpack-size", -2),
+    ("list-max-ziplist-size", -2),
+    ("set-max-intset-entries", 512),
+    ("set-max-listpack-entries", 128),
+    ("set-max-listpack-value", 64),
+    ("stream-node-max-bytes", 4_096),
+    ("stream-node-max-entries", 100),
+    ("zset-max-listpack-entries", 128),
+    ("zset-max-listpack-value", 64),
+    ("zset-max-ziplist-entries", 128),
+    ("zset-max-ziplist-value", 64),
+];
 
 fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
     let settings = node.settings();
@@ -22,7 +42,9 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
         Some(kvorum_core::ring::Durability::Memory) => "no",
     };
     let tuned = settings.tuning.get();
-    vec![
+    let encodings = ENCODING_SETTINGS.iter().zip(tuned.encodings);
+    let encodings = encodings.map(|((name, default), value)| (*name, value.unwrap_or(*default).to_string()));
+    let own = [
         ("appendfsync", fsync.into()),
         ("appendonly", "yes".into()),
         ("bind", host),
@@ -43,7 +65,8 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
         ("slowlog-max-len", tuned.slow_count_max.to_string()),
         ("tcp-keepalive", crate::keepalive::KEEPALIVE_SECONDS.to_string()),
         ("timeout", "0".into()),
-    ]
+    ];
+    own.into_iter().chain(encodings).collect()
 }
 
 pub fn config(
@@ -55,7 +78,7 @@ pub fn config(
     if is(args.get(1), "get") && args.len() > 2 {
         let fits = |name: &str| {
             let patterns = args.from(2);
-            patterns.iter().any(|p| crate::glob::matches(&p.to_ascii_lowercase(), name.as_bytes()))
+            patterns.iter().any(|p| kvorum_core::base::glob_matches(&p.to_ascii_lowercase(), name.as_bytes()))
         };
         let found: Vec<_> = settings(node).into_iter().filter(|(name, _)| fits(name)).collect();
         out.map(found.len());
@@ -109,6 +132,11 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                     ))
                 })
             };
+            if let Some(index) = ENCODING_SETTINGS.iter().position(|(known, _)| *known == name) {
+                let least = if name.ends_with("-size") { i32::MIN.into() } else { 0 };
+                tuned.encodings[index] = Some(number(least..=i32::MAX.into())? as i32);
+                continue;
+            }
             match name.as_str() {
                 "loglevel" => {
                     tuned.log = level(&text)
@@ -118,6 +146,7 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                 "request-time" => tuned.request_time_ms = number(Tunables::REQUEST_TIME_MS)? as u32,
                 "slowlog-log-slower-than" => tuned.slow_us = number(Tunables::SLOW_US)?,
                 "slowlog-max-len" => tuned.slow_count_max = number(Tunables::SLOW_COUNT)? as u32,
+                "notify-keyspace-events" => return Err(failed("Kvorum sends no keyspace notifications")),
                 _ => {
                     return Err(err(format!(
                         "CONFIG SET failed - can't set '{name}': it is fixed while the server runs; \

@@ -6,8 +6,8 @@ use crate::command::arguments::{CommandError, arity_of, err, is, syntax, unknown
 use crate::command::description::{
     Begin, Description, End, KeySpec, commands, description_in, description_of, subcommands_of,
 };
-use crate::glob;
 use crate::resp::{Args, Replies};
+use kvorum_core::base::glob_matches;
 
 /// The mark of what is known and not done.
 const REFUSED: &str = "refused";
@@ -51,7 +51,7 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
             let filter = args.get(4).to_ascii_lowercase();
             match args.get(3) {
                 by if is(by, "pattern") => {
-                    names(|entry| glob::matches(&filter, entry.name.as_bytes()), out);
+                    names(|entry| glob_matches(&filter, entry.name.as_bytes()), out);
                 }
                 by if is(by, "aclcat") => {
                     names(|entry| entry.categories.iter().any(|known| is(&filter, known)), out)

@@ -121,6 +121,8 @@ const CLIENT: &[&str] = &[
     "    Accepted: there is no tracking.",
     "TRACKINGINFO",
     "    Report that tracking is off.",
+    "UNBLOCK <clientid> [TIMEOUT|ERROR]",
+    "    End the blocking command of a client of this node.",
 ];
 
 const CONFIG: &[&str] = &[

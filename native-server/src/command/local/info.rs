@@ -74,7 +74,7 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
         "clients" => {
             line("connected_clients", &load.connections);
             line("maxclients", &settings.tuning.get().connections_max);
-            line("blocked_clients", &0);
+            line("blocked_clients", &node.clients().iter().filter(|client| client.is_blocked()).count());
             line("tracking_clients", &0);
         }
         "memory" => {

@@ -2,7 +2,7 @@
 
 use super::limits::is_late;
 use super::value::Value;
-use crate::resp::Protocol;
+use crate::resp::{Protocol, double_text};
 use mlua::{Lua, LuaString, Table, Value as LuaValue};
 
 /// Deepest nesting of what a script returns.
@@ -16,26 +16,9 @@ pub fn word_of(value: &LuaValue) -> Option<Vec<u8>> {
     match value {
         LuaValue::String(text) => Some(text.as_bytes().to_vec()),
         LuaValue::Integer(number) => Some(number.to_string().into_bytes()),
-        LuaValue::Number(number) => Some(number_text(*number).into_bytes()),
+        LuaValue::Number(number) => Some(double_text(*number).into_bytes()),
         _ => None,
     }
-}
-
-/// A number as Redis writes it: the shortest text that reads back as the same one.
-fn number_text(number: f64) -> String {
-    if number as i64 as f64 == number {
-        return (number as i64).to_string();
-    }
-    let text = format!("{number:e}");
-    let Some((mantissa, exponent)) = text.split_once('e') else { return text.to_lowercase() };
-    let exponent: i32 = exponent.parse().unwrap_or_default();
-    let digits = mantissa.bytes().filter(u8::is_ascii_digit).count() as i32;
-    let last = exponent + 1 - digits;
-    let is_plain = if last >= 0 { exponent < digits + 7 } else { last > -7 || exponent.abs() < 4 };
-    if is_plain {
-        return number.to_string();
-    }
-    format!("{mantissa}e{}{}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
 }
 
 /// The answer of a command, for a script that has chosen `protocol`.
@@ -61,6 +44,12 @@ pub fn to_lua(lua: &Lua, answer: &Value, protocol: Protocol) -> mlua::Result<Lua
             }
             field("map", LuaValue::Table(table))
         }
+        Value::Set(items) => {
+            let table = lua.create_table()?;
+            items.iter().try_for_each(|item| table.raw_set(to_lua(lua, item, protocol)?, true))?;
+            field("set", LuaValue::Table(table))
+        }
+        Value::Double(text) => field("double", LuaValue::Number(text.parse().unwrap_or(f64::NAN))),
         // Null. No command answers with one of the other types.
         _ if protocol == Protocol::V3 => Ok(LuaValue::Nil),
         _ => Ok(LuaValue::Boolean(false)),
@@ -113,7 +102,7 @@ impl AnswerBuilder {
             return self.text(&status).map(Value::Status);
         }
         if let Ok(Some(number)) = table.raw_get::<Option<f64>>("double") {
-            return Ok(Value::Double(number_text(number)));
+            return Ok(Value::Double(double_text(number)));
         }
         if let LuaValue::String(digits) = field(table, "big_number") {
             return self.text(&digits).map(Value::BigNumber);

@@ -88,6 +88,8 @@ fn read(rest: &mut &[u8]) -> Option<Value> {
             Value::Bulk(bytes)
         }
         b'*' => Value::Array((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
+        b',' => Value::Double(String::from_utf8_lossy(text).into_owned()),
+        b'~' => Value::Set((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
         b'%' => Value::Map((0..2 * number()?).map(|_| read(rest)).collect::<Option<_>>()?),
         _ => return None,
     })

@@ -3,7 +3,8 @@
 
 use super::{Connections, repeated_puts};
 use crate::command::{
-    AdminCall, Answer, Measured, Plan, Session, Task, TaskKind, Verb, find, is_strong, plan, plan_plain,
+    AdminCall, Answer, Measured, Plan, Session, Task, TaskKind, Verb, collections, find, is_strong, plan,
+    plan_plain,
 };
 use crate::reactor::connection::{Blocked, Connection, Deferred, Effect, Pending, Timing, take_silence};
 use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
@@ -182,6 +183,9 @@ impl Dispatcher {
                 let task = Task::new(TaskKind::Measured(Measured::new(op, answer).into()));
                 run_or_defer(cx, connection, task.into());
             }
+            Plan::Ask { op, .. } if connection.read_size.may_be_large() && takes_element(&op) => {
+                collections::with_room(&op).into_iter().for_each(|task| run_or_defer(cx, connection, task));
+            }
             Plan::Ask { op, answer } => self.ask_or_defer(cx, connection, op, answer),
             Plan::Run(task) => {
                 connection.count_task_arguments(args.len());
@@ -234,6 +238,7 @@ impl Dispatcher {
             Op::Get { key, r } if r.is_some() || !connection.latest.has_key(key) => {
                 Some(Box::new(Op::Get { key: Bytes::copy_from_slice(key), r: *r }))
             }
+            Op::Command(_) if effect == Effect::Read => Some(Box::new(op.clone())),
             _ => None,
         };
         let pending = Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read };
@@ -309,6 +314,11 @@ fn combine_or_defer(cx: &mut Context<'_>, connection: &mut Connection, op: Op, a
 #[inline(never)]
 fn is_kept_in_order(op: &Op, session: &Session, cx: &Context<'_>) -> bool {
     is_strong(session, cx) && !Measured::is_for(op)
+}
+
+/// Whether a request answers with an element that it removes. It cannot be repeated if there is no room for that.
+fn takes_element(op: &Op) -> bool {
+    collections::call_in(op).is_some_and(|call| call.definition.effect == kvorum_core::value::Effect::Takes)
 }
 
 /// Starts a task, unless it has to wait for earlier commands.

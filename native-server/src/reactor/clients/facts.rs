@@ -1,7 +1,7 @@
 //! Answers what commands ask about the node, from what its threads share. The view is the thread's own, so it stays the
 //! same while a command is planned.
 
-use crate::command::{ClientInfo, NodeFacts, NodeLoad, NodeSettings};
+use crate::command::{ClientInfo, Interruption, NodeFacts, NodeLoad, NodeSettings};
 use crate::reactor::context::Context;
 use crate::reactor::{Mail, SharedShard};
 use kvorum_core::ring::ClusterView;
@@ -61,6 +61,9 @@ impl NodeFacts for Context<'_> {
     }
     fn kill(&self, client: &ClientInfo) {
         self.shared.mailboxes[client.thread].send(Mail::Kill(client.id));
+    }
+    fn unblock(&self, client: &ClientInfo, why: Interruption) {
+        self.shared.mailboxes[client.thread].send(Mail::Unblock(client.id, why));
     }
     fn reset_stats(&self) {
         for counters in &self.shared.counters {

@@ -25,8 +25,14 @@ impl Node {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let (address, log) = (listener.local_addr().unwrap(), tracing::Level::INFO);
-        let tunables =
-            Tunables { log, connections_max: 500, request_time_ms: 900, slow_us: -1, slow_count_max: 0 };
+        let tunables = Tunables {
+            log,
+            connections_max: 500,
+            request_time_ms: 900,
+            slow_us: -1,
+            slow_count_max: 0,
+            encodings: Default::default(),
+        };
         let settings = NodeSettings {
             name: "n1".into(),
             store: Default::default(),
