@@ -53,11 +53,15 @@ pub enum Rule {
     Keys(KeyUse, String),
     /// `resetkeys`.
     ResetKeys,
+    /// `&pattern`, `allchannels`.
+    Channels(String),
+    /// `resetchannels`.
+    ResetChannels,
     /// `+name` (true) or `-name`. The name is that of a command, `command|subcommand` or `@category`, in lower case.
     Commands(bool, String),
     /// `reset`.
     Reset,
-    /// A rule about channels or `RESTORE`. Kvorum has neither, but ACL files of Redis are full of these.
+    /// A rule about selectors or `RESTORE`. Kvorum has neither, but ACL files of Redis are full of these.
     Ignored,
 }
 
@@ -87,7 +91,7 @@ impl Rule {
                 Rule::Keys(allowed, pattern.into())
             }
             (sign @ ("+" | "-"), name) => Rule::Commands(sign == "+", name.to_ascii_lowercase()),
-            ("&", _) => Rule::Ignored,
+            ("&", pattern) => Rule::Channels(pattern.into()),
             _ => match word.to_ascii_lowercase().as_str() {
                 "on" => Rule::Enable(true),
                 "off" => Rule::Enable(false),
@@ -99,11 +103,9 @@ impl Rule {
                 "allcommands" => Rule::Commands(true, "@all".into()),
                 "nocommands" => Rule::Commands(false, "@all".into()),
                 "reset" => Rule::Reset,
-                "allchannels"
-                | "resetchannels"
-                | "clearselectors"
-                | "sanitize-payload"
-                | "skip-sanitize-payload" => Rule::Ignored,
+                "allchannels" => Rule::Channels("*".into()),
+                "resetchannels" => Rule::ResetChannels,
+                "clearselectors" | "sanitize-payload" | "skip-sanitize-payload" => Rule::Ignored,
                 _ => return Err(SYNTAX),
             },
         })

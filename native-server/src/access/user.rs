@@ -1,7 +1,9 @@
-//! A user: its passwords, and the commands and keys that it may use.
+//! A user: its passwords, and the commands, keys and channels that it may use.
 
+use super::DEFAULT;
 use super::password::Hash;
 use super::rule::{KeyUse, Rule, Secret};
+use crate::pubsub::Topic;
 use kvorum_core::base::glob_matches;
 use std::sync::Arc;
 
@@ -20,6 +22,9 @@ pub struct User {
     pub(super) takes_password_file: bool,
     pub(super) passwords: Vec<Arc<Hash>>,
     keys: Vec<(KeyUse, String)>,
+    channels: Vec<String>,
+    /// It has all channels by [`User::is_due_all_channels`], and no rule says so.
+    has_implied_channels: bool,
     /// Decides for commands that no entry of `commands` matches.
     has_all_commands: bool,
     /// The last entry that matches decides.
@@ -36,7 +41,20 @@ impl User {
         for word in rules.split(' ') {
             user.apply(&Rule::parse(word.as_bytes()).ok()?).ok()?;
         }
+        if user.is_due_all_channels()
+            && user.channels.is_empty()
+            && !rules.split(' ').any(|word| word == "resetchannels")
+        {
+            (user.channels, user.has_implied_channels) = (vec!["*".into()], true);
+        }
         Some(user)
+    }
+    /// Whether it has all channels if its stored rules say nothing of them, as those of format 1 never do.
+    fn is_due_all_channels(&self) -> bool {
+        self.name == DEFAULT || self.has_all_commands_and_keys()
+    }
+    fn has_all_commands_and_keys(&self) -> bool {
+        self.has_all_commands && self.commands.is_empty() && self.may_use_all(KeyUse::BOTH)
     }
     /// Applies a rule. Slow if it has a password that is not hashed yet.
     pub(super) fn apply(&mut self, rule: &Rule) -> Result<(), String> {
@@ -70,6 +88,12 @@ impl User {
                 None => self.keys.push((*more, pattern.clone())),
             },
             Rule::ResetKeys => self.keys.clear(),
+            Rule::Channels(pattern) => {
+                self.has_implied_channels = false;
+                self.channels.retain(|known| known != pattern && pattern != "*");
+                self.channels.push(pattern.clone());
+            }
+            Rule::ResetChannels => (self.channels, self.has_implied_channels) = (Vec::new(), false),
             Rule::Commands(is_allowed, name) if name == "@all" => {
                 self.has_all_commands = *is_allowed;
                 self.commands.clear();
@@ -111,13 +135,20 @@ impl User {
     pub fn may_use_all(&self, wanted: KeyUse) -> bool {
         self.keys.iter().any(|(allowed, pattern)| allowed.covers(wanted) && pattern == "*")
     }
+    /// Whether it may publish or subscribe to this name. As in Redis, a pattern has to be one of its own, letter by letter.
+    pub fn may_use_channel(&self, topic: Topic, name: &[u8]) -> bool {
+        self.channels.iter().any(|pattern| match topic {
+            Topic::Pattern => pattern == "*" || pattern.as_bytes() == name,
+            _ => glob_matches(pattern.as_bytes(), name),
+        })
+    }
     /// Whether it may change users, and thereby give itself any right.
     pub fn is_admin(&self) -> bool {
         self.may_run("acl|setuser", &["admin", "slow", "dangerous"])
     }
     /// Whether its commands need no check.
     pub fn is_unrestricted(&self) -> bool {
-        self.has_all_commands && self.commands.is_empty() && self.may_use_all(KeyUse::BOTH)
+        self.has_all_commands_and_keys() && self.channels.iter().any(|pattern| pattern == "*")
     }
 
     /// `on` or `off`, and which passwords it takes beside its own.
@@ -143,6 +174,10 @@ impl User {
         };
         self.keys.iter().map(rule).collect()
     }
+    /// Its rules about channels.
+    pub fn channel_rules(&self) -> Vec<String> {
+        self.channels.iter().map(|pattern| format!("&{pattern}")).collect()
+    }
     /// Its rules about commands.
     pub fn command_rules(&self) -> Vec<String> {
         let all = [(self.has_all_commands, "@all".into())];
@@ -153,6 +188,11 @@ impl User {
     /// The rules that make this user out of a new one.
     pub fn rules(&self) -> String {
         let hashes = self.hashes().iter().map(|hash| format!("#{hash}")).collect();
-        [self.flags(), hashes, self.key_rules(), self.command_rules()].concat().join(" ")
+        let channels = match self.is_due_all_channels() {
+            true if self.has_implied_channels => Vec::new(),
+            true if self.channels.is_empty() => vec!["resetchannels".into()],
+            _ => self.channel_rules(),
+        };
+        [self.flags(), hashes, self.key_rules(), channels, self.command_rules()].concat().join(" ")
     }
 }

@@ -1,9 +1,9 @@
-//! Serves the [`AdminCall`]s of Redis clients: slow password checks, and changes of the cluster's users.
+//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, and changes of the cluster's users.
 //!
 //! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
 
-use super::{Admin, departure};
+use super::{Admin, departure, subscribers};
 use crate::access::{Change, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
@@ -33,13 +33,17 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
                 AdminCall::LogIn(given, hello) => {
                     AdminCallDone::Checked(admin.shared.settings.access.log_in(&given).await, hello)
                 }
+                AdminCall::CountSubscribers(census) => {
+                    let counts = subscribers::count_all(&admin, &census).await;
+                    AdminCallDone::Counted(census, counts)
+                }
                 AdminCall::ChangeUsers(change) => match (change_users(&admin, &change).await, change) {
                     (Ok(_), Change::Set(..)) => AdminCallDone::Set,
                     (Ok(count), Change::Delete(_)) => AdminCallDone::Deleted(count),
                     (Err(error), _) => AdminCallDone::Failed(error),
                 },
             };
-            admin.shared.mailboxes[caller.thread].send(Mail::AdminCallDone(caller, done));
+            admin.shared.mailboxes[caller.address.thread].send(Mail::AdminCallDone(caller, done));
         });
     }
 }

@@ -13,6 +13,7 @@ mod metrics;
 mod problems;
 mod refill;
 mod status;
+mod subscribers;
 
 mod backup;
 mod budget;
@@ -150,6 +151,7 @@ fn router(admin: Admin) -> Router {
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
         .route("/zone", get(departure::plan::<ZoneQuery>).post(departure::begin::<ZoneQuery>))
         .route("/compaction", get(compaction::state).post(compaction::begin))
+        .route("/subscribers", get(subscribers::subscribers))
         .route("/loss", get(loss::plan).post(loss::accept))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))
         .route("/members/{name}/picture", get(relay::picture))

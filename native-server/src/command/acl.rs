@@ -150,7 +150,7 @@ fn describe(user: &User, out: &mut Replies<'_>) {
         list(texts, out);
     }
     for (field, rules) in
-        [("commands", user.command_rules()), ("keys", user.key_rules()), ("channels", Vec::new())]
+        [("commands", user.command_rules()), ("keys", user.key_rules()), ("channels", user.channel_rules())]
     {
         out.bulk(field.as_bytes());
         out.bulk(rules.join(" ").as_bytes());

@@ -1,11 +1,14 @@
-//! Commands that wait for work which no data thread may do: a slow password hash, or a decision of the cluster.
+//! Commands that wait for work which no data thread may do: a slow password hash, a decision of the cluster, or a question to all members.
 //! The admin thread does it. Meanwhile no further command of that client is read.
 
 use super::arguments::CommandError;
 use super::login::{self, Hello};
+use super::pubsub::Census;
 use super::{NodeFacts, Session};
 use crate::access::{Change, Credentials, Login, LoginError};
 use crate::resp::Replies;
+use bytes::Bytes;
+use std::collections::BTreeMap;
 
 /// Work for the admin thread.
 #[derive(Debug)]
@@ -14,6 +17,8 @@ pub enum AdminCall {
     LogIn(Credentials, Option<Hello>),
     /// Have the cluster decide this.
     ChangeUsers(Change),
+    /// Ask all members for their subscribers.
+    CountSubscribers(Census),
 }
 
 /// The result of an [`AdminCall`].
@@ -25,6 +30,8 @@ pub enum AdminCallDone {
     Set,
     /// So many users were deleted.
     Deleted(usize),
+    /// So many clients subscribe to each name.
+    Counted(Census, BTreeMap<Bytes, u64>),
     /// The change was not done, or its outcome is unknown.
     Failed(CommandError),
 }
@@ -36,6 +43,7 @@ impl AdminCallDone {
             AdminCallDone::Checked(outcome, hello) => login::finish(outcome, hello, session, node, out),
             AdminCallDone::Set => out.ok(),
             AdminCallDone::Deleted(count) => out.integer(count as i64),
+            AdminCallDone::Counted(census, counts) => census.encode(&counts, out),
             AdminCallDone::Failed(error) => out.error(error.code, &error.message),
         }
     }

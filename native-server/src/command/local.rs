@@ -50,6 +50,11 @@ pub fn run(
     out: &mut Replies<'_>,
 ) -> Result<Next, CommandError> {
     match spec.verb {
+        Verb::Ping if session.only_listens() && args.len() <= 2 => {
+            out.array(2);
+            out.bulk(b"pong");
+            out.bulk(args.get(1));
+        }
         Verb::Ping => match args.len() {
             1 => out.simple("PONG"),
             2 => out.bulk(args.get(1)),

@@ -18,6 +18,7 @@ mod blocking;
 pub mod collections;
 pub mod local;
 mod measured;
+pub mod pubsub;
 mod rename;
 mod step;
 mod strong;

@@ -5,6 +5,7 @@ use super::{ClientInfo, Interruption, SlowLog};
 use crate::access::Access;
 use crate::budget::Budget;
 use crate::certificates::Certificates;
+use crate::pubsub::Channels;
 use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
@@ -40,6 +41,8 @@ pub struct NodeSettings {
     pub tuning: Arc<Tuning>,
     /// Its slow commands.
     pub slow_log: Arc<SlowLog>,
+    /// What its clients subscribe to.
+    pub channels: Arc<Channels>,
     /// After so long the others go on without a member that is down; `None`: never.
     pub away_max: Option<std::time::Duration>,
     /// Budget of memtables and block caches.

@@ -10,7 +10,7 @@ use super::rename::Rename;
 use super::step::{KEY_COUNT_MAX, OneStep, Scope, needs_journals};
 use super::transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk, place_of};
-use super::{AdminCall, acl, bits, collections, login, rights, script, strong};
+use super::{AdminCall, acl, bits, collections, login, pubsub, rights, script, strong};
 use super::{Answer, NodeFacts, Session, Spec, Task, TaskKind, Verb, find, local};
 use crate::hex::from_hex;
 use crate::resp::{Args, Replies};
@@ -73,7 +73,7 @@ pub fn plan(
 /// builds the request where it is needed, while a [`Plan`] is copied on its way out of several functions.
 #[inline(always)]
 pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(Verb, Op, Answer)> {
-    if session.queue.is_some() || session.is_restricted() {
+    if session.queue.is_some() || session.is_restricted() || session.subscriptions().is_some() {
         return None;
     }
     match (args.get(0), args.len()) {
@@ -108,6 +108,12 @@ pub(super) fn plan_one(
         return (Some(spec.verb), Plan::Answered);
     }
     let planned = if spec.takes(args.len()) {
+        if session.only_listens()
+            && let Err(error) = pubsub::check_subscribed(spec, args)
+        {
+            out.error(error.code, &error.message);
+            return (Some(spec.verb), Plan::Answered);
+        }
         plan_known(spec, args, session, node, now_ms, out)
     } else {
         Err(err(format!("wrong number of arguments for '{}' command", spec.name)))
@@ -202,6 +208,7 @@ fn plan_other(
         | Verb::Memory
         | Verb::SlowLog
         | Verb::Acl
+        | Verb::PubSub
         | Verb::Script
             if is(args.get(1), "help") =>
         {
@@ -229,6 +236,15 @@ fn plan_other(
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             script::plan(spec, args, session, node, now_ms, out)
         }
+        Verb::Publish
+        | Verb::SPublish
+        | Verb::Subscribe
+        | Verb::PSubscribe
+        | Verb::SSubscribe
+        | Verb::Unsubscribe
+        | Verb::PUnsubscribe
+        | Verb::SUnsubscribe
+        | Verb::PubSub => pubsub::plan(spec, args, session, node, out),
         Verb::Auth => login::auth(args, session, node, out),
         Verb::Hello => login::hello(args, session, node, out),
         Verb::Acl => acl::plan(spec, args, session, node, out),

@@ -3,7 +3,7 @@
 use super::arguments::{CommandError, is};
 use super::description::{description_for, description_of};
 use super::transaction::Queue;
-use super::{NodeFacts, Session, Spec, Verb};
+use super::{NodeFacts, Session, Spec, Verb, pubsub};
 use crate::access::{KeyUse, User};
 use crate::resp::Args;
 
@@ -50,7 +50,7 @@ pub fn check(
     Err(error)
 }
 
-/// Whether the user may run this command on these keys.
+/// Whether the user may run this command on these keys or channels.
 pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), CommandError> {
     let command = description_for(spec, args);
     if !user.may_run(command.name, &command.categories) {
@@ -73,6 +73,11 @@ pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), CommandErr
         if !user.may_use(args.get(index), wanted) {
             return Err(forbidden_key());
         }
+    }
+    if pubsub::names_in(spec.verb, args)
+        .is_some_and(|(topic, mut names)| names.any(|name| !user.may_use_channel(topic, name)))
+    {
+        return Err(CommandError { code: "NOPERM", message: "No permissions to access a channel".into() });
     }
     Ok(())
 }

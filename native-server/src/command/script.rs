@@ -75,7 +75,15 @@ pub fn plan(
 /// A run of scripts on this node, with the rights of a session.
 pub fn local_run(key: Option<Bytes>, session: &Session, node: &dyn NodeFacts, now_ms: u64) -> LocalRun {
     let time = Duration::from_micros(node.settings().tuning.request_time().0);
-    LocalRun::new(key, session.login().map(|login| login.user.clone()), now_ms, time)
+    let user = session.login().map(|login| login.user.clone());
+    LocalRun::new(key, user, node.settings().channels.clone(), now_ms, time)
+}
+
+/// Whether a request is a script that names `PUBLISH` or `SPUBLISH`, in its text or in an argument.
+pub fn may_publish(op: &Op) -> bool {
+    let Op::Command(command) = op else { return false };
+    let names_it = |word: &Bytes| word.windows(7).any(|part| is(part, "publish"));
+    matches!(&**command, Command::Script(script) if script.words.iter().any(names_it))
 }
 
 fn scripts_command(

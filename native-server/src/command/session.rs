@@ -9,6 +9,7 @@ use std::time::Instant;
 use super::transaction::{Queue, Watched};
 use super::{Verb, specs};
 use crate::access::{Access, DEFAULT, Login};
+use crate::pubsub::{Address, Subscriptions, Topic};
 use crate::resp::Protocol;
 use kvorum_core::base::{KeyspaceId, Micros};
 
@@ -33,8 +34,8 @@ pub struct ClientInfo {
     pub addr: SocketAddr,
     /// The address it reached.
     pub laddr: SocketAddr,
-    /// The data thread that serves it.
-    pub thread: usize,
+    /// Where its connection is.
+    pub address: Address,
     /// When it came.
     pub since: Instant,
     /// What it said of itself.
@@ -55,17 +56,19 @@ struct Names {
     library_version: String,
     resp: u8,
     keyspace: u8,
+    /// By topic.
+    subscription_counts: [usize; 3],
 }
 
 impl ClientInfo {
     /// A client that has just come.
-    pub fn new(id: u64, addr: SocketAddr, laddr: SocketAddr, thread: usize) -> ClientInfo {
+    pub fn new(address: Address, addr: SocketAddr, laddr: SocketAddr) -> ClientInfo {
         let names = Mutex::new(Names { resp: 2, ..Names::default() });
         ClientInfo {
-            id,
+            id: address.id,
             addr,
             laddr,
-            thread,
+            address,
             since: Instant::now(),
             names,
             last_verb: u8::MAX.into(),
@@ -92,6 +95,10 @@ impl ClientInfo {
     }
     fn with<T>(&self, use_names: impl FnOnce(&mut Names) -> T) -> T {
         use_names(&mut self.names.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+    /// Whether it subscribes to anything.
+    pub fn is_subscriber(&self) -> bool {
+        self.with(|names| names.subscription_counts != [0; 3])
     }
     /// The name it gave itself.
     pub fn name(&self) -> String {
@@ -127,10 +134,23 @@ impl ClientInfo {
         let idle = (now_us.saturating_sub(self.last_at_us.load(Ordering::Relaxed)) / 1_000_000).min(age);
         let command =
             specs().get(usize::from(self.last_verb.load(Ordering::Relaxed))).map_or("NULL", |spec| spec.name);
-        let Names { name, user, library, library_version, resp, keyspace } = self.with(|names| names.clone());
-        let flags = if self.is_blocked() { "b" } else { "N" };
+        let Names {
+            name,
+            user,
+            library,
+            library_version,
+            resp,
+            keyspace,
+            subscription_counts: [sub, psub, ssub],
+        } = self.with(|names| names.clone());
+        let flags = match (sub + psub + ssub > 0, self.is_blocked()) {
+            (true, true) => "Pb",
+            (true, false) => "P",
+            (false, true) => "b",
+            (false, false) => "N",
+        };
         format!(
-            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub=0 psub=0 ssub=0 multi=-1 \
+            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub={sub} psub={psub} ssub={ssub} multi=-1 \
              watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
              user={user} redir=-1 resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
             self.id, self.addr, self.laddr,
@@ -157,6 +177,8 @@ pub struct Session {
     pub queue: Option<Queue>,
     /// The keys that it watches.
     pub watched: Vec<Watched>,
+    /// Never empty.
+    subscriptions: Option<Box<Subscriptions>>,
 }
 
 impl Session {
@@ -171,7 +193,9 @@ impl Session {
             keyspace: KeyspaceId(0),
             queue: None,
             watched: Vec::new(),
+            subscriptions: None,
         };
+        session.change_subscriptions(Option::take);
         session.set_login(login);
         session
     }
@@ -183,6 +207,27 @@ impl Session {
     #[inline]
     pub fn queued_answer_bytes(&self) -> usize {
         self.queue.as_ref().map_or(0, Queue::answer_bytes)
+    }
+    /// What it subscribes to, if anything.
+    #[inline]
+    pub fn subscriptions(&self) -> Option<&Subscriptions> {
+        self.subscriptions.as_deref()
+    }
+    /// Changes that.
+    pub fn change_subscriptions<T>(
+        &mut self,
+        change: impl FnOnce(&mut Option<Box<Subscriptions>>) -> T,
+    ) -> T {
+        let result = change(&mut self.subscriptions);
+        let counts = Topic::ALL.map(|topic| self.subscriptions().map_or(0, |all| all.names(topic).len()));
+        self.subscriptions.take_if(|_| counts == [0; 3]);
+        self.info.with(|names| names.subscription_counts = counts);
+        result
+    }
+    /// Whether it speaks RESP2 and subscribes to something, which restricts its commands.
+    #[inline]
+    pub fn only_listens(&self) -> bool {
+        self.subscriptions.is_some() && self.protocol == Protocol::V2
     }
     /// The user that it acts as.
     #[inline]
@@ -201,17 +246,27 @@ impl Session {
         self.info.with(|names| names.user = login.as_ref().map_or(DEFAULT, |login| &login.user.name).into());
         self.login = login;
     }
-    /// Takes up the present rights of its user. False if the login has ended, and the connection is to close.
+    /// Takes up the present rights of its user. False if the login has ended or has lost a channel, and the connection is to close.
     pub fn refresh(&mut self, access: &Access) -> bool {
         let Some(login) = &self.login else { return true };
         let fresh = access.refresh(login);
         // A client that came before the users were known can still log in.
-        let stays = fresh.is_some() || login.is_provisional;
+        let keeps_channels = |fresh: &Login| {
+            let keeps = |topic| {
+                let mut names = self.subscriptions().into_iter().flat_map(|all| all.names(topic));
+                names.all(|name| fresh.user.may_use_channel(topic, name))
+            };
+            Topic::ALL.into_iter().all(keeps)
+        };
+        let stays = fresh.as_ref().map_or(login.is_provisional, keeps_channels);
         if fresh != self.login {
             self.set_login(fresh);
             if let Some(queue) = &mut self.queue {
                 queue.is_outdated |= self.is_restricted;
             }
+        }
+        if !stays {
+            self.change_subscriptions(Option::take);
         }
         stays
     }

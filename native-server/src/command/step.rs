@@ -4,14 +4,15 @@
 //! there is room.
 
 use super::arguments::{CommandError, err};
-use super::script::LocalRun;
+use super::script::{LocalRun, may_publish};
 use super::transaction::Watched;
-use super::{Answer, Moment, NodeFacts, Session, Task, is_strong, reply_bytes};
+use super::{Answer, Moment, NodeFacts, Session, Task, is_strong, pubsub, reply_bytes};
+use crate::pubsub::Publication;
 use crate::resp::{Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::data::{Op, Refusal, Reply, Together};
 use kvorum_core::ring::{ClusterView, slot_of};
-use kvorum_core::value::ANSWER_BYTES_MAX;
+use kvorum_core::value::{ANSWER_BYTES_MAX, Outcome};
 use std::ops::ControlFlow;
 
 /// A command or a `MULTI` that names more keys runs key by key, if it can.
@@ -72,6 +73,8 @@ pub enum Part {
     Encoded(Vec<u8>),
     /// It is made of the next reply.
     Reply(Answer),
+    /// The number of receivers of a message, which goes out when the step is done.
+    Publish(Publication),
 }
 
 /// How the parts make one answer.
@@ -235,6 +238,33 @@ impl OneStep {
     pub fn take_fallback(&mut self, refusal: &Refusal) -> Option<Box<Task>> {
         self.fallback.take_if(|_| *refusal == Refusal::StepTooLarge)
     }
+    /// See [`Task::may_publish`].
+    pub fn may_publish(&self) -> bool {
+        self.parts.iter().any(|part| matches!(part, Part::Publish(_)))
+            || self.together.ops.iter().any(may_publish)
+    }
+    /// Sends its messages in order, if it is done.
+    pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) {
+        let State::Done(Some(replies), _) = &mut self.state else { return };
+        let mut replies = replies.iter_mut();
+        for part in &mut self.parts {
+            match part {
+                Part::Encoded(_) => {}
+                Part::Publish(publication) => {
+                    *part = Part::Encoded(pubsub::encoded_count(send(publication.clone())))
+                }
+                Part::Reply(answer) => {
+                    if let (Some(Reply::Updated(Outcome::Value(Some(bytes)))), Answer::Script) =
+                        (replies.next(), answer)
+                    {
+                        pubsub::take_publications(bytes)
+                            .into_iter()
+                            .for_each(|publication| _ = send(publication));
+                    }
+                }
+            }
+        }
+    }
     /// Appends the answer.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         let State::Done(Some(replies), moment) = &self.state else { return out.null_array() };
@@ -243,6 +273,7 @@ impl OneStep {
             for part in &self.parts {
                 match part {
                     Part::Encoded(bytes) => out.raw(bytes),
+                    Part::Publish(_) => out.error("ERR", "internal error: the message was not sent"),
                     Part::Reply(answer) => {
                         answer.encode(replies.next().unwrap_or(&Reply::Count(0)), *moment, view, out)
                     }

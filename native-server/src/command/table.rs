@@ -35,6 +35,7 @@ verbs! {
     ZRevRange, ZRangeByScore, ZRevRangeByScore, ZRangeByLex, ZRevRangeByLex, ZRangeStore, ZRemRangeByRank, ZRemRangeByScore,
     ZRemRangeByLex, ZRandMember, ZScan, ZPopMin, ZPopMax, ZMPop, BZPopMin, BZPopMax, BZMPop, ZInter, ZInterCard, ZInterStore,
     ZUnion, ZUnionStore, ZDiff, ZDiffStore, XAdd, XLen, XRange, XRevRange, XRead, XTrim, XDel, XSetId,
+    Publish, SPublish, Subscribe, PSubscribe, SSubscribe, Unsubscribe, PUnsubscribe, SUnsubscribe, PubSub,
 }
 
 /// What the server needs to know about a supported command for every request.

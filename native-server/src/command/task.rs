@@ -8,6 +8,7 @@ use super::rename::Rename;
 use super::step::OneStep;
 use super::transaction::Transaction;
 use super::walk::{RandomWalk, ScanWalk, Walk};
+use crate::pubsub::Publication;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::base::glob_matches;
@@ -86,6 +87,8 @@ pub enum TaskKind {
     Measured(Box<Measured>),
     /// `BLPOP` and its kin.
     Blocking(Box<Blocking>),
+    /// `PUBLISH`. It asks nothing, and whoever would start it sends its message instead.
+    Publish(Publication),
     /// `RENAME`.
     Rename(Box<Rename>),
     /// `SCAN`.
@@ -248,6 +251,28 @@ impl Task {
     pub fn blocking(&mut self) -> Option<&mut Blocking> {
         if let TaskKind::Blocking(blocking) = &mut self.kind { Some(blocking) } else { None }
     }
+    /// Its message, if it is a `PUBLISH`.
+    pub fn publication(&self) -> Option<&Publication> {
+        if let TaskKind::Publish(publication) = &self.kind { Some(publication) } else { None }
+    }
+    /// Whether it may have messages to send when it is done.
+    pub fn may_publish(&self) -> bool {
+        match &self.kind {
+            TaskKind::Transaction(transaction) => transaction.may_publish(),
+            TaskKind::Step(step) => step.may_publish(),
+            kind => matches!(kind, TaskKind::Publish(_)),
+        }
+    }
+    /// Hands the messages of a finished task to `send`, which returns the number of their receivers. It comes before [`Task::encode`].
+    /// Returns false if messages may be lost, because it is in doubt.
+    pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) -> bool {
+        match &mut self.kind {
+            TaskKind::Transaction(transaction) => return transaction.publish(send),
+            TaskKind::Step(step) => step.publish(send),
+            _ => {}
+        }
+        !(self.refusal.as_ref().is_some_and(Refusal::is_in_doubt) && self.may_publish())
+    }
     pub(super) fn is_step(&self) -> bool {
         matches!(self.kind, TaskKind::Step(_))
     }
@@ -355,6 +380,7 @@ impl Task {
                 step.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?.map(|op| (0, op))
             }
             TaskKind::Blocking(blocking) => blocking.pull(),
+            TaskKind::Publish(_) => None,
             TaskKind::Rename(rename) => rename.pull().map(|op| (0, op)),
             TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
@@ -417,7 +443,7 @@ impl Task {
                     ));
                 }
             }
-            TaskKind::Set { .. } => {}
+            TaskKind::Set { .. } | TaskKind::Publish(_) => {}
             TaskKind::Tally { delete: true, count, .. } => {
                 *count += i64::from(matches!(reply, Reply::Written(written) if written.existed));
             }
@@ -505,6 +531,7 @@ impl Task {
             TaskKind::Step(step) => step.encode(view, out),
             TaskKind::Blocking(blocking) => blocking.encode(view, out),
             TaskKind::Measured(write) => write.encode(view, out),
+            TaskKind::Publish(_) => out.error("ERR", "internal error: the message was not sent"),
             TaskKind::Tally { count, .. } => out.integer(*count),
             TaskKind::GetThenExpire { value, .. } => match value {
                 Some(value) => out.value(value),

@@ -210,6 +210,9 @@ fn step_of(
     match plan {
         Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
         Plan::Run(mut task) => {
+            if let Some(publication) = task.publication() {
+                return Ok(Step::Publish(publication.clone()));
+            }
             task.set_keyspace(session.keyspace);
             Ok(task.as_one_request().map_or(Step::Run(task), |(op, answer)| Step::Ask(op, answer)))
         }
@@ -306,7 +309,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         if !watched.is_empty() {
             return Err(abort("after WATCH all commands must name keys of the watched keys' slot"));
         }
-        let asked = || steps.iter().filter(|step| !matches!(step, Step::Encoded(_)));
+        let asked = || steps.iter().filter(|step| !matches!(step, Step::Encoded(_) | Step::Publish(_)));
         if scope == Scope::Keyspace && asked().count() > 1 && asked().any(|step| step.keys().is_none()) {
             return Err(abort(
                 "a command about all keys, such as DBSIZE or FLUSHDB, cannot be part of a step: send it by itself",
@@ -349,6 +352,7 @@ fn commands_of_one_step(
     }
     let command = |step: &Step| match step {
         Step::Encoded(encoded) => Some((None, Part::Encoded(encoded.clone()))),
+        Step::Publish(publication) => Some((None, Part::Publish(publication.clone()))),
         Step::Ask(op, answer) if !matches!(op, Op::Explain { .. }) => {
             Some((Some(op.clone()), Part::Reply(answer.clone())))
         }

@@ -2,6 +2,7 @@
 //! hello and then reads. Only notes travel back.
 
 use super::admission::{Gate, Refusal, Step};
+use super::broadcast::{Broadcast, Heard};
 use super::greeting::{Greeting, sender};
 use super::note::Note;
 use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
@@ -36,6 +37,7 @@ pub struct Inbound {
     complain_at: Option<Instant>,
     gate: Gate,
     refusal: Option<Refusal>,
+    broadcasts: Heard,
 }
 
 /// One message of a peer.
@@ -66,6 +68,7 @@ impl Inbound {
             complain_at: None,
             gate: Gate::default(),
             refusal: None,
+            broadcasts: Heard::default(),
         }
     }
     /// Whether it has not said hello for so long. A node does so at once.
@@ -87,6 +90,21 @@ impl Inbound {
     #[inline]
     pub fn take_refusal(&mut self) -> Option<Refusal> {
         self.refusal.take()
+    }
+    /// Takes what it has brought for subscribers. `end`: why it is closed, if it is.
+    #[inline]
+    pub fn take_broadcasts(&mut self, end: Option<&str>) -> Vec<Broadcast> {
+        if let Some(why) = end {
+            self.broadcasts.on_end(why.is_empty() && self.input.is_empty());
+        }
+        self.broadcasts.take()
+    }
+    /// The view has changed. Follow it with [`Inbound::take_broadcasts`].
+    pub fn on_view(&mut self, view: &ClusterView) {
+        if let Some(Sender::Member(member)) = self.hello.as_ref().map(|hello| sender(hello, view)) {
+            self.broadcasts.on_member();
+            self.broadcasts.on_liveness(view.liveness_of(member) == Liveness::Down);
+        }
     }
     /// Called after a read. A member that keeps speaking while this node cannot reach it, or while it does not refute a
     /// suspicion, does not get this node's messages: it is told so, with the problem of the link to it.
@@ -218,6 +236,7 @@ impl Inbound {
                 me.addresses.on_connected(member, &location, self.address.ip());
                 me.addresses.on_reported(&location.others, topology);
             }
+            (Note::Broadcast(broadcast), member, _) => self.broadcasts.add(broadcast, member.is_some()),
             (Note::Proof(proof), _, Some(hello)) => {
                 let step = self.gate.on_proof(proof.as_ref(), hello, me);
                 self.hold_back(step)?;

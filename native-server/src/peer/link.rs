@@ -3,8 +3,9 @@
 //! connection breaks, are dropped, as if the network had lost them.
 
 use super::admission::{censor, parties};
+use super::broadcast::Sent;
 use super::greeting::{Greeting, Sender};
-use super::note::{Location, Note};
+use super::note::{self, Location, Note};
 use super::reach::{Counted, Direction};
 use super::route::Route;
 use crate::access::Challenge;
@@ -36,6 +37,8 @@ const CONNECT_MAX: Micros = Micros::from_secs(1);
 const CONNECT_MAX_HURRIED: Micros = Micros::from_millis(250);
 /// A name that leads to another node than the expected member is looked up again after so long.
 const OTHER_NODE_MAX: Micros = Micros::from_secs(2);
+/// Publishers do not wait for a connection that has taken no bytes for so long.
+const AWAITED_MAX: Micros = Micros::from_millis(500);
 /// Longest hello or note.
 const INPUT_BYTES_MAX: usize = 64 << 10;
 /// An output buffer above this is given back once it is empty.
@@ -103,6 +106,7 @@ pub struct Link {
     protocol: u16,
     /// Whether that is the expected member: if not, what is for a member is not for who answers there.
     is_expected: bool,
+    broadcasts: Sent,
 }
 
 /// What changed about a link.
@@ -142,6 +146,7 @@ impl Link {
             hello: None,
             protocol: Protocols::ALL.oldest,
             is_expected: false,
+            broadcasts: Sent::default(),
         }
     }
     /// Whether messages flow.
@@ -216,17 +221,49 @@ impl Link {
             Some(Some(plain)) => plain,
             Some(None) => return false,
         };
-        let queued = self.out.len() - self.out_at;
-        let limit = if self.is_up() { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED };
         // The parts of one answer come all at once.
-        if queued > limit + message.earlier_part_bytes() {
+        if !self.make_room(now, message.earlier_part_bytes()) {
             return false;
-        }
-        if queued == 0 {
-            self.progress_at = now;
         }
         Frame::encode(&mut self.out, id, |bytes| message.encode(bytes));
         true
+    }
+    /// Whether the queue takes more, if `spared_bytes` of it do not count.
+    #[inline]
+    fn make_room(&mut self, now: Micros, spared_bytes: usize) -> bool {
+        let queued = self.out.len() - self.out_at;
+        if queued == 0 {
+            self.progress_at = now;
+        }
+        queued <= spared_bytes + if self.is_up() { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
+    }
+    /// Whether who answers there is the expected member, and may have subscribers.
+    fn takes_broadcasts(&self) -> bool {
+        self.is_to_member() && self.protocol >= note::PROTOCOL
+    }
+    /// Queues the frame of a broadcast; false when it is dropped.
+    pub fn push_broadcast(&mut self, now: Micros, frame: &[u8]) -> bool {
+        if (self.is_up() && !self.takes_broadcasts()) || !self.make_room(now, 0) {
+            self.broadcasts.on_dropped(now);
+            return false;
+        }
+        self.report_gap(now, self.out.len());
+        self.out.extend_from_slice(frame);
+        self.broadcasts.on_queued(now);
+        true
+    }
+    /// If broadcasts may have been lost, says so at this place of the queue.
+    #[cold]
+    fn report_gap(&mut self, now: Micros, at: usize) {
+        if let Some(gap) = self.takes_broadcasts().then(|| self.broadcasts.take_gap(now)).flatten() {
+            let mut frame = Vec::new();
+            Note::Broadcast(gap).encode(&mut frame);
+            self.out.splice(at..at, frame);
+        }
+    }
+    /// The bytes that it has to send, if it is sending.
+    pub fn backlog_bytes(&self, now: Micros) -> usize {
+        if self.is_up() && now < self.progress_at + AWAITED_MAX { self.out.len() - self.out_at } else { 0 }
     }
     /// Queues a message for whoever answers at this address; false when there is no room.
     pub fn push_addressed(&mut self, id: u64, message: &ControlMessage) -> bool {
@@ -361,6 +398,7 @@ impl Link {
         self.out.clear();
         self.out_at = 0;
         self.addressed.clear();
+        self.broadcasts.on_broken();
         Change::Down
     }
     /// The socket said something.
@@ -433,7 +471,7 @@ impl Link {
             match Note::decode(frame.payload).map_err(|_| NO_HELLO)? {
                 Note::Location(location) => change = self.on_location(now, &location, view)?.max_with(change),
                 Note::Challenge(challenge) => self.on_challenge(now, &challenge),
-                Note::Proof(_) => {}
+                Note::Proof(_) | Note::Broadcast(_) => {}
                 Note::CannotAnswer(why) => {
                     if let Some(store) = self.store.filter(|_| self.is_to_member()) {
                         self.me.reach.on_complaint(store, why);
@@ -490,10 +528,12 @@ impl Link {
         self.is_expected = false;
         // Whoever answers may be written to by address, also if it is not the member.
         let change = self.expect(member);
-        if !self.is_expected {
-            // What was queued meanwhile is for the member alone.
+        // What was queued meanwhile is for the member alone, and an older one would not understand a broadcast.
+        if !self.is_expected || (self.broadcasts.has_queued() && !self.takes_broadcasts()) {
             self.out.clear();
+            self.broadcasts.on_broken();
         }
+        self.report_gap(now, 0);
         if let Some(store) = self.store.filter(|_| !self.is_expected && !self.route.is_hurried()) {
             self.me.reach.on_failed(store);
         }
@@ -505,6 +545,9 @@ impl Link {
     }
     /// Writes what the socket takes.
     pub fn flush(&mut self, now: Micros) -> Change {
+        if self.broadcasts.has_gap() && self.make_room(now, 0) {
+            self.report_gap(now, self.out.len());
+        }
         let State::Up { stream, .. } = &mut self.state else { return Change::None };
         if self.out_at < self.out.len() {
             match stream.write(&self.out[self.out_at..]) {

@@ -1,8 +1,9 @@
 //! All outgoing connections of one data thread, by address and by member. [`Links`] keeps one for each other member of
 //! the view, and reports to control when a member's connection comes up or breaks.
 
-use super::Greeting;
 use super::link::{Change, Link};
+use super::note::Note;
+use super::{Broadcast, Greeting};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::message::{ControlMessage, PeerMessage};
 use kvorum_core::ring::ClusterView;
@@ -107,6 +108,20 @@ impl Links {
             return false;
         }
         self.push(now, place, |link| link.push(now, id, message))
+    }
+    /// Queues a broadcast for every other member.
+    pub fn broadcast(&mut self, now: Micros, broadcast: Broadcast) {
+        let mut frame = Vec::new();
+        Note::Broadcast(broadcast).encode(&mut frame);
+        for member in 0..self.members.len() {
+            if let Some(place) = self.members[member] {
+                self.push(now, place, |link| link.push_broadcast(now, &frame));
+            }
+        }
+    }
+    /// The most bytes that a working link has to send.
+    pub fn backlog_bytes(&self, now: Micros) -> usize {
+        self.links.iter().flatten().map(|link| link.backlog_bytes(now)).max().unwrap_or(0)
     }
     /// Queues a message for whoever answers at an address.
     pub fn send_to_address(&mut self, now: Micros, address: &str, id: u64, message: &ControlMessage) -> bool {

@@ -8,6 +8,8 @@
 mod greeting;
 mod note;
 
+mod broadcast;
+
 mod link;
 mod links;
 mod route;
@@ -20,6 +22,7 @@ mod reach;
 
 pub use addresses::AddressBook;
 pub use admission::Refusal;
+pub use broadcast::Broadcast;
 pub use greeting::{Greeting, Sender};
 pub use inbound::{Inbound, Received};
 pub use links::{LinkEvent, Links};

@@ -1,13 +1,16 @@
-//! Notes: what the two ends of a connection tell each other about the connection itself. They never reach the core.
+//! Notes: what the two ends of a connection tell each other about the connection itself, and the messages of pub/sub. They never reach the core.
 //!
 //! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions,
 //! and only between nodes that both speak [`PROTOCOL`].
 
+use super::Broadcast;
 use crate::access::{Challenge, Proof};
+use crate::pubsub::Publication;
 use kvorum_core::base::{DecodeError, Reader, Writer};
 use kvorum_core::message::Frame;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 /// The peer protocol that introduced notes.
 pub const PROTOCOL: u16 = 4;
@@ -25,6 +28,8 @@ pub enum Note {
     Challenge(Challenge),
     /// The answer to that; `None` from a node that has no password.
     Proof(Option<Proof>),
+    /// For the receiver's subscribers.
+    Broadcast(Broadcast),
 }
 
 /// Where the sender runs now.
@@ -78,6 +83,14 @@ impl Note {
                     w.raw(proof.as_flattened());
                 }
                 Note::Proof(None) => w.u8(44),
+                Note::Broadcast(Broadcast::Message(publication)) => {
+                    w.u8(45);
+                    publication.encode(&mut w);
+                }
+                Note::Broadcast(Broadcast::Gap(age)) => {
+                    w.u8(46);
+                    w.u64(age.as_micros() as u64);
+                }
             }
         });
     }
@@ -95,6 +108,8 @@ impl Note {
             42 => Note::Challenge(Challenge { nonce: array(r)?, salts: list(r, array)? }),
             43 => Note::Proof(Some(list(r, array)?)),
             44 => Note::Proof(None),
+            45 => Note::Broadcast(Broadcast::Message(Publication::decode(r)?)),
+            46 => Note::Broadcast(Broadcast::Gap(Duration::from_micros(r.u64()?))),
             _ => return Err(r.error("a known note")),
         })
     }
@@ -135,6 +150,12 @@ mod tests {
             Note::Challenge(Challenge { nonce: [1; 32], salts: vec![[2; 16], [3; 16]] }),
             Note::Proof(Some(vec![[4; 32]])),
             Note::Proof(None),
+            Note::Broadcast(Broadcast::Message(Publication {
+                is_sharded: true,
+                channel: "a".into(),
+                payload: "b".into(),
+            })),
+            Note::Broadcast(Broadcast::Gap(Duration::from_micros(7))),
         ] {
             let mut bytes = Vec::new();
             note.encode(&mut bytes);

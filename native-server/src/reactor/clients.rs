@@ -4,11 +4,12 @@
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters and the slow log.
 //!
 //! `dispatch` reads commands and starts them, `loading` answers while the node starts, `stalls` watches clients that stop,
-//! and `facts` answers what commands ask about the node.
+//! `messages` delivers to subscribers, and `facts` answers what commands ask about the node.
 
 mod dispatch;
 mod facts;
 mod loading;
+mod messages;
 mod repeated_puts;
 mod stalls;
 
@@ -21,6 +22,7 @@ use super::shared::bump;
 use crate::budget::Account;
 use crate::command::{AdminCallDone, ClientInfo, Interruption, Session, SlowCommand, Task, reply_bytes};
 use crate::keepalive::keep_alive;
+use crate::pubsub::Address;
 use crate::stream::Stream;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
@@ -128,7 +130,11 @@ impl Clients {
         let _ = stream.set_nodelay(true);
         keep_alive(&stream);
         let id = shared.connection_total.fetch_add(1, Ordering::Relaxed) + 1;
-        let info = Arc::new(ClientInfo::new(id, address, stream.local_addr().unwrap_or(address), thread));
+        let info = Arc::new(ClientInfo::new(
+            Address { thread, place: place as u32, id },
+            address,
+            stream.local_addr().unwrap_or(address),
+        ));
         let token = Source::Client(place as u32).token();
         if let Err(error) =
             stream.register(cx.poll.registry(), token, Interest::READABLE | Interest::WRITABLE)
@@ -290,7 +296,9 @@ impl Clients {
 
     /// Answers a command with what the admin thread has done for it.
     pub fn end_admin_call(&mut self, cx: &Context<'_>, caller: Caller, done: AdminCallDone) {
-        let Some(connection) = find(&mut self.connections, caller.place, caller.id) else { return };
+        let Some(connection) = find(&mut self.connections, caller.address.place, caller.address.id) else {
+            return;
+        };
         connection.say(&cx.shared.stats, |session, out| done.answer(session, cx, out));
         self.dispatcher.answered.push(connection.timing(caller.since, None));
         connection.unblock();
@@ -337,6 +345,7 @@ impl Clients {
     pub fn resume(&mut self, cx: &mut Context<'_>, place: u32) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
         dispatch::request_deferred_reads(cx, connection);
+        self.dispatcher.deliver(cx, connection);
         if connection.may_continue() {
             self.dispatcher.ready.add(place);
         }
@@ -344,16 +353,29 @@ impl Clients {
     }
 
     /// `CLIENT KILL`.
-    pub fn kill(&mut self, id: u64) {
-        for (_, connection) in self.connections.iter_mut().filter(|(_, each)| each.session.info.id == id) {
+    pub fn kill(&mut self, client: Address) {
+        if let Some(connection) = find(&mut self.connections, client.place, client.id) {
             self.dispatcher.abort(connection);
         }
     }
 
     /// `CLIENT UNBLOCK`.
-    pub fn unblock(&self, cx: &mut Context<'_>, id: u64, why: Interruption) {
-        let found = self.connections.iter().find(|(_, each)| each.session.info.id == id);
-        cx.out.tasks.extend(found.map(|(place, _)| TaskEvent::Interrupt { connection: place as u32, why }));
+    pub fn unblock(&mut self, cx: &mut Context<'_>, client: Address, why: Interruption) {
+        if find(&mut self.connections, client.place, client.id).is_some() {
+            cx.out.tasks.push_back(TaskEvent::Interrupt { connection: client.place, why });
+        }
+    }
+
+    /// A subscriber has messages.
+    pub fn on_messages(&mut self, cx: &Context<'_>, client: Address) {
+        if let Some(connection) = find(&mut self.connections, client.place, client.id) {
+            self.dispatcher.deliver(cx, connection);
+        }
+    }
+
+    /// A connection that had to wait may go on.
+    pub fn wake(&mut self, place: u32) {
+        self.dispatcher.ready.add(place);
     }
 
     /// On a node that is full, closes clients that have not logged in within `timeout`, so that they cannot lock users out.

@@ -551,10 +551,11 @@ impl Connection {
             self.allowance.is_in_use = true;
         }
     }
-    /// Whether a read or its task waits for room, and the client has taken all answers.
+    /// Whether a read, its task or a message waits for room, and the client has taken all answers.
     pub fn may_resume(&self) -> bool {
-        let is_waiting =
-            self.pipeline.has_unsent_reads() || matches!(self.blocked, Blocked::Task { paused: Some(_) });
+        let is_waiting = self.pipeline.has_unsent_reads()
+            || matches!(self.blocked, Blocked::Task { paused: Some(_) })
+            || self.session.subscriptions().is_some_and(|all| all.next_bytes().is_some());
         is_waiting && self.pipeline.backlog() == 0
     }
     /// Whether it has unsent answers or uses the budget.

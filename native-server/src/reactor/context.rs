@@ -7,6 +7,7 @@ use super::ids::{Waiter, pack};
 use super::large::transfer_time;
 use super::notices::ThreadNotices;
 use super::pause::PauseDetector;
+use super::publishing::Publishing;
 use super::read_turns::{ReadSize, ReadTurns};
 use super::shared::{Shared, ThreadCounters, bump};
 use super::shared_shard::ShardMail;
@@ -46,6 +47,8 @@ pub struct Context<'a> {
     pub read_turns: ReadTurns,
     /// And both wait here after a write while shards are behind.
     pub throttled: Throttled,
+    /// Both publish here.
+    pub publishing: Publishing,
     pub notices: ThreadNotices,
     /// The buffer for reading sockets.
     pub scratch: Vec<u8>,
@@ -125,6 +128,7 @@ impl<'a> Context<'a> {
             recent_writes: RecentWrites::default(),
             read_turns: ReadTurns::default(),
             throttled: Throttled::default(),
+            publishing: Publishing::default(),
             notices: ThreadNotices::default(),
             scratch: vec![0; SCRATCH_BYTES],
             agreed_time: Cell::default(),
@@ -161,6 +165,14 @@ impl<'a> Context<'a> {
     /// Ends the turn of a read, if it had one, and updates the size that is expected of the next.
     pub fn end_read(&mut self, waiter: Waiter, size: &mut ReadSize, read_bytes: Option<usize>) {
         self.read_turns.end(self.now.mono, pack(self.thread, waiter), size, read_bytes);
+    }
+
+    /// Sends the messages of a task that is finished.
+    pub fn publish(&mut self, task: &mut Task) {
+        let (shared, view) = (&**self.shared, self.view.as_deref());
+        if !task.publish(&mut |publication| self.publishing.publish(shared, view, publication)) {
+            self.publishing.report_gap(shared, view);
+        }
     }
 
     /// Tells all shards that nobody waits for this range of requests.

@@ -4,6 +4,7 @@ use super::pause::PausedSince;
 use super::transit::LargeReply;
 use super::unanswered::NOT_BEGUN;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
+use crate::pubsub::Address;
 use crate::stream::Stream;
 use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::data::{Op, Reply, RequestId};
@@ -38,12 +39,8 @@ pub struct ControlStart {
 /// The client that waits for an admin call.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller {
-    /// Its data thread.
-    pub thread: usize,
-    /// Its place among that thread's connections.
-    pub place: u32,
-    /// Its id, because another client may have taken the place.
-    pub id: u64,
+    /// Where its connection is.
+    pub address: Address,
     /// When it asked.
     pub since: Now,
 }
@@ -67,10 +64,12 @@ pub enum Mail {
     Client(Stream, SocketAddr, Option<PausedSince>),
     /// A peer has come.
     Peer(Stream, SocketAddr),
-    /// Close the connection of the client of this id.
-    Kill(u64),
-    /// End the blocking command of the client of this id.
-    Unblock(u64, Interruption),
+    /// Close the connection of this client.
+    Kill(Address),
+    /// End the blocking command of this client.
+    Unblock(Address, Interruption),
+    /// The inbox of this subscriber has messages, or it has to be disconnected.
+    Messages(Address),
     /// The admin call of a client has ended.
     AdminCallDone(Caller, AdminCallDone),
     /// Requests of the admin port.

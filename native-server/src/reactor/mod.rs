@@ -40,6 +40,7 @@ mod disconnect;
 mod ids;
 mod large;
 mod pause;
+mod publishing;
 mod read_turns;
 mod throttled;
 mod transit;

@@ -5,6 +5,7 @@ use super::context::Context;
 use super::ids::Source;
 use super::mailbox::{Mail, Mailbox};
 use super::notices::JoinNotices;
+use super::publishing::deliver;
 use super::shared::bump;
 use super::work_list::WorkList;
 use crate::access::Port;
@@ -57,6 +58,10 @@ impl Peers {
             self.links.set_view(cx.now.mono, view);
             self.trace.set_node(u32::from(view.me.0));
             self.links_due = Micros(0);
+            for (_, inbound) in &mut self.inbounds {
+                inbound.on_view(view);
+                inbound.take_broadcasts(None).iter().for_each(|broadcast| _ = deliver(cx.shared, broadcast));
+            }
         }
     }
 
@@ -135,6 +140,9 @@ impl Peers {
         let inbound = &mut self.inbounds[place];
         if let (Some(view), Ok(())) = (view, &result) {
             result = inbound.complain_if_unreached(&self.links, view);
+        }
+        for broadcast in inbound.take_broadcasts(result.as_ref().err().map(String::as_str)) {
+            deliver(cx.shared, &broadcast);
         }
         if let Err(why) = result {
             if !why.is_empty() {
@@ -219,6 +227,16 @@ impl Peers {
                 self.trace.emit(cx.now.mono, Kind::Lost, &[low, high, me, to, 3]);
             }
         }
+    }
+
+    /// Sends what clients have published in this turn. Returns the most bytes that a link has still to send.
+    pub fn broadcast(&mut self, cx: &mut Context<'_>) -> usize {
+        cx.publishing
+            .take_queued()
+            .into_iter()
+            .for_each(|broadcast| self.links.broadcast(cx.now.mono, broadcast));
+        self.links.flush(cx.now.mono, cx.view.as_deref());
+        self.links.backlog_bytes(cx.now.mono)
     }
 
     /// Writes to the links, and publishes the trace of this turn.

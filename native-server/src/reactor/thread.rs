@@ -246,8 +246,9 @@ impl<'a> DataThread<'a> {
             Mail::Room(place) => self.clients.on_room(cx, place),
             Mail::Client(stream, address, paused) => self.clients.add(cx, stream, address, paused),
             Mail::Peer(stream, address) => self.peers.add_inbound(cx, stream, address),
-            Mail::Kill(id) => self.clients.kill(id),
-            Mail::Unblock(id, why) => self.clients.unblock(cx, id, why),
+            Mail::Kill(client) => self.clients.kill(client),
+            Mail::Unblock(client, why) => self.clients.unblock(cx, client, why),
+            Mail::Messages(client) => self.clients.on_messages(cx, client),
             Mail::AdminCallDone(caller, done) => self.clients.end_admin_call(cx, caller, done),
             Mail::Calls(calls) => self.tasks.start_calls(cx, &mut self.clients, calls),
             Mail::Control(input) => cx.out.control.push(input),
@@ -371,6 +372,14 @@ impl<'a> DataThread<'a> {
 
     fn flush(&mut self) {
         self.clients.count_times(&self.cx);
+        if self.cx.publishing.is_active() {
+            let backlog_bytes = self.peers.broadcast(&mut self.cx);
+            self.cx
+                .publishing
+                .on_flushed(backlog_bytes)
+                .into_iter()
+                .for_each(|place| self.clients.wake(place));
+        }
         self.peers.flush(&self.cx);
         self.clients.flush(&mut self.cx);
         self.route_task_events();

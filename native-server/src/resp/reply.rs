@@ -191,6 +191,10 @@ impl<'a> Replies<'a> {
             Protocol::V3 => self.header(b'%', count),
         }
     }
+    /// The head of a message of `count` items that answers no command; in version 2 an array.
+    pub fn push(&mut self, count: usize) {
+        self.header(if self.protocol == Protocol::V3 { b'>' } else { b'*' }, count);
+    }
     /// The head of a set of `count` items; in version 2 an array.
     pub fn set(&mut self, count: usize) {
         match self.protocol {

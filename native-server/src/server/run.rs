@@ -293,6 +293,7 @@ fn settings(
         shard_count,
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
         slow_log: Arc::default(),
+        channels: crate::pubsub::Channels::new(budget.bytes_max()).into(),
         away_max: options.away_max.0,
         memory_bytes,
         budget: budget.into(),

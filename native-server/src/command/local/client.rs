@@ -107,22 +107,20 @@ fn unblock(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Resul
 /// Whether a client is one of those meant.
 type Filter = Box<dyn Fn(&ClientInfo) -> bool>;
 
-/// Whether `CLIENT … TYPE` of this word means the clients that there are: all are normal ones.
-fn is_normal_type(word: &[u8]) -> Result<bool, CommandError> {
+/// The clients that `CLIENT … TYPE` of this word means. None is a replica or a master.
+fn of_type(word: &[u8]) -> Result<Filter, CommandError> {
     let known = ["normal", "master", "replica", "slave", "pubsub"];
     if !known.iter().any(|known| is(word, known)) {
         return Err(err(format!("Unknown client type '{}'", String::from_utf8_lossy(word))));
     }
-    Ok(is(word, "normal"))
+    let (is_normal, is_pubsub) = (is(word, "normal"), is(word, "pubsub"));
+    Ok(Box::new(move |client| if client.is_subscriber() { is_pubsub } else { is_normal }))
 }
 
 fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), CommandError> {
     let fits: Filter = match args.len() {
         2 => Box::new(|_| true),
-        4 if is(args.get(2), "type") => {
-            let is_normal = is_normal_type(args.get(3))?;
-            Box::new(move |_| is_normal)
-        }
+        4 if is(args.get(2), "type") => of_type(args.get(3))?,
         4.. if is(args.get(2), "id") => {
             let ids: Result<Vec<i64>, CommandError> = args.from(3).iter().map(integer).collect();
             let ids = ids.map_err(|_| err("Invalid client ID"))?;
@@ -159,8 +157,7 @@ fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bo
         } else if is(word, "laddr") {
             wanted.push(Box::new(move |client| client.laddr.to_string() == value));
         } else if is(word, "type") {
-            let is_normal = is_normal_type(bytes)?;
-            wanted.push(Box::new(move |_| is_normal));
+            wanted.push(of_type(bytes)?);
         } else if is(word, "user") {
             if node.settings().access.user(bytes).is_none() {
                 return Err(err(format!("No such user '{value}'")));

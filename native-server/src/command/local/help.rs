@@ -13,11 +13,25 @@ pub fn lines_of(verb: Verb) -> &'static [&'static str] {
         Verb::Command => COMMAND,
         Verb::Object => OBJECT,
         Verb::Memory => MEMORY,
+        Verb::PubSub => PUBSUB,
         Verb::Script => SCRIPT,
         Verb::SlowLog => SLOWLOG,
         _ => &[],
     }
 }
+
+const PUBSUB: &[&str] = &[
+    "CHANNELS [<pattern>]",
+    "    List the channels that have subscribers on any node.",
+    "NUMPAT",
+    "    Count the patterns that have subscribers on any node.",
+    "NUMSUB [<channel> ...]",
+    "    Count the subscribers of channels on all nodes.",
+    "SHARDCHANNELS [<pattern>]",
+    "    List the sharded channels that have subscribers on any node.",
+    "SHARDNUMSUB [<shardchannel> ...]",
+    "    Count the subscribers of sharded channels on all nodes.",
+];
 
 const ACL: &[&str] = &[
     "CAT [<category>]",

@@ -3,6 +3,7 @@
 
 use crate::command::NodeFacts;
 use crate::command::process::{cpu_seconds, resident_bytes};
+use crate::pubsub::Topic;
 use crate::resp::Args;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
@@ -74,6 +75,7 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
         "clients" => {
             line("connected_clients", &load.connections);
             line("maxclients", &settings.tuning.get().connections_max);
+            line("pubsub_clients", &node.clients().iter().filter(|client| client.is_subscriber()).count());
             line("blocked_clients", &node.clients().iter().filter(|client| client.is_blocked()).count());
             line("tracking_clients", &0);
         }
@@ -119,6 +121,10 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             line("evicted_keys", &0);
             line("keyspace_hits", &load.hits);
             line("keyspace_misses", &load.misses);
+            let channels = &node.settings().channels;
+            line("pubsub_channels", &channels.name_count(Topic::Channel));
+            line("pubsub_patterns", &channels.name_count(Topic::Pattern));
+            line("pubsubshard_channels", &channels.name_count(Topic::Shard));
             line("total_error_replies", &node.errors().values().sum::<u64>());
         }
         "replication" => {

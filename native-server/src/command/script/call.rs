@@ -2,11 +2,12 @@
 
 use super::super::arguments::{CommandError, err, is};
 use super::super::plan::plan_for_script;
-use super::super::{Moment, Spec, find, rights};
+use super::super::{Moment, Spec, Verb, find, pubsub, rights};
 use super::limits::{LATE, MEMORY_MAX, TIME_MAX};
 use super::value::Value;
 use super::{Script, lua};
 use crate::access::User;
+use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::data::{Refusal, Reply, call_from_script};
@@ -18,6 +19,9 @@ use std::time::{Duration, Instant};
 const TURN_TIME_MAX: Duration = Duration::from_millis(5);
 /// No script begins then, so this limits the scripts of one `MULTI` together.
 const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(1_000);
+
+/// Most bytes of the messages of one script.
+const PUBLISHED_BYTES_MAX: usize = 32 << 20;
 
 /// What a script hears, and its client, that asks for a key that it may not use.
 const UNDECLARED: &str = "ERR Script attempted to access a non local key: a script can use only keys of the slot of those that it declares";
@@ -57,16 +61,22 @@ impl Call<'_> {
 pub struct Lua<'a> {
     /// Finds a user by its name.
     users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
+    channels: &'a Channels,
     time: Duration,
 }
 
 impl<'a> Lua<'a> {
     /// One that has run nothing yet.
-    pub fn new(users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>) -> Lua<'a> {
-        Lua { users, time: Duration::ZERO }
+    pub fn new(users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>, channels: &'a Channels) -> Lua<'a> {
+        Lua { users, channels, time: Duration::ZERO }
     }
     /// Also returns whether the script was stopped.
-    fn answer(&self, call: &value::Script, draft: &mut Draft<'_>) -> Option<(Value, bool)> {
+    fn answer(
+        &self,
+        call: &value::Script,
+        draft: &mut Draft<'_>,
+        publications: &mut Vec<Publication>,
+    ) -> Option<(Value, bool)> {
         let [head, text, arguments @ ..] = &call.words[..] else { return None };
         let (&[flags, ref name @ ..], user) = head.split_first_chunk::<41>()?;
         let stopped = |why: String| Some((Value::Error(why.into_bytes()), true));
@@ -84,6 +94,9 @@ impl<'a> Lua<'a> {
             is_read_only: flags & IS_READ_ONLY != 0,
             user,
             has_used_other_key: false,
+            channels: self.channels,
+            publications,
+            published_bytes: 0,
         };
         let (answer, is_stopped) =
             lua::run(&script, &call.keys, arguments, &mut |words, protocol| commands.answer(words, protocol));
@@ -96,10 +109,14 @@ impl Interpreter for Lua<'_> {
     fn run(&mut self, call: &value::Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
         let began = Instant::now();
         let unknown = || (Value::Error(b"ERR the call of the script is not understood".to_vec()), true);
-        let (answer, is_stopped) = self.answer(call, draft).unwrap_or_else(unknown);
+        let mut publications = Vec::new();
+        let (answer, is_stopped) = self.answer(call, draft, &mut publications).unwrap_or_else(unknown);
         let is_resp3 =
             call.words.first().and_then(|head| head.first()).is_some_and(|flags| flags & SPEAKS_RESP3 != 0);
         let mut bytes = Vec::new();
+        if !is_stopped {
+            pubsub::begin_answer(&publications, &mut bytes);
+        }
         answer.encode(&mut Replies::new(&mut bytes, if is_resp3 { Protocol::V3 } else { Protocol::V2 }));
         // What is beyond the limit of CPU time was a pause of the process.
         self.time += began.elapsed().min(TIME_MAX);
@@ -116,24 +133,44 @@ struct Commands<'a, 'd> {
     is_read_only: bool,
     user: Option<Arc<User>>,
     has_used_other_key: bool,
+    channels: &'a Channels,
+    /// They go out when the step is done.
+    publications: &'a mut Vec<Publication>,
+    published_bytes: usize,
+}
+
+fn publishes(spec: &Spec) -> bool {
+    matches!(spec.verb, Verb::Publish | Verb::SPublish)
 }
 
 impl Commands<'_, '_> {
     fn answer(&mut self, words: &[Vec<u8>], protocol: Protocol) -> Value {
         let args = OwnedArgs::of_words(words.iter().map(Vec::as_slice));
-        let answer = self
-            .check(find(args.as_args().get(0)), args.as_args())
-            .and_then(|()| self.run(args.as_args(), protocol));
+        let (args, spec) = (args.as_args(), find(args.as_args().get(0)));
+        let answer = self.check(spec, args).and_then(|()| match spec {
+            Some(spec) if publishes(spec) && spec.takes(args.len()) => self.publish(spec, args),
+            _ => self.run(args, protocol),
+        });
         answer.unwrap_or_else(|error| Value::Error(format!("{} {}", error.code, error.message).into()))
     }
     fn check(&self, spec: Option<&Spec>, args: Args<'_>) -> Result<(), CommandError> {
         match (spec, &self.user) {
-            (Some(spec), _) if self.is_read_only && spec.has_flag("write") => {
+            (Some(spec), _) if self.is_read_only && (spec.has_flag("write") || publishes(spec)) => {
                 Err(err("Write commands are not allowed from read-only scripts."))
             }
             (Some(spec), Some(user)) => rights::permit(user, spec, args),
             _ => Ok(()),
         }
+    }
+    fn publish(&mut self, spec: &Spec, args: Args<'_>) -> Result<Value, CommandError> {
+        let publication = pubsub::publication_of(spec, args)?;
+        if self.published_bytes + publication.byte_count() > PUBLISHED_BYTES_MAX {
+            return Err(err("not done: the messages of a script total at most 32 MiB"));
+        }
+        self.published_bytes += publication.byte_count();
+        let count = self.channels.receiver_count(&publication);
+        self.publications.push(publication);
+        Ok(Value::Integer(count as i64))
     }
     fn run(&mut self, args: Args<'_>, protocol: Protocol) -> Result<Value, CommandError> {
         // Whatever the script makes of this error, its transaction does nothing.

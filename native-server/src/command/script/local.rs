@@ -7,6 +7,7 @@ use super::super::Moment;
 use super::super::strong::held_in;
 use super::Lua;
 use crate::access::User;
+use crate::pubsub::Channels;
 use bytes::Bytes;
 use kvorum_core::data::{Expiry, Op, Refusal, Reply, Together, run_on_draft};
 use kvorum_core::value::{ANSWER_BYTES_MAX, Draft, Held, Records, Stop, Time, Totals, hash_of, key_record};
@@ -20,6 +21,7 @@ pub struct LocalRun {
     key: Option<Bytes>,
     /// The user whose rights the scripts need, unless that has all.
     user: Option<Arc<User>>,
+    channels: Arc<Channels>,
     /// What the key holds, once that is read.
     copy: Option<Option<Held>>,
     /// The time, and when it was that.
@@ -45,9 +47,15 @@ impl Records for OneKey {
 
 impl LocalRun {
     /// One that is to be done within `time`.
-    pub fn new(key: Option<Bytes>, user: Option<Arc<User>>, now_ms: u64, time: Duration) -> LocalRun {
+    pub fn new(
+        key: Option<Bytes>,
+        user: Option<Arc<User>>,
+        channels: Arc<Channels>,
+        now_ms: u64,
+        time: Duration,
+    ) -> LocalRun {
         let moment = (Moment { now_ms, lineage: 0 }, Instant::now());
-        LocalRun { key, user, copy: None, moment, time_left: time, unwritten: None }
+        LocalRun { key, user, channels, copy: None, moment, time_left: time, unwritten: None }
     }
     /// What to ask next, or the reply to `together`.
     pub fn pull(&mut self, together: &Together) -> ControlFlow<(Reply, Moment), Op> {
@@ -70,7 +78,7 @@ impl LocalRun {
         );
         draft.value_bytes_max = crate::resp::Limits::default().bulk_bytes_max;
         let users = |_: &[u8]| self.user.clone();
-        let lua = &mut Lua::new(&users);
+        let lua = &mut Lua::new(&users, &self.channels);
         let reply = run_on_draft(Op::Together(Box::new(together.clone())), &mut draft, lua)
             .unwrap_or_else(Reply::Refused);
         let change = record_key.and_then(|record_key| draft.finish().changes.remove(&record_key));

@@ -1,8 +1,9 @@
 //! Carries out the commands of a transaction, each by itself, and collects their answers.
 
 use super::super::task::{GET_BYTES_MAX, TRANSACTION_TOO_LARGE, Task};
-use super::super::{Answer, Moment, reply_bytes};
+use super::super::{Answer, Moment, pubsub, reply_bytes};
 use super::order::Order;
+use crate::pubsub::Publication;
 use crate::resp::{Protocol, Replies};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Op, Reply};
@@ -22,6 +23,8 @@ pub enum Step {
     Awaited(Answer),
     /// It takes several requests, and is not finished.
     Run(Box<Task>),
+    /// A message, which goes out when all others are finished.
+    Publish(Publication),
     /// Answered.
     Encoded(Vec<u8>),
     /// Answered, with the time of the reply.
@@ -160,6 +163,28 @@ impl Transaction {
             self.keep_reply(step, reply, moment);
             self.ready.extend(self.order.finish(step));
         }
+    }
+    /// See [`Task::may_publish`].
+    pub fn may_publish(&self) -> bool {
+        let may_publish = |step: &Step| match step {
+            Step::Run(task) => task.may_publish(),
+            _ => matches!(step, Step::Publish(_)),
+        };
+        self.steps.iter().any(may_publish)
+    }
+    /// See [`Task::publish`].
+    pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) -> bool {
+        let mut is_certain = true;
+        for step in &mut self.steps {
+            match step {
+                Step::Publish(publication) => {
+                    *step = Step::Encoded(pubsub::encoded_count(send(publication.clone())))
+                }
+                Step::Ran(task) => is_certain &= task.publish(send),
+                _ => {}
+            }
+        }
+        is_certain
     }
     /// Appends the answer to `EXEC`.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {

@@ -161,6 +161,13 @@ impl Dispatcher {
             connection.latest.set(Some(verb), args);
             return self.ask_or_defer(cx, connection, op, answer);
         }
+        // What was published before the command comes before its answer.
+        if connection.session.subscriptions().is_some() {
+            self.deliver(cx, connection);
+            if connection.is_broken() {
+                return;
+            }
+        }
         let (stats, now_ms) = (&cx.shared.stats, cx.now.wall.as_millis());
         let (verb, what) = connection
             .pipeline
@@ -326,6 +333,14 @@ fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box
     if connection.pipeline.count() > 0 {
         return connection.block(Blocked::Deferred(Deferred::Task(task)));
     }
+    if cx.publishing.is_behind() && task.may_publish() {
+        cx.publishing.add_waiting(connection.place());
+        return connection.block(Blocked::Deferred(Deferred::Task(task)));
+    }
+    if let Some(publication) = task.publication() {
+        let count = cx.publishing.publish(cx.shared, cx.view.as_deref(), publication.clone());
+        return connection.say(&cx.shared.stats, |_, out| out.integer(count as i64));
+    }
     task.set_keyspace(connection.session.keyspace);
     let (protocol, is_silent) = (connection.session.protocol, take_silence(&mut connection.session));
     let timing = connection.timing(cx.now, Some(Family::Other));
@@ -344,9 +359,8 @@ fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box
 /// Hands an admin call to the admin thread. The client's next commands wait for its end.
 #[cold]
 fn begin_admin_call(cx: &Context<'_>, connection: &mut Connection, admin_call: AdminCall) {
-    let (place, id) = (connection.place(), connection.session.info.id);
     connection.block(Blocked::AdminCall);
-    let caller = Caller { thread: cx.thread, place, id, since: cx.shared.clock.now() };
+    let caller = Caller { address: connection.session.info.address, since: cx.shared.clock.now() };
     if cx.shared.admin_calls.send((caller, admin_call)).is_err() {
         connection.abort();
     }

@@ -60,10 +60,10 @@ impl NodeFacts for Context<'_> {
         self.shared.clients()
     }
     fn kill(&self, client: &ClientInfo) {
-        self.shared.mailboxes[client.thread].send(Mail::Kill(client.id));
+        self.shared.mailboxes[client.address.thread].send(Mail::Kill(client.address));
     }
     fn unblock(&self, client: &ClientInfo, why: Interruption) {
-        self.shared.mailboxes[client.thread].send(Mail::Unblock(client.id, why));
+        self.shared.mailboxes[client.address.thread].send(Mail::Unblock(client.address, why));
     }
     fn reset_stats(&self) {
         for counters in &self.shared.counters {

@@ -346,6 +346,22 @@ impl Pipeline {
         }
         planned
     }
+    /// Appends a message of about `bytes`. It goes behind the answers in flight, one of which may confirm its subscription. It passes a
+    /// task, which may wait for ever and has no command before it.
+    pub fn push_message(&mut self, protocol: Protocol, bytes: usize, encode: impl FnOnce(&mut Replies<'_>)) {
+        let is_next = matches!(self.ring.back(), None | Some(Pending::Task { .. }));
+        if is_next && !Encoded::is_worth(bytes) {
+            return encode(&mut Replies::new(&mut self.output.tail, protocol));
+        }
+        let mut encoded = Encoded::default();
+        encode(&mut encoded.replies(protocol, bytes));
+        if is_next {
+            self.output.append(encoded);
+        } else {
+            self.later_bytes += encoded.byte_count();
+            self.ring.push_back(Pending::Ready(encoded));
+        }
+    }
     /// Answers the command of that sequence with about `answer_bytes`, and adds its timing to `answered`.
     /// False if the command is not waiting for an answer.
     #[inline]

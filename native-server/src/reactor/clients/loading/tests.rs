@@ -39,6 +39,7 @@ impl Node {
             listen: address.to_string(),
             admin: address.to_string(),
             admin_names: Vec::new(),
+            channels: crate::pubsub::Channels::new(0).into(),
             listen_plain: None,
             peer: address.to_string(),
             data_dir: "d".into(),

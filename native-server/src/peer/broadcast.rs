@@ -1,0 +1,130 @@
+//! The messages of pub/sub between nodes. Each goes to every member, at most once, as a note.
+//!
+//! Nothing is acknowledged or repeated. Instead both ends of a connection notice when a message may have been lost, and the receiver
+//! disconnects its subscribers. The sender says so before its next message. The receiver judges a connection that ends.
+
+use crate::pubsub::Publication;
+use kvorum_core::base::Micros;
+use std::time::{Duration, Instant};
+
+/// What is sent to every member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Broadcast {
+    /// A message for its subscribers.
+    Message(Publication),
+    /// Messages may have been lost, the last one so long ago.
+    Gap(Duration),
+}
+
+/// What the sending end knows of its messages.
+#[derive(Debug, Default)]
+pub struct Sent {
+    /// When the last one was queued for this connection.
+    last_at: Option<Micros>,
+    /// When the last one was published that may be lost, until the receiver is told.
+    lost_at: Option<Micros>,
+}
+
+impl Sent {
+    pub fn on_queued(&mut self, now: Micros) {
+        self.last_at = Some(now);
+    }
+    pub fn on_dropped(&mut self, now: Micros) {
+        self.lost_at = Some(now);
+    }
+    /// Whether this connection has had any.
+    pub fn has_queued(&self) -> bool {
+        self.last_at.is_some()
+    }
+    /// What was queued may not have arrived.
+    pub fn on_broken(&mut self) {
+        self.lost_at = self.lost_at.max(self.last_at.take());
+    }
+    #[inline]
+    pub fn has_gap(&self) -> bool {
+        self.lost_at.is_some()
+    }
+    /// The report of a loss, which the caller queues. It may get lost like a message.
+    pub fn take_gap(&mut self, now: Micros) -> Option<Broadcast> {
+        let lost_at = self.lost_at.take()?;
+        self.last_at = self.last_at.max(Some(lost_at));
+        Some(Broadcast::Gap(Duration::from_micros(now.since(lost_at).0)))
+    }
+}
+
+/// What the receiving end has heard.
+#[derive(Debug, Default)]
+pub struct Heard {
+    /// Since they were last taken.
+    fresh: Vec<Broadcast>,
+    has_heard_any: bool,
+    /// When the last one was dropped because its sender was not known as a member.
+    dropped_at: Option<Instant>,
+    is_silent: bool,
+}
+
+impl Heard {
+    pub fn add(&mut self, broadcast: Broadcast, is_from_member: bool) {
+        if is_from_member {
+            self.on_member();
+            self.has_heard_any = true;
+            self.fresh.push(broadcast);
+        } else {
+            self.dropped_at = Some(Instant::now());
+        }
+    }
+    /// The sender is known as a member.
+    pub fn on_member(&mut self) {
+        self.fresh.extend(self.dropped_at.take().map(|at| Broadcast::Gap(at.elapsed())));
+    }
+    /// A member that is down and has not closed its connection may still publish, and may never say what it could not send.
+    pub fn on_liveness(&mut self, is_down: bool) {
+        if is_down && !self.is_silent {
+            self.fresh.push(Broadcast::Gap(Duration::ZERO));
+        }
+        self.is_silent = is_down;
+    }
+    /// The connection has ended. `is_clean`: without an error, and behind a whole frame. A sender that was idle then has lost nothing,
+    /// for its system sends what it has taken even after its death.
+    pub fn on_end(&mut self, is_clean: bool) {
+        if self.has_heard_any && !(is_clean && self.fresh.is_empty()) {
+            self.fresh.push(Broadcast::Gap(Duration::ZERO));
+        }
+    }
+    #[inline]
+    pub fn take(&mut self) -> Vec<Broadcast> {
+        std::mem::take(&mut self.fresh)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_loss_is_reported_until_a_connection_has_lasted() {
+        let mut sent = Sent::default();
+        sent.on_broken();
+        assert_eq!(sent.take_gap(Micros(1)), None);
+        sent.on_queued(Micros(2));
+        for now in [5, 9] {
+            sent.on_broken();
+            assert_eq!(sent.take_gap(Micros(now)), Some(Broadcast::Gap(Duration::from_micros(now - 2))));
+        }
+        assert_eq!(sent.take_gap(Micros(10)), None);
+    }
+
+    #[test]
+    fn only_the_clean_end_of_an_idle_sender_is_no_gap() {
+        let message = Publication { is_sharded: false, channel: "a".into(), payload: "b".into() };
+        for (is_idle, is_clean) in [(true, true), (true, false), (false, true)] {
+            let mut heard = Heard::default();
+            heard.add(Broadcast::Message(message.clone()), true);
+            if is_idle {
+                heard.take();
+            }
+            heard.on_end(is_clean);
+            assert_eq!(heard.take().contains(&Broadcast::Gap(Duration::ZERO)), !(is_idle && is_clean));
+        }
+    }
+}

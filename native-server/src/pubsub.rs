@@ -1,0 +1,385 @@
+//! Who on this node subscribes to what, and the messages on their way to them. All data threads share it.
+//!
+//! A publisher's thread puts a message into the inbox of each subscriber, and the subscriber's thread moves it to the connection as far as
+//! that has room. Nothing is stored or repeated. So a subscriber gets every message, in the order of its publisher, or it is
+//! [disconnected](Loss).
+//!
+//! `pubsub` knows no sockets and no other nodes.
+
+use bytes::Bytes;
+use kvorum_core::base::{DecodeError, Reader, Writer, glob_matches};
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
+use std::time::{Duration, Instant};
+
+/// Longest name of a channel or a pattern.
+pub const NAME_BYTES_MAX: usize = 64 << 10;
+/// Memory of a subscription or of a message beside its bytes.
+const ENTRY_BYTES: usize = 128;
+/// An inbox that holds more takes no further message.
+const INBOX_BYTES_MAX: usize = 32 << 20;
+/// The same once all inboxes together hold as much as the clients' budget.
+const INBOX_BYTES_MIN: usize = crate::budget::SHARE_BYTES;
+
+/// What a name stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Topic {
+    /// A channel of `PUBLISH`.
+    Channel,
+    /// A pattern of those.
+    Pattern,
+    /// A channel of `SPUBLISH`.
+    Shard,
+}
+
+impl Topic {
+    /// All of them, by their number.
+    pub const ALL: [Topic; 3] = [Topic::Channel, Topic::Pattern, Topic::Shard];
+}
+
+/// A message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Publication {
+    /// It is one of `SPUBLISH`.
+    pub is_sharded: bool,
+    /// To which channel.
+    pub channel: Bytes,
+    /// What it says.
+    pub payload: Bytes,
+}
+
+impl Publication {
+    /// The memory that it takes.
+    pub fn byte_count(&self) -> usize {
+        self.channel.len() + self.payload.len() + ENTRY_BYTES
+    }
+    /// Appends its bytes. On the wire: add, never change.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        w.u8(u8::from(self.is_sharded));
+        w.bytes(&self.channel);
+        w.bytes(&self.payload);
+    }
+    /// Reads what [`Publication::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Result<Publication, DecodeError> {
+        Ok(Publication { is_sharded: r.u8()? != 0, channel: r.owned()?, payload: r.owned()? })
+    }
+}
+
+/// A message in the inboxes of its subscribers. It is counted as long as one has it.
+#[derive(Debug)]
+struct Waiting {
+    publication: Publication,
+    counted_in: Arc<AtomicUsize>,
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.counted_in.fetch_sub(self.publication.byte_count(), Ordering::Relaxed);
+    }
+}
+
+/// A message for one subscriber.
+#[derive(Debug)]
+pub struct Delivery {
+    waiting: Arc<Waiting>,
+    /// The pattern that it has matched, if that is why it comes.
+    pub pattern: Option<Bytes>,
+}
+
+impl Delivery {
+    /// The message.
+    pub fn publication(&self) -> &Publication {
+        &self.waiting.publication
+    }
+    /// About the size of its encoding.
+    pub fn byte_count(&self) -> usize {
+        self.publication().byte_count() + self.pattern.as_ref().map_or(0, Bytes::len)
+    }
+}
+
+/// Why a subscriber is disconnected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Loss {
+    /// A message may not have reached this node.
+    Gap,
+    /// It does not read its messages fast enough.
+    Overflow,
+}
+
+/// Where the connection of a subscriber is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Address {
+    /// Its data thread.
+    pub thread: usize,
+    /// Its place among that thread's connections.
+    pub place: u32,
+    /// Its id, because another client may have taken the place.
+    pub id: u64,
+}
+
+#[derive(Debug)]
+struct Subscriber {
+    address: Address,
+    since: Instant,
+    inbox: Mutex<Inbox>,
+}
+
+#[derive(Debug, Default)]
+struct Inbox {
+    deliveries: VecDeque<Delivery>,
+    bytes: usize,
+    /// Once it is set, no message is added.
+    loss: Option<Loss>,
+}
+
+impl Subscriber {
+    fn inbox(&self) -> MutexGuard<'_, Inbox> {
+        self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+    /// Returns whether its thread has to be woken.
+    fn add(&self, delivery: Delivery, bytes_max: usize) -> bool {
+        let mut inbox = self.inbox();
+        if inbox.loss.is_some() {
+            return false;
+        }
+        if inbox.bytes > bytes_max {
+            *inbox = Inbox { loss: Some(Loss::Overflow), ..Inbox::default() };
+            return true;
+        }
+        inbox.bytes += delivery.byte_count();
+        inbox.deliveries.push_back(delivery);
+        inbox.deliveries.len() == 1
+    }
+}
+
+type Subscribers = HashMap<u64, Arc<Subscriber>>;
+
+#[derive(Debug, Default)]
+struct Table {
+    /// By topic and name. No entry is empty.
+    names: [HashMap<Bytes, Subscribers>; 3],
+    all: Subscribers,
+    /// Memory of all subscriptions.
+    bytes: usize,
+}
+
+impl Table {
+    /// Who gets a message, each with the pattern that has matched.
+    fn receivers<'t>(
+        &'t self,
+        publication: &'t Publication,
+    ) -> impl Iterator<Item = (&'t Arc<Subscriber>, Option<&'t Bytes>)> {
+        let Publication { is_sharded, channel, .. } = publication;
+        let topic = if *is_sharded { Topic::Shard } else { Topic::Channel };
+        let patterns = self.names[Topic::Pattern as usize].iter().filter(move |_| !is_sharded);
+        let matching = patterns.filter(|(pattern, _)| glob_matches(pattern, channel));
+        let named = self.names[topic as usize].get(channel).map(|all| (all, None));
+        let groups = named.into_iter().chain(matching.map(|(pattern, all)| (all, Some(pattern))));
+        groups.flat_map(|(all, pattern)| all.values().map(move |subscriber| (subscriber, pattern)))
+    }
+}
+
+/// The subscriptions of a node.
+#[derive(Debug)]
+pub struct Channels {
+    table: RwLock<Table>,
+    /// Memory of the messages in all inboxes.
+    waiting_bytes: Arc<AtomicUsize>,
+    bytes_max: usize,
+}
+
+impl Channels {
+    /// No subscriptions yet. They may take `bytes_max`, and the messages in inboxes about as much.
+    pub fn new(bytes_max: usize) -> Channels {
+        Channels { table: RwLock::default(), waiting_bytes: Arc::default(), bytes_max }
+    }
+    fn table(&self) -> RwLockReadGuard<'_, Table> {
+        self.table.read().unwrap_or_else(PoisonError::into_inner)
+    }
+    fn change<T>(&self, change: impl FnOnce(&mut Table) -> T) -> T {
+        change(&mut self.table.write().unwrap_or_else(PoisonError::into_inner))
+    }
+    /// Gives a message to its subscribers, and returns how many those are. `wake` gets those whose threads have to look.
+    pub fn publish(&self, publication: &Publication, mut wake: impl FnMut(Address)) -> u64 {
+        let (table, mut waiting, mut count) = (self.table(), None, 0);
+        let is_full = self.waiting_bytes.load(Ordering::Relaxed) > self.bytes_max;
+        for (subscriber, pattern) in table.receivers(publication) {
+            let waiting = waiting.get_or_insert_with(|| {
+                self.waiting_bytes.fetch_add(publication.byte_count(), Ordering::Relaxed);
+                Arc::new(Waiting { publication: publication.clone(), counted_in: self.waiting_bytes.clone() })
+            });
+            let delivery = Delivery { waiting: waiting.clone(), pattern: pattern.cloned() };
+            if subscriber.add(delivery, if is_full { INBOX_BYTES_MIN } else { INBOX_BYTES_MAX }) {
+                wake(subscriber.address);
+            }
+            count += 1;
+        }
+        count
+    }
+    /// How many subscribers a message would have now.
+    pub fn receiver_count(&self, publication: &Publication) -> u64 {
+        self.table().receivers(publication).count() as u64
+    }
+    /// Messages that were published `age` ago or earlier may be lost. Disconnects who subscribed before then, and returns how many.
+    pub fn on_gap(&self, age: Duration, mut wake: impl FnMut(Address)) -> usize {
+        let table = self.table();
+        let affected = table.all.values().filter(|it| it.since.elapsed() >= age && it.inbox().loss.is_none());
+        let disconnect = |subscriber: &Arc<Subscriber>| {
+            subscriber.inbox().loss.get_or_insert(Loss::Gap);
+            wake(subscriber.address);
+        };
+        affected.map(disconnect).count()
+    }
+    /// The number of subscribers of each of these names that has any; of all names without `only`.
+    pub fn counts(&self, topic: Topic, only: Option<&[Bytes]>) -> Vec<(Bytes, u64)> {
+        let table = self.table();
+        let names = &table.names[topic as usize];
+        let count = |(name, all): (&Bytes, &Subscribers)| (name.clone(), all.len() as u64);
+        match only {
+            Some(only) => only.iter().filter_map(|name| names.get_key_value(name)).map(count).collect(),
+            None => names.iter().map(count).collect(),
+        }
+    }
+    /// How many names have subscribers.
+    pub fn name_count(&self, topic: Topic) -> usize {
+        self.table().names[topic as usize].len()
+    }
+}
+
+/// What one connection subscribes to, until this is dropped.
+#[derive(Debug)]
+pub struct Subscriptions {
+    channels: Arc<Channels>,
+    subscriber: Arc<Subscriber>,
+    /// By topic.
+    names: [BTreeSet<Bytes>; 3],
+}
+
+impl Subscriptions {
+    /// None yet.
+    pub fn new(channels: Arc<Channels>, address: Address) -> Subscriptions {
+        let subscriber = Arc::new(Subscriber { address, since: Instant::now(), inbox: Mutex::default() });
+        channels.change(|table| table.all.insert(address.id, subscriber.clone()));
+        Subscriptions { channels, subscriber, names: Default::default() }
+    }
+    /// Its names of one topic.
+    pub fn names(&self, topic: Topic) -> &BTreeSet<Bytes> {
+        &self.names[topic as usize]
+    }
+    /// Whether the node has room for these too.
+    pub fn has_room<'n>(&self, topic: Topic, names: impl Iterator<Item = &'n [u8]>) -> bool {
+        let new = names.filter(|name| !self.names(topic).contains(*name));
+        self.channels.table().bytes + new.map(|name| name.len() + ENTRY_BYTES).sum::<usize>()
+            <= self.channels.bytes_max
+    }
+    /// Subscribes, unless it has already.
+    pub fn add(&mut self, topic: Topic, name: &[u8]) {
+        let name = Bytes::copy_from_slice(name);
+        if self.names[topic as usize].insert(name.clone()) {
+            self.channels.change(|table| {
+                table.bytes += name.len() + ENTRY_BYTES;
+                let all = table.names[topic as usize].entry(name).or_default();
+                all.insert(self.subscriber.address.id, self.subscriber.clone());
+            });
+        }
+    }
+    /// Unsubscribes, if it has subscribed.
+    pub fn remove(&mut self, topic: Topic, name: &[u8]) {
+        if self.names[topic as usize].remove(name) {
+            self.channels.change(|table| {
+                table.bytes -= name.len() + ENTRY_BYTES;
+                let names = &mut table.names[topic as usize];
+                if names
+                    .get_mut(name)
+                    .is_some_and(|all| all.remove(&self.subscriber.address.id).is_some() && all.is_empty())
+                {
+                    names.remove(name);
+                }
+            });
+        }
+    }
+    /// The size of its next message, if one waits.
+    pub fn next_bytes(&self) -> Option<usize> {
+        self.subscriber.inbox().deliveries.front().map(Delivery::byte_count)
+    }
+    /// Takes that message. `None` also if it has unsubscribed since.
+    pub fn take(&self) -> Option<Delivery> {
+        let mut inbox = self.subscriber.inbox();
+        let delivery = inbox.deliveries.pop_front()?;
+        inbox.bytes -= delivery.byte_count();
+        let (topic, name) = match (&delivery.pattern, delivery.publication()) {
+            (Some(pattern), _) => (Topic::Pattern, pattern),
+            (None, Publication { is_sharded: true, channel, .. }) => (Topic::Shard, channel),
+            (None, Publication { channel, .. }) => (Topic::Channel, channel),
+        };
+        self.names(topic).contains(name).then_some(delivery)
+    }
+    /// Why it has to be disconnected, if it has.
+    pub fn loss(&self) -> Option<Loss> {
+        self.subscriber.inbox().loss
+    }
+}
+
+impl Drop for Subscriptions {
+    fn drop(&mut self) {
+        for topic in Topic::ALL {
+            while let Some(name) = self.names(topic).first().cloned() {
+                self.remove(topic, &name);
+            }
+        }
+        self.channels.change(|table| table.all.remove(&self.subscriber.address.id));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn subscribe(channels: &Arc<Channels>, id: u64, topic: Topic, name: &str) -> Subscriptions {
+        let mut subscriptions = Subscriptions::new(channels.clone(), Address { thread: 0, place: 0, id });
+        subscriptions.add(topic, name.as_bytes());
+        subscriptions
+    }
+
+    fn message(bytes: usize) -> Publication {
+        Publication { is_sharded: false, channel: "news".into(), payload: vec![0; bytes].into() }
+    }
+
+    #[test]
+    fn a_subscriber_is_woken_once_and_leaves_nothing_behind() {
+        let channels = Arc::new(Channels::new(1 << 20));
+        let topics = [(Topic::Channel, "news"), (Topic::Pattern, "n*"), (Topic::Shard, "news")];
+        let all: Vec<_> =
+            (0..).zip(topics).map(|(id, (topic, name))| subscribe(&channels, id, topic, name)).collect();
+        let mut woken = Vec::new();
+        for _ in 0..2 {
+            assert_eq!(channels.publish(&message(1), |address| woken.push(address.id)), 2);
+        }
+        assert_eq!(woken, [0, 1]);
+        assert_eq!(all[1].take().unwrap().pattern.unwrap(), "n*");
+        drop(all);
+        let table = channels.table();
+        assert!(table.all.is_empty() && table.names.iter().all(HashMap::is_empty));
+        assert_eq!((table.bytes, channels.waiting_bytes.load(Ordering::Relaxed)), (0, 0));
+    }
+
+    #[test]
+    fn an_inbox_that_is_not_emptied_overflows_and_others_go_on() {
+        let channels = Arc::new(Channels::new(1 << 20));
+        let [slow, fast] = [0, 1].map(|id| subscribe(&channels, id, Topic::Channel, "news"));
+        for _ in 0..20 {
+            channels.publish(&message(100 << 10), |_| {});
+            assert!(fast.take().is_some());
+        }
+        assert_eq!((slow.loss(), slow.next_bytes(), fast.loss()), (Some(Loss::Overflow), None, None));
+    }
+
+    #[test]
+    fn a_gap_spares_who_subscribed_after_it() {
+        let channels = Arc::new(Channels::new(1 << 20));
+        let subscriptions = subscribe(&channels, 0, Topic::Channel, "news");
+        assert_eq!((channels.on_gap(Duration::from_secs(3_600), |_| {}), subscriptions.loss()), (0, None));
+        assert_eq!((channels.on_gap(Duration::ZERO, |_| {}), subscriptions.loss()), (1, Some(Loss::Gap)));
+    }
+}

@@ -1,0 +1,33 @@
+//! Moves the messages of a subscriber from its inbox to its connection, as far as the clients' budget has room.
+
+use super::dispatch::Dispatcher;
+use crate::command::pubsub::encode_delivery;
+use crate::pubsub::Loss;
+use crate::reactor::connection::Connection;
+use crate::reactor::context::Context;
+
+impl Dispatcher {
+    /// Also disconnects a subscriber that may have missed a message.
+    pub fn deliver(&mut self, cx: &Context<'_>, connection: &mut Connection) {
+        let next_bytes = |connection: &Connection| connection.session.subscriptions()?.next_bytes();
+        while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
+            if let Some(delivery) = connection.session.subscriptions().and_then(|all| all.take()) {
+                let protocol = connection.session.protocol;
+                connection.pipeline.push_message(protocol, bytes, |out| encode_delivery(&delivery, out));
+                self.dirty.add(connection.place());
+            }
+        }
+        let Some(loss) = connection.session.subscriptions().and_then(|all| all.loss()) else { return };
+        if loss == Loss::Overflow {
+            let budget = &cx.shared.settings.budget;
+            tracing::warn!(
+                "subscriber {} is cut off: its unread messages do not fit into the {} MiB for all clients; it should read faster",
+                connection.session.info.addr,
+                budget.bytes_max() >> 20,
+            );
+            budget.count_cut_off();
+        }
+        connection.session.change_subscriptions(Option::take);
+        self.abort(connection);
+    }
+}

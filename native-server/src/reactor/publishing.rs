@@ -1,0 +1,86 @@
+//! Sends the messages of a data thread's clients to the subscribers of this node, and queues them for the other members.
+//!
+//! A link drops what does not fit into its queue, and subscribers are disconnected then. So publishers wait while links are behind.
+
+use super::mailbox::Mail;
+use super::shared::Shared;
+use crate::peer::Broadcast;
+use crate::pubsub::Publication;
+use kvorum_core::ring::ClusterView;
+use std::time::Duration;
+
+/// Publishers wait while a link has more to send. It drops messages at twice this.
+const BACKLOG_BYTES_MAX: usize = 4 << 20;
+
+#[derive(Debug, Default)]
+pub struct Publishing {
+    /// For all links, at the end of the turn.
+    queued: Vec<Broadcast>,
+    /// What the fullest link has to send, with `queued`.
+    backlog_bytes: usize,
+    /// Connections whose next command waits for the links.
+    waiting: Vec<u32>,
+}
+
+/// Hands a message or the news of a gap to the subscribers of this node. Returns how many it concerns.
+pub fn deliver(shared: &Shared, broadcast: &Broadcast) -> u64 {
+    let channels = &shared.settings.channels;
+    let wake = |to: crate::pubsub::Address| shared.mailboxes[to.thread].send(Mail::Messages(to));
+    match broadcast {
+        Broadcast::Message(publication) => channels.publish(publication, wake),
+        Broadcast::Gap(age) => {
+            let count = channels.on_gap(*age, wake);
+            if count > 0 {
+                tracing::warn!(
+                    "{count} subscribers are disconnected, because they may have missed a message"
+                );
+            }
+            count as u64
+        }
+    }
+}
+
+impl Publishing {
+    /// Returns the number of its subscribers on this node.
+    pub fn publish(&mut self, shared: &Shared, view: Option<&ClusterView>, publication: Publication) -> u64 {
+        self.send(shared, view, publication.byte_count(), Broadcast::Message(publication))
+    }
+    /// A step that may have messages is in doubt, so those are lost if it is done.
+    pub fn report_gap(&mut self, shared: &Shared, view: Option<&ClusterView>) {
+        self.send(shared, view, 0, Broadcast::Gap(Duration::ZERO));
+    }
+    fn send(
+        &mut self,
+        shared: &Shared,
+        view: Option<&ClusterView>,
+        bytes: usize,
+        broadcast: Broadcast,
+    ) -> u64 {
+        let count = deliver(shared, &broadcast);
+        if view.is_some_and(|view| view.topology.members.len() > 1) {
+            self.backlog_bytes += bytes;
+            self.queued.push(broadcast);
+        }
+        count
+    }
+    #[inline]
+    pub fn is_behind(&self) -> bool {
+        self.backlog_bytes > BACKLOG_BYTES_MAX
+    }
+    pub fn add_waiting(&mut self, connection: u32) {
+        self.waiting.push(connection);
+    }
+    /// Whether the end of the turn has anything to do for it.
+    #[inline]
+    pub fn is_active(&self) -> bool {
+        self.backlog_bytes > 0 || !self.queued.is_empty() || !self.waiting.is_empty()
+    }
+    pub fn take_queued(&mut self) -> Vec<Broadcast> {
+        std::mem::take(&mut self.queued)
+    }
+    /// The links have written what they could. Returns the connections that may go on.
+    pub fn on_flushed(&mut self, backlog_bytes: usize) -> Vec<u32> {
+        self.backlog_bytes = backlog_bytes;
+        if self.is_behind() { Vec::new() } else { std::mem::take(&mut self.waiting) }
+    }
+}
