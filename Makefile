@@ -52,7 +52,7 @@ test-steps:
 		wasm-test page-test process-build
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long unit-core-long fuzz-short unit-wasm test-tools
+	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long unit-core-long fuzz-short unit-wasm long-test-tools
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
 	@$(MAKE) tarball-test
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
@@ -77,7 +77,7 @@ endif
 
 # ---- Tools
 
-.PHONY: wasm-target rust-tools demo-tools test-tools lint-tools web-packages npm-packages wasm-pack
+.PHONY: wasm-target rust-tools demo-tools test-tools long-test-tools lint-tools web-packages npm-packages wasm-pack
 wasm-target:
 	$(BUILD) '$(NEED) wasm-target'
 # Two runs of rustup must not overlap, nor two of apt.
@@ -86,7 +86,9 @@ rust-tools: wasm-target
 demo-tools:
 	$(BUILD) '$(NEED) node redis-cli curl'
 test-tools:
-	$(BUILD) '$(NEED) node chromium redis-cli ip php faketime promtool venv clients'
+	$(BUILD) '$(NEED) node chromium redis-cli redis-server ip php faketime promtool venv clients'
+long-test-tools: test-tools
+	$(BUILD) '$(NEED) node queues redis-7.4'
 lint-tools: test-tools
 	$(BUILD) '$(NEED) venv linters'
 web-packages:

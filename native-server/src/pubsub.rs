@@ -19,8 +19,6 @@ pub const NAME_BYTES_MAX: usize = 64 << 10;
 const ENTRY_BYTES: usize = 128;
 /// An inbox that holds more takes no further message.
 const INBOX_BYTES_MAX: usize = 32 << 20;
-/// The same once all inboxes together hold as much as the clients' budget.
-const INBOX_BYTES_MIN: usize = crate::budget::SHARE_BYTES;
 
 /// What a name stands for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,18 +131,24 @@ struct Inbox {
     loss: Option<Loss>,
 }
 
+impl Inbox {
+    fn overflowed() -> Inbox {
+        Inbox { loss: Some(Loss::Overflow), ..Inbox::default() }
+    }
+}
+
 impl Subscriber {
     fn inbox(&self) -> MutexGuard<'_, Inbox> {
         self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
     }
     /// Returns whether its thread has to be woken.
-    fn add(&self, delivery: Delivery, bytes_max: usize) -> bool {
+    fn add(&self, delivery: Delivery) -> bool {
         let mut inbox = self.inbox();
         if inbox.loss.is_some() {
             return false;
         }
-        if inbox.bytes > bytes_max {
-            *inbox = Inbox { loss: Some(Loss::Overflow), ..Inbox::default() };
+        if inbox.bytes > INBOX_BYTES_MAX {
+            *inbox = Inbox::overflowed();
             return true;
         }
         inbox.bytes += delivery.byte_count();
@@ -165,6 +169,16 @@ struct Table {
 }
 
 impl Table {
+    /// Empties the fullest inboxes. Several may share the same messages, so one is not enough.
+    fn cut_off_slowest(&self, wake: &mut impl FnMut(Address)) {
+        let most = self.all.values().map(|subscriber| subscriber.inbox().bytes).max().unwrap_or(0);
+        for subscriber in
+            self.all.values().filter(|subscriber| subscriber.inbox().bytes >= (most - most / 8).max(1))
+        {
+            *subscriber.inbox() = Inbox::overflowed();
+            wake(subscriber.address);
+        }
+    }
     /// Who gets a message, each with the pattern that has matched.
     fn receivers<'t>(
         &'t self,
@@ -203,14 +217,16 @@ impl Channels {
     /// Gives a message to its subscribers, and returns how many those are. `wake` gets those whose threads have to look.
     pub fn publish(&self, publication: &Publication, mut wake: impl FnMut(Address)) -> u64 {
         let (table, mut waiting, mut count) = (self.table(), None, 0);
-        let is_full = self.waiting_bytes.load(Ordering::Relaxed) > self.bytes_max;
+        if self.waiting_bytes.load(Ordering::Relaxed) > self.bytes_max {
+            table.cut_off_slowest(&mut wake);
+        }
         for (subscriber, pattern) in table.receivers(publication) {
             let waiting = waiting.get_or_insert_with(|| {
                 self.waiting_bytes.fetch_add(publication.byte_count(), Ordering::Relaxed);
                 Arc::new(Waiting { publication: publication.clone(), counted_in: self.waiting_bytes.clone() })
             });
             let delivery = Delivery { waiting: waiting.clone(), pattern: pattern.cloned() };
-            if subscriber.add(delivery, if is_full { INBOX_BYTES_MIN } else { INBOX_BYTES_MAX }) {
+            if subscriber.add(delivery) {
                 wake(subscriber.address);
             }
             count += 1;

@@ -116,7 +116,7 @@ impl Client {
                     Reply::Bulk(bytes)
                 }
             },
-            "*" | "%" => match usize::try_from(number()?) {
+            "*" | "%" | ">" => match usize::try_from(number()?) {
                 Err(_) => Reply::Null,
                 Ok(count) => {
                     let count = if kind == "%" { count * 2 } else { count };

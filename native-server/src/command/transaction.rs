@@ -288,7 +288,9 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     let queue = session.queue.take().ok_or_else(|| err("EXEC without MULTI"))?;
     let watched = std::mem::take(&mut session.watched);
     if queue.is_broken {
-        return Err(abort("one of its commands was refused"));
+        // In the words of Redis, which some clients look for.
+        let message = "Transaction discarded because of previous errors.".into();
+        return Err(CommandError { code: "EXECABORT", message });
     }
     if queue.is_outdated {
         return Err(abort("the rights of the user have changed since MULTI"));

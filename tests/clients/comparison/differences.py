@@ -71,6 +71,18 @@ def is_comparable(command: Command, setting: Setting) -> bool:
         return True
     if setting.may_block and may_block_long(command):
         return False
+    if name == b"COPY":
+        # Inside MULTI, Kvorum refuses it while it is queued.
+        return command[1] != command[2] or setting.may_block or setting.in_script
+    if name.startswith((b"Z", b"X")) and any(re.fullmatch(rb"\d+\0", word) for word in command):
+        # Redis ends a bound or an id at a zero byte. Kvorum refuses it.
+        return False
+    if name in TIMEOUT_PLACES and command[TIMEOUT_PLACES[name]] in (b"1e400", b"1e-400"):
+        # A timeout is a long double in Redis, and a double here.
+        return False
+    if name == b"BITFIELD" and any(is_between(word.lstrip(b"-"), 2**62, 2**63) for word in command):
+        # The checks of Redis for overflow do overflow with such numbers, and it saturates at the wrong end.
+        return not {b"SAT", b"FAIL"} & set(map(bytes.upper, command))
     if name in SCANS:
         # A cursor means something only to the server that gave it.
         return command[2] in (b"0", b"abc", b"1.5", b"nan", b"18446744073709551616")
@@ -141,6 +153,9 @@ def is_same_in_7_0(command: Command, setting: Setting) -> bool:
         # It calls a timeout that overflows negative.
         timeout = number(command[TIMEOUT_PLACES[name]])
         return timeout is None or timeout < 1e15
+    if name == b"XREAD" and any(is_between(word, 2**62, 2**63) for word in words_after(command, b"BLOCK")):
+        # It accepts a timeout that overflows.
+        return False
     if name in (b"XADD", b"XSETID") and any(word.endswith(b"-18446744073709551615") for word in words):
         # It has a wrong error for `ms-*` after the last sequence number.
         return False
@@ -272,8 +287,18 @@ def normal(command: Command, reply: Reply, is_redis_7_0: bool) -> Reply:
         return reply._replace(items=tuple(item for group in groups for item in group))
     if name.startswith((b"Z", b"BZ")):
         # Redis 7.0 writes scores with 17 digits. Redis 7.4 keeps a score of -0 in a large set, and makes it 0 in a small one.
-        return rewrite(reply, by_value if is_redis_7_0 else lambda text: b"0" if text == b"-0" else text)
+        return rewrite(reply, by_value if is_redis_7_0 else shortest)
+    if reply.kind == "integer" and reply.text == b"-9223372036854775808":
+        # A script has 2^63 - 1 as a double, which Redis turns into the lowest integer.
+        return reply._replace(text=b"9223372036854775807")
+    if name == b"BITFIELD":
+        return reply._replace(items=tuple(normal(command, item, is_redis_7_0) for item in reply.items))
     return reply
+
+
+def shortest(text: bytes) -> bytes:
+    """Redis sometimes writes a score with more digits than it needs."""
+    return by_value(text) if len(text) > 16 or b"e+" in text else b"0" if text == b"-0" else text
 
 
 def error_in_7_0(text: bytes) -> bytes:

@@ -105,6 +105,9 @@ class SeedRun:
         """Watches a key while another connection runs a command, which may or may not change it."""
         watcher, other, transaction = next(self.servers.kvorum[protocol]), Batch(5 - protocol), Batch(protocol, in_multi=True)
         between = self.draw(other, family)
+        if name_of(between[0]) in (b"BITFIELD", b"XSETID"):
+            # Redis tells no watcher of XSETID, nor of a BITFIELD whose changes all fail and whose string only grows.
+            between = [(b"GET", self.keys[0])]
         key = self.dice.choice([word for word in between[0] if word in self.keys] or self.keys)
         self.compare(Batch(protocol), [(b"WATCH", key)], watcher)
         self.compare(other, between)

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-fn client(node: &Node, database: &str) -> Client {
+pub fn client(node: &Node, database: &str) -> Client {
     let mut client = node.client();
     until_true(PATIENCE, "it knows the database", || {
         client.ask(&["SELECT", database]).unwrap() == Reply::ok()
@@ -22,7 +22,7 @@ fn client(node: &Node, database: &str) -> Client {
 }
 
 /// A reply in one line, as `redis-cli` would show its parts.
-fn shown(reply: &Reply) -> String {
+pub fn shown(reply: &Reply) -> String {
     match reply {
         Reply::Error(text) => format!("-{}", text.split(' ').next().unwrap()),
         Reply::Integer(number) => number.to_string(),
@@ -32,7 +32,7 @@ fn shown(reply: &Reply) -> String {
 }
 
 /// Each line is a command, ` => ` and its answer. Scripts have `~` for spaces.
-fn converse(client: &mut Client, lines: &str) {
+pub fn converse(client: &mut Client, lines: &str) {
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (command, wanted) = line.split_once(" => ").unwrap();
         let words: Vec<String> = command.split(' ').map(|word| word.replace('~', " ")).collect();

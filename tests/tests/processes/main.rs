@@ -11,10 +11,13 @@ mod one_node;
 mod starts;
 mod stops;
 
+mod blocking;
+mod collections;
 mod commands;
 mod journals;
 mod keyspaces;
 mod pipelines;
+mod pubsub;
 mod reads;
 mod strong;
 mod transactions;
@@ -27,6 +30,7 @@ mod beyond_memory;
 mod client_memory;
 mod cut_clients;
 mod large_values;
+mod queues;
 mod stock_clients;
 
 mod access;

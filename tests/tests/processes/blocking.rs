@@ -1,0 +1,117 @@
+//! `BLPOP` and its kin: who is woken, and how a wait ends.
+
+use crate::journals::{client, converse, shown};
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::wait::until_true;
+
+fn wait_blocked(node: &Node, count: usize) {
+    let mut client = node.client();
+    until_true(PATIENCE, "so many clients are blocked", || {
+        client
+            .ask(&["INFO", "clients"])
+            .unwrap()
+            .text()
+            .unwrap()
+            .contains(&format!("blocked_clients:{count}\r\n"))
+    });
+}
+
+/// Sends commands, one on each line, without waiting for their answers.
+pub fn send(client: &mut Client, lines: &str) {
+    lines.lines().for_each(|line| client.push(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()));
+    client.flush().unwrap();
+}
+
+/// A client that has become the `count`th blocked one of its node.
+fn blocked(node: &Node, count: usize, commands: &str) -> Client {
+    let mut client = client(node, "1");
+    send(&mut client, commands);
+    wait_blocked(node, count);
+    client
+}
+
+pub fn next(client: &mut Client) -> String {
+    shown(&client.receive().unwrap())
+}
+
+#[test]
+fn waiters_are_woken_from_any_node_in_the_order_in_which_they_came() {
+    let cluster = Cluster::start(4, &[]);
+    for (node, other) in cluster.nodes.iter().zip(cluster.nodes.iter().cycle().skip(1)) {
+        let mut pusher = client(other, "1");
+        let mut waiters = [1, 2, 3].map(|count| blocked(node, count, "BLPOP one two three 0\nPING"));
+        for (key, waiter) in ["three", "one", "two"].into_iter().zip(&mut waiters) {
+            converse(&mut pusher, &format!("RPUSH {key} job => 1"));
+            assert_eq!([next(waiter), next(waiter)], [format!("[{key} job]"), "PONG".into()]);
+        }
+        let commands = [
+            "BLMOVE {q}a {q}b LEFT LEFT 0",
+            "BLMPOP 0 1 {q}b LEFT COUNT 5",
+            "BZPOPMIN z 0",
+            "XREAD BLOCK 0 STREAMS x $",
+        ];
+        let mut waiters: Vec<_> =
+            (1..).zip(commands).map(|(count, command)| blocked(node, count, command)).collect();
+        converse(&mut pusher, "RPUSH {q}a job => 1\nZADD z 1.5 job => 1\nXADD x 1-1 a b => 1-1");
+        let answers: Vec<_> = waiters.iter_mut().map(next).collect();
+        assert_eq!(answers, ["job", "[{q}b [job]]", "[z job 1.5]", "[[x [[1-1 [a b]]]]]"]);
+        converse(
+            &mut pusher,
+            "DEL x => 1\nBLPOP one two 0.01 => nil\nBLMOVE one two LEFT LEFT 0 => -CROSSSLOT",
+        );
+    }
+}
+
+#[test]
+fn a_wait_that_is_ended_takes_no_element() {
+    let mut cluster = Cluster::start(1, &[]);
+    let mut other = client(&cluster[0], "1");
+    for (how, answer) in [("TIMEOUT", "nil"), ("ERROR", "-UNBLOCKED")] {
+        let mut waiter = blocked(&cluster[0], 1, "CLIENT ID\nBLPOP jobs 0");
+        let id = next(&mut waiter);
+        assert!(other.ask(&["CLIENT", "LIST", "ID", &id]).unwrap().text().unwrap().contains("flags=b"));
+        converse(&mut other, &format!("CLIENT UNBLOCK {id} {how} => 1"));
+        assert_eq!(next(&mut waiter), answer);
+        converse(&mut other, &format!("CLIENT UNBLOCK {id} => 0"));
+    }
+    drop(blocked(&cluster[0], 1, "BLPOP jobs 0"));
+    wait_blocked(&cluster[0], 0);
+
+    converse(&mut other, "ACL SETUSER worker on nopass allkeys +@list +select => OK");
+    let mut worker = blocked(&cluster[0], 1, "AUTH worker any\nBLPOP jobs 0");
+    converse(&mut other, "ACL SETUSER worker resetkeys => OK");
+    assert_eq!(next(&mut worker), "OK");
+    assert!(worker.receive().is_err());
+    converse(&mut other, "RPUSH jobs one => 1\nLLEN jobs => 1");
+    let slow = other.ask(&["SLOWLOG", "GET", "-1"]).unwrap();
+    assert!(!shown(&slow).to_lowercase().contains("blpop"), "{slow:?}");
+
+    // A stop that waited for it would answer it in the end.
+    let mut waiter = blocked(&cluster[0], 1, "BLPOP none 0\nPING");
+    assert!(cluster[0].terminate().0.success());
+    assert!(waiter.receive().is_err());
+}
+
+#[test]
+fn a_waiter_outlives_any_other_node() {
+    let mut cluster = Cluster::start(4, &[]);
+    // Some of these keys have each node as their proposer, and the waiters' node is no owner of some.
+    let keys: Vec<String> = (0..24).map(|number| format!("jobs{number}")).collect();
+    for victim in 1..4 {
+        let wait = |(count, key)| blocked(&cluster[0], count, &format!("BRPOP {key} 0"));
+        let mut waiters: Vec<Client> = (1..).zip(&keys).map(wait).collect();
+        cluster[victim].kill();
+        let mut pusher = client(&cluster[victim % 3 + 1], "1");
+        for (key, waiter) in keys.iter().zip(&mut waiters) {
+            until_true(PATIENCE, "the key is served", || {
+                pusher.ask(&["DEL", key]).unwrap() == Reply::Integer(0)
+            });
+            converse(&mut pusher, &format!("LPUSH {key} job => 1"));
+            assert_eq!(next(waiter), format!("[{key} job]"));
+        }
+        cluster.spawn(victim);
+        cluster.wait_whole();
+    }
+}

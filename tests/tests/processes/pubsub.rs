@@ -1,0 +1,206 @@
+//! Pub/sub: a subscriber gets every message in order, from any node, or it is disconnected.
+
+use crate::blocking::{next, send};
+use crate::journals::{client, converse};
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::network::far::{FAR, FarHost, NEAR};
+use kvorum_tests::network::in_own_network;
+use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::wait::until_true;
+use rustix::process::Signal;
+
+fn subscriber(node: &Node, command: &str) -> Client {
+    let mut client = node.client();
+    send(&mut client, command);
+    assert!(next(&mut client).ends_with(" 1]"));
+    client
+}
+
+/// Publishes messages of that size to `news`, each beginning with its number.
+fn publish(client: &mut Client, numbers: std::ops::Range<u32>, bytes: usize) {
+    let mut payload = vec![0; bytes];
+    for number in numbers.clone() {
+        payload[..4].copy_from_slice(&number.to_le_bytes());
+        client.push(&[b"PUBLISH", b"news", &payload]);
+        client.flush().unwrap();
+    }
+    numbers.for_each(|_| assert!(client.receive().unwrap().integer().is_some()));
+}
+
+/// Reads such messages, which must have no gap, until there are `count` or the server closes the connection. Returns how many there were.
+fn receive(subscriber: &mut Client, count: u32) -> u32 {
+    let mut is_next = |number: &u32| match subscriber.receive() {
+        Ok(message) => {
+            assert!(
+                matches!(&message.items()[2], Reply::Bulk(payload) if payload.starts_with(&number.to_le_bytes())),
+                "{number} is missing"
+            );
+            true
+        }
+        Err(error) => {
+            assert_ne!(
+                error.kind(),
+                std::io::ErrorKind::WouldBlock,
+                "neither message {number} nor the end has come"
+            );
+            false
+        }
+    };
+    (0..count).take_while(|number| is_next(number)).count() as u32
+}
+
+#[test]
+fn messages_reach_channels_and_patterns_on_every_node() {
+    let cluster = Cluster::start(3, &[]);
+    let mut plain = subscriber(&cluster[0], "SUBSCRIBE news");
+    let mut pattern = subscriber(&cluster[1], "PSUBSCRIBE n*");
+    let mut sharded = subscriber(&cluster[2], "SSUBSCRIBE news");
+    let mut publisher = client(&cluster[0], "1");
+    converse(&mut publisher, "PUBLISH news one => 1\nSPUBLISH news two => 0\nPUBLISH other three => 0");
+    assert_eq!(next(&mut pattern), "[pmessage n* news one]");
+    assert_eq!(next(&mut sharded), "[smessage news two]");
+    send(&mut plain, "PING\nGET a\nSUBSCRIBE more");
+    assert_eq!(
+        [(); 4].map(|()| next(&mut plain)),
+        ["[message news one]", "[pong ]", "-ERR", "[subscribe more 2]"]
+    );
+    let _second = subscriber(&cluster[2], "SUBSCRIBE news");
+    converse(
+        &mut cluster[1].client(),
+        "PUBSUB NUMSUB news more none => [news 2 more 1 none 0]
+         PUBSUB CHANNELS => [more news]
+         PUBSUB CHANNELS m* => [more]
+         PUBSUB NUMPAT => 1
+         PUBSUB SHARDCHANNELS => [news]
+         PUBSUB SHARDNUMSUB news => [news 1]
+         CLIENT KILL TYPE pubsub => 1",
+    );
+    assert!(pattern.is_closed());
+    send(&mut plain, "UNSUBSCRIBE\nUNSUBSCRIBE\nGET a");
+    assert_eq!(
+        [(); 4].map(|()| next(&mut plain)),
+        ["[unsubscribe more 1]", "[unsubscribe news 0]", "[unsubscribe nil 0]", "nil"]
+    );
+    converse(&mut sharded, "RESET => RESET\nPUBSUB SHARDCHANNELS => []");
+
+    // In RESP3 a subscriber can do anything, and gets messages while it is blocked.
+    plain.ask(&["HELLO", "3"]).unwrap();
+    converse(&mut plain, "SELECT 1 => OK\nSUBSCRIBE news => [subscribe news 1]\nGET a => nil");
+    send(&mut plain, "BLPOP jobs 0");
+    converse(&mut publisher, "PUBLISH news four => 1");
+    assert_eq!(next(&mut plain), "[message news four]");
+}
+
+#[test]
+fn a_transaction_or_script_publishes_once_and_only_when_it_is_done() {
+    let cluster = Cluster::start(4, &[]);
+    let mut listener = subscriber(&cluster[0], "SUBSCRIBE news");
+    for node in &cluster.nodes {
+        let (mut publisher, mut other) = (client(node, "1"), client(&cluster[0], "1"));
+        converse(&mut publisher, "WATCH a => OK");
+        converse(&mut other, "SET a 0 => OK");
+        converse(&mut publisher, "MULTI => OK\nPUBLISH news aborted => QUEUED\nEXEC => nil");
+        converse(
+            &mut publisher,
+            "EVAL redis.call('publish','news','stopped')~redis.call('get','b') 1 a => -ERR",
+        );
+        converse(&mut publisher, "EVAL_RO redis.call('publish','news','read') 1 a => -ERR");
+        // Its answer is so large that it runs twice.
+        let large = "redis.call('publish', 'news', 'script') return string.rep('x', 200000)";
+        assert_eq!(publisher.ask(&["EVAL", large, "1", "a"]).unwrap().text().unwrap().len(), 200_000);
+        send(
+            &mut publisher,
+            "MULTI\nINCR a\nPUBLISH news slot\nEXEC\nMULTI\nINCR a\nINCR b\nPUBLISH news slots\nEXEC",
+        );
+        (0..9).for_each(|_| assert!(!next(&mut publisher).contains('-')));
+        converse(&mut publisher, "EVAL redis.call('publish','news','keyless')~return~1 0 => 1");
+        for text in ["script", "slot", "slots", "keyless"] {
+            assert_eq!(next(&mut listener), format!("[message news {text}]"));
+        }
+    }
+    converse(&mut listener, "PING => [pong ]");
+}
+
+#[test]
+fn rules_about_channels_count() {
+    let cluster = Cluster::start(1, &[]);
+    let (mut admin, mut app) = (cluster[0].client(), cluster[0].client());
+    converse(&mut admin, "ACL SETUSER app on nopass allkeys +@all => OK");
+    converse(&mut app, "AUTH app any => OK\nPUBLISH news 1 => -NOPERM");
+    converse(
+        &mut admin,
+        "ACL SETUSER app &news:* => OK\nACL SETUSER default -flushall => OK\nPUBLISH any 1 => 0",
+    );
+    assert_eq!(
+        admin.ask(&["ACL", "GETUSER", "app"]).unwrap().field("channels"),
+        Some(&Reply::bulk("&news:*"))
+    );
+    converse(
+        &mut app,
+        "PUBLISH news:1 a => 0
+         SPUBLISH other a => -NOPERM
+         EVAL return~redis.pcall('publish','other','a') 0 => -NOPERM
+         SUBSCRIBE news:1 other => -NOPERM
+         PSUBSCRIBE news:1* => -NOPERM
+         PSUBSCRIBE news:* => [psubscribe news:* 1]",
+    );
+    converse(&mut admin, "ACL SETUSER app resetchannels => OK");
+    assert!(app.is_closed());
+}
+
+#[test]
+fn a_subscriber_that_does_not_read_is_cut_off_and_holds_up_nobody() {
+    let cluster = Cluster::start(2, &["--memory", "64M"]);
+    let [mut slow, mut fast] = [(); 2].map(|()| subscriber(&cluster[1], "SUBSCRIBE news"));
+    let mut publisher = cluster[0].client();
+    // More in a row than a link holds, so the publisher has to wait for it.
+    for round in 0..8 {
+        std::thread::scope(|scope| {
+            scope.spawn(|| publish(&mut publisher, 0..200, 100 << 10));
+            assert_eq!(receive(&mut fast, 200), 200, "round {round}");
+        });
+    }
+    until_true(PATIENCE, "it is cut off", || cluster[1].metric("kvorum_clients_cut_off_total") == 1.0);
+    receive(&mut slow, 200);
+    assert!(cluster[1].peak_mib() < 160, "{} MiB", cluster[1].peak_mib());
+}
+
+#[test]
+fn a_subscriber_whose_node_has_missed_messages_is_disconnected() {
+    let mut cluster = Cluster::start(3, &[]);
+    let mut paused = subscriber(&cluster[1], "SUBSCRIBE news");
+    let mut publisher = cluster[0].client();
+    cluster[1].signal(Signal::STOP);
+    // It misses what does not fit into the link.
+    publish(&mut publisher, 0..400, 100 << 10);
+    cluster[1].signal(Signal::CONT);
+    assert!(receive(&mut paused, 400) < 400);
+    cluster.wait_whole();
+
+    // A node that dies with nothing to send costs no subscriber its connection.
+    let mut staying = subscriber(&cluster[0], "SUBSCRIBE news");
+    cluster[2].kill();
+    until_true(PATIENCE, "it is seen down", || {
+        cluster.status().is_ok_and(|status| status.state_of(&cluster[2].name) == "down")
+    });
+    publish(&mut cluster[1].client(), 0..1, 4);
+    assert_eq!(receive(&mut staying, 1), 1);
+}
+
+#[test]
+fn a_cut_disconnects_the_subscribers_on_both_sides() {
+    in_own_network("pubsub::a_cut_disconnects_the_subscribers_on_both_sides", |network| {
+        let far = FarHost::new(network);
+        let cluster = Cluster::between(&[NEAR, NEAR, FAR], &far);
+        let [mut near, mut cut_off] = [0, 2].map(|at| subscriber(&cluster[at], "SUBSCRIBE news"));
+        if !far.cut() {
+            return kvorum_tests::say("SKIPPED: packets cannot be lost here, so a cut was not tried");
+        }
+        // The majority does not wait for the other side to come back.
+        assert_eq!(receive(&mut near, 1), 0);
+        publish(&mut cluster[0].client(), 0..400, 100 << 10);
+        far.mend();
+        assert!(receive(&mut cut_off, 400) < 400);
+    });
+}
