@@ -26,6 +26,8 @@ use std::collections::{HashSet, VecDeque};
 pub enum Plan {
     /// It is answered already.
     Answered,
+    /// It is answered already with pushes, which `CLIENT REPLY` does not turn off.
+    Pushed,
     /// It is answered; close when the answer is written.
     AnsweredAndClose,
     /// No client means this: drop the connection at once, with all that it sent behind.

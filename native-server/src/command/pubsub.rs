@@ -107,9 +107,10 @@ pub fn plan(
             }
             let (topic, only) = census.subject();
             census.encode(&node.settings().channels.counts(topic, only).into_iter().collect(), out);
+            return Ok(Plan::Answered);
         }
     }
-    Ok(Plan::Answered)
+    Ok(Plan::Pushed)
 }
 
 fn check_name(name: &[u8]) -> Result<(), CommandError> {

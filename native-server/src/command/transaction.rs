@@ -126,7 +126,9 @@ pub fn gather(
             }
             Plan::Answered => Ok(Queued::Encoded(encoded.clone())),
             Plan::Ask { .. } | Plan::Run(_) => Ok(Queued::Command(OwnedArgs::of(args))),
-            plan @ (Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => return Some((verb, plan)),
+            plan @ (Plan::Pushed | Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => {
+                return Some((verb, plan));
+            }
         },
     };
     let queue = session.queue.get_or_insert_default();

@@ -87,7 +87,8 @@ fn messages_reach_channels_and_patterns_on_every_node() {
     // In RESP3 a subscriber can do anything, and gets messages while it is blocked.
     plain.ask(&["HELLO", "3"]).unwrap();
     converse(&mut plain, "SELECT 1 => OK\nSUBSCRIBE news => [subscribe news 1]\nGET a => nil");
-    send(&mut plain, "BLPOP jobs 0");
+    send(&mut plain, "CLIENT REPLY OFF\nSUBSCRIBE more\nBLPOP jobs 0");
+    assert_eq!(next(&mut plain), "[subscribe more 2]");
     converse(&mut publisher, "PUBLISH news four => 1");
     assert_eq!(next(&mut plain), "[message news four]");
 }

@@ -176,7 +176,9 @@ impl Dispatcher {
         connection.latest.set(verb, args);
         connection.pipeline.set_gathered(connection.session.queued_answer_bytes());
         match what {
-            Plan::Answered => self.answered.extend(verb.map(|_| connection.timing(cx.now, None))),
+            Plan::Answered | Plan::Pushed => {
+                self.answered.extend(verb.map(|_| connection.timing(cx.now, None)))
+            }
             Plan::Wait(admin_call) => begin_admin_call(cx, connection, *admin_call),
             Plan::AnsweredAndClose => connection.close(),
             Plan::HangUp => {

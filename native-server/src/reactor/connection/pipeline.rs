@@ -333,9 +333,9 @@ impl Pipeline {
             Replies::new(if is_first { &mut self.output.tail } else { &mut later }, session.protocol);
         let begin = out.position();
         let planned = plan(session, &mut out);
-        if matches!(planned.1, Plan::Answered | Plan::AnsweredAndClose) {
+        if matches!(planned.1, Plan::Answered | Plan::Pushed | Plan::AnsweredAndClose) {
             stats.said(&out, begin);
-            let is_silent = silence(before, &mut session.reply_mode);
+            let is_silent = silence(before, &mut session.reply_mode) && !matches!(planned.1, Plan::Pushed);
             if is_first {
                 self.output.tail.truncate(if is_silent { start } else { usize::MAX });
             } else {
