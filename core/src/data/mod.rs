@@ -57,7 +57,7 @@ pub use client::{
 };
 pub use inspect::Inspected;
 #[cfg(feature = "std")]
-pub use inspect::backup::{BackupCopies, BackupKey, BackupRange, BackupSource, JournalRead, backup_entry};
+pub use inspect::backup::{BackupCopies, BackupKey, BackupRange, BackupSource, JournalRead};
 pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
@@ -69,7 +69,7 @@ pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;
 pub use store::{Audit, JournalId, read_cell, version_of};
 #[cfg(feature = "std")]
-pub use store::{Loader, OldShard, ShardFacts, ShardRecord};
+pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};
 pub use throttle::Throttle;
 pub use wording::call_from_script;
 #[cfg(feature = "std")]

@@ -3,8 +3,9 @@
 
 use super::keys::{Entry, KeysWriter, Seal, read_block};
 use super::manifest::Manifest;
-use kvorum_core::data::BackupCopies;
-use kvorum_core::ring::Topology;
+use kvorum_core::base::PartitionId;
+use kvorum_core::data::{BackedUp, BackupCheck};
+use kvorum_core::ring::{Extension, Topology};
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
@@ -99,9 +100,10 @@ impl Unfinished {
         let keys = KeysWriter::new(create_private(&folder.join(KEYS))?);
         Ok(Unfinished { manifest, folder: folder.to_owned(), part, keys, _lock: lock })
     }
-    /// Adds a key.
+    /// Adds an entry.
     pub fn push(&mut self, entry: &Entry) -> Result<(), String> {
-        *self.manifest.key_counts.entry(entry.keyspace.0).or_default() += 1;
+        *self.manifest.key_counts.entry(entry.keyspace.0).or_default() += entry.key_count();
+        self.manifest.has_collections |= entry.content() == BackedUp::Collection;
         self.keys.push(entry).map_err(|error| io_failure("write", &self.folder.join(KEYS))(error))
     }
     /// Makes the backup complete and durable.
@@ -134,6 +136,8 @@ pub struct Backup {
     pub manifest: Manifest,
     /// The topology of the cluster when the backup began.
     pub topology: Topology,
+    /// Says which keyspaces have one journal.
+    extension: Extension,
     keys: PathBuf,
 }
 
@@ -154,9 +158,17 @@ impl Backup {
         })?;
         let (manifest, topology) =
             Manifest::decode(&text).map_err(|why| format!("{} {why}", path.display()))?;
-        Ok(Backup { manifest, topology, keys: folder.join(KEYS) })
+        let extension = Extension { single: manifest.single, ..Extension::default() };
+        Ok(Backup { manifest, topology, extension, keys: folder.join(KEYS) })
     }
-    /// Checks every key and passes it to `take`. The backup is intact only if this returns `Ok`.
+    /// The partition to which an entry belongs.
+    pub fn partition_of(&self, entry: &Entry) -> PartitionId {
+        match entry.content() {
+            BackedUp::Elements(partition) => partition,
+            _ => self.extension.partition_of(entry.keyspace, &entry.key, self.topology.partition_count()),
+        }
+    }
+    /// Checks every entry and passes it to `take`. The backup is intact only if this returns `Ok`.
     pub fn read(&self, mut take: impl FnMut(Entry) -> Result<(), String>) -> Result<(), String> {
         let (name, expected) = (self.keys.display(), self.manifest.keys);
         let mut file = File::open(&self.keys).map_err(io_failure("open", &self.keys))?;
@@ -166,7 +178,7 @@ impl Backup {
         }
         let mut counts: BTreeMap<u8, u64> =
             self.topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect();
-        let mut seal = Seal::default();
+        let (mut seal, mut check) = (Seal::default(), BackupCheck::default());
         while seal.bytes < size {
             let offset = seal.bytes;
             let damaged = |why: String| format!("{name} is damaged in the block at byte {offset}: {why}");
@@ -174,13 +186,17 @@ impl Backup {
                 let keyspace = self.topology.keyspace(entry.keyspace);
                 let keyspace =
                     keyspace.ok_or_else(|| damaged(format!("there is no keyspace {}", entry.keyspace.0)))?;
-                BackupCopies::check(keyspace, &entry.stored).map_err(|error| damaged(error.to_string()))?;
-                *counts.entry(entry.keyspace.0).or_default() += 1;
+                let checked = check.entry(keyspace, self.partition_of(&entry), &entry.key, &entry.stored);
+                checked.map_err(|error| damaged(error.to_string()))?;
+                *counts.entry(entry.keyspace.0).or_default() += entry.key_count();
                 take(entry)?;
             }
         }
         if seal != expected || counts != self.manifest.key_counts {
             return Err(format!("{name} and {MANIFEST} are from different backups"));
+        }
+        if !check.has_all_elements() {
+            return Err(format!("{name} is damaged: its elements are not those of its collections"));
         }
         Ok(())
     }

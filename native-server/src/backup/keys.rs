@@ -11,6 +11,7 @@
 
 use bytes::Bytes;
 use kvorum_core::base::{DecodeError, KeyspaceId, Reader, Writer, checksum_seeded};
+use kvorum_core::data::BackedUp;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
 
@@ -20,7 +21,7 @@ const BLOCK_BYTES: usize = 256 << 10;
 const BLOCK_BYTES_MAX: usize = 128 << 20;
 const HEAD_BYTES: usize = 12;
 
-/// One key in a backup.
+/// One key in a backup, or some elements of large collections: see [`BackedUp`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// Its keyspace.
@@ -29,6 +30,17 @@ pub struct Entry {
     pub key: Bytes,
     /// Its values, versions and expiry times, as a node stores them.
     pub stored: Bytes,
+}
+
+impl Entry {
+    /// What it is.
+    pub fn content(&self) -> BackedUp {
+        BackedUp::of(&self.key, &self.stored)
+    }
+    /// 1, or 0 for elements.
+    pub fn key_count(&self) -> u64 {
+        u64::from(!matches!(self.content(), BackedUp::Elements(_)))
+    }
 }
 
 /// The length and the last checksum of a file of keys.

@@ -16,7 +16,8 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fmt;
 
-const FORMAT: u32 = 1;
+/// The newest one. Format 2 has collections. A backup without any has format 1, so that older builds can restore it.
+const FORMAT: u32 = 2;
 
 /// What a backup holds.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -32,6 +33,9 @@ pub struct Manifest {
     pub single: u16,
     /// How many keys each keyspace has.
     pub(super) key_counts: BTreeMap<u8, u64>,
+    /// Whether any of them is a collection.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_collections: bool,
     pub(super) keys: Seal,
     /// The encoded topology in base64. A restore takes everything from it except members and owners.
     topology: String,
@@ -64,6 +68,7 @@ impl Manifest {
             without: BTreeMap::new(),
             single: 0,
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
+            has_collections: false,
             keys: Seal::default(),
             topology: BASE64_STANDARD.encode(bytes),
         }
@@ -72,9 +77,12 @@ impl Manifest {
     pub fn key_count(&self) -> u64 {
         self.key_counts.values().fold(0, |sum, count| sum.saturating_add(*count))
     }
+    fn format(&self) -> u32 {
+        if self.has_collections { FORMAT } else { 1 }
+    }
     pub(super) fn encode(&self) -> serde_json::Result<Vec<u8>> {
         let backup = RawValue::from_string(serde_json::to_string_pretty(self)?)?;
-        serde_json::to_vec(&Envelope { format: FORMAT, checksum: checksum_of(&backup), backup })
+        serde_json::to_vec(&Envelope { format: self.format(), checksum: checksum_of(&backup), backup })
     }
     /// Reads bytes that may be anything. `Err` continues a sentence that begins with the file's name.
     pub(super) fn decode(bytes: &[u8]) -> Result<(Manifest, Topology), String> {
@@ -86,10 +94,13 @@ impl Manifest {
             return Err(format!("has format {format}, and this build reads {FORMAT}: run a newer kvorum"));
         }
         let envelope: Envelope = serde_json::from_slice(bytes).map_err(damaged)?;
-        if format != FORMAT || envelope.checksum != checksum_of(&envelope.backup) {
+        if envelope.checksum != checksum_of(&envelope.backup) {
             return Err(damaged("its checksum is wrong"));
         }
         let manifest: Manifest = serde_json::from_str(envelope.backup.get()).map_err(damaged)?;
+        if format != manifest.format() {
+            return Err(damaged("its format is wrong"));
+        }
         let topology = BASE64_STANDARD.decode(&manifest.topology).map_err(damaged)?;
         match Topology::decode(&mut Reader::new(&topology)) {
             Ok(topology) => Ok((manifest, topology)),

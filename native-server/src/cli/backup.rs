@@ -2,6 +2,7 @@
 
 mod collect;
 mod journal;
+mod overlay;
 
 use super::client::Client;
 use super::{AdminOptions, say};
@@ -83,8 +84,8 @@ fn back_up(folder: &Path, admin: &AdminOptions) -> Result<String, String> {
 fn verify(folder: &Path) -> Result<String, String> {
     let backup = Backup::open(folder)?;
     let bar = ProgressBar::new(backup.manifest.key_count()).with_finish(ProgressFinish::AndClear);
-    backup.read(|_| {
-        bar.inc(1);
+    backup.read(|entry| {
+        bar.inc(entry.key_count());
         Ok(())
     })?;
     Ok(format!("The backup in {} is intact.\n{}", folder.display(), backup.manifest))

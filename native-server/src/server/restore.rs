@@ -16,7 +16,6 @@ use kvorum_core::base::ShardIndex;
 use kvorum_core::control::Control;
 use kvorum_core::data::Loader;
 use kvorum_core::lsm::{Error as EngineError, Options as EngineOptions};
-use kvorum_core::ring::Extension;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
@@ -54,8 +53,8 @@ pub fn restore(options: &RestoreOptions) -> Result<String, Failure> {
         claim(root).map_err(refused)?; // Checking the backup may take long, so this mistake is reported first.
     }
     let bar = ProgressBar::new(backup.manifest.key_count()).with_finish(ProgressFinish::AndClear);
-    let count = |_| {
-        bar.inc(1);
+    let count = |entry: Entry| {
+        bar.inc(entry.key_count());
         Ok(())
     };
     backup.read(count).map_err(refused)?;
@@ -97,8 +96,7 @@ fn load(backup: &Backup, options: &RestoreOptions, bar: &ProgressBar) -> Result<
     );
     let mut kept = kept.map_err(|error| error.to_string())?;
     let failed = |error: EngineError| format!("cannot write to {}: {error}", options.data.display());
-    let (mut loaders, extension) =
-        (Vec::new(), Extension { single: backup.manifest.single, ..Extension::default() });
+    let mut loaders = Vec::new();
     for index in 0..data.shard_count {
         let mut disk = Disk::open(data.shard(index)).map_err(|error| failed(error.into()))?;
         disk.set_open_max(8);
@@ -106,9 +104,9 @@ fn load(backup: &Backup, options: &RestoreOptions, bar: &ProgressBar) -> Result<
         let engine = EngineOptions { memtable_bytes, hash_seed: random()?, ..EngineOptions::default() };
         loaders.push(Loader::open(disk, engine).map_err(failed)?);
     }
-    backup.read(|Entry { keyspace, key, stored }| {
-        bar.inc(1);
-        let partition = extension.partition_of(keyspace, &key, backup.topology.partition_count());
+    backup.read(|entry| {
+        bar.inc(entry.key_count());
+        let (partition, Entry { keyspace, key, stored }) = (backup.partition_of(&entry), entry);
         let shard = ShardIndex::of(partition, data.shard_count);
         loaders[usize::from(shard.0)].put(partition, keyspace, &key, &stored).map_err(failed)
     })?;

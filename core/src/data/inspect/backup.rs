@@ -1,15 +1,15 @@
 //! What a backup needs from the data plane: reads the copies that one shard stores, and merges the copies of a key from
 //! several members into one. It changes no data, and knows neither the network nor the files of a backup.
 
-use crate::base::{DecodeError, KeyspaceId, MemberId, Micros, PartitionId, Reader, Sabotage};
+use crate::base::{DecodeError, KeyspaceId, MemberId, Micros, PartitionId, Sabotage};
 use crate::data::context::Context;
 use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range, place_of};
-use crate::data::store::{JournalId, PageRead, Record, Stored};
+use crate::data::store::{JournalId, PageRead, Record};
 use crate::lsm::{Scan, ScanPage};
-use crate::message::{Ballot, Head, JournalPage as Page, StepId};
+use crate::message::{Head, JournalPage as Page, StepId};
 use crate::register::{Acceptor, Proposal};
 use crate::ring::{ClusterView, Keyspace, Mode};
-use crate::value::{Content, Held, key_in};
+use crate::value::Content;
 use crate::version::{Cell, Collected, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -116,21 +116,6 @@ impl BackupSource<'_> {
     }
 }
 
-/// The key of a journal's record and its value as a backup has it, which is as a register; `None` if it is no key, or has expired by
-/// `now_ms`.
-pub fn backup_entry(
-    record_key: &Bytes,
-    record: &Bytes,
-    now_ms: u64,
-) -> Result<Option<(Bytes, Bytes)>, DecodeError> {
-    let Some((_, key)) = key_in(record_key) else { return Ok(None) };
-    let (content, ballot) =
-        (Content::holding(Some(Held::of_record(record)?)), Ballot { round: 1, member: 0, nonce: 0 });
-    let register =
-        Record(Acceptor::new(ballot, Some(Proposal { ballot, step: 0, value: content.to_bytes() })));
-    Ok(content.live(now_ms).map(|_| (record_key.slice_ref(key), register.to_bytes())))
-}
-
 /// The stored copies of one key.
 #[derive(Debug, Clone, Default)]
 pub struct BackupCopies {
@@ -182,12 +167,5 @@ impl BackupCopies {
             let value = Content::holding(Some(held.clone())).to_bytes();
             Record(Acceptor::new(ballot, Some(Proposal { ballot, step, value }))).to_bytes()
         }))
-    }
-    /// Checks that a keyspace can store `bytes`, which may be anything.
-    pub fn check(keyspace: &Keyspace, bytes: &Bytes) -> Result<(), DecodeError> {
-        match (Stored::decode(bytes)?, keyspace.mode) {
-            (Stored::Cell(_), Mode::Available) | (Stored::Record(_), Mode::Strong) => Ok(()),
-            _ => Err(Reader::new(bytes).error("a value that fits the mode of its keyspace")),
-        }
     }
 }

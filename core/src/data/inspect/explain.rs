@@ -2,8 +2,9 @@
 //! has to know cells.
 
 use crate::base::{MemberId, PartitionId};
-use crate::data::store::read_cell;
+use crate::data::store::{read_cell, read_collection};
 use crate::ring::{Liveness, View, slot_of};
+use crate::value::{Kind, Shape};
 use crate::version::Cell;
 use alloc::string::String;
 use bytes::Bytes;
@@ -86,13 +87,13 @@ fn holder(json: &mut String, view: &View, member: MemberId, answer: Option<&Opti
         Some(Some(bytes)) => match read_cell(bytes) {
             Err(_) => json.push_str("\"damaged\""),
             Ok(None) => json.push_str("null"),
-            Ok(Some(cell)) => cell_text(json, &cell, wall_ms),
+            Ok(Some(cell)) => cell_text(json, &cell, read_collection(bytes), wall_ms),
         },
     }
     json.push('}');
 }
 
-fn cell_text(json: &mut String, cell: &Cell, wall_ms: u64) {
+fn cell_text(json: &mut String, cell: &Cell, collection: Option<(Kind, Shape)>, wall_ms: u64) {
     json.push_str("{\"context\":[");
     for (index, dot) in cell.context().iter().enumerate() {
         comma(json, index);
@@ -106,7 +107,7 @@ fn cell_text(json: &mut String, cell: &Cell, wall_ms: u64) {
     json.push_str("],\"siblings\":[");
     for (index, sibling) in cell.siblings().iter().enumerate() {
         comma(json, index);
-        let dot = sibling.dot;
+        let (dot, own_bytes) = (sibling.dot, sibling.value().map_or(-1, |value| value.len() as i64));
         let _ = write!(
             json,
             "{{\"dot\":\"{}.{:x}.{}\",\"stamp_ms\":{},\"stamped_by\":{},\"live\":{},\"value_bytes\":{}",
@@ -116,8 +117,11 @@ fn cell_text(json: &mut String, cell: &Cell, wall_ms: u64) {
             sibling.stamp.hlc.millis(),
             sibling.stamp.member.0,
             sibling.is_live(wall_ms),
-            sibling.value().map_or(-1, |value| value.len() as i64),
+            collection.map_or(own_bytes, |(_, shape)| shape.bytes as i64),
         );
+        if let Some((kind, shape)) = collection {
+            let _ = write!(json, ",\"type\":\"{}\",\"length\":{}", kind.name(), shape.length);
+        }
         if let Some(at) = sibling.expires_at_ms() {
             let _ = write!(json, ",\"expires_at_ms\":{at}");
         }

@@ -1,5 +1,6 @@
 //! Fills the engine of a new shard with the keys of a backup or of other shards, before any node runs on it.
 
+use super::backed_up::{BackedUp, for_each_element};
 use super::journal::{ByJournal, State};
 use super::key::{JournalId, SystemKey, cell_key, push_record_key, state_key, system_key};
 use super::reshard::{ShardFacts, ShardRecord};
@@ -45,7 +46,7 @@ impl<S: Storage> Loader<S> {
             journals: ByJournal::default(),
         })
     }
-    /// Adds a key with what [`crate::data::BackupCopies::merged`] returned for it.
+    /// Adds an entry of a backup.
     pub fn put(
         &mut self,
         partition: PartitionId,
@@ -54,14 +55,28 @@ impl<S: Storage> Loader<S> {
         stored: &Bytes,
     ) -> Result<(), Error> {
         let unreadable = |why| Error::Unreadable { table: None, key: key.clone(), why };
-        match Stored::decode(stored).map_err(unreadable)? {
-            Stored::Record(register) => {
-                let Some(held) = register.held().map_err(unreadable)? else { return Ok(()) };
-                self.put_strong(JournalId { partition, keyspace }, key, held);
-            }
-            cell => {
-                cell.observe(&mut self.clock);
-                self.batch.put(&cell_key(partition, keyspace, hash_of(key), key), stored, false);
+        let id = JournalId { partition, keyspace };
+        match BackedUp::of(key, stored) {
+            BackedUp::Value => match Stored::decode(stored).map_err(unreadable)? {
+                Stored::Record(register) => {
+                    let Some(held) = register.held().map_err(unreadable)? else { return Ok(()) };
+                    self.put_strong(id, key, held);
+                }
+                cell => {
+                    cell.observe(&mut self.clock);
+                    self.batch.put(&cell_key(partition, keyspace, hash_of(key), key), stored, false);
+                }
+            },
+            BackedUp::Collection => self.put_strong(id, key, Held::of_record(stored).map_err(unreadable)?),
+            BackedUp::Elements(_) => {
+                // The totals have counted them with their keys.
+                let mut engine_key = Vec::new();
+                let mut put = |_, record_key: &[u8], element: &[u8]| {
+                    engine_key.clear();
+                    push_record_key(&mut engine_key, id, 0, record_key);
+                    self.batch.put(&engine_key, element, false);
+                };
+                for_each_element(stored, &mut put).map_err(unreadable)?;
             }
         }
         self.batch_bytes += key.len() + stored.len();

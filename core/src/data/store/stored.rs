@@ -4,7 +4,7 @@
 use super::record::Record;
 use super::tree::{Weight, sum_seed};
 use crate::base::{DecodeError, KeyspaceId};
-use crate::value::{Held, KEY_MARK, RECORD_MARK, Version};
+use crate::value::{Held, KEY_MARK, Kind, RECORD_MARK, Shape, Version};
 use crate::version::{Body, Cell, Clock, Collected, Dot, ExpiryMark, Hlc, Sibling, Stamp};
 use bytes::Bytes;
 
@@ -133,6 +133,12 @@ pub fn read_cell(bytes: &Bytes) -> Result<Option<Cell>, DecodeError> {
         Some(&KEY_MARK) => Held::of_record(bytes).map(|held| Some(cell_of(&held))),
         _ => Stored::decode(bytes).map(Stored::into_cell),
     }
+}
+
+/// The type and the shape, if what a node keeps of a key is a collection.
+pub fn read_collection(bytes: &Bytes) -> Option<(Kind, Shape)> {
+    let held = Held::of_record(bytes).ok()?;
+    Some((held.kind, held.shape()?))
 }
 
 /// The version of a value of a strong keyspace that was read as a cell.

@@ -8,15 +8,15 @@
 //! 4. A tombstone may be removed between the reads of two members, and the first may have sent the deleted value. So pages
 //!    are read again if a round of collection has advanced since before they were requested.
 
-use super::journal::Records;
+use super::journal::read_records;
+use super::overlay::Overlay;
 use crate::backup::Entry;
 use crate::backup::wire::JournalQuery;
 use crate::backup::wire::{Cursor, Page, PageQuery, Survey};
 use crate::hex::to_hex;
 use kvorum_core::base::{KeyspaceId, Writer};
 use kvorum_core::base::{MemberId, PartitionId, ShardIndex};
-use kvorum_core::data::backup_entry;
-use kvorum_core::data::{BackupCopies, BackupKey};
+use kvorum_core::data::{BackupCopies, BackupKey, JournalBackup};
 use kvorum_core::message::{JournalPage, StepId};
 use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
 use kvorum_core::version::Hlc;
@@ -196,7 +196,7 @@ impl<'a, M: Members> Collector<'a, M> {
         );
         Ok((entries, next))
     }
-    /// After the last [`Collector::read`] of a partition: passes on the live keys of its journals.
+    /// After the last [`Collector::read`] of a partition: passes on the live keys of its journals, and their elements.
     pub fn read_journals(
         &mut self,
         partition: PartitionId,
@@ -213,15 +213,16 @@ impl<'a, M: Members> Collector<'a, M> {
                 }
                 collector.journal(partition, keyspace)
             })?;
-            records.for_each(
-                &mut |record_key, record| match backup_entry(record_key, record, self.began_ms) {
-                    Ok(entry) => entry.map_or(Ok(()), |(key, stored)| push(&Entry { keyspace, key, stored })),
-                    Err(error) => Err(format!(
-                        "a key of keyspace {} in partition {} cannot be read: {error}",
-                        keyspace.0, partition.0
-                    )),
-                },
-            )?;
+            let mut backup = JournalBackup::new(partition, self.began_ms);
+            let mut pass_on = |entry: Result<Option<_>, _>| match entry {
+                Ok(entry) => entry.map_or(Ok(()), |(key, stored)| push(&Entry { keyspace, key, stored })),
+                Err(error) => Err(format!(
+                    "a key of keyspace {} in partition {} cannot be read: {error}",
+                    keyspace.0, partition.0
+                )),
+            };
+            records.for_each(&mut |record_key, record| pass_on(backup.push(record_key, record)))?;
+            pass_on(backup.finish())?;
         }
         (self.journals, self.registers) = Default::default();
         Ok(())
@@ -244,7 +245,7 @@ impl<'a, M: Members> Collector<'a, M> {
             self.journals.extend(top.zip(best).map(|found| (keyspace, found)));
         }
     }
-    fn journal(&self, partition: PartitionId, keyspace: KeyspaceId) -> Result<Records, String> {
+    fn journal(&self, partition: PartitionId, keyspace: KeyspaceId) -> Result<Overlay, String> {
         let (through, owner) = self.journals[&keyspace];
         let owner = self.cluster.topology.member(owner).ok_or("an owner has left")?;
         let mut fetch = |from: StepId, cursor: Option<&[u8]>| {
@@ -262,7 +263,7 @@ impl<'a, M: Members> Collector<'a, M> {
                 },
             )
         };
-        Records::read(&mut fetch, through).map_err(|why| {
+        read_records(&mut fetch, through).map_err(|why| {
             format!(
                 "partition {} of keyspace {} cannot be read from {}: {why}",
                 partition.0, keyspace.0, owner.name
