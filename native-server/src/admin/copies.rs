@@ -12,6 +12,7 @@ use kvorum_core::base::MemberId;
 use kvorum_core::data::Copies;
 use kvorum_core::node::Places;
 use kvorum_core::ring::View;
+use kvorum_core::value::Kind;
 use kvorum_core::version::Cell;
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Serialize, Deserialize)]
 struct Told {
     own: Option<String>,
+    /// The type and the length of a collection.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    kind: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    length: Option<u64>,
     hints: Vec<(u16, String)>,
     is_synced: bool,
 }
@@ -32,6 +38,8 @@ impl Told {
         };
         Told {
             own: copies.own.as_ref().map(text),
+            kind: copies.collection.map(|(kind, _)| kind.name().into()),
+            length: copies.collection.map(|(_, length)| length),
             hints: copies.hints.iter().map(|(target, cell)| (target.0, text(cell))).collect(),
             is_synced: copies.is_synced,
         }
@@ -45,7 +53,8 @@ impl Told {
         };
         let hint = |(target, text): &(u16, String)| Some((MemberId(*target), cell(text)?));
         let hints = self.hints.iter().map(hint).collect::<Option<Vec<_>>>()?;
-        Some(Copies { own, hints, is_synced: self.is_synced })
+        let collection = self.kind.as_ref().and_then(|name| Kind::named(name.as_bytes())).zip(self.length);
+        Some(Copies { own, collection, hints, is_synced: self.is_synced })
     }
 }
 
@@ -81,7 +90,13 @@ mod tests {
 
     #[test]
     fn what_is_no_cell_is_not_believed() {
-        let told = |own: &str| Told { own: Some(own.into()), hints: Vec::new(), is_synced: true };
+        let told = |own: &str| Told {
+            own: Some(own.into()),
+            kind: None,
+            length: None,
+            hints: Vec::new(),
+            is_synced: true,
+        };
         for own in ["", "zz", "00", "01ffffffffff"] {
             assert!(told(own).read().is_none(), "{own}");
         }

@@ -2,6 +2,7 @@
 //! under `/keyspace/{number}`, too. The bodies of `/bulk` and `/scan` are sequences of [`Entry`], which `kvorum import` writes and `kvorum export` reads.
 
 use super::budget::Room;
+use super::elements::{COUNT_DEFAULT, Found, check_keyspace, found_in, load_op, page_op};
 use super::keyspaces::Within;
 use super::{Admin, percent_decode, problem};
 use crate::command::{ScanWalk, cursor_of, reply_bytes};
@@ -14,7 +15,8 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Expiry, Op, Refusal, Reply, WriteReply};
+use kvorum_core::data::{Expiry, Op, PageEntry, Refusal, Reply, WriteReply};
+use kvorum_core::value::{Held, Item, Kind, Outcome};
 use kvorum_core::version::Sibling;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -36,14 +38,17 @@ const SCAN_READS_MAX: usize = 128;
 /// A key and its value, as batches and scans carry them.
 ///
 /// ```text
-///  0         4           8              16    16 + key
-///  ├─ key u32 ┼─ value u32 ┼─ expires u64 ┼─ key ─┼─ value ─┤     all little-endian
+///  0          3         4            8              16      16 + key
+///  ├─ key u24 ┼ type u8 ┼─ value u32 ┼─ expires u64 ┼─ key ─┼─ value ─┤     all little-endian
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// Any bytes, also none: the empty key is a key like any other.
     pub key: Bytes,
-    /// In a scan the winner, if there are concurrent values.
+    /// Its type. That of a string is 0, so its entry is what versions without types have.
+    pub kind: Kind,
+    /// In a scan the winner, if there are concurrent values. Of a collection: the JSON of its first [`super::Page`] in a scan, and of
+    /// a [`super::Part`] in a batch.
     pub value: Bytes,
     /// When that ends, in Unix milliseconds; 0 for never.
     pub expires_at_ms: u64,
@@ -51,10 +56,13 @@ pub struct Entry {
 
 /// Bytes of an entry before its key.
 const ENTRY_HEAD_BYTES: usize = 16;
+/// The longest key that an entry can have. Nodes take much less.
+pub const ENTRY_KEY_BYTES_MAX: usize = (1 << 24) - 1;
 
 /// Appends an entry in the layout of [`Entry`].
-pub fn write_entry(out: &mut Vec<u8>, key: &[u8], value: &[u8], expires_at_ms: u64) {
-    out.extend_from_slice(&(key.len() as u32).to_le_bytes());
+pub fn write_entry(out: &mut Vec<u8>, key: &[u8], kind: Kind, value: &[u8], expires_at_ms: u64) {
+    assert!(key.len() <= ENTRY_KEY_BYTES_MAX);
+    out.extend_from_slice(&(key.len() as u32 | (kind as u32) << 24).to_le_bytes());
     out.extend_from_slice(&(value.len() as u32).to_le_bytes());
     out.extend_from_slice(&expires_at_ms.to_le_bytes());
     out.extend_from_slice(key);
@@ -69,12 +77,15 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
         let (key, rest) = bytes.get(at..)?.split_first_chunk::<4>()?;
         let (value, rest) = rest.split_first_chunk::<4>()?;
         let expires_at_ms = u64::from_le_bytes(*rest.first_chunk::<8>()?);
-        let (key, value) = (u32::from_le_bytes(*key) as usize, u32::from_le_bytes(*value) as usize);
+        let kind = Kind::of(key[3])?;
+        let (key, value) =
+            (u32::from_le_bytes(*key) as usize & ENTRY_KEY_BYTES_MAX, u32::from_le_bytes(*value) as usize);
         let from = at + ENTRY_HEAD_BYTES;
         let middle = from.checked_add(key)?;
         let end = middle.checked_add(value).filter(|end| *end <= bytes.len())?;
         entries.push(Entry {
             key: bytes.slice(from..middle),
+            kind,
             value: bytes.slice(middle..end),
             expires_at_ms,
         });
@@ -83,7 +94,7 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
     Some(entries)
 }
 
-fn refused(admin: &Admin, refusal: &Refusal) -> Response {
+pub(super) fn refused(admin: &Admin, refusal: &Refusal) -> Response {
     let status = match refusal {
         Refusal::TryAgain(_)
         | Refusal::CameLate { .. }
@@ -101,7 +112,11 @@ fn said(admin: &Admin, refusal: &Refusal) -> String {
     crate::command::refusal_message(refusal, admin.shared.view().as_deref())
 }
 
-fn bad(message: &str) -> Response {
+pub(super) fn no_such_key() -> Response {
+    (StatusCode::NOT_FOUND, "no such key\n").into_response()
+}
+
+pub(super) fn bad(message: &str) -> Response {
     problem(StatusCode::BAD_REQUEST, "ERR", message.into())
 }
 
@@ -129,16 +144,15 @@ async fn write(admin: &Admin, keyspace: KeyspaceId, op: Op) -> Response {
 
 /// Reads keys for a request that holds `held_bytes` already. If there is no room for the values, they are dropped, and read
 /// again when there is.
-async fn read(
+pub(super) async fn read(
     admin: &Admin,
     keyspace: KeyspaceId,
-    keys: &[Bytes],
+    reads: &[Op],
     room: &mut Room,
     held_bytes: usize,
 ) -> Vec<Reply> {
     loop {
-        let gets = keys.iter().map(|key| Op::Get { key: key.clone(), r: None });
-        let replies = admin.ask(keyspace, gets.collect()).await;
+        let replies = admin.ask(keyspace, reads.to_vec()).await;
         if room.grow_to(held_bytes + replies.iter().map(reply_bytes).sum::<usize>(), 0) {
             return replies;
         }
@@ -151,17 +165,30 @@ async fn read(
 pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: axum::http::Uri) -> Response {
     let Some(key) = key(&uri) else { return bad("the key is not percent-encoded") };
     let mut room = Room::new(&admin);
-    match read(&admin, keyspace, &[key], &mut room, 0).await.pop().unwrap_or(Reply::Refused(NOT_BEGUN)) {
+    let reply = read(&admin, keyspace, &[Op::Get { key, r: None }], &mut room, 0).await.pop();
+    match reply.unwrap_or(Reply::Refused(NOT_BEGUN)) {
         Reply::Read(read) => {
             let winner = read.winner(admin.now_ms());
             match winner.and_then(Sibling::value) {
-                Some(value) => room.send(value.clone()),
-                None => (StatusCode::NOT_FOUND, "no such key\n").into_response(),
+                Some(value) if read.kind == Kind::String => room.send(value.clone()),
+                Some(value) => no_string(read.kind, value),
+                None => no_such_key(),
             }
         }
         Reply::Refused(refusal) => refused(&admin, &refusal),
         _ => bad("internal error: unexpected reply from a shard"),
     }
+}
+
+/// The answer for a key that holds a collection, of which a read has returned `value`.
+fn no_string(kind: Kind, value: &Bytes) -> Response {
+    let held = Held { kind, bytes: value.clone(), ends_ms: None, version: Default::default() };
+    let (kind, length) = (kind.name(), held.shape().map_or(0, |shape| shape.length));
+    let message = format!(
+        "the key holds a {kind} of length {length}: read it with a Redis client, or at /elements/KEY of the admin port"
+    );
+    let body = serde_json::json!({ "code": "WRONGTYPE", "message": message, "type": kind, "length": length });
+    (StatusCode::CONFLICT, Json(body)).into_response()
 }
 
 /// How long a value lives.
@@ -243,38 +270,72 @@ pub async fn bulk(
     let Some(entries) = read_entries(&body) else {
         return bad("the body is not a sequence of complete entries");
     };
-    let put = |entry: Entry| Op::Put {
+    let takes_collections = check_keyspace(&admin, keyspace);
+    // Only the last entry of a key is written, because shards may finish two puts in either order. The others share its reply.
+    let (mut by_key, mut writes, mut places) = (HashMap::new(), Vec::new(), Vec::new());
+    for entry in entries {
+        let place = *by_key.entry(entry.key.clone()).or_insert(writes.len());
+        places.push(place);
+        let write = match entry.kind {
+            Kind::String => Ok((put_of(&entry), false)),
+            _ => takes_collections.clone().and_then(|()| load_op(&entry)),
+        };
+        match write {
+            Ok((_, true)) if place < writes.len() => {
+                return bad(
+                    "a part that continues a collection must come in a later batch than the part before it",
+                );
+            }
+            write if place < writes.len() => writes[place] = write,
+            write => writes.push(write),
+        }
+    }
+    drop(by_key);
+    let (mut ops, mut mistakes) = (Vec::new(), Vec::new());
+    for write in writes {
+        mistakes.push(write.map(|(op, _)| ops.push(op)).err());
+    }
+    let mut replies = match may_be_old(&admin) {
+        true => ops.iter().map(|_| Reply::Refused(OLD)).collect::<Vec<_>>().into_iter(),
+        false => admin.ask(keyspace, ops).await.into_iter(),
+    };
+    let failure_of = |mistake: Option<String>| match mistake {
+        Some(why) => Some(("ERR", why)),
+        None => failure_in(&admin, replies.next().unwrap_or(Reply::Refused(NOT_BEGUN))),
+    };
+    let failures: Vec<_> = mistakes.into_iter().map(failure_of).collect();
+    let mut result = BulkReply { written: 0, failed: Vec::new() };
+    for (index, place) in (0..).zip(places) {
+        match failures[place].clone() {
+            Some((code, message)) => result.failed.push(BulkFailure { index, code: code.into(), message }),
+            None => result.written += 1,
+        }
+    }
+    Json(result).into_response()
+}
+
+fn put_of(entry: &Entry) -> Op {
+    Op::Put {
         // Copies: slices would keep the whole body alive as long as one of its keys is.
         key: Bytes::copy_from_slice(&entry.key),
         value: Bytes::copy_from_slice(&entry.value),
         context: None,
         expiry: if entry.expires_at_ms == 0 { Expiry::Never } else { Expiry::At(entry.expires_at_ms) },
         w: None,
-    };
-    // Only the last entry of a key is written, because shards may finish two puts in either order. The others share its reply.
-    let (mut by_key, mut last_entries, mut places) = (HashMap::new(), Vec::new(), Vec::new());
-    for entry in entries {
-        let place = *by_key.entry(entry.key.clone()).or_insert(last_entries.len());
-        places.push(place);
-        if place < last_entries.len() { last_entries[place] = entry } else { last_entries.push(entry) }
     }
-    drop(by_key);
-    let replies: Vec<Reply> = match may_be_old(&admin) {
-        true => last_entries.iter().map(|_| Reply::Refused(OLD)).collect(),
-        false => admin.ask(keyspace, last_entries.into_iter().map(put).collect()).await,
-    };
-    let mut result = BulkReply { written: 0, failed: Vec::new() };
-    for (index, reply) in (0..).zip(places.into_iter().map(|place| &replies[place])) {
-        match reply {
-            Reply::Refused(refusal) => result.failed.push(BulkFailure {
-                index,
-                code: refusal.code().into(),
-                message: said(&admin, refusal),
-            }),
-            _ => result.written += 1,
+}
+
+/// The code and the message, unless the reply says that an entry is written.
+fn failure_in(admin: &Admin, reply: Reply) -> Option<(&'static str, String)> {
+    match reply {
+        Reply::Refused(refusal) => Some((refusal.code(), said(admin, &refusal))),
+        Reply::Updated(Outcome::Response(response)) => {
+            let Item::Error(text) = response.items().next()? else { return None };
+            let text = String::from_utf8_lossy(text);
+            Some(("ERR", format!("not done: {}", text.split_once(' ').map_or(&*text, |(_, why)| why))))
         }
+        _ => None,
     }
-    Json(result).into_response()
 }
 
 /// Where a scan goes on.
@@ -284,6 +345,9 @@ pub struct ScanQuery {
     cursor: u64,
     #[serde(default)]
     count: u32,
+    /// The asker knows entries of collections. One that does not would take them for damage, or for strings.
+    #[serde(default)]
+    types: bool,
 }
 
 /// `GET /scan`: a page of keys with their values; the header says where the next one starts, 0 at the end.
@@ -318,38 +382,64 @@ pub async fn scan(
             }
             // Keys of one hash stay together, for a cursor cannot lie between them.
             let (next, behind) = rest.split_at(rest.partition_point(|entry| entry.hash <= last.hash));
-            let keys: Vec<Bytes> = next.iter().map(|entry| entry.key.clone()).collect();
-            let replies = read(&admin, keyspace, &keys, &mut room, body.len()).await;
+            if let Some(entry) = next.iter().find(|entry| entry.kind != Kind::String && !query.types) {
+                let (key, kind) = (entry.key.escape_ascii(), entry.kind.name());
+                let why = format!(
+                    "key {key} holds a {kind}: scan with types=true, or export with the `kvorum` of the cluster's version"
+                );
+                return problem(StatusCode::CONFLICT, "WRONGTYPE", why);
+            }
+            let reads: Vec<Op> = next.iter().map(read_of).collect();
+            let replies = read(&admin, keyspace, &reads, &mut room, body.len()).await;
             let largest = replies.iter().map(reply_bytes).max().unwrap_or(0);
             read_count = (SCAN_BYTES_MAX / 4 / largest.max(1)).clamp(1, SCAN_READS_MAX.min(4 * read_count));
-            if let Err(refusal) = write_entries(&mut body, &keys, replies, admin.now_ms()) {
+            if let Err(refusal) = write_entries(&mut body, next, replies, admin.now_ms()) {
                 return refused(&admin, &refusal);
             }
             rest = behind;
         }
+    }
+    // JSON is longer than the replies for which there was room.
+    if !room.grow_to(body.len(), 0) {
+        room.wait().await;
     }
     let mut headers = HeaderMap::new();
     headers.insert(CURSOR_HEADER, HeaderValue::from(cut.unwrap_or(walk.cursor())));
     (headers, room.send(body.into())).into_response()
 }
 
-/// Appends the keys with the values that were read. A key that has gone meanwhile is left out.
+/// The request for the value of a key, or for its first elements.
+fn read_of(entry: &PageEntry) -> Op {
+    match entry.kind {
+        Kind::String => Op::Get { key: entry.key.clone(), r: None },
+        _ => page_op(&entry.key, &[], COUNT_DEFAULT),
+    }
+}
+
+/// Appends the keys with what was read of them. A key that has gone meanwhile is left out.
 fn write_entries(
     body: &mut Vec<u8>,
-    keys: &[Bytes],
+    keys: &[PageEntry],
     replies: Vec<Reply>,
     now_ms: u64,
 ) -> Result<(), Refusal> {
-    for (key, reply) in keys.iter().zip(replies) {
+    const RETYPED: Refusal = Refusal::TryAgain("a key has changed its type during the scan");
+    for (PageEntry { key, kind, .. }, reply) in keys.iter().zip(replies) {
         match reply {
+            Reply::Read(read) if read.kind != Kind::String => return Err(RETYPED),
             Reply::Read(read) => {
                 let winner = read.winner(now_ms);
                 if let Some((winner, value)) = winner.and_then(|winner| Some((winner, winner.value()?))) {
-                    write_entry(body, key, value, winner.expires_at_ms().unwrap_or(0));
+                    write_entry(body, key, Kind::String, value, winner.expires_at_ms().unwrap_or(0));
                 }
             }
-            Reply::Refused(refusal) => return Err(refusal),
-            _ => {}
+            reply => match found_in(reply)? {
+                Found::Nothing => {}
+                Found::Collection(page) if page.kind == kind.name() => {
+                    write_entry(body, key, *kind, &page.to_json(), page.expires_at_ms.unwrap_or(0));
+                }
+                _ => return Err(RETYPED),
+            },
         }
     }
     Ok(())
@@ -362,15 +452,25 @@ mod tests {
     #[test]
     fn entries_read_back_and_cut_ones_are_refused() {
         let mut bytes = Vec::new();
-        write_entry(&mut bytes, b"k", b"", 7);
-        write_entry(&mut bytes, b"", &[0xff; 300], 0);
+        write_entry(&mut bytes, b"k", Kind::String, b"", 7);
+        write_entry(&mut bytes, b"", Kind::Hash, &[0xff; 300], 0);
         let whole = Bytes::from(bytes);
         let entries = read_entries(&whole).unwrap();
         assert_eq!(
             entries,
             [
-                Entry { key: Bytes::from_static(b"k"), value: Bytes::new(), expires_at_ms: 7 },
-                Entry { key: Bytes::new(), value: Bytes::from(vec![0xff; 300]), expires_at_ms: 0 }
+                Entry {
+                    key: Bytes::from_static(b"k"),
+                    kind: Kind::String,
+                    value: Bytes::new(),
+                    expires_at_ms: 7
+                },
+                Entry {
+                    key: Bytes::new(),
+                    kind: Kind::Hash,
+                    value: Bytes::from(vec![0xff; 300]),
+                    expires_at_ms: 0
+                }
             ]
         );
         for cut in 1..whole.len() {

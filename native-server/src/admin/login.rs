@@ -46,7 +46,9 @@ impl Need {
             "members" if matches!(rest.split_once('/'), Some((_, "picture" | "events"))) => Need::Inside,
             "kv" if method == Method::PUT => Need::Key("set", KeyUse::WRITE, key()),
             "kv" if method == Method::DELETE => Need::Key("del", KeyUse::WRITE, key()),
-            "kv" => Need::Key("get", KeyUse::READ, key()),
+            // Its key is in the body.
+            "elements" if method == Method::POST => Need::AllKeys(&["get"], KeyUse::READ),
+            "kv" | "elements" => Need::Key("get", KeyUse::READ, key()),
             "bulk" => Need::AllKeys(&["set"], KeyUse::WRITE),
             "scan" => Need::AllKeys(&["scan", "get"], KeyUse::READ),
             _ => Need::Admin,

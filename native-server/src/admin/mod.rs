@@ -17,11 +17,14 @@ mod subscribers;
 
 mod backup;
 mod budget;
+mod elements;
 mod kv;
+mod words;
 
 mod copies;
 mod differing;
 mod picture;
+mod preview;
 
 mod events;
 mod relay;
@@ -37,8 +40,9 @@ mod loss;
 
 pub use compaction::Compaction;
 pub use early::answer_early;
+pub use elements::{Page, Part};
 pub use events::Hub;
-pub use kv::{BulkReply, Entry, read_entries, write_entry};
+pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, read_entries, write_entry};
 pub use page::{PageFiles, set_page};
 pub use problems::Reported;
 
@@ -73,6 +77,7 @@ pub struct Admin {
     /// Held while the cluster decides a change of users for this node.
     changing_users: Arc<tokio::sync::Mutex<()>>,
     differing: differing::Differing,
+    previews: preview::Previews,
 }
 
 /// The admin thread at work.
@@ -116,6 +121,7 @@ pub fn start(
                 hub,
                 changing_users: Arc::default(),
                 differing: Default::default(),
+                previews: Default::default(),
             };
             tokio::spawn(client_calls::serve(admin.clone(), admin_calls));
             tokio::spawn(refill::watch(admin.clone()));
@@ -180,6 +186,9 @@ fn keys(admin: &Admin) -> Router<Admin> {
         .route("/kv/{key}", get(kv::get).put(kv::put).delete(kv::delete))
         // The empty key: no segment of a path, and a key like any other.
         .route("/kv/", get(kv::get).put(kv::put).delete(kv::delete))
+        .route("/elements/{key}", get(elements::get))
+        .route("/elements/", get(elements::get))
+        .route("/elements", post(elements::post))
         .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(kv::BULK_BYTES_MAX)))
         .route("/scan", get(kv::scan))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), budget::meter))

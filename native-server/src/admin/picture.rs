@@ -50,7 +50,11 @@ async fn whole(admin: &Admin, asked: &Asked) -> Value {
     let key = match (view, &asked.key) {
         (Some(view), Some(key)) => {
             let held = copies_of(admin, view, &places, key).await;
-            Some(key_picture(view, &places, key, &held))
+            let mut picture = json!(key_picture(view, &places, key, &held));
+            if let Some(collection) = admin.previews.of(admin, key, &held).await {
+                picture["collection"] = collection;
+            }
+            Some(picture)
         }
         _ => None,
     };

@@ -4,11 +4,13 @@
 use super::client::{Answer, Client};
 use super::status::Status;
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
-use crate::admin::{Entry, read_entries};
+use crate::admin::{Entry, Page, Part, read_entries};
 use bytes::Bytes;
 use clap::Args;
 use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
+use kvorum_core::value::Kind;
+use serde::Serialize;
 use std::fs::{File, rename};
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
@@ -26,6 +28,8 @@ const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 
 /// A page that may be tried again is, this often.
 const TRIES: u32 = 8;
+/// A line has about so many bytes of elements, or a single larger one. An import writes each line in one step, whose size is limited.
+const PART_BYTES_MAX: usize = 256 << 10;
 
 /// Flags of `kvorum export`.
 #[derive(Debug, Args)]
@@ -34,12 +38,15 @@ A .jsonl file contains one object for each key: {\"key\": …, \"value\": …}, 
 the value expires. Bytes that are not UTF-8 text appear as \"key_hex\" and \"value_hex\". A .csv file has the columns key,
 value and expires_at_ms, and cannot hold such bytes. `kvorum import FILE --exported` restores the keys.
 
+A hash, list, set, sorted set or stream has \"type\" and \"elements\" in place of \"value\", and takes several objects if it
+is large. A .csv file cannot hold one: the export fails.
+
 If a key has concurrent values, only the newest is written.
 
 Only one keyspace is exported: 0, or the one given with --keyspace.
 
-Keys that are written or deleted during the export may or may not be included. The file gets its name only when it is
-complete.")]
+Keys and elements that are written or deleted during the export may or may not be included. The file gets its name only
+when it is complete.")]
 pub struct ExportOptions {
     /// A .jsonl or .csv file; created or replaced
     file: PathBuf,
@@ -86,19 +93,10 @@ impl Table {
 }
 
 impl Target {
-    fn write(&mut self, Entry { key, value, expires_at_ms }: &Entry) -> Result<(), String> {
+    fn write(&mut self, Entry { key, value, expires_at_ms, .. }: &Entry) -> Result<(), String> {
         match self {
             Target::Lines(out) => {
-                let mut map = serde_json::Map::new();
-                for (name, bytes) in [("key", key), ("value", value)] {
-                    match std::str::from_utf8(bytes) {
-                        Ok(text) => map.insert(name.into(), text.into()),
-                        Err(_) => map.insert(format!("{name}_hex"), crate::hex::to_hex(bytes).into()),
-                    };
-                }
-                if *expires_at_ms > 0 {
-                    map.insert(EXPIRES_COLUMN.into(), (*expires_at_ms).into());
-                }
+                let map = columns_of(&[("key", key), ("value", value)], *expires_at_ms);
                 writeln!(out, "{}", serde_json::Value::Object(map)).map_err(|error| error.to_string())
             }
             Target::Csv(table) => {
@@ -122,6 +120,79 @@ impl Target {
         };
         file.sync_all().map_err(|error| error.to_string())
     }
+}
+
+/// Bytes under their names, and the end if there is one.
+fn columns_of(named: &[(&str, &Bytes)], expires_at_ms: u64) -> serde_json::Map<String, serde_json::Value> {
+    let mut map = serde_json::Map::new();
+    for (name, bytes) in named {
+        match std::str::from_utf8(bytes) {
+            Ok(text) => map.insert((*name).into(), text.into()),
+            Err(_) => map.insert(format!("{name}_hex"), crate::hex::to_hex(bytes).into()),
+        };
+    }
+    if expires_at_ms > 0 {
+        map.insert(EXPIRES_COLUMN.into(), expires_at_ms.into());
+    }
+    map
+}
+
+/// A line of a collection.
+#[derive(Serialize)]
+struct Line<'a> {
+    #[serde(flatten)]
+    columns: serde_json::Map<String, serde_json::Value>,
+    #[serde(rename = "type")]
+    kind: &'a str,
+    #[serde(flatten)]
+    part: &'a Part,
+}
+
+/// Writes a collection of which a scan has returned the first page.
+fn write_collection(client: &Client, target: &mut Target, entry: &Entry) -> Result<(), String> {
+    let (key, kind) = (String::from_utf8_lossy(&entry.key), entry.kind.name());
+    let Target::Lines(out) = target else {
+        return Err(format!("key {key} holds a {kind}, which a .csv file cannot hold; export to .jsonl"));
+    };
+    let mut page: Page = serde_json::from_slice(&entry.value)
+        .map_err(|error| format!("the node's answer cannot be read: {error}"))?;
+    let mut offset = 0;
+    loop {
+        for part in parts_of(&page, &mut offset) {
+            let columns = columns_of(&[("key", &entry.key)], page.expires_at_ms.unwrap_or(0));
+            let written = serde_json::to_writer(&mut *out, &Line { columns, kind, part: &part });
+            written.map_err(Into::into).and_then(|()| writeln!(out)).map_err(|error| error.to_string())?;
+        }
+        let Some(cursor) = page.cursor else { return Ok(()) };
+        let answer = patiently(|| client.post(&format!("/elements?cursor={cursor}&count=4096"), &entry.key))?;
+        let next = if matches!(answer.status, 404 | 409) { None } else { Some(answer.read::<Page>()?) };
+        let Some(next) = next.filter(|next| next.kind == kind) else {
+            complain(format!(
+                "warning: key {key} was deleted or replaced during the export; the file has its first {offset} elements"
+            ));
+            return Ok(());
+        };
+        page = next;
+    }
+}
+
+/// The lines of a page. `offset` counts the elements of the collection that have been passed.
+fn parts_of(page: &Page, offset: &mut u64) -> Vec<Part> {
+    let (mut parts, mut part, mut bytes) = (Vec::new(), Part { offset: *offset, ..Part::default() }, 0);
+    for words in page.elements.iter() {
+        let own_bytes: usize = words.clone().map(<[u8]>::len).sum();
+        if bytes > 0 && bytes + own_bytes > PART_BYTES_MAX {
+            parts.push(std::mem::replace(&mut part, Part { offset: *offset, ..Part::default() }));
+            bytes = 0;
+        }
+        words.for_each(|word| part.elements.push_word(word));
+        part.elements.end_element();
+        (*offset, bytes) = (*offset + 1, bytes + own_bytes);
+    }
+    // A stream that has its last id takes no entry below it.
+    part.last_id = page.last_id.clone().filter(|_| page.cursor.is_none());
+    parts.extend(Some(part).filter(|part| part.elements.count() > 0 || part.last_id.is_some()));
+    parts
 }
 
 /// `kvorum export`.
@@ -200,7 +271,7 @@ fn name_others(options: &ExportOptions) {
     for keyspace in status.map(|status| status.databases).unwrap_or_default().iter().filter(|one| one.id > 0)
     {
         let at = KeysOptions { keyspace: keyspace.id, ..options.at.clone() };
-        let page = Client::of_keys(&at).get("/scan?cursor=0&count=1");
+        let page = Client::of_keys(&at).get("/scan?cursor=0&count=1&types=true");
         if page.is_ok_and(|page| page.status == 200 && (!page.body.is_empty() || page.cursor != Some(0))) {
             let number = keyspace.id;
             complain(format!(
@@ -210,25 +281,30 @@ fn name_others(options: &ExportOptions) {
     }
 }
 
+/// Repeats a request while the cluster may answer it soon.
+fn patiently(ask: impl Fn() -> Result<Answer, String>) -> Result<Answer, String> {
+    let mut pause = Duration::from_millis(50);
+    for _ in 1..TRIES {
+        if let Some(answer) = ask().ok().filter(|answer| !matches!(answer.status, 503 | 504)) {
+            return Ok(answer);
+        }
+        std::thread::sleep(pause);
+        pause *= 2;
+    }
+    ask()
+}
+
 fn pages(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<(), String> {
     let mut cursor = 0;
     loop {
-        let mut pause = Duration::from_millis(50);
-        let mut attempt = 1;
-        let answer = loop {
-            let answer = client.get(&format!("/scan?cursor={cursor}&count=1024"));
-            let is_done = matches!(&answer, Ok(answer) if answer.status != 503 && answer.status != 504);
-            if is_done || attempt == TRIES {
-                break answer?;
-            }
-            attempt += 1;
-            std::thread::sleep(pause);
-            pause *= 2;
-        };
+        let answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1024&types=true")))?;
         let next = answer.cursor;
         let entries = read_entries(&Bytes::from(answer.done()?)).ok_or("the node's answer is truncated")?;
         for entry in &entries {
-            target.write(entry)?;
+            match entry.kind {
+                Kind::String => target.write(entry)?,
+                _ => write_collection(client, target, entry)?,
+            }
         }
         bar.inc(entries.len() as u64);
         match next {

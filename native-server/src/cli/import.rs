@@ -7,10 +7,11 @@
 use super::client::Client;
 use super::export::TEXT_SUFFIX;
 use super::{DONE, KeysOptions, NOT_DONE, PARTLY, complain};
-use crate::admin::Entry;
+use crate::admin::{ENTRY_KEY_BYTES_MAX, Entry};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 use indicatif::{ProgressBar, ProgressStyle};
+use kvorum_core::value::Kind;
 use lanes::{Failure, Lanes, Outcome};
 use row::Row;
 use rows::Rows;
@@ -47,8 +48,8 @@ The value of each key is its row as a JSON object. A CSV file begins with a line
 separated by commas, semicolons, tabs or |. A JSON file has one object on each line, or one list of objects. Files are
 UTF-8 or UTF-16; name any other encoding with --encoding.
 
-With --exported the file comes from `kvorum export`. Each key gets the same bytes and the same expiry time. Keys that have
-expired since are left out.
+With --exported the file comes from `kvorum export`. Each key gets the same value or elements, and the same expiry time. Keys
+that have expired since are left out. Collections need a strong keyspace: choose it with --keyspace.
 
 Examples:
   kvorum import people.csv --key id
@@ -205,6 +206,13 @@ impl Run<'_> {
             match row.and_then(|row| maker.entry(&row)) {
                 // Written, it would take the place of what is there.
                 Ok(entry) if (1..=now_ms).contains(&entry.expires_at_ms) => self.tally.ended += 1,
+                Ok(entry) if entry.key.len() > ENTRY_KEY_BYTES_MAX => {
+                    self.fail(&Failure {
+                        line,
+                        rows: 1,
+                        why: format!("a key of {} bytes is too long", entry.key.len()),
+                    });
+                }
                 Ok(entry) => lanes.push(line, entry),
                 Err(why) => self.fail(&Failure { line, rows: 1, why }),
             }
@@ -281,7 +289,12 @@ impl Maker {
         if self.repeat == Repeat::Number {
             key = self.numbered(key);
         }
-        Ok(Entry { key: key.into(), value: row.json().to_owned().into(), expires_at_ms: 0 })
+        Ok(Entry {
+            key: key.into(),
+            kind: Kind::String,
+            value: row.json().to_owned().into(),
+            expires_at_ms: 0,
+        })
     }
     /// A key that no row had before: this one, or this one with a number.
     fn numbered(&mut self, key: String) -> String {

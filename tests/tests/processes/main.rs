@@ -39,6 +39,7 @@ mod admission;
 mod page;
 
 mod backup;
+mod collection_tools;
 mod command_line;
 mod import;
 mod settings;

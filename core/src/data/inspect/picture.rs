@@ -3,9 +3,10 @@
 use crate::base::{KeyspaceId, MemberId, PartitionId};
 use crate::data::context::Context;
 use crate::data::store::key::{self, Bound, cell_of_hint, place_of};
-use crate::data::store::read_cell;
+use crate::data::store::{cell_of, read_cell};
 use crate::lsm::{self, BlockCache, ReadAnswer, ReadPlace};
 use crate::storage::Storage;
+use crate::value::{HAS_COLLECTIONS, Held, Kind};
 use crate::version::Cell;
 use alloc::format;
 use alloc::string::String;
@@ -129,6 +130,8 @@ pub struct HintCount {
 pub struct Copies {
     /// Its own copy.
     pub own: Option<Cell>,
+    /// The type and the length, if that copy is a collection. Its value is then a text that says the same.
+    pub collection: Option<(Kind, u64)>,
     /// Copies that it keeps for others.
     pub hints: Vec<(MemberId, Cell)>,
     /// All that this shard has written is on its disk.
@@ -196,8 +199,17 @@ pub fn copies(
     cache: &mut BlockCache,
 ) -> Result<Copies, lsm::Error> {
     let (_, engine_key) = cx.stored_key(KeyspaceId(0), key);
+    let mut collection = None;
     let mut look = |key: &[u8]| -> Result<Option<Cell>, lsm::Error> {
         let found = cx.store.read_now(key, storage, cache)?;
+        if HAS_COLLECTIONS
+            && let Some(held) = found.as_ref().and_then(|bytes| Held::of_record(bytes).ok())
+            && let Some(shape) = held.shape()
+        {
+            collection = Some((held.kind, shape.length));
+            let bytes = format!("({} of length {})", held.kind.name(), shape.length).into();
+            return Ok(Some(cell_of(&Held { bytes, ..held })));
+        }
         // A cell that does not decode is damage: it is shown as absent here, and reported by whoever reads it.
         Ok(found.and_then(|bytes| read_cell(&bytes).ok().flatten()))
     };
@@ -209,7 +221,7 @@ pub fn copies(
         }
     }
     let log = cx.store.picture(None).log;
-    Ok(Copies { own, hints, is_synced: log.synced == log.issued })
+    Ok(Copies { own, collection, hints, is_synced: log.synced == log.issued })
 }
 
 pub fn hint_counts(cx: &Context) -> Vec<HintCount> {

@@ -18,6 +18,7 @@ mod set;
 mod sorted_set;
 mod stream;
 
+mod loading;
 mod whole;
 
 pub use call::{Call, Definition, Effect, Waiting};
@@ -29,7 +30,7 @@ pub(super) use whole::{copy_of, restore};
 /// Whether this build has the types. The module for WebAssembly has no way to send their commands, and need not hold their code.
 pub const HAS_COLLECTIONS: bool = cfg!(not(target_arch = "wasm32"));
 
-const TABLES: [&[Definition]; 7] = [
+const TABLES: [&[Definition]; 8] = [
     hash::COMMANDS,
     list::COMMANDS,
     set::COMMANDS,
@@ -37,4 +38,5 @@ const TABLES: [&[Definition]; 7] = [
     stream::COMMANDS,
     bits::COMMANDS,
     whole::COMMANDS,
+    loading::COMMANDS,
 ];

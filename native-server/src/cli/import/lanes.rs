@@ -4,6 +4,7 @@
 use crate::admin::{BulkReply, Entry, write_entry};
 use crate::cli::client::{Answer, Client};
 use bytes::Bytes;
+use kvorum_core::value::Kind;
 use std::collections::HashMap;
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
@@ -100,6 +101,10 @@ impl Lanes {
         let mut hasher = DefaultHasher::new();
         entry.key.hash(&mut hasher);
         let (lane, batch) = &mut self.lanes[hasher.finish() as usize % LANES];
+        // A part of a collection may add to the row before it, so it cannot take that row's place.
+        if entry.kind != Kind::String && batch.places.contains_key(&entry.key) {
+            hand_over(lane, batch);
+        }
         batch.push(line, entry);
         if batch.items.len() >= BATCH_ENTRIES || batch.bytes >= BATCH_BYTES {
             hand_over(lane, batch);
@@ -149,7 +154,7 @@ fn send(client: &Client, mut items: Vec<Item>, is_lost: &AtomicBool) -> Outcome 
     for attempt in 1.. {
         let mut body = Vec::new();
         for Item { entry, .. } in &items {
-            write_entry(&mut body, &entry.key, &entry.value, entry.expires_at_ms);
+            write_entry(&mut body, &entry.key, entry.kind, &entry.value, entry.expires_at_ms);
         }
         let reply = client.post("/bulk", &body).and_then(Answer::done).and_then(|body| {
             serde_json::from_slice::<BulkReply>(&body).map_err(|error| format!("the node's answer: {error}"))
@@ -200,7 +205,7 @@ mod tests {
     use super::*;
 
     fn entry(key: &'static str, value: &'static str) -> Entry {
-        Entry { key: key.into(), value: value.into(), expires_at_ms: 0 }
+        Entry { key: key.into(), kind: Kind::String, value: value.into(), expires_at_ms: 0 }
     }
 
     #[test]

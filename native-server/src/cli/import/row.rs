@@ -4,6 +4,7 @@ use crate::admin::Entry;
 use crate::cli::export::{EXPIRES_COLUMN, TEXT_MARK, TEXT_SUFFIX};
 use crate::hex::from_hex;
 use bytes::Bytes;
+use kvorum_core::value::Kind;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
@@ -89,7 +90,24 @@ impl Row {
         };
         let expires_at_ms =
             expires_at_ms.ok_or_else(|| format!("its column '{EXPIRES_COLUMN}' is not a valid time"))?;
-        Ok(Entry { key: bytes("key")?, value: bytes("value")?, expires_at_ms })
+        let key = bytes("key")?;
+        match bytes("value") {
+            Ok(value) => Ok(Entry { key, kind: Kind::String, value, expires_at_ms }),
+            // The node reads the elements from the row as it is.
+            Err(_) if self.value("elements")? == Some(&Value::Other) => Ok(Entry {
+                key,
+                kind: self.collection_kind()?,
+                value: self.text.clone().into(),
+                expires_at_ms,
+            }),
+            Err(why) => Err(why),
+        }
+    }
+    fn collection_kind(&self) -> Result<Kind, String> {
+        let name = self.column("type")?;
+        Kind::named(name.as_bytes())
+            .filter(|kind| *kind != Kind::String)
+            .ok_or_else(|| format!("its type '{name}' is none of hash, list, set, zset and stream"))
     }
     /// A row of `export --for-spreadsheet` as a plain export has it.
     fn without_marks(&self) -> Result<Row, String> {
@@ -226,6 +244,7 @@ mod tests {
         let read = |text: &str| Row::from_json(text).unwrap().exported();
         let entry = |key: &'static [u8], value: &'static [u8], expires_at_ms| Entry {
             key: Bytes::from_static(key),
+            kind: Kind::String,
             value: Bytes::from_static(value),
             expires_at_ms,
         };
@@ -234,6 +253,8 @@ mod tests {
         assert_eq!(read(r#"{"key":"k","value":"v","expires_at_ms":""}"#), Ok(entry(b"k", b"v", 0)));
         for wrong in [
             r#"{"key":"k"}"#,
+            r#"{"key":"k","elements":["a"]}"#,
+            r#"{"key":"k","type":"string","elements":["a"]}"#,
             r#"{"key":"k","value":1}"#,
             r#"{"key":"k","key_hex":"00","value":"v"}"#,
             r#"{"key_hex":"0","value":"v"}"#,

@@ -1,0 +1,218 @@
+//! Collections over HTTP: `/elements/{key}` returns one as [`Page`]s, and `/bulk` takes one as [`Part`]s. The core reads and writes them
+//! (`.page` and `.load` in `value/collections`). This file turns JSON into those calls, and their answers into JSON.
+
+use super::budget::Room;
+use super::keyspaces::Within;
+use super::kv::{Entry, bad, no_such_key, read, refused};
+use super::words::Elements;
+use super::{Admin, percent_decode, problem};
+use crate::hex::{from_hex, to_hex};
+use crate::reactor::NOT_BEGUN;
+use crate::resp::double_text;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::response::Response;
+use bytes::Bytes;
+use kvorum_core::base::KeyspaceId;
+use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::ring::Mode;
+use kvorum_core::value::{Call, Command, Item, Kind, Outcome};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
+pub const COUNT_DEFAULT: u32 = 1_024;
+const COUNT_MAX: u32 = 4_096;
+
+/// Some elements of a collection, in the order of its type.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Page {
+    /// As `TYPE` calls it.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// Of the whole collection.
+    pub length: u64,
+    /// When it ends, in Unix milliseconds.
+    pub expires_at_ms: Option<u64>,
+    /// The last id that a stream has given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_id: Option<String>,
+    /// Where the next page begins; `None` after the last one.
+    pub cursor: Option<String>,
+    /// Those of this page.
+    pub elements: Elements,
+}
+
+/// Some elements that are to be written. Other fields are ignored, so a line of an export is one.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Part {
+    /// How many elements the parts before it have. With 0 it replaces the key.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub offset: u64,
+    /// In the last part of a stream: the last id that it has given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_id: Option<String>,
+    /// Those of this part.
+    pub elements: Elements,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
+/// What a key holds.
+pub enum Found {
+    Nothing,
+    String,
+    Collection(Page),
+}
+
+fn op_of(call: Call) -> Op {
+    Op::Command(Box::new(Command::of(Arc::new(call))))
+}
+
+/// The request for a page.
+pub fn page_op(key: &[u8], cursor: &[u8], count: u32) -> Op {
+    op_of(Call::of(".page", &[key, cursor, count.to_string().as_bytes()]))
+}
+
+/// Reads the reply to [`page_op`].
+pub fn found_in(reply: Reply) -> Result<Found, Refusal> {
+    let unexpected = Refusal::Invalid("internal error: unexpected reply from a shard");
+    let response = match reply {
+        Reply::Updated(Outcome::Response(response)) => response,
+        Reply::Refused(refusal) => return Err(refusal),
+        _ => return Err(unexpected),
+    };
+    let mut items = response.items();
+    match items.next() {
+        Some(Item::Null) => Ok(Found::Nothing),
+        Some(Item::Error(text)) if text.starts_with(b"WRONGTYPE") => Ok(Found::String),
+        _ => page_of(&mut items).map(Found::Collection).ok_or(unexpected),
+    }
+}
+
+fn page_of<'a>(items: &mut impl Iterator<Item = Item<'a>>) -> Option<Page> {
+    let mut number = || if let Item::Integer(number) = items.next()? { Some(number as u64) } else { None };
+    let (kind, length, ends_ms) = (Kind::of(number()? as u8)?, number()?, number()?);
+    let (Item::Bulk(last_id), Item::Array(count)) = (items.next()?, items.next()?) else { return None };
+    let mut elements = Elements::default();
+    for _ in 0..count {
+        let Item::Array(word_count) = items.next()? else { return None };
+        for _ in 0..word_count {
+            match items.next()? {
+                Item::Bulk(word) => elements.push_word(word),
+                Item::DoubleText(bits) => elements.push_word(double_text(f64::from_bits(bits)).as_bytes()),
+                _ => return None,
+            }
+        }
+        elements.end_element();
+    }
+    Some(Page {
+        kind: kind.name().into(),
+        length,
+        expires_at_ms: Some(ends_ms).filter(|ends_ms| *ends_ms > 0),
+        last_id: (kind == Kind::Stream).then(|| String::from_utf8_lossy(last_id).into_owned()),
+        cursor: if let Item::Bulk(next) = items.next()? { Some(to_hex(next)) } else { None },
+        elements,
+    })
+}
+
+/// The request that writes an entry of a collection, and whether it continues an earlier one.
+pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
+    let Part { offset, last_id, elements } = serde_json::from_slice(&entry.value)
+        .map_err(|error| format!("not done: the elements cannot be read: {error}"))?;
+    let numbers = [offset, entry.expires_at_ms].map(|number| number.to_string());
+    let head = [entry.kind.name(), &numbers[0], &numbers[1], last_id.as_deref().unwrap_or_default()];
+    // The call wants the number of its words in front of each element.
+    let mut counts = Elements::default();
+    for words in elements.iter() {
+        counts.push_word(words.len().to_string().as_bytes());
+        counts.end_element();
+    }
+    let words = counts.iter().zip(elements.iter()).flat_map(|(count, words)| count.chain(words));
+    let words = std::iter::once(&entry.key[..]).chain(head.map(str::as_bytes)).chain(words);
+    Ok((op_of(Call::new(Call::of(".load", &[]).definition, words)), offset > 0))
+}
+
+/// Refuses a keyspace that cannot hold collections. One that is not known is left to the shard, which says why.
+pub fn check_keyspace(admin: &Admin, keyspace: KeyspaceId) -> Result<(), String> {
+    let Some(view) = admin.shared.view() else { return Ok(()) };
+    match view.topology.keyspace(keyspace).map(|keyspace| keyspace.mode) {
+        Some(Mode::Available) => Err(format!(
+            "not done: keyspace {} is available, and only a strong keyspace holds hashes, lists, sets, sorted sets and streams",
+            keyspace.0
+        )),
+        Some(_) if !view.extension.is_in_force() => {
+            Err("not done: collections work once all members of the cluster run this version".into())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Which page is wanted.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PageQuery {
+    #[serde(default)]
+    cursor: String,
+    #[serde(default)]
+    count: u32,
+}
+
+type Asked = Result<Query<PageQuery>, QueryRejection>;
+
+/// `GET /elements/{key}`.
+pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: Uri, query: Asked) -> Response {
+    match uri.path().strip_prefix("/elements/").and_then(percent_decode) {
+        Some(key) => answer(&admin, keyspace, &key, query).await,
+        None => bad("the key is not percent-encoded"),
+    }
+}
+
+/// `POST /elements`: the same with the key as the body, for not every key fits into a URL.
+pub async fn post(
+    State(admin): State<Admin>,
+    Within(keyspace): Within,
+    query: Asked,
+    key: Bytes,
+) -> Response {
+    answer(&admin, keyspace, &key, query).await
+}
+
+async fn answer(admin: &Admin, keyspace: KeyspaceId, key: &[u8], query: Asked) -> Response {
+    let Query(query) = match query {
+        Ok(query) => query,
+        Err(rejection) => return bad(&rejection.body_text()),
+    };
+    let Some(cursor) = from_hex(query.cursor.as_bytes()) else { return bad("invalid cursor") };
+    if let Err(why) = check_keyspace(admin, keyspace) {
+        return bad(&why);
+    }
+    let count = if query.count == 0 { COUNT_DEFAULT } else { query.count.min(COUNT_MAX) };
+    let mut room = Room::new(admin);
+    let reply = read(admin, keyspace, &[page_op(key, &cursor, count)], &mut room, 0).await.pop();
+    let body = match found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))) {
+        Ok(Found::Collection(page)) => page.to_json(),
+        Ok(Found::Nothing) => return no_such_key(),
+        Ok(Found::String) => {
+            let why = "the key holds a string: /kv/KEY returns it";
+            return problem(StatusCode::CONFLICT, "WRONGTYPE", why.into());
+        }
+        Err(refusal) => return refused(admin, &refusal),
+    };
+    if !room.grow_to(body.len(), 0) {
+        room.wait().await;
+    }
+    let mut response = room.send(body.into());
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}
+
+impl Page {
+    /// Its JSON.
+    pub fn to_json(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("numbers and strings can be written to memory")
+    }
+}
