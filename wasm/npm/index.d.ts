@@ -602,6 +602,15 @@ export interface KeyPicture {
   /** What all siblings have seen, by actor. */
   common: { actor: string; counter: number }[];
   actors: string[];
+  /** Only from a server's `/picture`, if the key holds one. */
+  collection?: CollectionPicture;
+}
+export interface CollectionPicture {
+  /** As `TYPE` calls it. */
+  type: string;
+  length: number;
+  /** The first ones, each as short texts: a value, a field and its value, a score and a member, or an id with fields and values. */
+  elements: string[][];
 }
 export interface WalkStep {
   partition: number;

@@ -4,6 +4,7 @@
  */
 import type {
   ClusterPicture,
+  CollectionPicture,
   CopyPicture,
   HintPicture,
   KeyPicture,
@@ -196,6 +197,7 @@ export const keyPicture = object<KeyPicture>({
   ),
   common: list(object<KeyPicture["common"][number]>({ actor: text, counter: amount })),
   actors: list(text),
+  collection: maybe(object<CollectionPicture>({ type: text, length: amount, elements: list(list(text)) })),
 });
 
 /** The answer of `GET /picture`. */

@@ -512,6 +512,8 @@ export const ko = translated({
   "live.refusing": "쓰기 거부",
   "live.leaving": "떠나는 중",
   "live.value": "데이터베이스 0의 값:",
+  "live.collection": "{type}, 길이 {length}",
+  "live.moreElements": "외 {rest}개",
   "live.noValue": "응답한 노드의 데이터베이스 0에는 값이 없어요. 다른 데이터베이스는 여기에 나오지 않아요.",
   "live.deleted": "데이터베이스 0에서 삭제됐어요. 다른 데이터베이스는 여기에 나오지 않아요.",
   "live.noExpiry": "만료 없음",

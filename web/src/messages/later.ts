@@ -246,6 +246,8 @@ export const later = {
   "live.refusing": "takes no writes",
   "live.leaving": "leaving",
   "live.value": "Value in database 0:",
+  "live.collection": "{type} of length {length}",
+  "live.moreElements": "and {rest} more",
   "live.noValue": "No node that answers has a value in database 0. Other databases are not shown here.",
   "live.deleted": "Deleted in database 0. Other databases are not shown here.",
   "live.noExpiry": "does not expire",

@@ -7,6 +7,7 @@
   import { sentenceOf } from "../trouble.ts";
   import Siblings from "../key/Siblings.svelte";
   import WalkList from "../key/WalkList.svelte";
+  import Collection from "./Collection.svelte";
   import MemberList from "./MemberList.svelte";
   import Problems from "./Problems.svelte";
 
@@ -78,7 +79,10 @@
         <h2><span class="name">{key.key}</span><span class="end">{t("key.slot", { slot: key.slot })}</span></h2>
         <WalkList {key} />
         <div class="t12 value" data-value>
-          {#if value?.value != null}
+          {#if key.collection}
+            <span class="m">{t("live.value")}</span> <Collection collection={key.collection} />
+            <div class="m">{expiry}</div>
+          {:else if value?.value != null}
             <span class="m">{t("live.value")}</span> <span class="b">{value.value}</span>
             <div class="m">{expiry}</div>
           {:else if key.siblings.length <= 1}

@@ -13,7 +13,17 @@ function quoted(word: string): string {
   return /^[\w:./@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-export function readCommand({ listen, isTls, user }: Connection, key: string): string {
+/** By type: the command that reads the first elements, without its key. */
+const FIRST_ELEMENTS = new Map([
+  ["list", ["lrange", "0", "9"]],
+  ["set", ["sscan", "0"]],
+  ["hash", ["hscan", "0"]],
+  ["zset", ["zrange", "0", "9", "withscores"]],
+  ["stream", ["xrange", "-", "+", "count", "10"]],
+]);
+
+export function readCommand({ listen, isTls, user }: Connection, key: string, type = "string"): string {
+  const [verb = "get", ...rest] = FIRST_ELEMENTS.get(type) ?? [];
   const colon = listen.lastIndexOf(":");
   const host = listen.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
   const words = [
@@ -21,7 +31,7 @@ export function readCommand({ listen, isTls, user }: Connection, key: string): s
     ...["-p", listen.slice(colon + 1)],
     ...(isTls ? ["--tls", "--cacert", "ca.crt"] : []),
     ...(user === null ? [] : ["--user", user, "--askpass"]),
-    ...["get", key],
+    ...[verb, key, ...rest],
   ];
   return `redis-cli ${words.map(quoted).join(" ")}`;
 }

@@ -14,7 +14,7 @@
   /** A browser does not tell a page which user has logged in, so the reader names it. */
   let user = $state("default");
   const command = $derived(
-    readCommand({ listen, isTls: access?.isTls === true, user: access?.needsLogin === true ? user || "default" : null }, scene.selectedKey ?? "KEY"),
+    readCommand({ listen, isTls: access?.isTls === true, user: access?.needsLogin === true ? user || "default" : null }, scene.selectedKey ?? "KEY", scene.keyPicture?.collection?.type),
   );
 
   async function copy(): Promise<void> {
