@@ -11,7 +11,7 @@ mod problems;
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
-    actors, dot_text, key_picture, node_picture, suspicions,
+    actors, dot_text, key_picture, key_picture_in, node_picture, suspicions,
 };
 pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
 pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};

@@ -411,8 +411,19 @@ pub fn node_picture(
 
 /// One key, of the copies that nodes (by their places) said they hold.
 pub fn key_picture(view: &View, places: &Places, key: &[u8], held: &[(u32, Copies)]) -> KeyPicture {
+    key_picture_in(partition_of_key(key, view.topology.partition_count()), view, places, key, held)
+}
+
+/// The same for a key of that partition. In a keyspace with one journal it does not follow from the key.
+#[inline]
+pub fn key_picture_in(
+    partition: PartitionId,
+    view: &View,
+    places: &Places,
+    key: &[u8],
+    held: &[(u32, Copies)],
+) -> KeyPicture {
     let resolve = view.topology.keyspaces.first().map_or(Resolve::Lww, |keyspace| keyspace.resolve);
-    let partition = partition_of_key(key, view.topology.partition_count());
     let mut copies: Vec<(u32, Option<u32>, bool, &Cell)> = Vec::new();
     for (node, found) in held {
         copies.extend(found.own.iter().map(|cell| (*node, None, found.is_synced, cell)));

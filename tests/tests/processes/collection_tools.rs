@@ -298,7 +298,7 @@ fn json_at(node: &Node, path: &str, status: u16) -> Value {
 
 #[test]
 fn the_admin_port_and_explain_describe_a_collection_and_never_show_its_record() {
-    let cluster = Cluster::start(2, &[&FLAGS[..], &["--mode", "strong"]].concat());
+    let cluster = Cluster::start(2, &[&FLAGS[..], &["--mode", "strong", "--single"]].concat());
     let (node, mut client) = (&cluster[0], cluster[0].client());
     add(&mut client, "RPUSH", b"jobs", 300, |number| vec![number.to_string().into()]);
     run(&mut client, &[b"ZADD", b"z", b"1.5", b"\xff"]);
@@ -358,7 +358,8 @@ fn the_admin_port_and_explain_describe_a_collection_and_never_show_its_record() 
         });
         play(&mut client, "LPOP jobs");
     }
-    assert_eq!(json_at(node, "/picture?key=string", 200)["key"].get("collection"), None);
+    let key = json_at(node, "/picture?key=string", 200)["key"].take();
+    assert_eq!((key.get("collection"), &key["partition"]), (None, &explained["partition"]));
 
     play(&mut client, "ACL SETUSER ann on >s3cret ~z +get");
     let host = node.admin.to_string();
