@@ -3,9 +3,10 @@
 use super::wire::{self, Cursor, Page, Survey};
 use super::*;
 use bytes::Bytes;
-use kvorum_core::base::{Epoch, KeyspaceId, MemberId, Reader, checksum};
-use kvorum_core::data::BackupKey;
-use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
+use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, checksum};
+use kvorum_core::data::{BackupKey, JournalBackup};
+use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology, partition_of_key};
+use kvorum_core::value::{Call, Draft, NoRecords, Time, Totals};
 use kvorum_core::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
 use std::fs;
 use std::path::Path;
@@ -115,6 +116,55 @@ fn a_page_that_was_cut_off_is_not_taken_for_a_shorter_one() {
     let bytes = Bytes::from(wire::encode(Ok(page)));
     assert_eq!(wire::decode::<Page>(&bytes).unwrap().copies, copies);
     assert!((0..bytes.len()).all(|length| wire::decode::<Page>(&bytes.slice(..length)).is_err()));
+}
+
+/// The records of two large lists, of which one ends at 500.
+fn list_records() -> Vec<(Bytes, Bytes)> {
+    let mut none = NoRecords;
+    let mut draft = Draft::new(&mut none, Totals::default(), Time::UNKNOWN);
+    for (key, ends_ms) in [("{a}old", "500"), ("{a}new", "0")] {
+        let head = [key, "list", "0", ends_ms, ""].map(str::as_bytes);
+        let words = [&head[..], &[&b"1"[..], &[7; 500]].repeat(200)].concat();
+        Call::of(".load", &words).run(&mut draft).unwrap();
+    }
+    let set = draft.finish();
+    set.changes.iter().filter_map(|(key, record)| Some((key.clone(), record.clone()?))).collect()
+}
+
+fn entries_of(records: &[(Bytes, Bytes)], now_ms: u64) -> Result<Vec<Entry>, DecodeError> {
+    let (mut journal, mut found) = (JournalBackup::new(partition_of_key(b"a", 64), now_ms), Vec::new());
+    for (record_key, record) in records {
+        found.extend(journal.push(record_key, record)?);
+    }
+    found.extend(journal.finish()?);
+    Ok(found.into_iter().map(|(key, stored)| Entry { keyspace: KeyspaceId(1), key, stored }).collect())
+}
+
+/// Writes a backup and checks it. Returns how many keys it has.
+fn verified(entries: &[Entry]) -> Result<u64, String> {
+    let folder = tempfile::tempdir().unwrap();
+    let mut backup = Unfinished::create(folder.path(), Manifest::new(&topology(), 0))?;
+    entries.iter().try_for_each(|entry| backup.push(entry))?;
+    let manifest = backup.finish()?;
+    read(folder.path()).map(|_| manifest.key_count())
+}
+
+#[test]
+fn an_expired_collection_is_left_out_with_its_elements() {
+    for (now_ms, key_count) in [(499, 2), (500, 1)] {
+        assert_eq!(verified(&entries_of(&list_records(), now_ms).unwrap()), Ok(key_count));
+    }
+}
+
+#[test]
+fn missing_elements_are_noticed_when_a_backup_is_made_and_when_it_is_read() {
+    let mut records = list_records();
+    let whole = entries_of(&records, 0).unwrap();
+    for part in [&whole[1..], &whole[..whole.len() - 1]] {
+        assert!(verified(part).unwrap_err().contains("its elements are not those of its collections"));
+    }
+    records.remove(10);
+    assert!(entries_of(&records, 0).is_err());
 }
 
 proptest::proptest! {
