@@ -4,11 +4,14 @@
 use super::budget::Room;
 use super::keyspaces::Within;
 use super::kv::{Entry, bad, no_such_key, read, refused};
+use super::login::permit_elements;
 use super::words::Elements;
 use super::{Admin, percent_decode, problem};
+use crate::access::{KeyUse, Login};
 use crate::hex::{from_hex, to_hex};
 use crate::reactor::NOT_BEGUN;
 use crate::resp::double_text;
+use axum::Extension;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
@@ -164,9 +167,15 @@ pub struct PageQuery {
 type Asked = Result<Query<PageQuery>, QueryRejection>;
 
 /// `GET /elements/{key}`.
-pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: Uri, query: Asked) -> Response {
+pub async fn get(
+    State(admin): State<Admin>,
+    Within(keyspace): Within,
+    Extension(login): Extension<Login>,
+    uri: Uri,
+    query: Asked,
+) -> Response {
     match uri.path().strip_prefix("/elements/").and_then(percent_decode) {
-        Some(key) => answer(&admin, keyspace, &key, query).await,
+        Some(key) => answer(&admin, &login, keyspace, &key, query).await,
         None => bad("the key is not percent-encoded"),
     }
 }
@@ -175,13 +184,14 @@ pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: Uri,
 pub async fn post(
     State(admin): State<Admin>,
     Within(keyspace): Within,
+    Extension(login): Extension<Login>,
     query: Asked,
     key: Bytes,
 ) -> Response {
-    answer(&admin, keyspace, &key, query).await
+    answer(&admin, &login, keyspace, &key, query).await
 }
 
-async fn answer(admin: &Admin, keyspace: KeyspaceId, key: &[u8], query: Asked) -> Response {
+async fn answer(admin: &Admin, login: &Login, keyspace: KeyspaceId, key: &[u8], query: Asked) -> Response {
     let Query(query) = match query {
         Ok(query) => query,
         Err(rejection) => return bad(&rejection.body_text()),
@@ -194,7 +204,13 @@ async fn answer(admin: &Admin, keyspace: KeyspaceId, key: &[u8], query: Asked) -
     let mut room = Room::new(admin);
     let reply = read(admin, keyspace, &[page_op(key, &cursor, count)], &mut room, 0).await.pop();
     let body = match found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))) {
-        Ok(Found::Collection(page)) => page.to_json(),
+        Ok(Found::Collection(page)) => {
+            match permit_elements(login, Kind::named(page.kind.as_bytes()).unwrap_or_default(), KeyUse::READ)
+            {
+                Ok(()) => page.to_json(),
+                Err(refusal) => return *refusal,
+            }
+        }
         Ok(Found::Nothing) => return no_such_key(),
         Ok(Found::String) => {
             let why = "the key holds a string: /kv/KEY returns it";

@@ -4,9 +4,12 @@
 use super::budget::Room;
 use super::elements::{COUNT_DEFAULT, Found, check_keyspace, found_in, load_op, page_op};
 use super::keyspaces::Within;
+use super::login::permit_elements;
 use super::{Admin, percent_decode, problem};
+use crate::access::{KeyUse, Login};
 use crate::command::{ScanWalk, cursor_of, reply_bytes};
 use crate::reactor::NOT_BEGUN;
+use axum::Extension;
 use axum::Json;
 use axum::body::Bytes as Body;
 use axum::extract::rejection::QueryRejection;
@@ -261,6 +264,7 @@ pub struct BulkQuery {}
 pub async fn bulk(
     State(admin): State<Admin>,
     Within(keyspace): Within,
+    Extension(login): Extension<Login>,
     query: Result<Query<BulkQuery>, QueryRejection>,
     body: Body,
 ) -> Response {
@@ -270,6 +274,11 @@ pub async fn bulk(
     let Some(entries) = read_entries(&body) else {
         return bad("the body is not a sequence of complete entries");
     };
+    if let Err(refusal) =
+        entries.iter().try_for_each(|entry| permit_elements(&login, entry.kind, KeyUse::WRITE))
+    {
+        return *refusal;
+    }
     let takes_collections = check_keyspace(&admin, keyspace);
     // Only the last entry of a key is written, because shards may finish two puts in either order. The others share its reply.
     let (mut by_key, mut writes, mut places) = (HashMap::new(), Vec::new(), Vec::new());
@@ -354,6 +363,7 @@ pub struct ScanQuery {
 pub async fn scan(
     State(admin): State<Admin>,
     Within(keyspace): Within,
+    Extension(login): Extension<Login>,
     Query(query): Query<ScanQuery>,
 ) -> Response {
     let Some(view) = admin.shared.view() else {
@@ -388,6 +398,11 @@ pub async fn scan(
                     "key {key} holds a {kind}: scan with types=true, or export with the `kvorum` of the cluster's version"
                 );
                 return problem(StatusCode::CONFLICT, "WRONGTYPE", why);
+            }
+            if let Err(refusal) =
+                next.iter().try_for_each(|entry| permit_elements(&login, entry.kind, KeyUse::READ))
+            {
+                return *refusal;
             }
             let reads: Vec<Op> = next.iter().map(read_of).collect();
             let replies = read(&admin, keyspace, &reads, &mut room, body.len()).await;

@@ -13,6 +13,7 @@ use axum::http::{Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
+use kvorum_core::value::Kind;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -65,6 +66,20 @@ impl Need {
         commands.iter().try_for_each(|command| permit_named(user, command.as_bytes()))?;
         if has_keys { Ok(()) } else { Err(forbidden_key()) }
     }
+}
+
+/// Refuses a user that lacks the command which reads, or which writes, the elements of a type. Its route has checked the keys.
+pub fn permit_elements(login: &Login, kind: Kind, wanted: KeyUse) -> Result<(), Box<Response>> {
+    let (reads, writes) = match kind {
+        Kind::String => return Ok(()),
+        Kind::List => ("lrange", "rpush"),
+        Kind::Set => ("sscan", "sadd"),
+        Kind::SortedSet => ("zrange", "zadd"),
+        Kind::Hash => ("hscan", "hset"),
+        Kind::Stream => ("xrange", "xadd"),
+    };
+    permit_named(&login.user, if wanted.writes { writes } else { reads }.as_bytes())
+        .map_err(|error| problem(StatusCode::FORBIDDEN, error.code, error.message.into()).into())
 }
 
 /// Where a connection comes from, for the log.

@@ -229,7 +229,11 @@ mod tests {
     fn page(held: &Held, op: &Op) -> Page {
         let Op::Scan { partition, from_hash, limit } = op else { panic!("a walk asks for pages") };
         let mut cells = held.range((partition.0, *from_hash)..=(partition.0, u32::MAX));
-        let entry = |hash: u32| PageEntry { hash, key: Bytes::from(format!("{}/{hash}", partition.0)) };
+        let entry = |hash: u32| PageEntry {
+            hash,
+            key: Bytes::from(format!("{}/{hash}", partition.0)),
+            kind: Default::default(),
+        };
         let looked_at: Vec<_> = cells.by_ref().take(*limit as usize).collect();
         let live = looked_at.iter().filter(|(_, lives)| **lives);
         Page {

@@ -365,7 +365,9 @@ fn the_admin_port_and_explain_describe_a_collection_and_never_show_its_record() 
     let host = node.admin.to_string();
     let head = [("Host", &host[..]), ("Authorization", "Bearer ann:s3cret")];
     let status_of = |method, path, body| http::request(node.admin, method, path, &head, body).unwrap().status;
-    assert_eq!(status_of("GET", "/elements/z", &b""[..]), 200);
+    assert_eq!(status_of("GET", "/elements/z", &b""[..]), 403);
+    play(&mut client, "ACL SETUSER ann +@read");
+    assert_eq!(status_of("GET", "/elements/z", b""), 200);
     assert_eq!(status_of("GET", "/keyspace/0/elements/jobs", b""), 403);
     assert_eq!(status_of("POST", "/elements", b"jobs"), 403);
 }

@@ -114,7 +114,7 @@ fn apply(run: &mut Run<'_, '_>, fields: &[Field]) -> Done<Vec<Option<i64>>> {
     let Some(end) = written.map(|field| field.bits().end.div_ceil(8)).max() else {
         return Ok(fields.iter().map(|field| Some(field.read(&old))).collect());
     };
-    if end > u64::from(run.draft.value_bytes_max.min(crate::version::CELL_VALUE_BYTES_MAX as u32)) {
+    if end > u64::from(run.draft.value_bytes_max.min(crate::version::CELL_VALUE_BYTES_MAX)) {
         return Err(Fail::error("ERR string exceeds maximum allowed size"));
     }
     let mut bytes = old.to_vec();
