@@ -184,7 +184,7 @@ mod lean {
                 Err(at) => Entry::Vacant(&mut self.entries, at, key),
             }
         }
-        pub fn range<Q: Ord + ?Sized>(&self, bounds: impl RangeBounds<Q>) -> Iter<'_, K, V>
+        pub fn range<Q: Ord + ?Sized, R: RangeBounds<Q>>(&self, bounds: R) -> Iter<'_, K, V>
         where
             K: Borrow<Q>,
         {
