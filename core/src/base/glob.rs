@@ -67,8 +67,9 @@ fn class(rest: &[u8], byte: u8) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::matches;
-    use proptest::prelude::*;
+    use super::glob_matches;
+    use crate::base::Random;
+    use alloc::vec::Vec;
 
     #[test]
     fn patterns_match_as_in_redis() {
@@ -90,15 +91,19 @@ mod tests {
         assert!(!glob_matches(&b"*a".repeat(50), &b"a".repeat(5000)[..40]));
     }
 
-    proptest! {
-        #[test]
-        fn any_pattern_ends(pattern in proptest::collection::vec(any::<u8>(), 0..20), text in proptest::collection::vec(any::<u8>(), 0..20)) {
+    #[test]
+    fn any_pattern_ends() {
+        let mut random = Random::new(1);
+        let mut draw = || -> Vec<u8> {
+            (0..random.below(20)).map(|_| *random.pick(b"ab*?[]^-\\\0\xff").unwrap()).collect()
+        };
+        for _ in 0..2_000 {
+            let (mut pattern, text) = (draw(), draw());
             let _ = glob_matches(&pattern, &text);
-            let mut starred = pattern.clone();
-            starred.retain(|byte| !b"[\\".contains(byte));
-            starred.push(b'*');
-            let plain: Vec<u8> = starred.iter().copied().filter(|byte| *byte != b'*').collect();
-            if !plain.contains(&b'?') { prop_assert!(glob_matches(&starred, &plain)); }
+            pattern.retain(|byte| !b"[\\".contains(byte));
+            pattern.push(b'*');
+            let plain: Vec<u8> = pattern.iter().copied().filter(|byte| *byte != b'*').collect();
+            assert!(glob_matches(&pattern, &plain), "{pattern:?}");
         }
     }
 }

@@ -3,7 +3,9 @@
 use super::*;
 use crate::base::{Random, Reader, Writer};
 use crate::message::DataMessage;
-use crate::value::{Answers, Command, Outcome, Script, Stop, Update, Verdict, Version, WriteSet};
+use crate::value::{
+    Answers, Call, Command, Kind, Outcome, Script, Span, Stop, Update, Verdict, Version, WriteSet,
+};
 use alloc::vec;
 
 fn text(text: &'static str) -> Bytes {
@@ -18,6 +20,7 @@ fn transaction() -> Transaction {
         Command::SetAll { pairs: vec![text("a"), text("1")], only_if_absent: true },
         Command::Copy { keys: Box::new([text("a"), text("b")]), replaces: false, moves: true },
         Command::Script(Box::new(Script { keys: vec![text("a")], words: vec![text("return 1")] })),
+        Command::of(Call::of("rpush", &[b"a", b""]).into()),
     ];
     Transaction {
         watched: vec![(text("a"), Version::default())],
@@ -39,8 +42,17 @@ fn samples() -> Vec<DataMessage> {
     set.changes.insert(text("\x01hasha"), Some(text("record")));
     set.changes.insert(text("\x01hashb"), None);
     let answers = vec![(actor, stamp, text("answers"))];
+    let removed = vec![Span::new(b"\x02a", b"\x02b")];
     let step = Step::new(
-        StepParts { id, after: ballot, summary: summary.clone(), adds: true, freed_bytes: 4, answers },
+        StepParts {
+            id,
+            after: ballot,
+            summary: summary.clone(),
+            adds: true,
+            freed_bytes: 4,
+            answers,
+            removed,
+        },
         &set,
     );
     let head = Head { applied: id, top: 302, has_registers: true };
@@ -81,6 +93,8 @@ fn samples() -> Vec<DataMessage> {
         })),
         Word::Compare(u128::MAX - 1),
         Word::Positions { steps: vec![(PartitionId(9), KeyspaceId(1), id)], wants_answer: true },
+        Word::Watch { hash: u64::MAX, kind: Kind::List },
+        Word::Wake { hash: 3, kind: Kind::Stream, count: 2 },
         Word::Inherit { after: 3 },
         Word::Inheritance(votes(None)),
         Word::ListRegisters { from: 2 },
