@@ -180,7 +180,7 @@ miri: wasm-target ## The core's small tests under Miri, if there is a nightly to
 
 SEEDS ?= 0..10000
 WITHIN ?= 500
-KINDS := --many-pages --late-trees --collecting --leaving --strong --filling --clocks --away --old-folders --lost-disks
+KINDS := --many-pages --late-trees --collecting --leaving --strong --filling --clocks --away --old-folders --lost-disks --queues
 # The server is not among the packages: it refuses to build with named bugs.
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 

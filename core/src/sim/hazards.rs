@@ -43,6 +43,15 @@ impl Hazard {
             _ => return None,
         })
     }
+    /// The hazard of a seed with job queues. These seeds are odd, so their keyspace is strong.
+    pub fn of_queues(seed: u64) -> Option<Hazard> {
+        match seed % 16 {
+            3 | 11 => Some(Hazard::Clocks),
+            // With a majority of the voters left, and without.
+            5 | 15 => Some(Hazard::LostDisks),
+            _ => None,
+        }
+    }
     /// The options of a seed. Odd seeds have a strong keyspace.
     pub fn options(self, seed: u64) -> Options {
         let mut options = Options { n: 3, r: 2, w: 2, ..Options::drawn(seed) };

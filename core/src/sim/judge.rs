@@ -238,6 +238,7 @@ impl World {
             self.report(Checker::C4, text);
         }
         self.judge_history(&finals);
+        self.judge_queues(&audits);
         for (_, view, audit) in
             audits.iter().filter(|_| self.options.mode == Mode::Strong).collect::<Vec<_>>()
         {

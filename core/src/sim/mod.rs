@@ -8,7 +8,8 @@
 //!   and ends the hosts, and `operator` lets nodes leave and says where they stand, and `rescue` follows the list of problems;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
 //!   adds the faults that destroy data, and `profile` names the kinds of runs;
-//! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them;
+//! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
+//!   `bank` has clients with transactions, and `workers` those of job queues;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
 //!   `rest` and `run` lead a world to its judgement;
 //! - `picture` shows a world to the page.
@@ -34,6 +35,7 @@ mod filling;
 mod guest;
 mod history;
 mod requests;
+mod workers;
 
 mod checkers;
 mod judge;

@@ -21,6 +21,8 @@ enum Source {
     Options(fn(u64) -> Options),
     /// The script has faults that options cannot name.
     Hazard(Hazard),
+    /// Some seeds have such faults.
+    Queues,
 }
 
 impl Profile {
@@ -45,6 +47,11 @@ impl Profile {
             "two lost disks, and an operator who follows the list of problems",
             Hazard::LostDisks,
         ),
+        Profile {
+            name: "queues",
+            summary: "job queues of lists and hashes, with blocking pops",
+            source: Source::Queues,
+        },
     ];
 
     const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {
@@ -62,6 +69,7 @@ impl Profile {
         let (options, hazard) = match self.source {
             Source::Options(options) => (options(seed), None),
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
+            Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
         };
         let script = hazard.map_or_else(|| default_script(&options), |hazard| hazard.script(&options));
         (options, script)

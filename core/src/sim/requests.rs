@@ -55,6 +55,7 @@ impl World {
             }
             if self.options.mode == Mode::Strong && !self.clients.is_empty() {
                 self.begin_banking();
+                self.start_workers();
             }
         }
     }

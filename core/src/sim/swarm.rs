@@ -161,6 +161,9 @@ pub struct Options {
     /// Nodes get zones in the midst of it.
     #[serde(skip)]
     pub zones: bool,
+    /// Clients of a strong keyspace also use job queues, in a build that has collections.
+    #[serde(skip)]
+    pub has_queues: bool,
     /// Bytes of a memtable: small ones make flushes and compactions happen in a short run.
     pub memtable_bytes: u32,
     /// Bytes of an engine's newest records of keys in use: none, too few, enough.
@@ -242,6 +245,7 @@ impl Options {
             upgrades: false,
             leavers: 0,
             zones: false,
+            has_queues: false,
             memtable_bytes: [4, 16, 64, 1024][random.below(4) as usize] << 10,
             row_bytes: [0, 8 << 10, 1 << 20][(seed % 3) as usize],
             events_max: Some(1_500_000),
@@ -493,7 +497,6 @@ impl Options {
             Bug::RequestStampedAgain
             | Bug::RequestNotRemembered
             | Bug::AnsweredBeforeDecision
-            | Bug::IdleRequestForgotten
             | Bug::VersionIsIndex
             | Bug::ReadIgnoresAccepted
             | Bug::OnlyOwnStepsRecovered
@@ -522,6 +525,22 @@ impl Options {
                 strict_quorum(self);
                 self.decide();
                 (self.page_cells, self.upgrades) = (1, bug == Bug::OwnRegistersImported);
+            }
+            Bug::IdleRequestForgotten | Bug::WaiterDoesNotPoll | Bug::TimeoutDropsPop => {
+                // Few pops are in doubt, for each of those excuses a lost job. Half of the nodes own no copy of a list, and must be woken.
+                *faults = match bug {
+                    Bug::WaiterDoesNotPoll => FaultLevels { loss: Level::High, ..FaultLevels::NONE },
+                    _ => FaultLevels {
+                        delay: Level::High,
+                        duplication: Level::High,
+                        reordering: Level::High,
+                        ..FaultLevels::NONE
+                    },
+                };
+                (self.nodes, self.joiners, self.power_cut) = (6, 0, false);
+                strict_quorum(self);
+                self.decide();
+                self.use_queues();
             }
             Bug::LowDiskRefusesAll | Bug::PartlyStoredCalledNotDone => {
                 strict_quorum(self);

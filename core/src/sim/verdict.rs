@@ -98,14 +98,13 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::AppliedByIndex
         | Bug::OnlyLastStepKept
         | Bug::CopyWithoutSteps
-        | Bug::IdleRequestForgotten
         | Bug::VersionIsIndex
         | Bug::LostStoreVotes
         | Bug::AwayWithoutComparison
         | Bug::OldFolderBelieved
         | Bug::LossNotNoticed
         | Bug::OwnRegistersImported => Checker::C1,
-        Bug::StepTrustsOneClock | Bug::TimeoutDropsPop => Checker::C2,
+        Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
         Bug::WaiterDoesNotPoll => Checker::C12,
     }
 }

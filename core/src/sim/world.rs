@@ -30,6 +30,7 @@ use super::rescue::Rescue;
 use super::script::{Action, DiskMood, Line, NodeIndex, Script};
 use super::swarm::Options;
 use super::verdict::{Checker, Violation};
+use super::workers::MaybeWorkers;
 use crate::base::BTreeMap;
 use crate::base::trace::{Kind, TraceHash, push_record, records, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
@@ -67,6 +68,8 @@ pub(super) enum Event {
     ClientBegins(u16),
     /// A client of a bank asks.
     BankAsked,
+    /// The clients of the job queues take a turn.
+    WorkersAct,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -101,6 +104,7 @@ pub struct World {
     pub(super) hosts: Vec<Host>,
     pub(super) clients: Vec<Client>,
     pub(super) banks: Banks,
+    pub(super) workers: MaybeWorkers,
     pub(super) habits: Habits,
     /// Operations a second, all clients together.
     pub(super) load: u32,
@@ -171,6 +175,7 @@ impl World {
             hosts: hosts.collect(),
             clients: clients.collect(),
             banks: Banks::new(options.seed),
+            workers: MaybeWorkers::default(),
             habits: match () {
                 () if is_stubborn => habits.stubborn(),
                 () if is_hasty => habits.hasty(),
@@ -452,6 +457,7 @@ impl World {
             Event::OperatorLooks => self.follow_problems(),
             Event::Watch => self.watch(),
             Event::BankAsked => self.begin_banking(),
+            Event::WorkersAct => self.let_workers_act(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
             Event::ClientGivesUp { requester, op } => self.give_up(requester, op),
@@ -525,7 +531,9 @@ impl World {
         {
             match output {
                 Output::Reply { id, reply } => {
-                    if let Some(reply) = self.on_bank_reply(id, reply) {
+                    if let Some(reply) = self.on_bank_reply(id, reply)
+                        && let Some(reply) = self.on_worker_reply(id, reply)
+                    {
                         self.on_reply(id, reply);
                     }
                 }

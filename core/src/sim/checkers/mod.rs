@@ -6,6 +6,7 @@
 mod abandoned;
 mod absent;
 mod counted;
+mod jobs;
 mod ledger;
 mod linear;
 mod lost;
@@ -23,6 +24,7 @@ pub use absent::AbsentChecker;
 pub use control::ControlChecker;
 pub use counted::miscounted;
 pub use held::HeldChecker;
+pub(super) use jobs::{Heard, Interval, Jobs, Judged, LIST_COUNT, Places, Taking};
 pub(super) use ledger::{ACCOUNT_COUNT, Ledger, Transfer};
 pub use linear::{Act, Call, Order, order_of};
 pub use lost::lost_acks;

@@ -1,0 +1,460 @@
+//! Clients of job queues in a strong keyspace. Producers push jobs, and workers take them with plain and blocking pops. A worker drives
+//! [`Blocked`] as the server does, so its command ends with its node. `checkers/jobs.rs` judges what they are told.
+//!
+//! Most lists are busy. A *quiet* list has one worker without a time-out, and gets one job for each of its commands. So no later job hides a
+//! wake that was lost.
+
+mod keys;
+
+mod judging;
+
+use super::checkers::bounds::HEALED_GRACE;
+use super::checkers::{Heard, Interval, Jobs, Judged, LIST_COUNT, Taking};
+use super::hazards::Hazard;
+use super::host::{Arrival, Host};
+use super::script::NodeIndex;
+use super::swarm::Options;
+use super::verdict::{Checker, Violation};
+use super::world::{Event, World};
+use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
+use crate::data::{Blocked, Ending, Op, Refusal, Reply, Request, RequestId};
+use crate::node::Input;
+use crate::value::{HAS_COLLECTIONS, Item, Outcome, Response};
+use alloc::{boxed::Box, format, string::String, sync::Arc, vec, vec::Vec};
+use bytes::Bytes;
+use core::ops::Range;
+use keys::{QUEUE_COUNT, call, element_of, key, list_key, number_in, op, queue_of, word};
+
+/// The ids of their requests count from here.
+const FIRST_ID: u64 = 1 << 48;
+/// The first lists are quiet. Each has the worker of its own number.
+const QUIET_COUNT: usize = 2;
+const WORKER_COUNT: usize = 6;
+/// The longest pause between two turns of these clients.
+const PAUSE_MAX: Micros = Micros::from_millis(50);
+
+/// The clients of the queues, if a run has them. Without collections the array is empty, so that none of their code is linked.
+pub(super) type MaybeWorkers = [Option<Box<Workers>>; HAS_COLLECTIONS as usize];
+
+/// A node, and which of its lives.
+type Life = (NodeIndex, u32);
+
+/// See the module.
+#[derive(Debug, Clone)]
+pub(super) struct Workers {
+    random: Random,
+    jobs: Jobs,
+    commands: [Option<Blocking>; WORKER_COUNT],
+    /// By request id.
+    open: BTreeMap<u64, Open>,
+    last_id: u64,
+    has_next_turn: bool,
+}
+
+/// The command that a worker is in.
+#[derive(Debug, Clone)]
+struct Blocking {
+    blocked: Blocked,
+    /// Tells it from the worker's earlier commands, whose last replies may still come.
+    id: u64,
+    node: Life,
+    lists: Vec<usize>,
+    taking: Taking,
+    began: Micros,
+    /// No pop of it that is under way was sent before this.
+    pop_began: Micros,
+    /// A job for it was pushed onto its quiet list.
+    is_fed: bool,
+}
+
+#[derive(Debug, Clone)]
+struct Open {
+    asked: Asked,
+    node: Life,
+    began: Micros,
+}
+
+#[derive(Debug, Clone)]
+enum Asked {
+    Push {
+        list: usize,
+        numbers: Range<usize>,
+    },
+    Pop {
+        list: usize,
+        count: usize,
+    },
+    Finish(Vec<usize>),
+    /// A request of a blocking command, with the number that [`Blocked`] has given it.
+    Part {
+        command: u64,
+        number: u32,
+    },
+    Count,
+    Scratch,
+}
+
+impl Options {
+    /// The options of a seed whose clients also use job queues. Of eight seeds five have the faults of [`Options::strong`], and the others
+    /// wild clocks, lost disks or low disks.
+    pub fn queues(seed: u64) -> Options {
+        let mut options = match Hazard::of_queues(seed) {
+            Some(hazard) => hazard.options(seed),
+            None => Options::strong(seed),
+        };
+        if seed % 8 == 6 {
+            options.fill();
+        }
+        options.use_queues();
+        options
+    }
+    pub(super) fn use_queues(&mut self) {
+        // The other clients ask less, so that a seed takes about as long as any other.
+        (self.has_queues, self.load) = (true, 40);
+    }
+}
+
+impl World {
+    /// Lends the clients of the queues, if there are any, and reports what they find.
+    fn with_workers(&mut self, work: impl FnOnce(&mut Workers, &mut World) -> Judged) {
+        let Some(mut workers) = self.workers.first_mut().and_then(Option::take) else { return };
+        if let Err((checker, text)) = work(&mut workers, self)
+            && !(self.rescue.is_loss_accepted && matches!(checker, Checker::C1 | Checker::C2))
+        {
+            self.violations.push(Violation { checker, at: self.now, text });
+        }
+        if let Some(place) = self.workers.first_mut() {
+            *place = Some(workers);
+        }
+    }
+    /// The load begins.
+    pub(super) fn start_workers(&mut self) {
+        if let Some(place) = self.workers.first_mut().filter(|_| self.options.has_queues)
+            && !place.get_or_insert_with(|| Workers::new(self.options.seed).into()).has_next_turn
+        {
+            self.let_workers_act();
+        }
+    }
+    /// They take a turn, and plan the next one.
+    pub(super) fn let_workers_act(&mut self) {
+        self.with_workers(Workers::act);
+    }
+    /// Takes a reply if it is for a client of the queues, else gives it back.
+    pub(super) fn on_worker_reply(&mut self, id: RequestId, reply: Reply) -> Option<Reply> {
+        if !HAS_COLLECTIONS || id.0 < FIRST_ID {
+            return Some(reply);
+        }
+        self.with_workers(|workers, world| workers.on_reply(world, id, reply));
+        None
+    }
+}
+
+fn bulks_of(response: &Response) -> Vec<Bytes> {
+    let bulk =
+        |item| if let Item::Bulk(bytes) = item { Some(response.as_bytes().slice_ref(bytes)) } else { None };
+    response.items().filter_map(bulk).collect()
+}
+
+fn is_alive(world: &World, (node, life): Life) -> bool {
+    let host = &world.hosts[usize::from(node.0)];
+    host.life == life && host.node.is_some()
+}
+
+fn unexpected(answer: &dyn core::fmt::Debug) -> Judged {
+    Err((Checker::C1, format!("a client of a queue got an answer that does not fit: {answer:?}")))
+}
+
+/// What a client knows of a transaction after its reply. Its commands from `first` on must each have counted so many jobs.
+fn heard_of(reply: &Reply, first: usize, count: usize, now: Micros) -> (Heard, Judged) {
+    let counted = Reply::Updated(Outcome::Number(count as i64));
+    match reply {
+        Reply::Refused(refusal) if refusal.is_in_doubt() => (Heard::InDoubt, Ok(())),
+        Reply::Refused(_) => (Heard::NotDone, Ok(())),
+        Reply::Together(Some(replies)) if replies.iter().skip(first).all(|reply| *reply == counted) => {
+            (Heard::Done(now), Ok(()))
+        }
+        _ => (Heard::InDoubt, unexpected(reply)),
+    }
+}
+
+/// A collection has as many elements as its length says.
+fn judge_count(reply: &Reply) -> Judged {
+    match reply {
+        Reply::Together(Some(replies))
+            if let [Reply::Updated(Outcome::Number(length)), Reply::Updated(Outcome::Response(all))] =
+                &replies[..]
+                && bulks_of(all).len() as i64 != *length =>
+        {
+            Err((Checker::C1, format!("a collection of {length} elements has {}", bulks_of(all).len())))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Some time after healing every request succeeds, unless its node leaves.
+fn judge_refusal(world: &World, open: &Open, refusal: &Refusal) -> Judged {
+    let (node, _) = open.node;
+    let is_healed = world.healed_at.is_some_and(|at| open.began > at + HEALED_GRACE);
+    if is_healed && world.hosts[usize::from(node.0)].leaving.is_none() {
+        return Err((
+            Checker::C12,
+            format!("{:?} through {node} failed after healing: {refusal}", open.asked),
+        ));
+    }
+    Ok(())
+}
+
+impl Workers {
+    fn new(seed: u64) -> Workers {
+        Workers {
+            random: Random::named(seed, "workers"),
+            jobs: Jobs::default(),
+            commands: Default::default(),
+            open: BTreeMap::new(),
+            last_id: FIRST_ID,
+            has_next_turn: false,
+        }
+    }
+    fn act(&mut self, world: &mut World) -> Judged {
+        self.forget_the_dead(world);
+        self.has_next_turn = world.load > 0;
+        if !self.has_next_turn {
+            return (0..WORKER_COUNT).try_for_each(|worker| self.unblock(world, worker));
+        }
+        world.queue.add(world.now + Micros(self.random.below(PAUSE_MAX.0)), Event::WorkersAct);
+        let Some(node) = self.pick_node(world) else { return Ok(()) };
+        let (list, queue) = (self.busy_list(), self.random.below(QUEUE_COUNT as u64) as usize);
+        let worker = self.random.below(WORKER_COUNT as u64) as usize;
+        match self.random.below(100) {
+            0..30 => self.push(world, node, list),
+            30..42 => self.feed(world, node, worker % QUIET_COUNT),
+            42..65 => {
+                let count = [1, 1, 3, 60][self.random.below(4) as usize];
+                self.ask(world, node, Asked::Pop { list, count }, op("lpop", list_key(list), [word(count)]));
+            }
+            65..70 => {
+                let op = keys::scratch(queue, &mut self.random);
+                self.ask(world, node, Asked::Scratch, op);
+            }
+            70..74 => {
+                let op = keys::count(queue, &mut self.random);
+                self.ask(world, node, Asked::Count, op);
+            }
+            74..78 if worker >= QUIET_COUNT => return self.unblock(world, worker),
+            _ => {}
+        }
+        match self.pick_node(world) {
+            Some(node) if self.commands[worker].is_none() => self.block(world, node, worker),
+            _ => Ok(()),
+        }
+    }
+    /// A node that runs. After healing it is a member: one that joins serves nobody until no partition moves.
+    fn pick_node(&mut self, world: &World) -> Option<Life> {
+        let serves = |host: &&Host| {
+            host.node.as_ref().is_some_and(|node| world.healed_at.is_none() || node.view().is_some())
+        };
+        self.random.pick(&world.hosts).filter(serves).map(|host| (host.index, host.life))
+    }
+    fn busy_list(&mut self) -> usize {
+        self.random.between(QUIET_COUNT as u64, LIST_COUNT as u64 - 1) as usize
+    }
+    /// Nodes that have stopped answer nothing. Their pops may have taken jobs.
+    fn forget_the_dead(&mut self, world: &World) {
+        self.open.retain(|_, open| {
+            let is_alive = is_alive(world, open.node);
+            if let (Asked::Pop { list, count }, false) = (&open.asked, is_alive) {
+                self.jobs.on_doubt(*list, Taking::Popped, *count);
+            }
+            is_alive
+        });
+        for place in &mut self.commands {
+            let dead = place.take_if(|command| !is_alive(world, command.node));
+            if let Some(command) = dead.filter(|command| command.blocked.is_popping()) {
+                command.lists.iter().for_each(|list| self.jobs.on_doubt(*list, command.taking, 1));
+            }
+        }
+    }
+    fn ask(&mut self, world: &mut World, node: Life, asked: Asked, op: Op) {
+        self.last_id += 1;
+        self.open.insert(self.last_id, Open { asked, node, began: world.now });
+        let deadline = world.now + world.habits.request_time();
+        let request = Request { keyspace: KeyspaceId(0), deadline, since: None, op };
+        let what = Arrival::Input(Input::Request { id: RequestId(self.last_id), request });
+        world.queue.add(world.now, Event::Arrives { at: node.0, life: node.1, what });
+    }
+    fn push(&mut self, world: &mut World, node: Life, list: usize) {
+        let (count, bytes) = match self.random.below(80) {
+            _ if list < QUIET_COUNT => (1, 8),
+            // Too many for the record of a key, and too large.
+            0 => (140, 0),
+            1..4 => (4, 600),
+            _ => (1, 20),
+        };
+        let first = self.jobs.count();
+        let elements: Vec<Bytes> =
+            (0..count).map(|_| element_of(self.jobs.begin(list, world.now), bytes)).collect();
+        self.ask(
+            world,
+            node,
+            Asked::Push { list, numbers: first..first + count },
+            keys::push(list, &elements),
+        );
+    }
+    /// Pushes a job onto a quiet list, if its worker waits for one.
+    fn feed(&mut self, world: &mut World, node: Life, list: usize) {
+        if let Some(command) = self.commands[list].as_mut().filter(|it| it.blocked.is_waiting() && !it.is_fed)
+        {
+            command.is_fed = true;
+            self.push(world, node, list);
+        }
+    }
+    /// A worker begins a blocking command.
+    fn block(&mut self, world: &mut World, node: Life, worker: usize) -> Judged {
+        let (is_quiet, taking) =
+            (worker < QUIET_COUNT, [Taking::Popped, Taking::Moved][self.random.below(3) as usize / 2]);
+        let mut lists = vec![if is_quiet { worker } else { self.busy_list() }];
+        if !is_quiet && taking == Taking::Popped && self.random.chance(1, 2) {
+            let other = self.busy_list();
+            lists.extend((other != lists[0]).then_some(other));
+        }
+        let timeout =
+            word(if is_quiet { "0" } else { ["0.005", "0.05", "0.3", "4"][self.random.below(4) as usize] });
+        let (queue, first) = (queue_of(lists[0]), list_key(lists[0]));
+        let call = match taking {
+            Taking::Popped => {
+                call("blpop", first, lists[1..].iter().map(|list| list_key(*list)).chain([timeout]))
+            }
+            Taking::Moved => {
+                call("blmove", first, [key(queue, "running"), word("left"), word("right"), timeout])
+            }
+        };
+        let Some(waiting) = call.waiting() else { return unexpected(&call) };
+        let (is_one_step, now) = (lists.iter().all(|list| queue_of(*list) == queue), world.now);
+        self.last_id += 1;
+        let id = self.last_id;
+        let blocked =
+            Blocked::new(now, Arc::new(call), waiting, id, is_one_step).with_sabotage(world.options.sabotage);
+        self.commands[worker] =
+            Some(Blocking { blocked, id, node, lists, taking, began: now, pop_began: now, is_fed: false });
+        self.drive(world, worker, |_| {})
+    }
+    fn unblock(&mut self, world: &mut World, worker: usize) -> Judged {
+        let now = world.now;
+        self.drive(world, worker, |blocked| blocked.unblock(now))
+    }
+    /// Tells a worker's command something, and sends what it asks for then.
+    fn drive(&mut self, world: &mut World, worker: usize, tell: impl FnOnce(&mut Blocked)) -> Judged {
+        let Some(mut command) = self.commands[worker].take() else { return Ok(()) };
+        if !command.blocked.is_popping() {
+            command.pop_began = world.now;
+        }
+        tell(&mut command.blocked);
+        while let Some((number, op)) = command.blocked.pull() {
+            self.ask(world, command.node, Asked::Part { command: command.id, number }, op);
+        }
+        let Some(ending) = command.blocked.ending() else {
+            self.commands[worker] = Some(command);
+            return Ok(());
+        };
+        let (Blocking { node, lists, taking, .. }, ended) = (&command, world.now);
+        let whole = Interval { began: command.began, ended };
+        lists.iter().for_each(|list| self.jobs.on_waited(*list, whole));
+        match ending {
+            Ending::Answered(Outcome::Response(response)) if let Some(element) = bulks_of(response).pop() => {
+                let pop = Interval { began: command.pop_began, ended };
+                return self.on_taken(world, *node, (lists, *taking, pop), &[element]);
+            }
+            Ending::Answered(outcome) => return unexpected(outcome),
+            Ending::TimedOut => lists.iter().for_each(|list| self.jobs.on_empty(*list, whole)),
+            Ending::Refused(refusal) if refusal.is_in_doubt() => {
+                lists.iter().for_each(|list| self.jobs.on_doubt(*list, *taking, 1));
+            }
+            Ending::Refused(_) | Ending::Unblocked => {}
+        }
+        Ok(())
+    }
+    fn on_reply(&mut self, world: &mut World, id: RequestId, reply: Reply) -> Judged {
+        let Some(open) = self.open.remove(&id.0) else {
+            return Err((Checker::C12, format!("request {} was answered twice", id.0)));
+        };
+        let in_time =
+            if let Reply::Refused(refusal) = &reply { judge_refusal(world, &open, refusal) } else { Ok(()) };
+        let now = world.now;
+        let judged = match open.asked {
+            Asked::Push { list, numbers } => {
+                let (heard, judged) = heard_of(&reply, 1, numbers.len(), now);
+                numbers.for_each(|number| self.jobs.on_pushed(number, heard));
+                if let (Some(Some(command)), Reply::Refused(_)) =
+                    (self.commands[..QUIET_COUNT].get_mut(list), reply)
+                {
+                    command.is_fed = false;
+                }
+                judged
+            }
+            Asked::Finish(numbers) => {
+                let (heard, judged) = heard_of(&reply, 0, numbers.len(), now);
+                numbers.into_iter().for_each(|number| self.jobs.on_finished(number, heard));
+                judged
+            }
+            Asked::Pop { list, count } => self.on_popped(world, &open, (list, count), &reply),
+            Asked::Part { command, number } => {
+                let worker =
+                    self.commands.iter().position(|it| it.as_ref().is_some_and(|it| it.id == command));
+                worker
+                    .map_or(Ok(()), |worker| self.drive(world, worker, |it| it.on_reply(now, number, reply)))
+            }
+            Asked::Count => judge_count(&reply),
+            Asked::Scratch => Ok(()),
+        };
+        judged.and(in_time)
+    }
+    /// Takes the reply to an `LPOP` of so many jobs.
+    fn on_popped(
+        &mut self,
+        world: &mut World,
+        open: &Open,
+        (list, count): (usize, usize),
+        reply: &Reply,
+    ) -> Judged {
+        let pop = Interval { began: open.began, ended: world.now };
+        match reply {
+            Reply::Refused(refusal) if refusal.is_in_doubt() => {
+                self.jobs.on_doubt(list, Taking::Popped, count)
+            }
+            Reply::Refused(_) => {}
+            Reply::Updated(Outcome::Response(response)) => {
+                let elements = bulks_of(response);
+                if elements.len() < count {
+                    self.jobs.on_empty(list, pop);
+                }
+                return self.on_taken(world, open.node, (&[list], Taking::Popped, pop), &elements);
+            }
+            _ => return unexpected(reply),
+        }
+        Ok(())
+    }
+    /// A pop over these lists has returned jobs of one of them. Its client finishes them at once.
+    fn on_taken(
+        &mut self,
+        world: &mut World,
+        node: Life,
+        (lists, taking, pop): (&[usize], Taking, Interval),
+        elements: &[Bytes],
+    ) -> Judged {
+        let numbers: Vec<usize> =
+            elements.iter().map(|it| self.number_of(it, lists)).collect::<Result<_, _>>()?;
+        let Some(list) = numbers.first().and_then(|first| self.jobs.list_of(*first)) else { return Ok(()) };
+        for number in &numbers {
+            self.jobs.on_taken(*number, taking, pop)?;
+            self.jobs.on_finished(*number, Heard::InDoubt);
+        }
+        self.ask(world, node, Asked::Finish(numbers), keys::finish(queue_of(list), elements, taking));
+        Ok(())
+    }
+    /// The number of a job, which must have been pushed onto one of these lists.
+    fn number_of(&self, element: &Bytes, lists: &[usize]) -> Result<usize, (Checker, String)> {
+        number_in(element)
+            .filter(|number| self.jobs.list_of(*number).is_some_and(|list| lists.contains(&list)))
+            .ok_or_else(|| (Checker::C1, format!("nobody has pushed {element:?} onto the lists {lists:?}")))
+    }
+}
