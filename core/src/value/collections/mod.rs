@@ -40,3 +40,6 @@ const TABLES: [&[Definition]; 8] = [
     whole::COMMANDS,
     loading::COMMANDS,
 ];
+
+#[cfg(test)]
+mod tests;
