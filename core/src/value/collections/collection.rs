@@ -290,7 +290,8 @@ impl<'k> Collection<'k> {
         if !self.is_changed {
             return Ok(());
         }
-        if !self.is_inline() {
+        // A key that has expired may still have its elements, and those have to go with this write.
+        if !self.is_inline() && self.exists() {
             self.entry.set_elements(self.shape.elements());
         }
         let stays = self.shape.length > 0 || self.kind == Kind::Stream;

@@ -5,9 +5,10 @@ use super::collection::{Shape, unpack};
 use super::{Call, Definition, Effect, Item, TABLES};
 use crate::base::{BTreeMap, BTreeSet, Random, Reader, Writer};
 use crate::value::{
-    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Held, Kind, Outcome, REMOVED_ONE_BY_ONE, Records, Span,
-    Stop, Time, Totals, Version, WriteSet, element_in, key_in,
+    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Held, Kind, Lifetime, Outcome, REMOVED_ONE_BY_ONE,
+    Records, Span, Stop, Time, Totals, Update, Version, WriteSet, element_in, key_in,
 };
+use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
 use alloc::{format, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -22,6 +23,8 @@ struct Partition {
     records: BTreeMap<Bytes, Bytes>,
     totals: Totals,
     version: Version,
+    /// Keys that have ended by this time are hidden, but not removed.
+    agreed_ms: Option<u64>,
 }
 
 /// Counts the records that are read.
@@ -49,7 +52,8 @@ impl Partition {
     /// Runs commands on one draft, each as a transaction, and applies their changes.
     fn step(&mut self, commands: &[Command]) -> Step {
         let mut records = Counting(&self.records, 0);
-        let mut draft = Draft::new(&mut records, self.totals, Time::UNKNOWN);
+        let mut draft =
+            Draft::new(&mut records, self.totals, Time { agreed_ms: self.agreed_ms, ..Time::UNKNOWN });
         (draft.version, draft.value_bytes_max, draft.answer_bytes_max) = (self.version, 1 << 16, 1 << 18);
         let run = |command: &Command| {
             draft.begin();
@@ -100,7 +104,8 @@ impl Partition {
                 spread.entry(id).or_default().push((key, record));
             }
         }
-        let mut totals = Totals { last_id: self.totals.last_id, ..Totals::default() };
+        let mut totals =
+            Totals { last_id: self.totals.last_id, first_end: self.totals.first_end, ..Totals::default() };
         for (record_key, record) in self.records.iter().filter(|(record_key, _)| key_in(record_key).is_some())
         {
             let (held, bytes) = (Held::of_record(record).unwrap(), (record_key.len() + record.len()) as u64);
@@ -370,6 +375,17 @@ fn commands_in_one_step_do_what_they_do_in_a_step_each() {
         }
         assert!(apart == together, "seed {seed}");
     }
+}
+
+#[test]
+fn a_large_collection_replaces_the_elements_of_a_hidden_key() {
+    let mut partition = Partition { agreed_ms: Some(1_000), ..Partition::default() };
+    partition.run("rpush list x*2100");
+    let expire = Update::Expire { expiry: Lifetime::For(10), when: ExpireWhen::Always, returns_value: false };
+    partition.step(&[Command::Update("list".into(), expire)]);
+    partition.agreed_ms = Some(2_000);
+    assert_eq!(partition.run("rpush list x*2100").outcomes, [Ok(Outcome::Number(1))]);
+    partition.check("the second push");
 }
 
 /// Hex digits, with `78*3` for three bytes `78` if there are many.
