@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 /// Most keys of several slots. Each has a wait of its own.
-const KEY_COUNT_MAX: usize = 10_000;
+const KEY_COUNT_MAX: usize = 1_000;
 
 /// Why a blocking command ends before its time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,8 +48,8 @@ impl Blocking {
         session: &Session,
         node: &dyn NodeFacts,
     ) -> Result<Blocking, CommandError> {
-        if waiting.key_count > KEY_COUNT_MAX {
-            return Err(err("not done: a command can wait for at most 10000 keys"));
+        if !is_one_step && waiting.key_count > KEY_COUNT_MAX {
+            return Err(err("not done: a pop takes at most 1000 keys of several slots"));
         }
         let (client, epoch) = (session.info.clone(), node.settings().since);
         Ok(Blocking {

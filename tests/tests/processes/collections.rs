@@ -7,6 +7,7 @@ use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
+use std::time::{Duration, Instant};
 
 fn compare_with(redis_server: &str, seeds: &str) {
     let cluster = Cluster::start(3, &[]);
@@ -170,4 +171,25 @@ fn large_collections_survive_kills_and_move_to_a_new_member() {
     ] {
         assert_eq!(last.ask(read).unwrap().items().len(), count, "{read:?}");
     }
+}
+
+/// Each pop is a step with its elements as the answer, so owners that fall behind get as many bytes again as the list has.
+#[test]
+fn a_list_that_has_filled_the_disks_can_be_emptied() {
+    let cluster = Cluster::start(3, &["--disk-max", "32M"]);
+    let (mut client, mut random) = (client(&cluster[0], "1"), kvorum_core::base::Random::new(1));
+    let mut push = |client: &mut Client| {
+        let bytes: Vec<u8> = (0..6_250).flat_map(|_| random.next_u64().to_le_bytes()).collect();
+        client
+            .ask_bytes(&[&b"RPUSH"[..], b"jobs"].into_iter().chain(bytes.chunks(1_000)).collect::<Vec<_>>())
+            .unwrap()
+    };
+    until_true(PATIENCE, "the disks are full", || {
+        (0..100).any(|_| push(&mut client).error().contains("no space left"))
+    });
+    // Pops are slow if two owners have fallen behind already.
+    let until = Instant::now() + Duration::from_secs(15);
+    while Instant::now() < until && client.ask(&["LPOP", "jobs", "20"]).unwrap() != Reply::Null {}
+    until_true(PATIENCE, "it is deleted", || client.ask(&["DEL", "jobs"]).unwrap().integer().is_some());
+    until_true(PATIENCE, "there is room again", || push(&mut client).integer().is_some());
 }

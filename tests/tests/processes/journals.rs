@@ -367,6 +367,10 @@ fn strong_keys_carry_over_into_journals_in_a_rolling_upgrade_under_a_counting_lo
         &mut first,
         "SET {t}a 1 PXAT 99999999999999 => OK\nSET gone 1 => OK\nDEL gone => 1\nMSETNX {t}b 1 {t}c 1 => -ERR",
     );
+    converse(
+        &mut first,
+        "HSET gone a 1 => -ERR\nEVAL redis.call('hset','gone','a',1) 1 gone => -ERR\nEXISTS gone => 0",
+    );
     let version = first.ask(&["KV.GET", "{t}a", "WITHCONTEXT"]).unwrap();
     let (is_over, addresses) = (AtomicBool::new(false), [0, 1, 2].map(|at| cluster[at].listen));
     let mut counted: Vec<(u64, i64, Instant)> = std::thread::scope(|scope| {

@@ -24,6 +24,8 @@ const FETCH_TIMEOUT: Micros = Micros::from_millis(250);
 const REFUSED_FOR: Micros = Micros::from_millis(1_000);
 /// After so long without news, a step that was accepted and not applied is brought to an end.
 const UNDECIDED_FOR: Micros = Micros::from_millis(500);
+/// A step that is still proposed after so long has no majority without this owner.
+const NEEDED_AFTER: Micros = Micros::from_millis(300);
 /// How long the answers of an applied step are kept for a request that comes again.
 const ANSWERS_KEPT_FOR: Micros = Micros::from_secs(5);
 
@@ -49,6 +51,8 @@ pub(super) struct Follower {
     paused_until: Micros,
     /// When a step was last accepted.
     active_at: Micros,
+    /// The last step that it has not voted on for lack of space, and when that first came.
+    withheld: (StepId, Micros),
     /// The answers to the last request of each node, and when its step was applied.
     answers: Vec<(Actor, Hlc, Bytes, Micros)>,
 }
@@ -66,6 +70,14 @@ impl Follower {
     /// Whether it will not catch up soon.
     pub fn is_stuck(&self, now: Micros) -> bool {
         self.needs_copy || now < self.paused_until
+    }
+    /// Whether to accept a step that a low disk cannot apply yet. Otherwise the proposer would outrun a majority, drop the steps that it
+    /// lacks, and leave it with no room for a copy.
+    pub fn is_vote_needed(&mut self, step: StepId, now: Micros) -> bool {
+        if self.withheld.0 != step {
+            self.withheld = (step, now);
+        }
+        self.withheld.1 + NEEDED_AFTER <= now
     }
     pub fn note_activity(&mut self, cx: &Context) {
         self.active_at = cx.now().mono;

@@ -10,6 +10,8 @@ use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, JournalWord as Word, RefusedWhy, Step, StepId, Votes};
 use alloc::boxed::Box;
 
+const SHORT_STEP_BYTES: usize = 1 << 10;
+
 /// Whether this node takes part in a journal with a peer that has known the owners `since` that epoch.
 pub(super) fn judge(cx: &Context, id: JournalId, since: Epoch) -> Result<(), RefusedWhy> {
     let known = cx.partition(id.partition).since;
@@ -89,7 +91,17 @@ impl Journals {
         if index <= applied.index {
             return say(cx, asker, word);
         }
-        match cx.store.accept(id, ballot, step, purpose_of_vote(step, is_recovered)) {
+        let mut purpose = purpose_of_vote(step, is_recovered);
+        if index > applied.index + 1 && cx.store.is_backlog_full(step) {
+            if !self.live.get_mut(id).follower.is_vote_needed(step.id, cx.now().mono) {
+                return;
+            }
+            // It frees nothing before it is applied, and the copy that ends the gap needs room. A short one may delete much.
+            if step.bytes().len() > SHORT_STEP_BYTES {
+                purpose = purpose.min(Purpose::WriteBack);
+            }
+        }
+        match cx.store.accept(id, ballot, step, purpose) {
             Ok(()) => {
                 self.live.get_mut(id).follower.note_activity(cx);
                 self.say_when_durable(cx, asker, cx.until(id.keyspace), word);

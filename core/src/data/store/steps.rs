@@ -21,6 +21,11 @@ const FLUSHED_BYTES_MIN: u64 = 64 << 10;
 /// Most bytes of steps that a shard has accepted and not applied. They are held in memory.
 const ACCEPTED_BYTES_MAX: u64 = 64 << 20;
 
+/// A low disk has this part of its reserve for accepted steps that it cannot apply yet.
+const BACKLOG_PART: u64 = 32;
+/// And this part for applied steps that other owners lack. Half of that covers the backlogs of two of them.
+const KEPT_PART: u64 = 8;
+
 /// A page of elements ends with the one that reaches this size.
 const PAGE_BYTES: u32 = 256 << 10;
 
@@ -208,6 +213,13 @@ impl Store {
         }
         Ok(())
     }
+    /// Whether the disk is low, and steps that wait to be applied would take more than their part of it with this one.
+    pub fn is_backlog_full(&self, step: &Step) -> bool {
+        let (disk, bytes) = (self.disk(), self.journals.accepted_bytes + step.bytes().len() as u64);
+        disk.state != lsm::DiskState::Room
+            && disk.space.is_some()
+            && bytes > disk.reserve_bytes / BACKLOG_PART
+    }
     /// Applies the step after the last applied one. Steps up to `floor` need not be kept. `is_lone`: no other owner has it.
     pub fn apply(
         &mut self,
@@ -299,11 +311,12 @@ impl Store {
             *pinned = Some((pinned.map_or(index, |(known, _)| known.min(index)), until));
         }
     }
-    /// Regular work: kept steps may take `bytes_max`, and none of a low disk. Beyond that each journal loses its older half.
+    /// Regular work: kept steps may take `bytes_max`, and little of a low disk. Beyond that each journal loses its older half.
     pub fn tend_steps(&mut self, now: Micros, bytes_max: u64) {
         let all = &self.journals.all;
         let bytes_max = match self.disk() {
-            disk if disk.state != lsm::DiskState::Room => 0,
+            disk if disk.state == lsm::DiskState::Full => 0,
+            disk if disk.state == lsm::DiskState::Low => bytes_max.min(disk.reserve_bytes / KEPT_PART),
             disk => disk.space.map_or(bytes_max, |_| bytes_max.min(disk.reserve_bytes / 2)),
         };
         let is_over = all.iter().map(|(_, journal)| journal.state.kept_bytes).sum::<u64>() > bytes_max;

@@ -244,6 +244,7 @@ const FORMS: &[(&str, &str)] = &[
     // The record of a key with the string `v`.
     (".restore", "K \x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01v"),
     (".page", "K M N"),
+    (".load", "K list/set N 0  1 M 1 M|K hash/zset 0 0  2 S M|K stream 0 0 D 3 D M M"),
 ];
 const ODD_WORDS: &str = " 0 -1 1.5 nan inf -inf 1e400 ( [ * - + $ #3 count limit streams 4294967296 9223372036854775807 \
     -9223372036854775807 -9223372036854775808 18446744073709551615 18446744073709551615-18446744073709551615 x*1025";

@@ -10,10 +10,15 @@ use crate::access::User;
 use crate::pubsub::Channels;
 use bytes::Bytes;
 use kvorum_core::data::{Expiry, Op, Refusal, Reply, Together, run_on_draft};
-use kvorum_core::value::{ANSWER_BYTES_MAX, Draft, Held, Records, Stop, Time, Totals, hash_of, key_record};
+use kvorum_core::value::{
+    ANSWER_BYTES_MAX, Draft, Held, Kind, Records, Stop, Time, Totals, hash_of, key_record,
+};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+const NO_COLLECTIONS: Refusal =
+    Refusal::Invalid("collections work once all members of the cluster run this version");
 
 /// Commands and scripts on one key or none, until their outcome is written.
 #[derive(Debug)]
@@ -87,13 +92,14 @@ impl LocalRun {
         };
         let op = match record.and_then(|record| Held::of_record(&record).ok()) {
             None => Op::Delete { key: key.clone(), context: None, w: None },
-            Some(Held { bytes: value, ends_ms, .. }) => Op::Put {
+            Some(Held { kind: Kind::String, bytes: value, ends_ms, .. }) => Op::Put {
                 key: key.clone(),
                 value,
                 context: None,
                 expiry: ends_ms.map_or(Expiry::Never, Expiry::At),
                 w: None,
             },
+            Some(_) => return ControlFlow::Break((Reply::Refused(NO_COLLECTIONS), moment)),
         };
         (self.unwritten, self.moment.1) = (Some(reply), Instant::now());
         let watched = vec![(key.clone(), held.map(|held| held.version).unwrap_or_default())];
