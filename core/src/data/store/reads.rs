@@ -5,7 +5,7 @@
 
 use super::key_map::KeyMap;
 use super::{Store, key};
-use crate::base::{BTreeMap, PartitionId};
+use crate::base::{BTreeMap, BTreeSet, PartitionId};
 use crate::data::io::{Outbox, Output, Priority, Work};
 use crate::data::pending::{PartId, Token};
 use crate::lsm;
@@ -35,6 +35,8 @@ pub struct FinishedRead {
 /// Reads that wait for the disk.
 #[derive(Debug, Clone)]
 pub struct Reads {
+    /// Keys that were written while they were being read. A flush may have taken the newer value out of memory again.
+    overwritten: BTreeSet<Bytes>,
     /// By engine key, in the order in which they came. None is empty.
     waiting: KeyMap<Vec<Token>>,
     count: usize,
@@ -44,7 +46,22 @@ pub struct Reads {
 
 impl Reads {
     pub fn new(hash_seed: u64) -> Reads {
-        Reads { waiting: KeyMap::new(hash_seed), count: 0, running: BTreeMap::new() }
+        Reads {
+            waiting: KeyMap::new(hash_seed),
+            count: 0,
+            running: BTreeMap::new(),
+            overwritten: BTreeSet::new(),
+        }
+    }
+}
+
+impl Reads {
+    /// A key is written without waiting for its read, as the records of a decided step are.
+    #[inline]
+    pub(super) fn on_written(&mut self, engine_key: &[u8]) {
+        if self.count > 0 && self.waiting.contains_key(engine_key) {
+            self.overwritten.insert(Bytes::copy_from_slice(engine_key));
+        }
     }
 }
 
@@ -86,9 +103,10 @@ impl Store {
     /// Takes the result of a disk read. `None` if the tables have changed meanwhile, and it is read again.
     pub fn on_read(&mut self, out: &mut Outbox, id: u64, done: lsm::ReadDone) -> Option<FinishedRead> {
         let engine_key = self.reads.running.remove(&id)?;
+        let is_overwritten = self.reads.overwritten.remove(&engine_key[..]);
         let value = match self.db.get_in_memory(&engine_key) {
             Some(known) => Ok(known),
-            None if self.db.is_current(&done) => {
+            None if self.db.is_current(&done) && !is_overwritten => {
                 if let Ok(Some(value)) = &done.result {
                     self.db.remember(&engine_key, value);
                 }

@@ -400,6 +400,7 @@ impl Store {
         }
         for (record_key, record) in changes {
             push_record_key(key, id, copy, record_key);
+            self.reads.on_written(key);
             if HAS_COLLECTIONS && record.is_some() && element_in(record_key).is_some() {
                 self.journals.gaps.on_put(key);
             }

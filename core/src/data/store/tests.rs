@@ -78,3 +78,31 @@ fn readers_of_a_key_on_disk_share_one_read_and_go_on_in_their_order() {
     assert_eq!(store.value_of(&read).unwrap(), Some(held.bytes));
     assert!(!store.is_reading_in(PartitionId(3)) && store.read_count() == 0);
 }
+
+#[test]
+fn a_record_that_is_written_and_flushed_during_its_read_is_read_again() {
+    let (mut disk, mut out, cache) = (MemoryDisk::default(), Outbox::default(), &mut BlockCache::new(0));
+    let options = Options { row_bytes: 0, ..Options::default() };
+    let mut store = Store::open(&mut disk, cache, options, 0, None).unwrap().0;
+    let id = super::JournalId { partition: PartitionId(3), keyspace: KeyspaceId(1) };
+    let write = |store: &mut Store, disk: &mut MemoryDisk, record: &[u8]| {
+        store.push_changes(id, 0, &[], &mut [(&b"k"[..], Some(record))].into_iter());
+        store.write(|| Purpose::Adding).unwrap();
+        flush(store, disk);
+    };
+    write(&mut store, &mut disk, b"old");
+    let key = store.record_key(id, b"k");
+    let miss = store.read(&key).unwrap_err();
+    store.read_later(&mut out, &key, miss, Continuations::new(PartId::Journal).add(()));
+    let mut run_read = |out: &mut Outbox, disk: &mut MemoryDisk| {
+        let Some(Output::Work { id, work }) = out.pop() else { panic!("a read") };
+        let WorkDone::Read(done) = work.run(disk, cache) else { panic!("a read") };
+        (id, done)
+    };
+    let (work, done) = run_read(&mut out, &mut disk);
+    write(&mut store, &mut disk, b"new");
+    assert!(store.on_read(&mut out, work, done).is_none());
+    let (work, done) = run_read(&mut out, &mut disk);
+    let read = store.on_read(&mut out, work, done).unwrap();
+    assert_eq!(store.value_of(&read).unwrap().unwrap(), "new");
+}
