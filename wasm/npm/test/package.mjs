@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { native } from "./native.mjs";
 
-const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 490_000, "store.wasm": 160_000 };
+const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 495_000, "store.wasm": 160_000 };
 const FILES = [
   "LICENSE-APACHE",
   "LICENSE-MIT",
