@@ -89,13 +89,14 @@ fn celery_survives_kills_in_database_1() {
     in_database_1("celery");
 }
 
+/// RQ sends 65 commands for each job, one after the other. Beside other tests that outlasts the driver's patience.
 #[test]
-fn rq_survives_kills_in_a_single_keyspace() {
+fn rq_survives_kills_in_a_single_keyspace_on_a_quiet_machine() {
     in_a_single_keyspace("rq");
 }
 
 #[test]
-fn rq_survives_kills_in_database_1() {
+fn rq_survives_kills_in_database_1_on_a_quiet_machine() {
     in_database_1("rq");
 }
 

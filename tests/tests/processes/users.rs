@@ -82,8 +82,10 @@ fn a_user_runs_only_its_commands_on_its_keys() {
         play(&mut admin, &format!("ACL SETUSER ann {rules}"));
         for command in commands.items() {
             let [name, arity, flags, first_key] = &command.items()[..4] else { panic!("{command:?}") };
-            let is_free = flags.items().iter().any(|flag| flag.text().as_deref() == Some("no_auth"));
-            if is_free || only_with_keys && first_key.integer() != Some(1) {
+            let has_flag = |name| flags.items().iter().any(|flag| flag.text().as_deref() == Some(name));
+            // A sharded channel stands in the place of a key.
+            if has_flag("no_auth") || only_with_keys && (first_key.integer() != Some(1) || has_flag("pubsub"))
+            {
                 continue;
             }
             let line =
