@@ -27,6 +27,8 @@ const PICTURE_EVERY_MS = 100;
 const PICTURE_REST = 4;
 /** Longest stretch that a turn makes good: after a hidden tab wakes up, time does not jump. */
 const CATCH_UP_MS = 100;
+/** In slow motion the speed is chosen anew this often, so that a long turn does not pass over a message that leaves during it. */
+const SLICE_MS = 4;
 /** Frames under way to the page. */
 const UNDRAWN_COUNT_MAX = 2;
 /** Steps that leave no trace (a timer that found nothing to do) are passed over, so many at most. */
@@ -391,12 +393,17 @@ export class Host {
     this.#turnAt = wall;
     const isFollowed = this.#isSlow && this.#asks.size > 0;
     const paced = this.#speed * (this.#score?.pace ?? 1);
-    const speed = isFollowed ? Math.min(paced, this.#slowMotion.speed(cluster.flights(), cluster.now)) : paced;
-    this.#dueUs += passed * 1_000 * speed;
-    const whole = Math.floor(this.#dueUs);
-    this.#dueUs -= whole;
-    // What the second ceiling leaves undone is not made good: the world is then slower than was asked for.
-    cluster.run({ until: Math.min(cluster.now + whole, Math.max(cluster.now, this.#score?.dueUs ?? Infinity)), budgetMs: TURN_MS });
+    for (let left = passed; left > 0; ) {
+      const ms = isFollowed ? Math.min(SLICE_MS, left) : left;
+      left -= ms;
+      const speed = isFollowed ? Math.min(paced, this.#slowMotion.speed(cluster.flights(), cluster.now)) : paced;
+      this.#dueUs += ms * 1_000 * speed;
+      const whole = Math.floor(this.#dueUs);
+      this.#dueUs -= whole;
+      // What the second ceiling leaves undone is not made good: the world is then slower than was asked for.
+      const until = Math.min(cluster.now + whole, Math.max(cluster.now, this.#score?.dueUs ?? Infinity));
+      if (!cluster.run({ until, budgetMs: TURN_MS }).reached) break;
+    }
     this.#post(cluster, false);
     this.#playScore(cluster);
   }

@@ -297,8 +297,9 @@ describe("time", { timeout: HANG_MS }, () => {
     const { verdict, isPlaying, events } = await sceneOf(page);
     assert.deepEqual([verdict.isFinal, isPlaying], [false, false]);
     await act(page, "runToEnd");
-    await shows(page, (events) => window.kvorum.scene.events > events && window.kvorum.scene.running === null, events);
-    assert.equal((await sceneOf(page)).verdict.isFinal, true);
+    // Progress is told ten times a second, so the first frames of a run can come before the page knows that it runs.
+    await shows(page, () => window.kvorum.scene.verdict.isFinal && window.kvorum.scene.running === null);
+    assert((await sceneOf(page)).events > events);
     await close();
   });
 
