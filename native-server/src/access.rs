@@ -6,6 +6,7 @@
 mod user;
 mod users;
 
+mod audit;
 mod password;
 mod proof;
 mod rule;
@@ -13,6 +14,7 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
+pub use audit::{Actor, Audit, Denial, Denied};
 pub use password::{Digest, random, read_password};
 pub use proof::{Challenge, Proof, Verdict};
 pub use rule::{KeyUse, Rule, Secret, as_word};
@@ -24,6 +26,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
@@ -53,6 +56,7 @@ struct Parts {
     is_unlocked: bool,
     state: RwLock<State>,
     keys: Mutex<proof::Keys>,
+    audit: Audit,
     logged: Mutex<BTreeMap<String, Instant>>,
     /// By [`Port`].
     refused_logins: [AtomicU64; Port::ALL.len()],
@@ -97,6 +101,10 @@ impl Credentials {
     pub fn new(name: &[u8], password: &[u8]) -> Credentials {
         Credentials { name: name.into(), digest: Digest::of(password) }
     }
+    /// The name.
+    pub fn name(&self) -> &[u8] {
+        &self.name
+    }
     /// What an `Authorization` header may mean. A bearer token is the password of `default`, or `USER:PASSWORD`.
     fn in_header(header: &str) -> Vec<Credentials> {
         let pair = |pair: &[u8]| {
@@ -113,6 +121,11 @@ impl Credentials {
             _ => Vec::new(),
         }
     }
+}
+
+/// The user of an `Authorization` header. A bearer token counts as `default`: what stands before its colon may be part of a password.
+pub fn name_in(header: &str) -> Vec<u8> {
+    Credentials::in_header(header).pop().map(|given| given.name).unwrap_or_default()
 }
 
 /// The `Authorization` header for a name and a password.
@@ -287,7 +300,26 @@ impl Access {
         self.0.refused_logins[port as usize].fetch_add(1, Ordering::Relaxed);
         self.log_refusal(line);
     }
-    /// How many there were since the start.
+    /// The same for a client that gave this name, with an entry in `ACL LOG`. The log has the name only if there is such a user, for
+    /// people type passwords into that field.
+    pub fn refuse_user(&self, port: Port, address: IpAddr, name: &[u8], client: String) {
+        let user =
+            self.user(name).map_or_else(|| "an unknown user".into(), |user| format!("user {}", user.name));
+        let (context, place) =
+            if port == Port::Admin { ("http", " at the admin port") } else { ("toplevel", "") };
+        self.refuse_login(
+            port,
+            format!("client {address} gave a wrong user or password{place} and was refused, as {user}"),
+        );
+        self.0
+            .audit
+            .deny(Denied { reason: "auth", context, object: "AUTH".into(), user: name.into() }, client);
+    }
+    /// Who did what.
+    pub fn audit(&self) -> &Audit {
+        &self.0.audit
+    }
+    /// How many wrong logins there were since the start.
     pub fn refused_logins(&self, port: Port) -> u64 {
         self.0.refused_logins[port as usize].load(Ordering::Relaxed)
     }

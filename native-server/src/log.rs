@@ -68,6 +68,19 @@ pub fn set_level(level: Level) {
     }
 }
 
+/// Logs a line as `INFO`, whatever the level is.
+pub fn audit(message: &str) {
+    if tracing::enabled!(Level::INFO) {
+        return tracing::info!("{message}");
+    }
+    let mut line = String::new();
+    if FORMAT.get() != Some(&Format::Json) {
+        let _ = SystemTime.format_time(&mut Writer::new(&mut line));
+        line.push_str("  INFO ");
+    }
+    stderr().say((line + &direct_line(Level::INFO, message)).into_bytes());
+}
+
 /// Formats a line that does not go through `tracing`, so that a JSON log contains nothing but JSON.
 fn direct_line(level: Level, message: &str) -> String {
     if FORMAT.get() != Some(&Format::Json) {

@@ -15,7 +15,7 @@ mod progress;
 mod tls;
 
 pub use progress::{has_hung_up, keep_little_unsent, unacknowledged_bytes};
-pub use tls::Tls;
+pub use tls::{Standing, Tls, Trust};
 
 use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
@@ -65,6 +65,11 @@ impl Stream {
             Err(error) if error.kind() == ErrorKind::NotConnected => Ok(false),
             Err(error) => Err(error),
         }
+    }
+    /// What has become of its certificates since the handshake.
+    #[inline]
+    pub fn standing(&mut self) -> Standing {
+        self.tls.as_mut().map_or(Standing::Good, |tls| tls.standing())
     }
     /// The address of this side.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {

@@ -27,7 +27,9 @@ pub fn binary() -> PathBuf {
 pub fn kvorum(args: &[&str]) -> Output {
     let mut command = Command::new(binary());
     command.args(args).stdin(Stdio::null()).env_remove("KVORUM_ADMIN");
-    command.env_remove("KVORUM_CERTS").env_remove("KVORUM_PASSWORD_FILE");
+    for name in ["KVORUM_CERTS", "KVORUM_TLS_CA", "KVORUM_PASSWORD_FILE"] {
+        command.env_remove(name);
+    }
     command.output().unwrap_or_else(|error| panic!("kvorum {args:?}: {error}"))
 }
 

@@ -21,6 +21,8 @@ const BYTES_MAX: usize = 256 << 10;
 /// How many changes are remembered: more than can be decided while one client waits for its answer.
 const CHANGE_COUNT_MAX: usize = 256;
 
+const UNREADABLE: &str = "the users of the cluster cannot be read";
+
 /// What an operator asks for.
 #[derive(Debug, Clone)]
 pub enum Change {
@@ -28,6 +30,8 @@ pub enum Change {
     Set(String, Vec<Rule>),
     /// Deletes users.
     Delete(Vec<String>),
+    /// Makes those users of a backup that do not exist. `default` always exists.
+    Add(Vec<Arc<User>>),
 }
 
 /// The users that the cluster has decided. `default` is among them once it differs from that of a node without a password.
@@ -65,8 +69,20 @@ impl Users {
         let changes = self.changes.iter().map(|id| format!("change {id}\n"));
         Ok(key.chain(changes).chain([users]).collect::<String>().into())
     }
+    /// The text without the members' secret.
+    pub fn without_secret(text: &[u8]) -> Result<Vec<u8>, String> {
+        Users { key: None, ..Users::decode(text).ok_or(UNREADABLE)? }.encode()
+    }
+    /// The text with a new secret, if it has users and none.
+    pub fn with_secret(text: &[u8]) -> Result<Vec<u8>, String> {
+        let users = Users::decode(text).ok_or(UNREADABLE)?;
+        if text.is_empty() || users.key.is_some() {
+            return Ok(text.into());
+        }
+        Users { key: Some(to_hex(&random::<32>()?)), ..users }.encode()
+    }
     /// All of them, by name.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<User>> {
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<User>> {
         self.by_name.values()
     }
     /// Whether the change of that id was decided.
@@ -98,6 +114,13 @@ impl Users {
                 1
             }
             Change::Delete(names) => names.iter().filter(|name| self.by_name.remove(*name).is_some()).count(),
+            Change::Add(users) => {
+                let known_count = self.by_name.len();
+                for user in users.iter().filter(|user| user.name != DEFAULT) {
+                    self.by_name.entry(user.name.clone()).or_insert_with(|| user.clone());
+                }
+                self.by_name.len() - known_count
+            }
         };
         // Redis forgets such a mistake at its next start. A cluster does not.
         let can_manage = |user: &User| {

@@ -2,11 +2,14 @@
 //! request, so the command needs to reach only one admin port. A node keeps only some steps for a backup.
 
 use super::Admin;
+use crate::access::{Login, Users};
 use crate::backup::wire::{self, Cursor, JournalQuery, Page, PageQuery, Survey};
 use crate::disk::Disk;
 use crate::hex::from_hex;
 use crate::reactor::{ShardMail, ShardTables};
+use axum::Extension;
 use axum::extract::{Query, State};
+use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, Reader, ShardIndex};
 use kvorum_core::data::{BackupKey, BackupRange, BackupSource, JournalId, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError};
@@ -36,8 +39,21 @@ pub struct Asked {
 }
 
 /// `GET /backup/survey`.
-pub async fn survey(State(admin): State<Admin>, Query(asked): Query<Asked>) -> Vec<u8> {
-    answer(&admin, asked, "/backup/survey", SURVEY_TIME_MAX, own_survey(&admin)).await
+pub async fn survey(
+    State(admin): State<Admin>,
+    Extension(login): Extension<Login>,
+    Query(asked): Query<Asked>,
+) -> Bytes {
+    let answer = answer(&admin, asked, "/backup/survey", SURVEY_TIME_MAX, own_survey(&admin)).await;
+    if login.user.is_admin() {
+        return answer;
+    }
+    // The members' secret has all rights. Another member has answered this node, so it is taken out here.
+    let survey = wire::decode::<Survey>(&answer).and_then(|mut survey| {
+        survey.topology.users = Users::without_secret(&survey.topology.users)?;
+        Ok(survey)
+    });
+    wire::encode(survey).into()
 }
 
 /// `GET /backup/page`.
@@ -45,7 +61,7 @@ pub async fn page(
     State(admin): State<Admin>,
     Query(asked): Query<Asked>,
     Query(query): Query<PageQuery>,
-) -> Vec<u8> {
+) -> Bytes {
     answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_page(&admin, query)).await
 }
 
@@ -54,12 +70,12 @@ pub async fn journal(
     State(admin): State<Admin>,
     Query(asked): Query<Asked>,
     Query(query): Query<JournalQuery>,
-) -> Vec<u8> {
+) -> Bytes {
     // They go into the path that is relayed.
     let (Some(from), Some(cursor)) =
         (from_hex(query.from.as_bytes()), from_hex(query.cursor.as_deref().unwrap_or_default().as_bytes()))
     else {
-        return wire::encode::<Page>(Err("the cursor is not valid".into()));
+        return wire::encode::<Page>(Err("the cursor is not valid".into())).into();
     };
     let cursor = query.cursor.is_some().then_some(cursor);
     answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_journal_page(&admin, &query, from, cursor)).await
@@ -71,18 +87,15 @@ async fn answer<T: wire::Body>(
     path: &str,
     time_max: Duration,
     own: impl Future<Output = Result<T, String>>,
-) -> Vec<u8> {
+) -> Bytes {
     let me = &admin.shared.settings.name;
     let Some(name) = asked.member.filter(|name| name != me) else {
         let own = timeout(time_max, own).await;
-        return wire::encode(own.unwrap_or_else(|_| Err("the node took too long".into())));
+        return wire::encode(own.unwrap_or_else(|_| Err("the node took too long".into()))).into();
     };
-    timeout(time_max, admin.ask_named(&name, path)).await.ok().flatten().unwrap_or_else(|| {
-        wire::encode::<T>(Err(match admin.address_of(&name) {
-            Some(address) => format!("its admin port {address} does not answer {me}, or refuses the request"),
-            None => format!("{me} knows no such member"),
-        }))
-    })
+    let answer = timeout(time_max, admin.ask_named(&name, path)).await;
+    let answer = answer.unwrap_or_else(|_| Err(format!("its admin port does not answer {me} in time")));
+    answer.unwrap_or_else(|why| wire::encode::<T>(Err(why)).into())
 }
 
 /// Runs `look` on the thread that drives a shard.

@@ -1,27 +1,19 @@
-//! Calls of the admin port to the data threads and to other members. Data threads are called by mail and members over
-//! HTTP, each with a time limit. A write whose reply does not come is reported as in doubt, because it may have
-//! been done; a read is reported as not done.
+//! Calls of the admin port to the data threads, by mail and with a time limit. A write whose reply does not come is reported as in
+//! doubt, because it may have been done; a read is reported as not done.
 
 use super::Admin;
 use crate::disk::Disk;
 use crate::reactor::{Calls, Mail, NOT_BEGUN, ShardMail, ShardTables, unanswered};
-use crate::stream::AsyncStream;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, MemberId};
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::control::Snapshot as ControlSnapshot;
 use kvorum_core::data::{Copies, HintCount, Op, Reply, Shard, ShardPicture, Snapshot};
 use kvorum_core::lsm::{Error as EngineError, Stats as EngineStats};
-use kvorum_core::ring::View;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;
 
-/// A member that does not answer within this is left out.
-const MEMBER_ANSWER_MAX: Duration = Duration::from_millis(500);
-/// No answer of a member is longer.
-const MEMBER_BYTES_MAX: u64 = 64 << 20;
 /// No answer of a data thread takes longer, unless the node is stopping.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// Requests of one call that have not been begun with by then are not done.
@@ -131,50 +123,6 @@ impl Admin {
         });
         self.shared.mailboxes[0].send(Mail::ControlSnapshot(take));
         tokio::time::timeout(ANSWER_MAX, receiver).await.ok()?.ok()
-    }
-    /// Asks all other members the same; those that do not answer in time are left out.
-    pub async fn ask_members(&self, view: &View, path: &str) -> Vec<(MemberId, Vec<u8>)> {
-        let others = view.topology.members.iter().filter(|member| member.id != view.me);
-        let asked: Vec<_> = others
-            .map(|member| {
-                let (admin, id, path) = (self.clone(), member.id, path.to_owned());
-                let address = self.shared.addresses.admin_address(member);
-                tokio::spawn(async move {
-                    let answer = tokio::time::timeout(MEMBER_ANSWER_MAX, admin.ask_member(&address, &path));
-                    Some((id, answer.await.ok()??))
-                })
-            })
-            .collect();
-        let mut answers = Vec::new();
-        for answer in asked {
-            answers.extend(answer.await.ok().flatten());
-        }
-        answers
-    }
-    /// Where the admin port of a member is.
-    pub fn address_of(&self, name: &str) -> Option<String> {
-        let view = self.shared.view()?;
-        view.topology.member_named(name).map(|member| self.shared.addresses.admin_address(member))
-    }
-    /// Asks the member of that name.
-    pub async fn ask_named(&self, name: &str, path: &str) -> Option<Vec<u8>> {
-        self.ask_member(&self.address_of(name)?, path).await
-    }
-    /// Ten lines of HTTP/1.0 in place of a client library: it asks nodes of this very build.
-    async fn ask_member(&self, address: &str, path: &str) -> Option<Vec<u8>> {
-        let settings = &self.shared.settings;
-        let mut stream = AsyncStream::connect(address, settings.certificates.to_node().ok()?).await.ok()?;
-        let password =
-            settings.access.header().map_or_else(String::new, |said| format!("Authorization: {said}\r\n"));
-        let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n{password}\r\n");
-        stream.write_all(request.as_bytes()).await.ok()?;
-        let mut bytes = Vec::new();
-        stream.take(MEMBER_BYTES_MAX).read_to_end(&mut bytes).await.ok()?;
-        if !bytes.starts_with(b"HTTP/1.0 200") && !bytes.starts_with(b"HTTP/1.1 200") {
-            return None;
-        }
-        let body = bytes.windows(4).position(|end| end == b"\r\n\r\n")?;
-        Some(bytes.split_off(body + 4))
     }
     /// The wall clock in milliseconds, or the majority's if this node's is wrong.
     pub fn now_ms(&self) -> u64 {

@@ -3,11 +3,17 @@
 //! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
 
-use super::{Admin, departure, subscribers};
-use crate::access::{Change, Users, random};
+use super::kv::bad;
+use super::{Admin, departure, problem, subscribers};
+use crate::access::{Actor, Change, User, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
 use crate::reactor::{Caller, Mail};
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use bytes::Bytes;
 use kvorum_core::base::Epoch;
 use kvorum_core::control::{Input, MemberSnapshot, UsersWish};
 use kvorum_core::ring::{ClusterView, Liveness, View};
@@ -31,20 +37,52 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
         tokio::spawn(async move {
             let done = match call {
                 AdminCall::LogIn(given, hello) => {
-                    AdminCallDone::Checked(admin.shared.settings.access.log_in(&given).await, hello)
+                    let outcome = admin.shared.settings.access.log_in(&given).await;
+                    AdminCallDone::Checked(given, outcome, hello)
                 }
                 AdminCall::CountSubscribers(census) => {
                     let counts = subscribers::count_all(&admin, &census).await;
                     AdminCallDone::Counted(census, counts)
                 }
-                AdminCall::ChangeUsers(change) => match (change_users(&admin, &change).await, change) {
-                    (Ok(_), Change::Set(..)) => AdminCallDone::Set,
-                    (Ok(count), Change::Delete(_)) => AdminCallDone::Deleted(count),
-                    (Err(error), _) => AdminCallDone::Failed(error),
-                },
+                AdminCall::ChangeUsers(actor, change) => {
+                    match (change_users(&admin, &actor, &change).await, change) {
+                        (Ok(count), Change::Delete(_)) => AdminCallDone::Deleted(count),
+                        (Ok(_), _) => AdminCallDone::Set,
+                        (Err(error), _) => AdminCallDone::Failed(error),
+                    }
+                }
             };
             admin.shared.mailboxes[caller.address.thread].send(Mail::AdminCallDone(caller, done));
         });
+    }
+}
+
+/// `POST /users`: makes the users of a backup, for `kvorum restore --into-cluster`. Returns the names that the cluster had already.
+pub async fn add_users(
+    State(admin): State<Admin>,
+    Extension(actor): Extension<Actor>,
+    text: Bytes,
+) -> Response {
+    let Some(users) = Users::decode(&text) else {
+        return bad("the body is not the list of users of a backup");
+    };
+    let is_kept = |user: &&Arc<User>| admin.shared.settings.access.user(user.name.as_bytes()).is_some();
+    let kept: Vec<&str> = users.iter().filter(is_kept).map(|user| user.name.as_str()).collect();
+    match change_users(&admin, &actor, &Change::Add(users.iter().cloned().collect())).await {
+        Ok(_) => Json(kept).into_response(),
+        Err(error) if error.code == "ERR" => bad(&error.message),
+        Err(error) => problem(StatusCode::SERVICE_UNAVAILABLE, error.code, error.message.into()),
+    }
+}
+
+/// What the log says of a change. It shows no password and no hash.
+fn described(change: &Change) -> String {
+    match change {
+        Change::Set(name, _) => format!("set user {name}"),
+        Change::Delete(names) => format!("deleted users: {}", names.join(" ")),
+        Change::Add(users) => {
+            format!("restored users: {}", users.iter().map(|user| &*user.name).collect::<Vec<_>>().join(" "))
+        }
     }
 }
 
@@ -53,7 +91,7 @@ fn not_done(code: &'static str, why: impl std::fmt::Display) -> CommandError {
 }
 
 /// Has the cluster decide a change, and returns how many users it concerned.
-async fn change_users(admin: &Admin, change: &Change) -> Result<usize, CommandError> {
+async fn change_users(admin: &Admin, actor: &Actor, change: &Change) -> Result<usize, CommandError> {
     let busy = || not_done("TRYAGAIN", "other ACL changes are in progress");
     let turn = timeout(DECIDE_TIME_MAX, admin.changing_users.lock()).await.map_err(|_| busy())?;
     let mut view = admin.shared.view().ok_or_else(no_member)?;
@@ -63,16 +101,15 @@ async fn change_users(admin: &Admin, change: &Change) -> Result<usize, CommandEr
     while Instant::now() < until {
         let (request, count) =
             prepare(admin, &view, id, change.clone()).await.map_err(|why| not_done("ERR", why))?;
-        view = timeout(DECIDE_TIME_MAX, decide(admin, request)).await.map_err(|_| CommandError {
+        let decided = timeout(DECIDE_TIME_MAX, decide(admin, request)).await;
+        let decided = decided.inspect_err(|_| actor.log(format_args!("may have {}", described(change))));
+        view = decided.map_err(|_| CommandError {
             code: "INDOUBT",
             message: "outcome unknown: too few voters have answered, and the change may still take effect; see ACL LIST".into(),
         })?;
         if Users::decode(&view.topology.users).is_some_and(|users| users.includes(id)) {
             drop(turn);
-            match change {
-                Change::Set(name, _) => tracing::info!("user {name} was set"),
-                Change::Delete(_) => tracing::info!("{count} users were deleted"),
-            }
+            actor.log(described(change));
             let _ = timeout(SPREAD_TIME_MAX, spread(admin, view.topology.epoch)).await;
             return Ok(count);
         }

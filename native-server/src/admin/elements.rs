@@ -60,14 +60,26 @@ pub struct Part {
     pub elements: Elements,
 }
 
+impl Part {
+    /// The entry that writes it; `None` if there is nothing to write.
+    pub fn into_entry(self, key: Bytes, kind: Kind, expires_at_ms: u64) -> Option<Entry> {
+        let json = || serde_json::to_vec(&self).expect("numbers and strings can be written to memory");
+        (self.elements.count() > 0 || self.last_id.is_some())
+            .then(|| Entry::new(key, kind, json().into(), expires_at_ms))
+    }
+}
+
 fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
 /// What a key holds.
 pub enum Found {
+    /// No such key.
     Nothing,
+    /// A string.
     String,
+    /// A collection, with some of its elements.
     Collection(Page),
 }
 

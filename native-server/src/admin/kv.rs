@@ -17,10 +17,11 @@ use axum::extract::{Query, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::data::{Expiry, Op, PageEntry, Refusal, Reply, WriteReply};
+use kvorum_core::ring::{Keyspace, Mode};
 use kvorum_core::value::{Held, Item, Kind, Outcome};
-use kvorum_core::version::Sibling;
+use kvorum_core::version::{self, Actor, Cell, Dot, Hlc, Resolve, Sibling, Stamp, encode_context};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
@@ -44,6 +45,8 @@ const SCAN_READS_MAX: usize = 128;
 ///  0          3         4            8              16      16 + key
 ///  ├─ key u24 ┼ type u8 ┼─ value u32 ┼─ expires u64 ┼─ key ─┼─ value ─┤     all little-endian
 /// ```
+///
+/// A type above 128 is a string with [`Entry::sibling`] added to that number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// Any bytes, also none: the empty key is a key like any other.
@@ -55,6 +58,27 @@ pub struct Entry {
     pub value: Bytes,
     /// When that ends, in Unix milliseconds; 0 for never.
     pub expires_at_ms: u64,
+    /// 0 replaces what the key holds. In a batch for a keyspace with siblings, 1 and up stand beside the values before them.
+    pub sibling: u8,
+}
+
+/// The greatest [`Entry::sibling`].
+pub const SIBLING_MAX: u8 = 127;
+const SIBLING_TYPE: u8 = 128;
+
+impl Entry {
+    /// One that is no sibling.
+    pub fn new(key: Bytes, kind: Kind, value: Bytes, expires_at_ms: u64) -> Entry {
+        Entry { key, kind, value, expires_at_ms, sibling: 0 }
+    }
+    /// Appends its bytes.
+    pub fn write(&self, out: &mut Vec<u8>) {
+        let type_at = out.len() + 3;
+        write_entry(out, &self.key, self.kind, &self.value, self.expires_at_ms);
+        if self.sibling > 0 {
+            out[type_at] = SIBLING_TYPE + self.sibling;
+        }
+    }
 }
 
 /// Bytes of an entry before its key.
@@ -80,7 +104,8 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
         let (key, rest) = bytes.get(at..)?.split_first_chunk::<4>()?;
         let (value, rest) = rest.split_first_chunk::<4>()?;
         let expires_at_ms = u64::from_le_bytes(*rest.first_chunk::<8>()?);
-        let kind = Kind::of(key[3])?;
+        let sibling = key[3].saturating_sub(SIBLING_TYPE);
+        let kind = if sibling > 0 { Kind::String } else { Kind::of(key[3])? };
         let (key, value) =
             (u32::from_le_bytes(*key) as usize & ENTRY_KEY_BYTES_MAX, u32::from_le_bytes(*value) as usize);
         let from = at + ENTRY_HEAD_BYTES;
@@ -91,6 +116,7 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
             kind,
             value: bytes.slice(middle..end),
             expires_at_ms,
+            sibling,
         });
         at = end;
     }
@@ -242,6 +268,12 @@ pub struct BulkReply {
     pub written: u64,
     /// Those that were not, or of which nobody knows.
     pub failed: Vec<BulkFailure>,
+    /// In the answer to an empty batch: the cluster's time, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub now_ms: Option<u64>,
+    /// Likewise: why the keyspace takes no collections, if it takes none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_collections: Option<String>,
 }
 
 /// One entry of a batch that is not known to be written.
@@ -286,13 +318,14 @@ pub async fn bulk(
         let place = *by_key.entry(entry.key.clone()).or_insert(writes.len());
         places.push(place);
         let write = match entry.kind {
-            Kind::String => Ok((put_of(&entry), false)),
+            Kind::String if entry.sibling > 0 => sibling_of(&admin, keyspace, &entry).map(|put| (put, true)),
+            Kind::String => Ok((put_of(&entry, None), false)),
             _ => takes_collections.clone().and_then(|()| load_op(&entry)),
         };
         match write {
             Ok((_, true)) if place < writes.len() => {
                 return bad(
-                    "a part that continues a collection must come in a later batch than the part before it",
+                    "a sibling, or a part that continues a collection, must come in a later batch than the entry before it",
                 );
             }
             write if place < writes.len() => writes[place] = write,
@@ -313,7 +346,10 @@ pub async fn bulk(
         None => failure_in(&admin, replies.next().unwrap_or(Reply::Refused(NOT_BEGUN))),
     };
     let failures: Vec<_> = mistakes.into_iter().map(failure_of).collect();
-    let mut result = BulkReply { written: 0, failed: Vec::new() };
+    let mut result = BulkReply { written: 0, failed: Vec::new(), now_ms: None, no_collections: None };
+    if places.is_empty() {
+        (result.now_ms, result.no_collections) = (Some(admin.now_ms()), takes_collections.err());
+    }
     for (index, place) in (0..).zip(places) {
         match failures[place].clone() {
             Some((code, message)) => result.failed.push(BulkFailure { index, code: code.into(), message }),
@@ -323,12 +359,26 @@ pub async fn bulk(
     Json(result).into_response()
 }
 
-fn put_of(entry: &Entry) -> Op {
+/// A put whose context covers no real write, only a dot of an actor that no node has. That dot tells a repeated entry from the next
+/// one with an equal value.
+fn sibling_of(admin: &Admin, keyspace: KeyspaceId, entry: &Entry) -> Result<Op, String> {
+    let view = admin.shared.view();
+    let keeps_siblings =
+        |settings: &Keyspace| (settings.mode, settings.resolve) == (Mode::Available, Resolve::Siblings);
+    let view = view.filter(|view| view.topology.keyspace(keyspace).is_some_and(keeps_siblings));
+    let lineage = view.ok_or("not done: this keyspace keeps no siblings")?.topology.lineage;
+    let dot = Dot { actor: Actor(0), counter: entry.sibling.into() };
+    let stamp = Stamp { hlc: Hlc(0), member: MemberId(0) };
+    let seen = Cell::first(Sibling { dot, stamp, body: version::Body::Tombstone, expiry: None });
+    Ok(put_of(entry, Some(encode_context(lineage, keyspace, &entry.key, &seen))))
+}
+
+fn put_of(entry: &Entry, context: Option<Bytes>) -> Op {
     Op::Put {
         // Copies: slices would keep the whole body alive as long as one of its keys is.
         key: Bytes::copy_from_slice(&entry.key),
         value: Bytes::copy_from_slice(&entry.value),
-        context: None,
+        context,
         expiry: if entry.expires_at_ms == 0 { Expiry::Never } else { Expiry::At(entry.expires_at_ms) },
         w: None,
     }
@@ -345,6 +395,36 @@ fn failure_in(admin: &Admin, reply: Reply) -> Option<(&'static str, String)> {
         }
         _ => None,
     }
+}
+
+/// `POST /missing`: takes entries, and returns the places of those whose keys do not exist.
+pub async fn missing(State(admin): State<Admin>, Within(keyspace): Within, body: Body) -> Response {
+    let Some(entries) = read_entries(&body) else {
+        return bad("the body is not a sequence of complete entries");
+    };
+    let (mut room, mut read_count, mut done, mut missing) =
+        (Room::new(&admin), SCAN_READS_START, 0, Vec::new());
+    while done < entries.len() {
+        let some = entries[done..].iter().take(read_count);
+        let reads: Vec<Op> = some.map(|entry| Op::Get { key: entry.key.clone(), r: None }).collect();
+        let replies = read(&admin, keyspace, &reads, &mut room, 0).await;
+        read_count = next_read_count(read_count, &replies);
+        for (place, reply) in (done..).zip(replies) {
+            match reply {
+                Reply::Read(read) => missing.extend(read.winner(admin.now_ms()).is_none().then_some(place)),
+                Reply::Refused(refusal) => return refused(&admin, &refusal),
+                _ => return bad("internal error: unexpected reply from a shard"),
+            }
+        }
+        done += reads.len();
+    }
+    Json(missing).into_response()
+}
+
+/// How many values to read at once after these.
+fn next_read_count(read_count: usize, replies: &[Reply]) -> usize {
+    let largest = replies.iter().map(reply_bytes).max().unwrap_or(0);
+    (SCAN_BYTES_MAX / 4 / largest.max(1)).clamp(1, SCAN_READS_MAX.min(4 * read_count))
 }
 
 /// Where a scan goes on.
@@ -406,8 +486,7 @@ pub async fn scan(
             }
             let reads: Vec<Op> = next.iter().map(read_of).collect();
             let replies = read(&admin, keyspace, &reads, &mut room, body.len()).await;
-            let largest = replies.iter().map(reply_bytes).max().unwrap_or(0);
-            read_count = (SCAN_BYTES_MAX / 4 / largest.max(1)).clamp(1, SCAN_READS_MAX.min(4 * read_count));
+            read_count = next_read_count(read_count, &replies);
             if let Err(refusal) = write_entries(&mut body, next, replies, admin.now_ms()) {
                 return refused(&admin, &refusal);
             }
@@ -474,18 +553,8 @@ mod tests {
         assert_eq!(
             entries,
             [
-                Entry {
-                    key: Bytes::from_static(b"k"),
-                    kind: Kind::String,
-                    value: Bytes::new(),
-                    expires_at_ms: 7
-                },
-                Entry {
-                    key: Bytes::new(),
-                    kind: Kind::Hash,
-                    value: Bytes::from(vec![0xff; 300]),
-                    expires_at_ms: 0
-                }
+                Entry::new("k".into(), Kind::String, Bytes::new(), 7),
+                Entry::new(Bytes::new(), Kind::Hash, vec![0xff; 300].into(), 0)
             ]
         );
         for cut in 1..whole.len() {

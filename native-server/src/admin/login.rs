@@ -3,7 +3,7 @@
 
 use super::early::Queue;
 use super::{Admin, percent_decode, problem};
-use crate::access::{KeyUse, Login, LoginError, Port, User};
+use crate::access::{Actor, Denied, KeyUse, Login, LoginError, Port, User};
 use crate::command::CommandError;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
 use axum::Extension;
@@ -14,7 +14,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
 use kvorum_core::value::Kind;
-use std::net::IpAddr;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// How often the rights of an open WebSocket are checked.
@@ -31,6 +31,8 @@ enum Need {
     Key(&'static str, KeyUse, Vec<u8>),
     /// Commands on all keys.
     AllKeys(&'static [&'static str], KeyUse),
+    /// Reading a backup, and reporting it.
+    Backup,
     Admin,
 }
 
@@ -52,6 +54,8 @@ impl Need {
             "kv" | "elements" => Need::Key("get", KeyUse::READ, key()),
             "bulk" => Need::AllKeys(&["set"], KeyUse::WRITE),
             "scan" => Need::AllKeys(&["scan", "get"], KeyUse::READ),
+            "missing" => Need::AllKeys(&["get"], KeyUse::READ),
+            "backup" => Need::Backup,
             _ => Need::Admin,
         }
     }
@@ -61,6 +65,8 @@ impl Need {
             Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
             Need::Key(command, wanted, key) => (std::slice::from_ref(command), user.may_use(key, *wanted)),
             Need::AllKeys(commands, wanted) => (commands, user.may_use_all(*wanted)),
+            Need::Backup if user.is_admin() => return Ok(()),
+            Need::Backup => (&["sync"], user.may_use_all(KeyUse::READ)),
             Need::Admin => (&["acl|setuser"], true),
         };
         commands.iter().try_for_each(|command| permit_named(user, command.as_bytes()))?;
@@ -84,11 +90,11 @@ pub fn permit_elements(login: &Login, kind: Kind, wanted: KeyUse) -> Result<(), 
 
 /// Where a connection comes from, for the log.
 #[derive(Debug, Clone, Copy)]
-pub struct Remote(IpAddr);
+pub struct Remote(SocketAddr);
 
 impl Connected<IncomingStream<'_, Queue>> for Remote {
     fn connect_info(stream: IncomingStream<'_, Queue>) -> Remote {
-        Remote(stream.remote_addr().ip())
+        Remote(*stream.remote_addr())
     }
 }
 
@@ -112,10 +118,12 @@ pub async fn identify(
         }
         Err(LoginError::Wrong) => {
             // Without a header a browser only asks whether it needs one.
-            if given.is_some() {
-                access.refuse_login(
+            if let Some(given) = given {
+                access.refuse_user(
                     Port::Admin,
-                    format!("client {address} gave a wrong user or password at the admin port"),
+                    address.ip(),
+                    &crate::access::name_in(&given),
+                    format!("addr={address}"),
                 );
             }
             let head = [(header::WWW_AUTHENTICATE, "Basic realm=\"Kvorum\", charset=\"UTF-8\"")];
@@ -130,21 +138,35 @@ pub async fn permit(
     State(admin): State<Admin>,
     ConnectInfo(Remote(address)): ConnectInfo<Remote>,
     Extension(login): Extension<Login>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
-    let need = Need::of(request.method(), request.uri().path());
+    let (need, access) = (Need::of(request.method(), request.uri().path()), &admin.shared.settings.access);
+    let actor = Actor { user: login.user.name.clone(), address: address.ip() };
     let (status, error) = match need.check(&login.user) {
         Ok(()) if login.is_provisional && !matches!(need, Need::Figures | Need::Inside) => {
             (StatusCode::SERVICE_UNAVAILABLE, no_member())
         }
+        Ok(()) if need == Need::Admin && request.method() == Method::POST => {
+            let asked = format!("requested POST {}", request.uri().to_string().escape_default());
+            request.extensions_mut().insert(actor.clone());
+            let response = next.run(request).await;
+            if response.status().is_success() {
+                access.audit().log_request(&actor, &asked);
+            }
+            return response;
+        }
         Ok(()) => return next.run(request).await,
         Err(error) => {
-            let line = format!(
-                "client {address}, user {}, was refused at the admin port: {}",
-                login.user.name, error.message
-            );
-            admin.shared.settings.access.log_refusal(line);
+            access.log_refusal(format!("{actor} was refused at the admin port: {}", error.message));
+            let reason = if error.message == forbidden_key().message { "key" } else { "command" };
+            let denied = Denied {
+                reason,
+                context: "http",
+                object: request.uri().path().into(),
+                user: actor.user.into(),
+            };
+            access.audit().deny(denied, format!("addr={address}"));
             (StatusCode::FORBIDDEN, error)
         }
     };

@@ -96,16 +96,14 @@ fn process_lines(admin: &Admin, text: &mut Text) {
     text.one(
         "kvorum_certificate_left_seconds",
         "gauge",
-        "Seconds until the node's certificate expires.",
+        "Seconds until the first certificate in the node's chains expires.",
         &left,
     );
+    let age =
+        admin.last_backup.age_seconds(admin.now_ms()).map_or("+Inf".into(), |seconds| seconds.to_string());
+    text.one("kvorum_backup_age_seconds", "gauge", "Seconds since the last complete backup began.", &age);
     let failed = crate::reloads::so_far().failed_count;
-    text.one(
-        "kvorum_reloads_failed_total",
-        "counter",
-        "Reloads (SIGHUP) that could not read a file.",
-        &failed,
-    );
+    text.one("kvorum_reloads_failed_total", "counter", "Reloads that could not use a file.", &failed);
     text.head("kvorum_logins_refused_total", "counter", "Logins with a wrong user or password, by port.");
     for (port, name) in Port::ALL {
         text.line("kvorum_logins_refused_total", &[("port", &name)], &settings.access.refused_logins(port));

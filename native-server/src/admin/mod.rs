@@ -2,9 +2,10 @@
 //! by one and in bulk, pictures of the cluster, and events.
 //!
 //! It runs on a thread of its own, with async, because nothing here is on the data path. It asks data threads through
-//! their mailboxes and never drives a shard. Read `calls` first: it is how the other parts get their facts.
+//! their mailboxes and never drives a shard. Read `calls` and `members` first: they are how the other parts get their facts.
 
 mod calls;
+mod members;
 
 mod compaction;
 mod departure;
@@ -14,11 +15,13 @@ mod problems;
 mod refill;
 mod status;
 mod subscribers;
+mod zone;
 
 mod backup;
 mod budget;
 mod elements;
 mod kv;
+mod last_backup;
 mod words;
 
 mod copies;
@@ -40,11 +43,12 @@ mod loss;
 
 pub use compaction::Compaction;
 pub use early::answer_early;
-pub use elements::{Page, Part};
+pub use elements::{Found, Page, Part, found_in, page_op};
 pub use events::Hub;
-pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, read_entries, write_entry};
+pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, SIBLING_MAX, read_entries, write_entry};
 pub use page::{PageFiles, set_page};
 pub use problems::Reported;
+pub use words::Elements;
 
 use crate::reactor::{AdminCallReceiver, Shared, SharedShard};
 use crate::stream::Stream;
@@ -54,7 +58,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use departure::{DepartureQuery, ZoneQuery};
-use kvorum_core::ring::Folder;
+use kvorum_core::ring::{Folder, Liveness};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -69,6 +73,9 @@ const LEFT_TIME: Duration = Duration::from_millis(1_500);
 /// And how often those are looked for that ask in vain.
 const END_PAUSE: Duration = Duration::from_millis(5);
 
+/// Between two looks at the members' clocks.
+const CLOCKS_EVERY: Duration = Duration::from_secs(1);
+
 /// What handlers share.
 #[derive(Clone)]
 pub struct Admin {
@@ -78,6 +85,8 @@ pub struct Admin {
     changing_users: Arc<tokio::sync::Mutex<()>>,
     differing: differing::Differing,
     previews: preview::Previews,
+    pool: members::Pool,
+    last_backup: last_backup::LastBackup,
 }
 
 /// The admin thread at work.
@@ -122,7 +131,16 @@ pub fn start(
                 changing_users: Arc::default(),
                 differing: Default::default(),
                 previews: Default::default(),
+                pool: Default::default(),
+                last_backup: last_backup::LastBackup::read(&shared.settings.data_dir),
             };
+            tokio::spawn(admin.pool.clone().prune());
+            if shared.settings.certificates.is_on() {
+                tokio::spawn(report_clock_lag(admin.clone()));
+            }
+            if let Some(zone) = shared.settings.zone.clone() {
+                tokio::spawn(zone::claim(admin.clone(), zone));
+            }
             tokio::spawn(client_calls::serve(admin.clone(), admin_calls));
             tokio::spawn(refill::watch(admin.clone()));
             let listener = tokio::net::TcpListener::from_std(listener)?;
@@ -141,6 +159,17 @@ pub fn start(
     };
     std::thread::Builder::new().name("admin".into()).spawn(serve).map_err(failed)?;
     Ok(Running { stop, ended })
+}
+
+/// Keeps the certificates informed of the clocks of the members that are not down.
+async fn report_clock_lag(admin: Admin) {
+    loop {
+        let members = admin.control_snapshot().await.map_or_else(Vec::new, |seen| seen.members);
+        let running = members.iter().filter(|member| member.liveness != Liveness::Down);
+        let slowest = running.filter_map(|member| member.clock_ahead_ms).min().unwrap_or(0);
+        admin.shared.settings.certificates.set_clock_lag(slowest.min(0).unsigned_abs());
+        tokio::time::sleep(CLOCKS_EVERY).await;
+    }
 }
 
 fn router(admin: Admin) -> Router {
@@ -165,6 +194,8 @@ fn router(admin: Admin) -> Router {
         .route("/backup/survey", get(backup::survey))
         .route("/backup/page", get(backup::page))
         .route("/backup/journal", get(backup::journal))
+        .route("/backup/done", post(last_backup::done))
+        .route("/users", post(client_calls::add_users))
         .merge(keys(&admin))
         .nest("/keyspace/{number}", keys(&admin))
         .merge(shared)
@@ -191,6 +222,7 @@ fn keys(admin: &Admin) -> Router<Admin> {
         .route("/elements", post(elements::post))
         .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(kv::BULK_BYTES_MAX)))
         .route("/scan", get(kv::scan))
+        .route("/missing", post(kv::missing))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), budget::meter))
 }
 

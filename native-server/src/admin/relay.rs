@@ -33,7 +33,7 @@ fn silent(name: &str) -> Response {
 pub async fn picture(State(admin): State<Admin>, Path(name): Path<String>, uri: Uri) -> Response {
     let path = format!("/picture?{}", uri.query().unwrap_or_default());
     let answer = timeout(ANSWER_MAX, admin.ask_named(&name, &path)).await;
-    match answer.ok().flatten() {
+    match answer.ok().and_then(Result::ok) {
         Some(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
         None => silent(&name),
     }

@@ -5,6 +5,7 @@ use super::Admin;
 use super::problems::{self, Reported};
 use axum::Json;
 use axum::extract::{Query, State};
+use axum::http::Method;
 use kvorum_core::ring::{ClusterView, Liveness, Topology};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -92,6 +93,9 @@ struct Node {
     /// Who takes its place as soon as it has joined.
     successor: String,
     answers: bool,
+    /// Why it does not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    why_no_answer: Option<String>,
     /// Why it takes no writes, if it takes none.
     refusing: Option<String>,
     hints: Option<u64>,
@@ -187,9 +191,11 @@ pub async fn local(admin: &Admin) -> Local {
 async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
     let topology = &view.topology;
     let mut answers: BTreeMap<String, Local> = BTreeMap::from([(own.name.clone(), own)]);
-    for (_, body) in admin.ask_members(view, "/status?local=1").await {
-        if let Ok(local) = serde_json::from_slice::<Local>(&body) {
-            answers.insert(local.name.clone(), local);
+    let mut silences = BTreeMap::new();
+    for (id, answer) in admin.call_members(view, Method::GET, "/status?local=1").await {
+        match answer.map(|body| serde_json::from_slice::<Local>(&body)) {
+            Ok(local) => answers.extend(local.map(|local| (local.name.clone(), local))),
+            Err(why) => silences.extend([(id, why)]),
         }
     }
     let seen = admin.control_snapshot().await.map_or_else(Vec::new, |seen| seen.members);
@@ -218,6 +224,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
             zone: member.zone.clone(),
             successor: member.successor.clone(),
             answers: answer.is_some(),
+            why_no_answer: silences.get(&member.id).cloned(),
             refusing: answer.and_then(|local| local.refusing.clone()),
             hints: answer.map(|local| local.hints),
             keys: answer.map(|local| local.keys),

@@ -1,22 +1,17 @@
 //! The folder of a backup. `manifest.part` is created first and renamed to `manifest.json` last, after everything is
 //! synced. So a folder holds either a complete backup or one that is marked as unfinished, even after a power cut.
 
-use super::keys::{Entry, KeysWriter, Seal, read_block};
-use super::manifest::Manifest;
-use kvorum_core::base::PartitionId;
-use kvorum_core::data::{BackedUp, BackupCheck};
-use kvorum_core::ring::{Extension, Topology};
-use std::collections::BTreeMap;
+use super::keys::{Entry, KeysWriter};
+use super::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use kvorum_core::ring::Topology;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-const MANIFEST: &str = "manifest.json";
+pub(super) const MANIFEST: &str = "manifest.json";
 const MANIFEST_PART: &str = "manifest.part";
-const KEYS: &str = "keys";
-/// Far more than the topology of the largest cluster needs.
-const MANIFEST_BYTES_MAX: u64 = 64 << 20;
+pub(super) const KEYS: &str = "keys";
 
 /// Makes the message for a failed operation on a file.
 pub fn io_failure<'a>(verb: &'a str, path: &'a Path) -> impl Fn(io::Error) -> String + 'a {
@@ -31,7 +26,10 @@ pub fn local_folder(path: PathBuf) -> Result<PathBuf, String> {
     let first = text.split('/').next().unwrap_or_default();
     let is_address = first.split_once(':').is_some_and(|(host, rest)| rest.is_empty() || host.contains('@'));
     if is_address || text == "-" {
-        return Err("only a local folder can be written: give one, and copy it elsewhere afterwards".into());
+        return Err(
+            "only a local folder can be written; `kvorum backup -` writes to a pipe, which can lead anywhere"
+                .into(),
+        );
     }
     Ok(path)
 }
@@ -102,8 +100,7 @@ impl Unfinished {
     }
     /// Adds an entry.
     pub fn push(&mut self, entry: &Entry) -> Result<(), String> {
-        *self.manifest.key_counts.entry(entry.keyspace.0).or_default() += entry.key_count();
-        self.manifest.has_collections |= entry.content() == BackedUp::Collection;
+        self.manifest.count(entry);
         self.keys.push(entry).map_err(|error| io_failure("write", &self.folder.join(KEYS))(error))
     }
     /// Makes the backup complete and durable.
@@ -129,75 +126,19 @@ impl Drop for Unfinished {
     }
 }
 
-/// A finished backup whose manifest is intact. [`Backup::read`] checks the rest.
-#[derive(Debug)]
-pub struct Backup {
-    /// What it holds.
-    pub manifest: Manifest,
-    /// The topology of the cluster when the backup began.
-    pub topology: Topology,
-    /// Says which keyspaces have one journal.
-    extension: Extension,
-    keys: PathBuf,
-}
-
-impl Backup {
-    /// Reads the manifest.
-    pub fn open(folder: &Path) -> Result<Backup, String> {
-        if folder.join(MANIFEST_PART).exists() {
-            return Err(format!(
-                "the backup in {} is unfinished: it is still running, or was interrupted",
-                folder.display()
-            ));
-        }
-        let (path, mut text) = (folder.join(MANIFEST), Vec::new());
-        let read = File::open(&path).and_then(|file| file.take(MANIFEST_BYTES_MAX).read_to_end(&mut text));
-        read.map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => format!("{} is not a backup: {MANIFEST} is missing", folder.display()),
-            _ => io_failure("read", &path)(error),
-        })?;
-        let (manifest, topology) =
-            Manifest::decode(&text).map_err(|why| format!("{} {why}", path.display()))?;
-        let extension = Extension { single: manifest.single, ..Extension::default() };
-        Ok(Backup { manifest, topology, extension, keys: folder.join(KEYS) })
+/// Reads the manifest of a finished backup.
+pub(super) fn read_manifest(folder: &Path) -> Result<(Manifest, Topology), String> {
+    if folder.join(MANIFEST_PART).exists() {
+        return Err(format!(
+            "the backup in {} is unfinished: it is still running, or was interrupted",
+            folder.display()
+        ));
     }
-    /// The partition to which an entry belongs.
-    pub fn partition_of(&self, entry: &Entry) -> PartitionId {
-        match entry.content() {
-            BackedUp::Elements(partition) => partition,
-            _ => self.extension.partition_of(entry.keyspace, &entry.key, self.topology.partition_count()),
-        }
-    }
-    /// Checks every entry and passes it to `take`. The backup is intact only if this returns `Ok`.
-    pub fn read(&self, mut take: impl FnMut(Entry) -> Result<(), String>) -> Result<(), String> {
-        let (name, expected) = (self.keys.display(), self.manifest.keys);
-        let mut file = File::open(&self.keys).map_err(io_failure("open", &self.keys))?;
-        let size = file.metadata().map_err(io_failure("read", &self.keys))?.len();
-        if size != expected.bytes {
-            return Err(format!("{name} is damaged: it has {size} bytes instead of {}", expected.bytes));
-        }
-        let mut counts: BTreeMap<u8, u64> =
-            self.topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect();
-        let (mut seal, mut check) = (Seal::default(), BackupCheck::default());
-        while seal.bytes < size {
-            let offset = seal.bytes;
-            let damaged = |why: String| format!("{name} is damaged in the block at byte {offset}: {why}");
-            for entry in read_block(&mut file, &mut seal).map_err(damaged)? {
-                let keyspace = self.topology.keyspace(entry.keyspace);
-                let keyspace =
-                    keyspace.ok_or_else(|| damaged(format!("there is no keyspace {}", entry.keyspace.0)))?;
-                let checked = check.entry(keyspace, self.partition_of(&entry), &entry.key, &entry.stored);
-                checked.map_err(|error| damaged(error.to_string()))?;
-                *counts.entry(entry.keyspace.0).or_default() += entry.key_count();
-                take(entry)?;
-            }
-        }
-        if seal != expected || counts != self.manifest.key_counts {
-            return Err(format!("{name} and {MANIFEST} are from different backups"));
-        }
-        if !check.has_all_elements() {
-            return Err(format!("{name} is damaged: its elements are not those of its collections"));
-        }
-        Ok(())
-    }
+    let (path, mut text) = (folder.join(MANIFEST), Vec::new());
+    let read = File::open(&path).and_then(|file| file.take(MANIFEST_BYTES_MAX).read_to_end(&mut text));
+    read.map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => format!("{} is not a backup: {MANIFEST} is missing", folder.display()),
+        _ => io_failure("read", &path)(error),
+    })?;
+    Manifest::decode(&text).map_err(|why| format!("{} {why}", path.display()))
 }

@@ -20,6 +20,7 @@ const BLOCK_BYTES: usize = 256 << 10;
 /// Largest block, packed or not. It limits what a damaged length makes a reader allocate.
 const BLOCK_BYTES_MAX: usize = 128 << 20;
 const HEAD_BYTES: usize = 12;
+const CUT_OFF: &str = "it is cut off";
 
 /// One key in a backup, or some elements of large collections: see [`BackedUp`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,7 +102,9 @@ impl<W: Write> KeysWriter<W> {
 pub fn read_block(from: &mut impl Read, seal: &mut Seal) -> Result<Vec<Entry>, String> {
     let (mut length, mut checksum) = ([0; 4], [0; 8]);
     let head = from.read_exact(&mut length).and_then(|()| from.read_exact(&mut checksum));
-    head.map_err(|error| error.to_string())?;
+    head.map_err(|error| {
+        if error.kind() == io::ErrorKind::UnexpectedEof { CUT_OFF.into() } else { error.to_string() }
+    })?;
     let length = u32::from_le_bytes(length);
     if length as usize > BLOCK_BYTES_MAX {
         return Err("its length is wrong".into());
@@ -109,7 +112,10 @@ pub fn read_block(from: &mut impl Read, seal: &mut Seal) -> Result<Vec<Entry>, S
     let mut packed = Vec::new();
     from.take(u64::from(length)).read_to_end(&mut packed).map_err(|error| error.to_string())?;
     *seal = seal.after(&packed);
-    if packed.len() != length as usize || seal.checksum != u64::from_le_bytes(checksum) {
+    if packed.len() != length as usize {
+        return Err(CUT_OFF.into());
+    }
+    if seal.checksum != u64::from_le_bytes(checksum) {
         return Err("its checksum is wrong".into());
     }
     let (size, packed) = lz4_flex::block::uncompressed_size(&packed).map_err(|error| error.to_string())?;

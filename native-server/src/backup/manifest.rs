@@ -7,9 +7,10 @@
 //! Readers ignore fields that they do not know, so a new field needs only `#[serde(default)]`. Increase the format if a
 //! restore that ignores the field would do harm. The topology has a format of its own.
 
-use super::keys::Seal;
+use super::keys::{Entry, Seal};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kvorum_core::base::{Reader, checksum};
+use kvorum_core::data::BackedUp;
 use kvorum_core::ring::Topology;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -18,6 +19,8 @@ use std::fmt;
 
 /// The newest one. Format 2 has collections. A backup without any has format 1, so that older builds can restore it.
 const FORMAT: u32 = 2;
+/// Far more than the topology of the largest cluster needs.
+pub(super) const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
 /// What a backup holds.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -35,7 +38,7 @@ pub struct Manifest {
     pub(super) key_counts: BTreeMap<u8, u64>,
     /// Whether any of them is a collection.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) has_collections: bool,
+    has_collections: bool,
     pub(super) keys: Seal,
     /// The encoded topology in base64. A restore takes everything from it except members and owners.
     topology: String,
@@ -76,6 +79,15 @@ impl Manifest {
     /// The keys of all keyspaces.
     pub fn key_count(&self) -> u64 {
         self.key_counts.values().fold(0, |sum, count| sum.saturating_add(*count))
+    }
+    /// Notes an entry that is written.
+    pub(super) fn count(&mut self, entry: &Entry) {
+        *self.key_counts.entry(entry.keyspace.0).or_default() += entry.key_count();
+        self.has_collections |= entry.content() == BackedUp::Collection;
+    }
+    /// Whether it is of the backup that began with that one.
+    pub(super) fn continues(&self, first: &Manifest) -> bool {
+        (self.began_ms, self.single, &self.topology) == (first.began_ms, first.single, &first.topology)
     }
     fn format(&self) -> u32 {
         if self.has_collections { FORMAT } else { 1 }

@@ -1,18 +1,26 @@
-//! The formats of a backup: its `folder`, which holds a `manifest` and a file of `keys`, and the `wire` format in which
+//! The formats of a backup: a `folder` or a `stream`, which holds a `manifest` and blocks of `keys`, and the `wire` format in which
 //! members send their copies.
 //!
-//! `admin/backup.rs` reads the copies of one member, `cli/backup` merges those of all members and writes the folder, and
-//! `server/restore.rs` makes a data folder from it. This module knows no sockets and no engine.
+//! `admin/backup.rs` reads the copies of one member, and `cli/backup` merges those of all members and writes the backup.
+//! `server/restore.rs` makes a data folder from it, and `cli/restore.rs` writes its `contents` to a running cluster. This module knows no
+//! sockets and no engine.
 
 mod folder;
 pub(crate) mod keys;
 mod manifest;
+mod stream;
+
+mod contents;
+mod reading;
 
 pub mod wire;
 
-pub use folder::{Backup, Unfinished, claim_folder, io_failure, local_folder, sync_folder};
+pub use contents::Contents;
+pub use folder::{Unfinished, claim_folder, io_failure, local_folder, sync_folder};
 pub use keys::Entry;
 pub use manifest::Manifest;
+pub use reading::Backup;
+pub use stream::Streaming;
 
 #[cfg(test)]
 pub(crate) mod tests;

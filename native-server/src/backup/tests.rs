@@ -81,6 +81,28 @@ fn every_changed_byte_and_every_cut_is_noticed() {
 }
 
 #[test]
+fn every_changed_byte_and_every_cut_of_a_stream_is_noticed() {
+    let (folder, mut whole) = (tempfile::tempdir().unwrap(), Vec::new());
+    let entries = write(&folder.path().join("folder"), "milk");
+    let mut stream = Streaming::begin(&mut whole, Manifest::new(&topology(), 0)).unwrap();
+    entries.iter().for_each(|entry| stream.push(entry).unwrap());
+    assert_eq!(stream.finish().unwrap().key_count(), 2);
+    let read = |bytes: &[u8]| {
+        let file = tempfile::NamedTempFile::new_in(folder.path()).unwrap();
+        fs::write(&file, bytes).unwrap();
+        read(file.path())
+    };
+    assert_eq!(read(&whole), Ok(entries));
+    assert!(read(&whole.repeat(2)).unwrap_err().contains("more bytes"));
+    for offset in 1..whole.len() {
+        assert!(read(&whole[..offset]).unwrap_err().contains("cut off"), "byte {offset}");
+        let mut changed = whole.clone();
+        changed[offset] ^= 1;
+        assert!(read(&changed).is_err(), "byte {offset}");
+    }
+}
+
+#[test]
 fn unknown_fields_are_ignored_and_later_formats_are_refused() {
     let mut backup = serde_json::to_value(Manifest::new(&topology(), 0)).unwrap();
     backup["later"] = "field".into();

@@ -1,19 +1,21 @@
-//! `kvorum backup DIR` and `kvorum backup verify DIR`.
+//! `kvorum backup`, to a folder or to stdout, and `kvorum backup verify`.
 
 mod collect;
 mod journal;
 mod overlay;
 
 use super::client::Client;
-use super::{AdminOptions, say};
+use super::{AdminOptions, DONE, complain, say};
 use crate::admin::percent_encode;
 use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
-use crate::backup::{Backup, Manifest, Unfinished, local_folder};
+use crate::backup::{Backup, Entry, Manifest, Streaming, Unfinished, local_folder};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use collect::{Collector, Members};
 use indicatif::{ProgressBar, ProgressFinish};
 use kvorum_core::base::PartitionId;
+use rustix::fs::FileType;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 /// Flags of `kvorum backup`.
@@ -26,13 +28,17 @@ The cluster keeps serving. The backup has all keyspaces with their settings, and
 it began. If too many members are down for that, the command fails and names them. `kvorum restore` makes a new cluster
 from a backup.
 
+With - the backup is one stream on stdout, which `verify -` and `restore -` read:
+  kvorum backup - | aws s3 cp - s3://bucket/monday
+A user that is no administrator needs these rights: +sync %R~*
+
 Exit status: 0 done, 1 failed or damaged, 2 a mistake on the command line."
 )]
 pub struct BackupOptions {
     #[command(subcommand)]
     command: Option<BackupCommand>,
-    /// A new or empty folder for the backup
-    #[arg(value_name = "DIR", required = true, value_parser = PathBufValueParser::new().try_map(local_folder))]
+    /// A new or empty folder for the backup, or - for stdout
+    #[arg(value_name = "DIR", required = true, value_parser = PathBufValueParser::new().try_map(destination))]
     folder: Option<PathBuf>,
     #[command(flatten)]
     admin: AdminOptions,
@@ -42,53 +48,98 @@ pub struct BackupOptions {
 enum BackupCommand {
     /// Read a whole backup and check it; needs no cluster
     Verify {
-        /// Folder of the backup
+        /// Folder of the backup, a file that holds its stream, or - for stdin
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
 }
 
-/// `kvorum backup`.
-pub fn run(options: &BackupOptions) -> u8 {
-    let said = match (&options.command, &options.folder) {
-        (Some(BackupCommand::Verify { folder }), _) => verify(folder),
-        (None, Some(folder)) => {
-            back_up(folder, &options.admin).map_err(|why| format!("no backup was made: {why}"))
+const STDOUT: &str = "-";
+
+fn destination(place: PathBuf) -> Result<PathBuf, String> {
+    match place == Path::new(STDOUT) {
+        true if std::io::stdout().is_terminal() => {
+            Err("stdout is a terminal: redirect it to a file or a pipe".into())
         }
-        (None, None) => unreachable!("clap requires a folder unless there is a subcommand"),
-    };
-    say(said, true)
+        true => Ok(place),
+        false => local_folder(place),
+    }
 }
 
-fn back_up(folder: &Path, admin: &AdminOptions) -> Result<String, String> {
-    let client = Client::new(admin);
-    let mut collector = Collector::begin(&client)?;
-    let mut backup = Unfinished::create(folder, Manifest::new(collector.topology(), collector.began_ms))?;
-    backup.manifest.single = collector.single();
+/// `kvorum backup`.
+pub fn run(options: &BackupOptions) -> u8 {
+    let place = match (&options.command, &options.folder) {
+        (Some(BackupCommand::Verify { folder }), _) => return say(verify(folder), true),
+        (None, place) => place.as_ref().expect("clap requires a folder unless there is a subcommand"),
+    };
+    let client = Client::new(&options.admin);
+    let manifest = match back_up(place, &client) {
+        Ok(manifest) => manifest,
+        Err(why) => return say(Err(format!("no backup was made: {why}")), true),
+    };
+    // A stream to /dev/null or to a closed stdout is no backup that the cluster could count on.
+    let is_discarded = rustix::fs::fstat(std::io::stdout())
+        .is_ok_and(|out| FileType::from_raw_mode(out.st_mode) == FileType::CharacterDevice);
+    if !(place == Path::new(STDOUT) && is_discarded) {
+        report(&client, &manifest);
+    }
+    if place == Path::new(STDOUT) {
+        complain(format!("the backup is complete.\n{manifest}"));
+        return DONE;
+    }
+    say(Ok(format!("The backup in {} is complete.\n{manifest}", place.display())), true)
+}
+
+/// Tells the cluster, for its metric.
+fn report(client: &Client, manifest: &Manifest) {
+    let reported = client.post(&format!("/backup/done?began_ms={}", manifest.began_ms), &[]);
+    // An older node has no such metric.
+    if let Err(why) = reported
+        .and_then(|answer| if matches!(answer.status, 404 | 405) { Ok(Vec::new()) } else { answer.done() })
+    {
+        complain(format!("warning: the cluster's metrics do not show this backup: {why}"));
+    }
+}
+
+fn back_up(place: &Path, client: &Client) -> Result<Manifest, String> {
+    let mut collector = Collector::begin(client)?;
+    let mut manifest = Manifest::new(collector.topology(), collector.began_ms);
+    manifest.single = collector.single();
+    if place == Path::new(STDOUT) {
+        let mut stream = Streaming::begin(std::io::stdout().lock(), manifest)?;
+        collect(&mut collector, &mut |entry| stream.push(entry))?;
+        stream.manifest.without = collector.without;
+        return stream.finish();
+    }
+    let mut folder = Unfinished::create(place, manifest)?;
+    collect(&mut collector, &mut |entry| folder.push(entry))?;
+    folder.manifest.without = collector.without;
+    folder.finish()
+}
+
+fn collect(
+    collector: &mut Collector<'_, Client>,
+    push: &mut dyn FnMut(&Entry) -> Result<(), String>,
+) -> Result<(), String> {
     let count = collector.topology().partition_count();
     let bar = ProgressBar::new(u64::from(count)).with_finish(ProgressFinish::AndClear);
     for partition in (0..count).map(PartitionId) {
         let mut from = Cursor::default();
         while from < Cursor::END {
             let (entries, next) = collector.read(partition, from)?;
-            entries.iter().try_for_each(|entry| backup.push(entry))?;
+            entries.iter().try_for_each(&mut *push)?;
             from = next;
         }
-        collector.read_journals(partition, &mut |entry| backup.push(entry))?;
+        collector.read_journals(partition, push)?;
         bar.inc(1);
     }
-    backup.manifest.without = collector.without;
-    Ok(format!("The backup in {} is complete.\n{}", folder.display(), backup.finish()?))
+    Ok(())
 }
 
-fn verify(folder: &Path) -> Result<String, String> {
-    let backup = Backup::open(folder)?;
-    let bar = ProgressBar::new(backup.manifest.key_count()).with_finish(ProgressFinish::AndClear);
-    backup.read(|entry| {
-        bar.inc(entry.key_count());
-        Ok(())
-    })?;
-    Ok(format!("The backup in {} is intact.\n{}", folder.display(), backup.manifest))
+fn verify(place: &Path) -> Result<String, String> {
+    let manifest = Backup::open(place)?.check()?;
+    let name = if place == Path::new(STDOUT) { "on stdin".into() } else { format!("in {}", place.display()) };
+    Ok(format!("The backup {name} is intact.\n{manifest}"))
 }
 
 fn ask<T: wire::Body>(client: &Client, path: &str) -> Result<T, String> {

@@ -1,24 +1,30 @@
-//! `kvorum cert`: makes the certificates that a cluster needs, without any other program.
+//! `kvorum cert`: makes the certificates that a cluster needs, without any other program. It checks a certificate before it replaces a
+//! file, and takes no authority out of a `ca.crt`.
 
-use super::say;
-use crate::certificates::{CA_FILE, Certificates, NODE_FILE, NODE_KEY_FILE, NODE_NAME};
+use super::{complain, say};
+use crate::certificates::pem::{cause_of, certificates_in, parsed};
+use crate::certificates::{
+    CA_FILE, Certificates, NODE_FILE, NODE_KEY_FILE, NODE_NAME, TlsOptions, peer_name, verifier_of,
+};
 use clap::{Args, Subcommand};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose,
 };
-use std::fs::OpenOptions;
+use rustls::pki_types::{CertificateDer, DnsName, UnixTime};
+use std::fs::Permissions;
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
+use tempfile::NamedTempFile;
 
 /// With rcgen's default, P-384, each handshake holds a data thread for over a millisecond.
 const ALGORITHM: &rcgen::SignatureAlgorithm = &rcgen::PKCS_ECDSA_P256_SHA256;
 
 /// The authority's key: whoever has it can make nodes.
 const CA_KEY_FILE: &str = "ca.key";
-/// What the authority is called. Certificates name it, so it is the same each time.
+/// What a new authority is called.
 const CA_NAME: &str = "Kvorum CA";
 const CA_DAYS: u32 = 3_650;
 const DAY: Duration = Duration::from_secs(86_400);
@@ -49,6 +55,9 @@ pub struct NodeOptions {
     /// Names and addresses by which clients and browsers reach the node; localhost is always included
     #[arg(value_name = "HOST", required = true)]
     hosts: Vec<String>,
+    /// The --peer-name of the cluster's nodes
+    #[arg(long, value_name = "NAME", default_value = NODE_NAME, value_parser = peer_name)]
+    peer_name: DnsName<'static>,
     #[command(flatten)]
     signing: Signing,
 }
@@ -115,9 +124,10 @@ fn make_ca(folder: &Path) -> Result<String, String> {
     }
     let key = KeyPair::generate_for(ALGORITHM).map_err(failed)?;
     let certificate = ca().self_signed(&key).map_err(failed)?;
-    create_folder(folder)?;
-    write(folder, CA_KEY_FILE, &key.serialize_pem(), true)?;
-    write(folder, CA_FILE, &certificate.pem(), false)?;
+    write_all(
+        folder,
+        &[(CA_KEY_FILE, key.serialize_pem().as_bytes()), (CA_FILE, certificate.pem().as_bytes())],
+    )?;
     Ok(format!(
         "{} was created. Keep {CA_KEY_FILE} secret: anyone who has it can add nodes to this cluster.\nFor each node: \
          kvorum cert node HOST --certs {} --out FOLDER",
@@ -130,8 +140,8 @@ fn failed(error: rcgen::Error) -> String {
     format!("the certificate could not be created: {error}")
 }
 
-fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, String> {
-    let names = hosts.iter().map(String::as_str).chain(LOCAL_NAMES).chain([NODE_NAME]);
+fn make_node(NodeOptions { hosts, peer_name, signing }: &NodeOptions) -> Result<String, String> {
+    let names = hosts.iter().map(String::as_str).chain(LOCAL_NAMES).chain([peer_name.as_ref()]);
     let names: Vec<String> = names.map(|name| name.trim_matches(['[', ']']).to_owned()).collect();
     if let Some(odd) = names.iter().find(|name| !is_host(name)) {
         return Err(format!(
@@ -142,11 +152,17 @@ fn make_node(NodeOptions { hosts, signing }: &NodeOptions) -> Result<String, Str
     params.distinguished_name = named(&hosts[0]);
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let out = sign(signing, params, [NODE_FILE, NODE_KEY_FILE])?;
-    // An authority from another tool may have a different name. Nodes would then refuse this certificate.
-    Certificates::read(Some(out), false)?;
+    let (signed, out) = (sign(signing, params)?, signing.out());
+    let options =
+        TlsOptions { certs: Some(out.into()), peer_name: Some(peer_name.clone()), ..TlsOptions::default() };
+    Certificates::check_folder(
+        &options,
+        [&signed.authorities, signed.certificate.pem().as_bytes(), signed.key.as_bytes()],
+    )
+    .map_err(|why| format!("nothing was written: {}", why.message))?;
+    let note = signed.write(signing, [NODE_FILE, NODE_KEY_FILE])?;
     Ok(format!(
-        "{} was created, valid for {} days: kvorum server --certs {} …",
+        "{} was created, valid for {} days: kvorum server --certs {} …{note}",
         out.join(NODE_FILE).display(),
         signing.days,
         out.display()
@@ -164,51 +180,110 @@ fn make_client(ClientOptions { name, signing }: &ClientOptions) -> Result<String
     params.distinguished_name = named(name);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     let (file, key_file) = (format!("client.{name}.crt"), format!("client.{name}.key"));
-    let out = sign(signing, params, [&file, &key_file])?;
+    let (signed, out) = (sign(signing, params)?, signing.out());
+    verifier_of(&certificates_in(&signed.authorities)?)?
+        .verify_client_cert(signed.certificate.der(), &[], UnixTime::now())
+        .map_err(|error| {
+            format!("nothing was written: no node would take the certificate: {}", cause_of(error))
+        })?;
+    let note = signed.write(signing, [&file, &key_file])?;
     Ok(format!(
-        "{} was created, valid for {} days: redis-cli --tls --cacert {CA_FILE} --cert {file} --key {key_file}",
+        "{} was created, valid for {} days: redis-cli --tls --cacert {CA_FILE} --cert {file} --key {key_file}{note}",
         out.join(&file).display(),
         signing.days
     ))
 }
 
-/// Writes a new key and its certificate, and returns their folder.
-fn sign<'a>(
-    signing: &'a Signing,
-    mut params: CertificateParams,
-    [file, key_file]: [&str; 2],
-) -> Result<&'a Path, String> {
-    let Signing { certs, out, days } = signing;
-    let out = out.as_ref().unwrap_or(certs);
-    let read = |file: &str| {
-        let path = certs.join(file);
-        std::fs::read_to_string(&path)
-            .map_err(|error| format!("{}: {error}; create a CA with `kvorum cert ca`", path.display()))
+impl Signing {
+    fn out(&self) -> &Path {
+        self.out.as_ref().unwrap_or(&self.certs)
+    }
+}
+
+/// The contents of the files that are to be written.
+struct Signed {
+    certificate: rcgen::Certificate,
+    key: String,
+    /// Of `ca.crt` beside them.
+    authorities: Vec<u8>,
+    /// That file does not have the signing authority yet.
+    is_added: bool,
+}
+
+/// Makes a new key and its certificate.
+fn sign(signing: &Signing, mut params: CertificateParams) -> Result<Signed, String> {
+    let (certs, out) = (&signing.certs, signing.out());
+    let [key_path, ca_path, out_path] = [certs.join(CA_KEY_FILE), certs.join(CA_FILE), out.join(CA_FILE)];
+    let wrong = |path: &Path, why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
+    let read = |path: &Path| {
+        std::fs::read(path)
+            .map_err(|error| wrong(path, &format!("{error}; create a CA with `kvorum cert ca`")))
     };
-    let (ca_key, ca_certificate) = (read(CA_KEY_FILE)?, read(CA_FILE)?);
-    let ca_key = KeyPair::from_pem(&ca_key)
-        .map_err(|error| format!("{}: {error}", certs.join(CA_KEY_FILE).display()))?;
-    let is_other = std::fs::read_to_string(out.join(CA_FILE)).is_ok_and(|found| found != ca_certificate);
-    if is_other && out.join(CA_KEY_FILE).exists() {
-        return Err(format!(
-            "{} contains the certificate of another CA: choose another --out",
-            out.display()
+    let (ca_key, ca_text) = (read(&key_path)?, read(&ca_path)?);
+    let ca_key = KeyPair::from_pem(&String::from_utf8_lossy(&ca_key)).map_err(|_| {
+        wrong(&key_path, &"expected an unencrypted RSA, P-256, P-384 or Ed25519 key in PKCS#8, as `openssl pkey` writes it")
+    })?;
+    let has_key = |certificate: &CertificateDer<'_>| {
+        parsed(certificate)
+            .is_ok_and(|it| *it.public_key().subject_public_key.data == *ca_key.public_key_raw())
+    };
+    let authority = certificates_in(&ca_text).map_err(|why| wrong(&ca_path, &why))?.into_iter().find(has_key);
+    let authority = authority
+        .ok_or_else(|| wrong(&ca_path, &format!("no certificate in it belongs to {CA_KEY_FILE}")))?;
+    let validity = parsed(&authority)?.validity().clone();
+    if !validity.is_valid() {
+        let (from, to) = (validity.not_before, validity.not_after);
+        return Err(wrong(
+            &ca_path,
+            &format!("the CA is valid only from {from} to {to}; nothing was written"),
         ));
     }
-    let authority = ca();
-    let issuer = Issuer::from_params(&authority, ca_key);
+    if validity.time_to_expiration().is_some_and(|left| left < DAY * signing.days) {
+        complain(format!(
+            "warning: the CA expires on {}, and the new certificate is of no use after that",
+            validity.not_after
+        ));
+    }
+    let (authorities, is_added) = match std::fs::read(&out_path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => (ca_text, true),
+        Err(error) => return Err(wrong(&out_path, &error)),
+        Ok(found) if certificates_in(&found).map_err(|why| wrong(&out_path, &why))?.contains(&authority) => {
+            (found, false)
+        }
+        Ok(_) if out.join(CA_KEY_FILE).exists() => {
+            return Err(format!(
+                "{} contains the certificate of another CA: choose another --out",
+                out.display()
+            ));
+        }
+        Ok(found) => ([found.trim_ascii_end(), b"\n", &ca_text].concat(), true),
+    };
+    let issuer = Issuer::from_ca_cert_der(&authority, ca_key).map_err(failed)?;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
-    valid(&mut params, *days);
+    valid(&mut params, signing.days);
     let key = KeyPair::generate_for(ALGORITHM).map_err(failed)?;
     let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
-    create_folder(out)?;
-    if out != certs {
-        write(out, CA_FILE, &ca_certificate, false)?;
+    Ok(Signed { certificate, key: key.serialize_pem(), authorities, is_added })
+}
+
+impl Signed {
+    /// Writes the files, and returns what the user has to know about `ca.crt`.
+    fn write(&self, signing: &Signing, [file, key_file]: [&str; 2]) -> Result<String, String> {
+        let (out, certificate) = (signing.out(), self.certificate.pem());
+        let is_extended = self.is_added && out.join(CA_FILE).exists();
+        let files = [
+            (CA_FILE, &self.authorities[..]),
+            (key_file, self.key.as_bytes()),
+            (file, certificate.as_bytes()),
+        ];
+        write_all(out, &files[usize::from(!self.is_added)..])?;
+        let note = format!(
+            "\nThis CA was added to {}, beside those that it had. All nodes must trust it before one of them uses the new certificate.",
+            out.join(CA_FILE).display()
+        );
+        Ok(if is_extended { note } else { String::new() })
     }
-    write(out, key_file, &key.serialize_pem(), true)?;
-    write(out, file, &certificate.pem(), false)?;
-    Ok(out)
 }
 
 fn is_host(name: &str) -> bool {
@@ -217,20 +292,23 @@ fn is_host(name: &str) -> bool {
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.*_".contains(&byte))
 }
 
-fn create_folder(folder: &Path) -> Result<(), String> {
-    std::fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))
-}
-
-/// Replaces a file at once, so that a node never reads half of it.
-fn write(folder: &Path, file: &str, text: &str, is_secret: bool) -> Result<(), String> {
-    let (path, new) = (folder.join(file), folder.join(format!("{file}.new")));
-    let failed = |error: std::io::Error| format!("{}: {error}", path.display());
-    let _ = std::fs::remove_file(&new);
-    let mode = if is_secret { 0o600 } else { 0o644 };
-    let mut written =
-        OpenOptions::new().write(true).create_new(true).mode(mode).open(&new).map_err(failed)?;
-    written.write_all(text.as_bytes()).and_then(|()| written.sync_all()).map_err(failed)?;
-    std::fs::rename(&new, &path).map_err(failed)
+/// Replaces files once all of them are written, so that a full disk changes none, and a node never reads half of one.
+fn write_all(folder: &Path, files: &[(&str, &[u8])]) -> Result<(), String> {
+    std::fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    let failed = |file: &str, error: std::io::Error| format!("{}: {error}", folder.join(file).display());
+    let mut written = Vec::new();
+    for (file, bytes) in files {
+        let mode = Permissions::from_mode(if file.ends_with(".key") { 0o600 } else { 0o644 });
+        let new = tempfile::Builder::new().permissions(mode).tempfile_in(folder).and_then(|mut new| {
+            new.write_all(bytes)?;
+            new.as_file().sync_all().map(|()| new)
+        });
+        written.push((file, new.map_err(|error| failed(file, error))?));
+    }
+    let rename = |(file, new): (&&str, NamedTempFile)| {
+        new.persist(folder.join(file)).map(drop).map_err(|it| failed(file, it.error))
+    };
+    written.into_iter().try_for_each(rename)
 }
 
 #[cfg(test)]
@@ -239,7 +317,15 @@ mod tests {
 
     fn node(certs: &Path, out: &Path, host: &str) -> Result<String, String> {
         let (certs, out) = (certs.to_owned(), Some(out.to_owned()));
-        make_node(&NodeOptions { hosts: vec![host.into()], signing: Signing { certs, out, days: 1 } })
+        make_node(&NodeOptions {
+            hosts: vec![host.into()],
+            peer_name: peer_name(NODE_NAME)?,
+            signing: Signing { certs, out, days: 1 },
+        })
+    }
+
+    fn read(folder: &Path) -> Result<Certificates, crate::unusable::Unusable> {
+        Certificates::read(&TlsOptions { certs: Some(folder.into()), ..TlsOptions::default() })
     }
 
     #[test]
@@ -247,7 +333,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         make_ca(folder.path()).unwrap();
         node(folder.path(), folder.path(), "n1").unwrap();
-        let left = Certificates::read(Some(folder.path()), false).unwrap().seconds_left();
+        let left = read(folder.path()).unwrap().seconds_left();
         assert_eq!(left.map(|seconds| (seconds + 1_800) / 3_600), Some(24));
         assert_eq!(Certificates::default().seconds_left(), None);
     }
@@ -257,7 +343,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         make_ca(folder.path()).unwrap();
         node(folder.path(), folder.path(), "n1").unwrap();
-        let certificates = Certificates::read(Some(folder.path()), false).unwrap();
+        let certificates = read(folder.path()).unwrap();
         let [mut sender, mut reader] =
             [certificates.to_node(), certificates.of_node()].map(|tls| tls.unwrap().unwrap());
         let (mut near, mut far) = mio::net::UnixStream::pair().unwrap();
@@ -300,13 +386,10 @@ mod tests {
         }
         // Its own authority does not know it.
         std::fs::copy(theirs.join(CA_FILE), out.join(CA_FILE)).unwrap();
-        assert!(
-            Certificates::read(Some(&out), false)
-                .is_err_and(|why| why.message.contains("no node would take it"))
-        );
+        assert!(read(&out).is_err_and(|why| why.message.contains("no node would take it")));
         // A key of another certificate.
         std::fs::copy(ours.join(CA_FILE), out.join(CA_FILE)).unwrap();
         std::fs::copy(ours.join(CA_KEY_FILE), out.join(NODE_KEY_FILE)).unwrap();
-        assert!(Certificates::read(Some(&out), false).is_err_and(|why| why.message.contains(NODE_KEY_FILE)));
+        assert!(read(&out).is_err_and(|why| why.message.contains(NODE_KEY_FILE)));
     }
 }

@@ -3,18 +3,24 @@
 use super::{AdminOptions, KeysOptions};
 use crate::access::{DEFAULT, basic_header};
 use crate::admin::percent_encode;
+use crate::certificates::pem::certificates_in;
 use crate::certificates::{CA_FILE, provider};
 use serde::Deserialize;
 use std::net::{ToSocketAddrs, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 use ureq::RequestBuilder;
-use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// No answer takes longer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Longest answer: a status of many partitions, a value.
 const ANSWER_BYTES_MAX: u64 = 128 << 20;
+
+/// A page that may be tried again is, this often.
+const TRIES: u32 = 8;
+/// As many as a backup uses at a time.
+const IDLE_COUNT_MAX: usize = 16;
 
 /// Who has signed the certificates of nodes.
 #[derive(Debug, Clone)]
@@ -23,18 +29,14 @@ pub struct Authority(RootCerts);
 impl Authority {
     /// Reads its certificate from a folder.
     pub fn read(folder: &str) -> Result<Authority, String> {
-        let path = Path::new(folder).join(CA_FILE);
-        let failed = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
-        let pem = std::fs::read(&path).map_err(|error| failed(&error))?;
-        let certificates = parse_pem(&pem).filter_map(|item| match item {
-            Ok(PemItem::Certificate(certificate)) => Some(certificate),
-            _ => None,
-        });
-        let certificates: Vec<_> = certificates.collect();
-        if certificates.is_empty() {
-            return Err(failed(&"the file contains no certificate"));
-        }
-        Ok(Authority(certificates.into()))
+        Authority::of_file(&Path::new(folder).join(CA_FILE).to_string_lossy())
+    }
+    /// Reads it from a file.
+    pub fn of_file(file: &str) -> Result<Authority, String> {
+        let pem = std::fs::read(file).map_err(|error| error.to_string());
+        let certificates =
+            pem.and_then(|pem| certificates_in(&pem)).map_err(|why| format!("{file}: {why}"))?;
+        Ok(Authority(certificates.iter().map(|der| Certificate::from_der(der).to_owned()).into()))
     }
 }
 
@@ -107,8 +109,10 @@ impl Client {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .timeout_global(Some(answer_max))
+            .max_idle_connections(IDLE_COUNT_MAX)
+            .max_idle_connections_per_host(IDLE_COUNT_MAX)
             .user_agent("kvorum");
-        let roots = options.certs.clone().map_or_else(|| Vec::new().into(), |Authority(roots)| roots);
+        let roots = options.authority().cloned().map_or_else(|| Vec::new().into(), |Authority(roots)| roots);
         let tls = TlsConfig::builder().unversioned_rustls_crypto_provider(provider()).root_certs(roots);
         let config = config.tls_config(tls.build());
         let base = options.url();
@@ -131,13 +135,20 @@ impl Client {
         }
         if error.contains("certificate") {
             return format!(
-                "{}: {error}; give --certs with the folder of the `ca.crt` that signed its certificate",
+                "{}: {error}; give --certs with the folder of the `ca.crt` that signed its certificate, or --tls-ca with that file",
+                self.shown()
+            );
+        }
+        if error.contains("http parse fail") && self.base.starts_with("https://") {
+            return format!(
+                "{} does not speak HTTP: --admin takes the admin port (7380 by default), not the Redis port",
                 self.shown()
             );
         }
         if error.contains("http parse fail") {
             return format!(
-                "{} does not speak HTTP: if it speaks TLS, give --certs, or https:// before its address",
+                "{} does not speak HTTP: --admin takes the admin port, not the Redis port; if it speaks TLS, give --certs, or \
+                 https:// before its address",
                 self.shown()
             );
         }
@@ -182,6 +193,19 @@ impl Client {
     pub fn post(&self, path: &str, body: &[u8]) -> Result<Answer, String> {
         self.read(self.known(self.agent.post(self.url(path))).send(body))
     }
+}
+
+/// Repeats a request while the cluster may answer it soon.
+pub fn patiently(ask: impl Fn() -> Result<Answer, String>) -> Result<Answer, String> {
+    let mut pause = Duration::from_millis(50);
+    for _ in 1..TRIES {
+        if let Some(answer) = ask().ok().filter(|answer| !matches!(answer.status, 503 | 504)) {
+            return Ok(answer);
+        }
+        std::thread::sleep(pause);
+        pause *= 2;
+    }
+    ask()
 }
 
 /// Whether an admin port is one of this machine: a proxy would look for it on its own, and see keys and values.

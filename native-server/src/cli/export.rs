@@ -1,7 +1,7 @@
 //! `kvorum export`: writes all keys and values to a JSON-lines or CSV file. The file gets its name only when it is
 //! whole; until then the name ends in `.part`.
 
-use super::client::{Answer, Client};
+use super::client::{Answer, Client, patiently};
 use super::status::Status;
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::admin::{Entry, Page, Part, read_entries};
@@ -14,7 +14,6 @@ use serde::Serialize;
 use std::fs::{File, rename};
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
-use std::time::Duration;
 
 /// When a value ends, in Unix milliseconds.
 pub(super) const EXPIRES_COLUMN: &str = "expires_at_ms";
@@ -26,8 +25,6 @@ pub(super) const TEXT_MARK: char = '\'';
 /// A spreadsheet may run a cell that begins with one of these. Some skip blanks first.
 const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 
-/// A page that may be tried again is, this often.
-const TRIES: u32 = 8;
 /// A line has about so many bytes of elements, or a single larger one. An import writes each line in one step, whose size is limited.
 const PART_BYTES_MAX: usize = 256 << 10;
 
@@ -279,19 +276,6 @@ fn name_others(options: &ExportOptions) {
             ));
         }
     }
-}
-
-/// Repeats a request while the cluster may answer it soon.
-fn patiently(ask: impl Fn() -> Result<Answer, String>) -> Result<Answer, String> {
-    let mut pause = Duration::from_millis(50);
-    for _ in 1..TRIES {
-        if let Some(answer) = ask().ok().filter(|answer| !matches!(answer.status, 503 | 504)) {
-            return Ok(answer);
-        }
-        std::thread::sleep(pause);
-        pause *= 2;
-    }
-    ask()
 }
 
 fn pages(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<(), String> {

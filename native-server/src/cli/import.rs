@@ -1,4 +1,5 @@
-//! `kvorum import`: writes each row of a CSV or JSON file to the cluster, as a value under a key made from its columns.
+//! `kvorum import`: writes each row of a CSV or JSON file to the cluster, as a value under a key made from its columns. For the
+//! address of a Redis it hands over to `redis`.
 //!
 //! The parts in the order in which data passes through them: `encoding` turns the file's bytes into UTF-8, and `text`
 //! is a window on that. `records` and `table` find rows in CSV, `objects` finds them in JSON, and `rows` gives either.
@@ -6,13 +7,14 @@
 
 use super::client::Client;
 use super::export::TEXT_SUFFIX;
-use super::{DONE, KeysOptions, NOT_DONE, PARTLY, complain};
+use super::lanes::{Failure, Lanes, Outcome};
+use super::redis::{self, RedisOptions};
+use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::admin::{ENTRY_KEY_BYTES_MAX, Entry};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 use indicatif::{ProgressBar, ProgressStyle};
 use kvorum_core::value::Kind;
-use lanes::{Failure, Lanes, Outcome};
 use row::Row;
 use rows::Rows;
 use std::collections::HashMap;
@@ -34,8 +36,6 @@ mod rows;
 mod row;
 mod template;
 
-mod lanes;
-
 /// Told to stop, it names so many rows that failed; a whole batch may have, for one reason.
 const NAMED_BEFORE_STOP: u64 = 3;
 /// Rows between two looks at what became of others.
@@ -51,19 +51,25 @@ UTF-8 or UTF-16; name any other encoding with --encoding.
 With --exported the file comes from `kvorum export`. Each key gets the same value or elements, and the same expiry time. Keys
 that have expired since are left out. Collections need a strong keyspace: choose it with --keyspace.
 
+From a running Redis, Valkey or Redis Cluster it copies one database with all types and expiry times, and only reads there.
+Collections need a strong keyspace. What cannot be copied is counted and named. After an interruption, run it again.
+
 Examples:
+  kvorum import redis://cache.example --keyspace 1
+  kvorum import redis://cache.example --keyspace 1 --verify
   kvorum import people.csv --key id
   kvorum import cities.jsonl --key 'city:{country}:{name}' --repeat number
   kvorum import big.csv --key id --on-error skip
   kvorum import big.csv --key id --skip-lines 120000     # continue where it stopped
   kvorum import all.jsonl --exported                     # written by `kvorum export all.jsonl`
 
-Exit status: 0 all rows were written, 1 none, 2 a mistake on the command line, 3 some.")]
+Exit status: 0 all rows or keys were written, 1 none, 2 a mistake on the command line, 3 some.")]
 pub struct ImportOptions {
-    /// A .csv, .tsv, .jsonl, .ndjson or .json file
+    /// A .csv, .tsv, .jsonl, .ndjson or .json file, or redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; rediss:// for TLS
+    #[arg(value_name = "FILE|ADDRESS")]
     file: PathBuf,
     /// The column that holds the key, or a template like 'city:{country}:{name}'
-    #[arg(long, value_name = "COLUMN|TEMPLATE", required_unless_present = "exported")]
+    #[arg(long, value_name = "COLUMN|TEMPLATE")]
     key: Option<String>,
     /// Restore a file written by `kvorum export`, with the same keys, values and expiry times
     #[arg(long, conflicts_with_all = ["key", "repeat"])]
@@ -88,6 +94,8 @@ pub struct ImportOptions {
     encoding: Option<&'static Encoding>,
     #[command(flatten)]
     at: KeysOptions,
+    #[command(flatten)]
+    redis: RedisOptions,
 }
 
 /// `--delimiter`.
@@ -131,11 +139,25 @@ struct Tally {
 
 /// `kvorum import`.
 pub fn run(options: &ImportOptions) -> u8 {
+    match (redis::is_address(&options.file), options.key.is_some() || options.exported) {
+        (true, false) if options.skip_lines == 0 => {
+            return redis::run(&options.file, &options.redis, &options.at);
+        }
+        (false, true) => return import_file(options),
+        (true, _) => complain("--key, --exported and --skip-lines are for files, not for a Redis"),
+        (false, false) => complain(
+            "--key or --exported is required for a file; the address of a Redis begins with redis://",
+        ),
+    }
+    MISTAKE
+}
+
+fn import_file(options: &ImportOptions) -> u8 {
     let template = match options.key.as_deref().map(Template::parse).transpose() {
         Ok(template) => template,
         Err(why) => {
             complain(why);
-            return 2;
+            return MISTAKE;
         }
     };
     let wanted = match &template {
@@ -207,14 +229,11 @@ impl Run<'_> {
                 // Written, it would take the place of what is there.
                 Ok(entry) if (1..=now_ms).contains(&entry.expires_at_ms) => self.tally.ended += 1,
                 Ok(entry) if entry.key.len() > ENTRY_KEY_BYTES_MAX => {
-                    self.fail(&Failure {
-                        line,
-                        rows: 1,
-                        why: format!("a key of {} bytes is too long", entry.key.len()),
-                    });
+                    let why = format!("a key of {} bytes is too long", entry.key.len());
+                    self.fail(&Failure { line, rows: 1, why, refused_key: None });
                 }
                 Ok(entry) => lanes.push(line, entry),
-                Err(why) => self.fail(&Failure { line, rows: 1, why }),
+                Err(why) => self.fail(&Failure { line, rows: 1, why, refused_key: None }),
             }
             count += 1;
             if count % SETTLED_EACH == 0 {
@@ -235,7 +254,7 @@ impl Run<'_> {
         let rate = self.tally.written as f64 / self.began.elapsed().as_secs_f64().max(0.001);
         self.bar.set_message(format!("{} rows, {rate:.0}/s", self.tally.written));
     }
-    fn fail(&mut self, Failure { line, rows, why }: &Failure) {
+    fn fail(&mut self, Failure { line, rows, why, .. }: &Failure) {
         self.tally.failed += rows;
         self.resume_at(*line);
         self.tally.named += 1;
@@ -289,12 +308,7 @@ impl Maker {
         if self.repeat == Repeat::Number {
             key = self.numbered(key);
         }
-        Ok(Entry {
-            key: key.into(),
-            kind: Kind::String,
-            value: row.json().to_owned().into(),
-            expires_at_ms: 0,
-        })
+        Ok(Entry::new(key.into(), Kind::String, row.json().to_owned().into(), 0))
     }
     /// A key that no row had before: this one, or this one with a number.
     fn numbered(&mut self, key: String) -> String {

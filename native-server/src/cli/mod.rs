@@ -1,6 +1,6 @@
 //! The `kvorum` command line: one binary for servers and for people.
 //!
-//! `server`, `restore`, `recover`, `check` and `reshard` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
+//! `server`, `restore --data`, `recover`, `check` and `reshard` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
 //! admin port and touch no data folder.
 
 mod cert;
@@ -20,15 +20,18 @@ mod status;
 mod backup;
 mod export;
 mod import;
+mod lanes;
+mod loading;
+mod redis;
+mod restore;
 
 mod sim;
 
 use crate::access::{DEFAULT, read_password};
 use crate::server::{
-    CheckOptions, Failure, RecoverOptions, ReshardOptions, RestoreOptions, ServerOptions, check, recover,
-    reshard, restore, serve,
+    CheckOptions, Failure, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,
 };
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use client::Authority;
 use settings::Settings;
 use std::backtrace::BacktraceStatus;
@@ -96,14 +99,14 @@ enum Command {
     Put(keys::PutOptions),
     /// Delete keys
     Del(keys::DelOptions),
-    /// Store the rows of a CSV or JSON file, each under a key made from its columns
-    Import(import::ImportOptions),
+    /// Copy the keys of a running Redis, or store the rows of a CSV or JSON file
+    Import(Box<import::ImportOptions>),
     /// Write all keys and values to a CSV or JSON-lines file
     Export(export::ExportOptions),
-    /// Copy all data of a running cluster to a folder, or verify such a backup
+    /// Copy all data of a running cluster to a folder or a pipe, or verify such a backup
     Backup(backup::BackupOptions),
-    /// Create the first node of a new cluster from a backup
-    Restore(RestoreOptions),
+    /// Create the first node of a new cluster from a backup, or fill a running, empty cluster
+    Restore(restore::RestoreOptions),
     /// Rebuild a cluster from the data of a stopped node, after a majority of its voters is lost
     Recover(RecoverOptions),
     /// Read all data of a stopped node, and report any damage
@@ -138,6 +141,9 @@ struct AdminOptions {
     /// Folder with the CA certificate (`ca.crt`), for an admin port with TLS
     #[arg(long, value_name = "DIR", env = "KVORUM_CERTS", value_parser = Authority::read)]
     certs: Option<Authority>,
+    /// The same as a file, in place of --certs
+    #[arg(long, value_name = "FILE", env = "KVORUM_TLS_CA", value_parser = Authority::of_file)]
+    tls_ca: Option<Authority>,
     /// User to log in as
     #[arg(long, value_name = "NAME", env = "KVORUM_USER", default_value = DEFAULT)]
     user: String,
@@ -147,6 +153,9 @@ struct AdminOptions {
 }
 
 impl AdminOptions {
+    fn authority(&self) -> Option<&Authority> {
+        self.tls_ca.as_ref().or(self.certs.as_ref())
+    }
     /// The address as requests begin with it. That of a node on this machine is known by the scheme that it had before TLS.
     fn url(&self) -> String {
         let address = if self.admin == ADMIN { ADMIN.trim_start_matches("http://") } else { &self.admin };
@@ -154,7 +163,7 @@ impl AdminOptions {
     }
     /// What the addresses of admin ports begin with where nobody says it.
     fn scheme(&self) -> &'static str {
-        if self.certs.is_some() || self.admin.starts_with("https://") { "https://" } else { "http://" }
+        if self.authority().is_some() || self.admin.starts_with("https://") { "https://" } else { "http://" }
     }
 }
 
@@ -220,7 +229,7 @@ pub fn main() -> ExitCode {
         Command::Import(options) => import::run(&options),
         Command::Export(options) => export::run(&options),
         Command::Backup(options) => backup::run(&options),
-        Command::Restore(options) => tell(restore(&options)),
+        Command::Restore(options) => restore::run(&options),
         Command::Recover(options) => tell(recover(&options)),
         Command::Check(options) => tell(check(&options)),
         Command::Reshard(options) => tell(reshard(&options)),
@@ -235,6 +244,12 @@ pub fn main() -> ExitCode {
 fn parse() -> Result<Cli, u8> {
     let mut line: Vec<OsString> = std::env::args_os().collect();
     let asks = |word: &OsString| word == "--help" || word == "-h";
+    if line.get(1).is_some_and(|word| word == "restore") && !line.iter().any(|word| word == "--into-cluster")
+    {
+        // It asks no node, and the variables for that may name files that do not exist yet.
+        let cli = Cli::command().mut_subcommand("restore", |restore| restore.mut_args(|arg| arg.env(None)));
+        return Ok(Cli::from_arg_matches(&cli.get_matches()).unwrap_or_else(|error| error.exit()));
+    }
     if line.get(1).is_none_or(|word| word != "server") || line.iter().any(asks) {
         return Ok(Cli::parse());
     }

@@ -113,6 +113,8 @@ pub struct Node {
     #[serde(default)]
     free_bytes: Option<u64>,
     answers: bool,
+    #[serde(default)]
+    why_no_answer: Option<String>,
     hints: Option<u64>,
     keys: Option<u64>,
     primaries: usize,
@@ -227,6 +229,11 @@ fn table(status: &Status) -> String {
         status.moving
     );
     let _ = writeln!(text, "hints waiting for their owners: {}", status.hints);
+    for node in status.nodes.iter().filter(|node| node.state != "down") {
+        if let Some(why) = &node.why_no_answer {
+            let _ = writeln!(text, "no answer from the admin port of {} ({}): {why}", node.name, node.admin);
+        }
+    }
     text + &problem_lines(status)
 }
 

@@ -1,11 +1,12 @@
 //! `ACL`: shows the users, and parses changes of them. The cluster decides a change while the client waits.
 
-use super::arguments::{CommandError, arity_of, err, integer, unknown_subcommand};
+use super::arguments::{CommandError, arity_of, err, integer, is, unknown_subcommand};
 use super::description::{self, description_for, description_of};
 use super::{AdminCall, NodeFacts, Plan, Session, Spec, find, rights};
-use crate::access::{Change, DEFAULT, Rule, Secret, User, as_word, random};
+use crate::access::{Change, DEFAULT, Denial, Rule, Secret, User, as_word, random};
 use crate::hex::to_hex;
 use crate::resp::{Args, Replies};
+use std::time::UNIX_EPOCH;
 
 /// The categories of Redis, also those whose commands Kvorum lacks: ACL files name them.
 const CATEGORIES: &str = "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast \
@@ -26,7 +27,7 @@ pub fn plan(
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
     let access = &node.settings().access;
-    let change = |change| Ok(Plan::Wait(Box::new(AdminCall::ChangeUsers(change))));
+    let change = |change| Ok(Plan::Wait(Box::new(AdminCall::ChangeUsers(session.info.actor(), change))));
     let word = description_for(spec, args)
         .name
         .strip_prefix("acl|")
@@ -83,7 +84,17 @@ pub fn plan(
         ("save" | "load", _) => {
             return Err(err("there is no ACL file: the cluster saves each change of its users at once"));
         }
-        ("log", _) => return Err(err("ACL LOG is not supported: denied commands appear in the node's log")),
+        ("log", 3) if is(args.get(2), "reset") => {
+            access.audit().reset();
+            session.info.actor().log("ran ACL LOG RESET");
+            out.ok();
+        }
+        ("log", 2 | 3) => {
+            let count = if args.len() == 3 { integer(args.get(2))? } else { 10 };
+            let denials = access.audit().denials(usize::try_from(count).unwrap_or(0));
+            out.array(denials.len());
+            denials.iter().for_each(|denial| describe_denial(denial, out));
+        }
         _ => return Err(arity_of(spec, word)),
     }
     Ok(Plan::Answered)
@@ -157,4 +168,29 @@ fn describe(user: &User, out: &mut Replies<'_>) {
     }
     out.bulk(b"selectors");
     out.array(0);
+}
+
+fn describe_denial(Denial { id, denied, count, client, created, updated }: &Denial, out: &mut Replies<'_>) {
+    out.map(10);
+    out.bulk(b"count");
+    out.integer(*count as i64);
+    let (reason, context) = (denied.reason.as_bytes(), denied.context.as_bytes());
+    for (field, text) in
+        [("reason", reason), ("context", context), ("object", &denied.object), ("username", &denied.user)]
+    {
+        out.bulk(field.as_bytes());
+        out.bulk(text);
+    }
+    out.bulk(b"age-seconds");
+    out.double(updated.elapsed().unwrap_or_default().as_millis() as f64 / 1_000.0);
+    out.bulk(b"client-info");
+    out.bulk(client.as_bytes());
+    let [created, updated] =
+        [created, updated].map(|time| time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64);
+    for (field, number) in
+        [("entry-id", *id), ("timestamp-created", created), ("timestamp-last-updated", updated)]
+    {
+        out.bulk(field.as_bytes());
+        out.integer(number as i64);
+    }
 }

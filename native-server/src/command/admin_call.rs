@@ -5,7 +5,7 @@ use super::arguments::CommandError;
 use super::login::{self, Hello};
 use super::pubsub::Census;
 use super::{NodeFacts, Session};
-use crate::access::{Change, Credentials, Login, LoginError};
+use crate::access::{Actor, Change, Credentials, Login, LoginError};
 use crate::resp::Replies;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ pub enum AdminCall {
     /// Check the password of an `AUTH`, or of a `HELLO` with these options.
     LogIn(Credentials, Option<Hello>),
     /// Have the cluster decide this.
-    ChangeUsers(Change),
+    ChangeUsers(Actor, Change),
     /// Ask all members for their subscribers.
     CountSubscribers(Census),
 }
@@ -25,7 +25,7 @@ pub enum AdminCall {
 #[derive(Debug)]
 pub enum AdminCallDone {
     /// The password was checked.
-    Checked(Result<Login, LoginError>, Option<Hello>),
+    Checked(Credentials, Result<Login, LoginError>, Option<Hello>),
     /// A user was made or changed.
     Set,
     /// So many users were deleted.
@@ -40,7 +40,9 @@ impl AdminCallDone {
     /// Answers the command that waited.
     pub fn answer(self, session: &mut Session, node: &dyn NodeFacts, out: &mut Replies<'_>) {
         match self {
-            AdminCallDone::Checked(outcome, hello) => login::finish(outcome, hello, session, node, out),
+            AdminCallDone::Checked(given, outcome, hello) => {
+                login::finish(&given, outcome, hello, session, node, out)
+            }
             AdminCallDone::Set => out.ok(),
             AdminCallDone::Deleted(count) => out.integer(count as i64),
             AdminCallDone::Counted(census, counts) => census.encode(&counts, out),

@@ -96,7 +96,7 @@ pub fn run(
             out.bulk((now_us % 1_000_000).to_string().as_bytes());
         }
         Verb::Client => return client::client(spec, args, session, node, out),
-        Verb::Config => config::config(spec, args, node, out)?,
+        Verb::Config => config::config(spec, args, session, node, out)?,
         Verb::SlowLog => node.settings().slow_log.answer(spec, args, out)?,
         Verb::Info => out.verbatim(&info::info(args.from(1), session.keyspace, node)),
         Verb::Command => describe::command(spec, args, out)?,

@@ -91,12 +91,13 @@ fn log_in(
     if outcome == Err(LoginError::Undecided) {
         return Plan::Wait(Box::new(AdminCall::LogIn(given, hello)));
     }
-    finish(outcome, hello, session, node, out);
+    finish(&given, outcome, hello, session, node, out);
     Plan::Answered
 }
 
 /// Answers a login. A client whose login fails stays the user that it was.
 pub fn finish(
+    given: &Credentials,
     outcome: Result<Login, LoginError>,
     hello: Option<Hello>,
     session: &mut Session,
@@ -114,10 +115,7 @@ pub fn finish(
             }
         }
         Err(LoginError::Wrong) => {
-            access.refuse_login(
-                Port::Client,
-                format!("client {} gave a wrong user or password and was refused", session.info.addr.ip()),
-            );
+            access.refuse_user(Port::Client, session.info.addr.ip(), given.name(), session.info.line(0));
             out.error("WRONGPASS", "invalid username-password pair or user is disabled.");
         }
         Err(LoginError::Undecided) => out.error("TRYAGAIN", LoginError::UNDECIDED),

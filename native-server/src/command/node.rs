@@ -55,6 +55,8 @@ pub struct NodeSettings {
     pub access: Access,
     /// How its connections are encrypted, if they are.
     pub certificates: Certificates,
+    /// `--zone`.
+    pub zone: Option<String>,
     /// When it started.
     pub since: Instant,
 }

@@ -575,6 +575,11 @@ fn walk(spec: &Spec, args: Args<'_>, session: &Session, node: &dyn NodeFacts) ->
             if args.len() > 2 || (args.len() == 2 && !is(option, "async") && !is(option, "sync")) {
                 return Err(syntax());
             }
+            // In a transaction it is planned when it is queued, and again at EXEC.
+            if session.queue.is_none() {
+                let name = spec.name.to_ascii_uppercase();
+                session.info.actor().log(format_args!("ran {name} in database {}", session.keyspace.0));
+            }
             let others = node.view().filter(|_| spec.verb == Verb::FlushAll);
             let others = others.into_iter().flat_map(|view| &view.topology.keyspaces);
             let others = others.map(|keyspace| keyspace.id).filter(|id| *id != session.keyspace);

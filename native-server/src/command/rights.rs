@@ -4,7 +4,7 @@ use super::arguments::{CommandError, is};
 use super::description::{description_for, description_of};
 use super::transaction::Queue;
 use super::{NodeFacts, Session, Spec, Verb, pubsub};
-use crate::access::{KeyUse, User};
+use crate::access::{Denied, KeyUse, User};
 use crate::resp::Args;
 
 /// In the words of Redis, by which clients know it.
@@ -39,8 +39,11 @@ pub fn check(
     if login.is_provisional && (spec.verb == Verb::Acl || !description_for(spec, args).is_keyless()) {
         return Err(no_member());
     }
-    let Err(error) = permit(&login.user, spec, args) else { return Ok(()) };
-    access.log_refusal(format!("client {address}, user {}, was refused: {}", login.user.name, error.message));
+    let Err((reason, object, error)) = judge(&login.user, spec, args) else { return Ok(()) };
+    access.log_refusal(format!("{} was refused: {}", session.info.actor(), error.message));
+    let context = if session.queue.is_some() { "multi" } else { "toplevel" };
+    let denied = Denied { reason, context, object: object.into(), user: login.user.name.clone().into() };
+    access.audit().deny(denied, session.info.line(0));
     // A transaction that is refused does nothing, and ends where its client ends it.
     match spec.verb {
         Verb::Multi => session.queue = Some(Queue::refused()),
@@ -52,9 +55,14 @@ pub fn check(
 
 /// Whether the user may run this command on these keys or channels.
 pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), CommandError> {
+    judge(user, spec, args).map_err(|(.., error)| error)
+}
+
+/// `Err` also has the reason and the object, as `ACL LOG` names them.
+fn judge<'a>(user: &User, spec: &Spec, args: Args<'a>) -> Result<(), (&'static str, &'a [u8], CommandError)> {
     let command = description_for(spec, args);
     if !user.may_run(command.name, &command.categories) {
-        return Err(forbidden(user, command.name));
+        return Err(("command", command.name.as_bytes(), forbidden(user, command.name)));
     }
     // These show or compare the value, which their descriptions do not say.
     let also_reads = match spec.verb {
@@ -71,13 +79,15 @@ pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), CommandErr
             writes: keys.flags.iter().any(|flag| matches!(*flag, "insert" | "update" | "delete")),
         };
         if !user.may_use(args.get(index), wanted) {
-            return Err(forbidden_key());
+            return Err(("key", args.get(index), forbidden_key()));
         }
     }
-    if pubsub::names_in(spec.verb, args)
-        .is_some_and(|(topic, mut names)| names.any(|name| !user.may_use_channel(topic, name)))
+    let names = pubsub::names_in(spec.verb, args);
+    if let Some(name) =
+        names.and_then(|(topic, mut names)| names.find(|name| !user.may_use_channel(topic, name)))
     {
-        return Err(CommandError { code: "NOPERM", message: "No permissions to access a channel".into() });
+        let error = CommandError { code: "NOPERM", message: "No permissions to access a channel".into() };
+        return Err(("channel", name, error));
     }
     Ok(())
 }

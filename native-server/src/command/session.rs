@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use super::transaction::{Queue, Watched};
 use super::{Verb, specs};
-use crate::access::{Access, DEFAULT, Login};
+use crate::access::{Access, Actor, DEFAULT, Login};
 use crate::pubsub::{Address, Subscriptions, Topic};
 use crate::resp::Protocol;
 use kvorum_core::base::{KeyspaceId, Micros};
@@ -92,6 +92,10 @@ impl ClientInfo {
     /// The user that it is logged in as.
     pub fn user(&self) -> String {
         self.with(|names| names.user.clone())
+    }
+    /// Who it is, for the log.
+    pub fn actor(&self) -> Actor {
+        Actor { user: self.user(), address: self.addr.ip() }
     }
     fn with<T>(&self, use_names: impl FnOnce(&mut Names) -> T) -> T {
         use_names(&mut self.names.lock().unwrap_or_else(PoisonError::into_inner))

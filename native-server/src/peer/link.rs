@@ -1,6 +1,9 @@
 //! An outgoing connection to one peer address. A [`Link`] connects, greets, sends what is queued, and connects again
 //! when the connection breaks. Its queue is bounded. Messages beyond the bound, and those that are queued when a
 //! connection breaks, are dropped, as if the network had lost them.
+//!
+//! After a change of certificates it reconnects without losing a message: it ends its side between two messages, waits until the peer
+//! has read everything and closed, and keeps its queue for the next connection.
 
 use super::admission::{censor, parties};
 use super::broadcast::Sent;
@@ -10,7 +13,7 @@ use super::reach::{Counted, Direction};
 use super::route::Route;
 use crate::access::Challenge;
 use crate::keepalive::{give_up_soon, keep_alive};
-use crate::stream::{ReadOutcome, Stream};
+use crate::stream::{ReadOutcome, Standing, Stream};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, Protocols, split_frame};
 use kvorum_core::ring::{ClusterView, Member};
@@ -66,6 +69,8 @@ enum State {
     Greeting { stream: Stream, since: Micros, is_connected: bool },
     /// Working.
     Up { stream: Stream, since: Micros },
+    /// Waiting for the peer to close, in order to reconnect with the current certificates.
+    Closing { stream: Stream, since: Micros },
 }
 
 /// An outgoing connection to one peer address.
@@ -92,6 +97,10 @@ pub struct Link {
     pause: Micros,
     out: Vec<u8>,
     out_at: usize,
+    /// The socket has taken only a part of the queue, and so perhaps of a message.
+    is_mid_write: bool,
+    /// From [`State::Closing`] until the next connection works or fails. The member does not count as down meanwhile.
+    is_renewing: bool,
     /// Messages for whoever answers here, with their ids. Who that is decides what of them is sent.
     addressed: Vec<(u64, ControlMessage)>,
     input: Vec<u8>,
@@ -138,6 +147,8 @@ impl Link {
             pause: RETRY_MIN,
             out: Vec::new(),
             out_at: 0,
+            is_mid_write: false,
+            is_renewing: false,
             addressed: Vec::new(),
             input: Vec::new(),
             progress_at: now,
@@ -235,7 +246,9 @@ impl Link {
         if queued == 0 {
             self.progress_at = now;
         }
-        queued <= spared_bytes + if self.is_up() { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
+        queued
+            <= spared_bytes
+                + if self.is_up() || self.is_renewing { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
     }
     /// Whether who answers there is the expected member, and may have subscribers.
     fn takes_broadcasts(&self) -> bool {
@@ -297,7 +310,7 @@ impl Link {
                 Some(*since + CONNECT_MAX_HURRIED)
             }
             State::Resolving { .. } => None,
-            State::Greeting { since, .. } => Some(*since + CONNECT_MAX),
+            State::Greeting { since, .. } | State::Closing { since, .. } => Some(*since + CONNECT_MAX),
             State::Up { since, .. } if self.may_find_member_elsewhere() => {
                 Some(if self.route.is_hurried() { *since } else { *since + OTHER_NODE_MAX })
             }
@@ -360,6 +373,7 @@ impl Link {
         }
         match &self.state {
             State::Idle { .. } => Change::None,
+            State::Closing { .. } => self.fail(now, "it does not close the old connection"),
             State::Resolving { .. } => self.fail(now, "its name was not looked up in time"),
             State::Greeting { is_connected: false, .. } => self.fail(now, "no connection within a second"),
             State::Greeting { .. } => self.fail(now, NO_HELLO),
@@ -396,7 +410,7 @@ impl Link {
         self.is_expected = false;
         // Half a frame may have gone out: what is queued starts again at nothing.
         self.out.clear();
-        self.out_at = 0;
+        (self.out_at, self.is_mid_write, self.is_renewing) = (0, false, false);
         self.addressed.clear();
         self.broadcasts.on_broken();
         Change::Down
@@ -424,8 +438,40 @@ impl Link {
                 return self.fail(now, "it takes no bytes");
             }
         }
+        self.close_if_outdated(now);
+        if matches!(self.state, State::Closing { .. }) {
+            self.await_close(now, scratch);
+            return Change::None;
+        }
         let change = self.read(now, view, scratch);
         if change == Change::Down { change } else { self.flush(now).max_with(change) }
+    }
+    /// Begins to reconnect if the certificates have changed. In the middle of a message, a distrusted connection fails instead.
+    #[inline]
+    fn close_if_outdated(&mut self, now: Micros) {
+        let State::Up { stream, .. } = &mut self.state else { return };
+        if self.is_mid_write || stream.standing() == Standing::Good {
+            return;
+        }
+        if let State::Up { mut stream, .. } =
+            std::mem::replace(&mut self.state, State::Idle { retry_at: now })
+        {
+            // If this fails, so does the next read.
+            let _ = stream.end_writing();
+            (self.state, self.is_renewing) = (State::Closing { stream, since: now }, true);
+        }
+    }
+    fn await_close(&mut self, now: Micros, scratch: &mut [u8]) {
+        let State::Closing { stream, .. } = &mut self.state else { return };
+        match stream.read(scratch) {
+            Ok(ReadOutcome::Nothing) => return,
+            // A last note. The end may have come with it, and then no event follows.
+            Ok(ReadOutcome::Bytes(_)) if matches!(stream.read(scratch), Ok(ReadOutcome::Nothing)) => return,
+            Ok(ReadOutcome::End) => {}
+            _ => self.broadcasts.on_broken(),
+        }
+        self.input.clear();
+        (self.state, self.hello) = (State::Idle { retry_at: now }, None);
     }
     /// After its hello a peer sends only notes here.
     fn read(&mut self, now: Micros, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
@@ -520,7 +566,7 @@ impl Link {
         if let State::Greeting { stream, .. } = state {
             self.state = State::Up { stream, since: now };
         }
-        self.pause = RETRY_MIN;
+        (self.pause, self.is_renewing) = (RETRY_MIN, false);
         self.progress_at = now;
         let spoken = self.hello.as_ref().and_then(|hello| self.me.protocols.common(hello.protocols));
         self.protocol = spoken.unwrap_or(Protocols::ALL.oldest);
@@ -548,6 +594,7 @@ impl Link {
         if self.broadcasts.has_gap() && self.make_room(now, 0) {
             self.report_gap(now, self.out.len());
         }
+        self.close_if_outdated(now);
         let State::Up { stream, .. } = &mut self.state else { return Change::None };
         if self.out_at < self.out.len() {
             match stream.write(&self.out[self.out_at..]) {
@@ -558,7 +605,8 @@ impl Link {
                 }
                 Err(error) => return self.fail(now, &plain(&error)),
             }
-            if self.out_at < self.out.len() {
+            self.is_mid_write = self.out_at < self.out.len();
+            if self.is_mid_write {
                 if self.out_at > QUEUE_BYTES_MAX / 2 {
                     self.out.drain(..self.out_at);
                     self.out_at = 0;
@@ -576,7 +624,9 @@ impl Link {
     /// The connection, to be deregistered.
     pub fn stream(&mut self) -> Option<&mut Stream> {
         match &mut self.state {
-            State::Greeting { stream, .. } | State::Up { stream, .. } => Some(stream),
+            State::Greeting { stream, .. } | State::Up { stream, .. } | State::Closing { stream, .. } => {
+                Some(stream)
+            }
             _ => None,
         }
     }

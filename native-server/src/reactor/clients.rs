@@ -51,6 +51,8 @@ pub struct Clients {
     resumable: Vec<u32>,
     /// The epoch of the users that the rights of the clients were last compared with.
     users_epoch: u64,
+    /// That of the certificates by which the connections were last checked.
+    certificates_version: u64,
 }
 
 type Connections = Slab<Box<Connection>>;
@@ -388,6 +390,26 @@ impl Clients {
             let is_late =
                 connection.session.login().is_none() && connection.session.info.since.elapsed() >= timeout;
             if is_late && !matches!(connection.blocked(), Blocked::Start) {
+                self.dispatcher.abort(connection);
+            }
+        }
+    }
+
+    /// If the certificates have changed, closes the clients whose own are no longer trusted. One that is blocked would otherwise still
+    /// take an element, which it could not be sent.
+    #[inline]
+    pub fn close_distrusted(&mut self, cx: &Context<'_>) {
+        let version = cx.shared.settings.certificates.version();
+        if std::mem::replace(&mut self.certificates_version, version) == version {
+            return;
+        }
+        for (_, connection) in &mut self.connections {
+            if connection.is_distrusted() {
+                let line = format!(
+                    "client {} is disconnected: its certificate is no longer trusted",
+                    connection.session.info.addr.ip()
+                );
+                cx.shared.settings.access.log_refusal(line);
                 self.dispatcher.abort(connection);
             }
         }

@@ -26,7 +26,7 @@ use super::transit::is_repeatable;
 use crate::budget::{Account, SHARE_BYTES, Urgency};
 use crate::command::{Answer, Moment, Plan, Session, Summary, Task};
 use crate::resp::{Parser, Replies};
-use crate::stream::{ReadOutcome, Stream, has_hung_up, unacknowledged_bytes};
+use crate::stream::{ReadOutcome, Standing, Stream, has_hung_up, unacknowledged_bytes};
 use allowance::{Allowance, Side};
 use input::Input;
 use intake::{ARGUMENT_BYTES, Intake};
@@ -408,6 +408,10 @@ impl Connection {
     #[inline]
     pub fn is_broken(&self) -> bool {
         matches!(self.phase, Phase::Broken)
+    }
+    /// Whether its certificate would be refused now.
+    pub fn is_distrusted(&mut self) -> bool {
+        self.stream.standing() == Standing::Distrusted
     }
     /// Begins to close after a protocol error.
     pub fn drain(&mut self, now: Micros) {

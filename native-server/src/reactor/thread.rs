@@ -162,6 +162,7 @@ impl<'a> DataThread<'a> {
         self.cx.pause.begin_turn(now, has_all_events);
         self.cx.throttled.begin_turn(shared);
         self.clients.begin_turn(&self.cx);
+        self.clients.close_distrusted(&self.cx);
         if self.cx.thread == 0 {
             shared.watch.look(now);
             if self.sample_at <= now.mono {

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 ///  lock      held while a server runs on it
 ///  node      the format, the number of the store and its count of shards, as text
 ///  shard-0/  one folder for each shard's engine
+///  last-backup  when the cluster's last complete backup began, for a metric
 ///  reshard/  while the number of shards is being changed
 /// ```
 ///

@@ -27,5 +27,5 @@ pub use data_dir::DataDir;
 pub use options::ServerOptions;
 pub use recover::{RecoverOptions, recover};
 pub use reshard::{ReshardOptions, reshard};
-pub use restore::{RestoreOptions, restore};
-pub use run::{Failure, serve};
+pub use restore::restore;
+pub use run::{Failure, KEY_BYTES_MAX, VALUE_BYTES_MAX, serve};

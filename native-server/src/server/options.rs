@@ -3,7 +3,7 @@
 
 use super::advertise::Advertise;
 use crate::access::Access;
-use crate::certificates::Certificates;
+use crate::certificates::{Certificates, TlsOptions};
 use crate::tuning::Tunables;
 use crate::unusable::Unusable;
 use clap::{Args, ValueEnum};
@@ -56,6 +56,9 @@ pub struct ServerOptions {
     /// Name of this node, unique in its cluster
     #[arg(long)]
     pub name: String,
+    /// Zone of this node, such as its rack or availability zone; the copies of a key go to different zones. Applied at each start
+    #[arg(long, value_name = "NAME", value_parser = zone)]
+    pub zone: Option<String>,
     /// Create a new cluster
     #[arg(long, conflicts_with = "join")]
     pub bootstrap: bool,
@@ -125,14 +128,11 @@ pub struct ServerOptions {
     #[arg(long, hide = true, default_value_t = Protocols::ALL.newest, value_name = "NUMBER",
         value_parser = clap::value_parser!(u16).range(i64::from(Protocols::ALL.oldest)..=i64::from(Protocols::ALL.newest)))]
     pub peer_protocol: u16,
-    /// Folder with certificates from `kvorum cert`. All ports then use TLS, and other nodes must present a certificate
-    #[arg(long, value_name = "DIR")]
-    pub certs: Option<PathBuf>,
-    /// Require Redis clients at --listen to present a certificate signed by the CA (see `kvorum cert client`)
-    #[arg(long, requires = "certs")]
-    pub require_client_certs: bool,
+    /// Certificates.
+    #[command(flatten)]
+    pub tls: TlsOptions,
     /// Additional address for Redis clients, without TLS
-    #[arg(long, value_name = "ADDR", requires = "certs")]
+    #[arg(long, value_name = "ADDR", requires = "tls")]
     pub listen_plain: Option<String>,
     /// File with the password of the user `default`, which clients, the command line and the page have to give
     #[arg(long, value_name = "FILE")]
@@ -219,6 +219,12 @@ fn at_least(bytes_min: u64, text: &str) -> Result<u64, String> {
     if bytes < bytes_min { Err(format!("must be at least {}M", bytes_min >> 20)) } else { Ok(bytes) }
 }
 
+/// `--zone`.
+fn zone(text: &str) -> Result<String, String> {
+    let is_name = (1..=64).contains(&text.len()) && !text.chars().any(char::is_control);
+    is_name.then(|| text.to_owned()).ok_or_else(|| "expected a name of 1 to 64 bytes".into())
+}
+
 /// The address of a flag, looked up.
 fn address_of(flag: &str, text: &str) -> Result<SocketAddr, Unusable> {
     let mut found = text.to_socket_addrs().map_err(|error| Unusable {
@@ -283,7 +289,7 @@ impl ServerOptions {
     /// Reads the password and the certificates.
     pub fn secrets(&self) -> Result<(Access, Certificates), Unusable> {
         let access = Access::read(self.password_file.as_deref(), self.unlock_default_user)?;
-        Ok((access, Certificates::read(self.certs.as_deref(), self.require_client_certs)?))
+        Ok((access, Certificates::read(&self.tls)?))
     }
     /// Looks up the addresses to listen on.
     pub fn addresses(&self) -> Result<Addresses, Unusable> {
@@ -300,7 +306,7 @@ impl ServerOptions {
             return Err("only a strong keyspace can be single: give --mode strong with --single".into());
         }
         let (by_password, by_certificate) =
-            (("--password-file", self.password_file.is_some()), ("--certs", self.certs.is_some()));
+            (("--password-file", self.password_file.is_some()), ("--certs", self.tls.is_on()));
         let ports = [
             ("listen", Some(addresses.listen), by_password),
             ("listen-plain", addresses.plain, by_password),
@@ -350,9 +356,9 @@ impl ServerOptions {
     }
     /// Whether passwords and data go over a network as they are.
     pub fn is_readable_by_others(&self, addresses: Addresses) -> bool {
-        let plain = match self.certs {
-            None => [Some(addresses.listen), Some(addresses.admin)],
-            Some(_) => [addresses.plain, None],
+        let plain = match self.tls.is_on() {
+            false => [Some(addresses.listen), Some(addresses.admin)],
+            true => [addresses.plain, None],
         };
         self.password_file.is_some() && plain.iter().flatten().any(|address| !address.ip().is_loopback())
     }

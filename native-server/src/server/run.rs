@@ -20,6 +20,7 @@ use crate::reactor::{
     ClientSockets, ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING,
     Readers, ShardDriver, ShardMail, ShardTables, Shared, SharedShard, Stage, WAKER,
 };
+use crate::reloads::{self, Part};
 use crate::tuning::Tuning;
 use crate::unusable::Unusable;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
@@ -110,6 +111,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
         (access.clone(), certificates.clone()),
         options.config.as_ref().map(|_| reread),
     )?;
+    certificates.watch().map_err(|error| format!("the certificates cannot be watched: {error}"))?;
     let open_max = files::raise_limit();
     // Nothing is written before it is known that no older cluster takes this node for a member.
     let is_newborn = options.bootstrap && !options.data.join("node").exists();
@@ -295,6 +297,7 @@ fn settings(
         slow_log: Arc::default(),
         channels: crate::pubsub::Channels::new(budget.bytes_max()).into(),
         away_max: options.away_max.0,
+        zone: options.zone.clone(),
         memory_bytes,
         budget: budget.into(),
         protocols: Protocols { newest: options.peer_protocol, ..Protocols::ALL },
@@ -439,7 +442,7 @@ fn control(
         (None, true) => Start::Join { seed: String::new() },
         (None, false) => return Err(homeless()),
     };
-    let config = ControlConfig {
+    let mut config = ControlConfig {
         protocol: options.peer_protocol,
         name: settings.name.clone(),
         store: settings.store(),
@@ -452,12 +455,12 @@ fn control(
         trace: false,
     };
     if Control::name_restored(&mut kept, &config) && options.join.is_some() {
-        let message = format!(
-            "{} was restored from a backup and begins a new cluster: start this node without --join. Only one node is \
-             restored; the others join it with empty data folders",
+        tracing::warn!(
+            "{} was restored from a backup, so this node begins a new cluster and ignores --join. Only one node is restored; \
+             the others join it with empty data folders",
             settings.data_dir
         );
-        return Err(Failure { message, status: 2 });
+        config.start = Start::Join { seed: String::new() };
     }
     Ok(Control::new(clock.now(), config, kept))
 }
@@ -556,17 +559,12 @@ fn watch_signals(
                 let tune = reread.zip(running.get()).map_or(Ok(()), |(reread, shared)| {
                     reread().map(|options| shared.settings.tuning.set(options.tunables()))
                 });
-                // One broken file does not hold the others back.
-                let failures: Vec<_> =
-                    [access.renew().map_err(String::from), certificates.renew().map_err(String::from), tune]
-                        .into_iter()
-                        .filter_map(Result::err)
-                        .collect();
-                crate::reloads::note(&failures);
-                failures.iter().for_each(|why| {
-                    tracing::error!("{why}; for this part what was read before stays in force, and the others were read again")
-                });
-                if failures.is_empty() {
+                let outcomes = [
+                    (Part::Password, access.renew().map_err(String::from)),
+                    (Part::Certificates, certificates.renew().map_err(String::from)),
+                    (Part::Settings, tune),
+                ];
+                if reloads::note(outcomes) {
                     tracing::info!(
                         "password, certificates, log level, request time, most connections and the slow log's limits were read again; \
                          other settings need a restart"

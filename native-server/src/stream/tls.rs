@@ -2,18 +2,33 @@
 //! async code share it.
 
 use super::ReadOutcome;
+use rustls::pki_types::CertificateDer;
 use rustls::{AlertDescription, CertificateError, Connection, Error};
 use std::cell::Cell;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::ops::Range;
 
-/// Of somebody who ends the connection before it is encrypted, or sends something else.
-const NO_TLS: &str = "it does not speak TLS: does it run with --certs?";
+/// What has become of a connection since its handshake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// Nothing has changed.
+    Good,
+    /// This node has a newer certificate than the one that it showed.
+    Outdated,
+    /// The other side's certificate would be refused now. Reads and writes fail.
+    Distrusted,
+}
+
+/// Checks a connection against the certificates that are in force.
+pub trait Trust: std::fmt::Debug + Send + Sync {
+    /// Called for each read and write, with the other side's chain.
+    fn judge(&mut self, chain: &[CertificateDer<'_>]) -> Standing;
+}
 
 /// Why an encrypted connection cannot be.
-fn said(error: Error) -> String {
+fn said(error: Error, no_tls: &str) -> String {
     match error {
-        Error::InvalidMessage(_) => NO_TLS.into(),
+        Error::InvalidMessage(_) => no_tls.into(),
         Error::NoCertificatesPresented => "it shows no certificate".into(),
         Error::InvalidCertificate(CertificateError::ExpiredContext { .. }) => {
             "its certificate has expired".into()
@@ -35,6 +50,10 @@ fn said(error: Error) -> String {
 /// One side of an encrypted connection.
 #[derive(Debug)]
 pub struct Tls {
+    /// What is said of somebody who ends the connection before it is encrypted, or sends something else.
+    pub no_tls: &'static str,
+    /// Set if the other side has to show a certificate.
+    pub trust: Option<Box<dyn Trust>>,
     connection: Connection,
     inbox: Inbox,
     /// Bytes that were looked at and not taken.
@@ -122,11 +141,32 @@ impl<S: Write> Write for Writing<'_, S> {
 
 impl From<Connection> for Tls {
     fn from(connection: Connection) -> Tls {
-        Tls { connection, inbox: Inbox::default(), seen: Vec::new(), encrypted: 0, is_ending: false }
+        Tls {
+            no_tls: "it does not speak TLS: does it run with --certs?",
+            trust: None,
+            connection,
+            inbox: Inbox::default(),
+            seen: Vec::new(),
+            encrypted: 0,
+            is_ending: false,
+        }
     }
 }
 
 impl Tls {
+    /// What has become of it since its handshake.
+    #[inline]
+    pub fn standing(&mut self) -> Standing {
+        let Some(trust) = &mut self.trust else { return Standing::Good };
+        trust.judge(self.connection.peer_certificates().unwrap_or_default())
+    }
+    #[inline]
+    fn check_trust(&mut self) -> io::Result<()> {
+        if self.standing() == Standing::Distrusted {
+            return Err(io::Error::new(ErrorKind::InvalidData, "its certificate is no longer trusted"));
+        }
+        Ok(())
+    }
     /// Goes on with the handshake; true once it is over.
     pub fn greet<S: Read + Write>(&mut self, socket: &mut S) -> io::Result<bool> {
         while self.connection.is_handshaking() {
@@ -134,7 +174,7 @@ impl Tls {
             match self.receive(socket)? {
                 Received::Some => {}
                 Received::Nothing => return Ok(false),
-                Received::End => return Err(io::Error::new(ErrorKind::UnexpectedEof, NO_TLS)),
+                Received::End => return Err(io::Error::new(ErrorKind::UnexpectedEof, self.no_tls)),
             }
         }
         self.send(socket)
@@ -152,7 +192,8 @@ impl Tls {
         };
         let processed = self.connection.process_new_packets();
         let sent = self.send(socket);
-        let state = processed.map_err(|error| io::Error::new(ErrorKind::InvalidData, said(error)))?;
+        let state =
+            processed.map_err(|error| io::Error::new(ErrorKind::InvalidData, said(error, self.no_tls)))?;
         self.is_ending = state.peer_has_closed();
         sent.map(|_| received)
     }
@@ -162,6 +203,7 @@ impl Tls {
         socket: &mut S,
         into: &mut [u8],
     ) -> io::Result<(ReadOutcome, bool)> {
+        self.check_trust()?;
         if !self.seen.is_empty() {
             let count = self.seen.len().min(into.len());
             into[..count].copy_from_slice(&self.seen[..count]);
@@ -231,6 +273,7 @@ impl Tls {
     }
     /// Writes what the socket takes now, and returns how many bytes that is. The others are to be offered again as they are.
     pub fn write<S: Write>(&mut self, socket: &mut S, bytes: &[u8]) -> io::Result<usize> {
+        self.check_trust()?;
         let mut written = 0;
         loop {
             if !self.send(socket)? || self.connection.is_handshaking() {
@@ -246,6 +289,7 @@ impl Tls {
     /// Encrypts as much as it can keep, which need not be offered again. `None` if the socket does not take what was kept
     /// before.
     pub fn take<S: Write>(&mut self, socket: &mut S, bytes: &[u8]) -> io::Result<Option<usize>> {
+        self.check_trust()?;
         if !self.send(socket)? {
             return Ok(None);
         }
@@ -253,8 +297,9 @@ impl Tls {
         self.send(socket)?;
         Ok(Some(count))
     }
-    /// Tells the other side that nothing more will be sent.
+    /// Tells the other side that nothing more will be sent. The caller may wait for its end, but must not use what it still sends.
     pub fn end_writing<S: Write>(&mut self, socket: &mut S) -> io::Result<bool> {
+        self.trust = None;
         self.connection.send_close_notify();
         self.send(socket)
     }

@@ -30,6 +30,8 @@ const FAILURES: &[(&str, &str, &str)] = &[
     ("KvorumHintsPileUp", "kvorum_hint_bytes", "3000000000+0"),
     ("KvorumMoveStalled", "kvorum_ring_moving_partitions", "5+0"),
     ("KvorumFewFileDescriptors", "process_max_fds", "10+0"),
+    ("KvorumBackupOld", "kvorum_backup_age_seconds", "93000+60"),
+    ("KvorumBackupOld", "kvorum_uptime_seconds", "93000+60"),
     ("KvorumLogLinesLost", "kvorum_log_lines_lost_total", "0+1"),
     ("KvorumLoginsRefused", "kvorum_logins_refused_total{port=\"client\"", "0+60"),
 ];

@@ -19,23 +19,23 @@ const FLAGS: [&str; 4] = ["--partitions", "64", "--memory", "8M"];
 /// Keys that each writer overwrites in turn.
 const BUSY_COUNT: u64 = 50;
 
-fn text(path: &Path) -> &str {
+pub fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-fn done(args: &[&str]) -> String {
+pub fn done(args: &[&str]) -> String {
     let output = kvorum(args);
     assert!(output.status.success(), "{args:?}: {}", complaint(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn refused(args: &[&str], why: &str) {
+pub fn refused(args: &[&str], why: &str) {
     let output = kvorum(args);
     assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{args:?}: {output:?}");
 }
 
 /// Repeats a command until it is answered without an error.
-fn ask(client: &mut Client, words: &[&[u8]]) -> Reply {
+pub fn ask(client: &mut Client, words: &[&[u8]]) -> Reply {
     let answered = || match client.ask_bytes(words).unwrap() {
         Reply::Error(why) => Err(why),
         reply => Ok(reply),
@@ -50,7 +50,7 @@ fn select(node: &Node, keyspace: usize) -> Client {
 }
 
 /// The number, followed by bytes that depend on it and do not compress.
-fn bytes_of(number: u64, length: usize) -> Vec<u8> {
+pub fn bytes_of(number: u64, length: usize) -> Vec<u8> {
     let mut random = Random::named(number, "value");
     let words = std::iter::once(number).chain(std::iter::repeat_with(|| random.next_u64()));
     words.flat_map(u64::to_le_bytes).take(length).collect()
@@ -301,14 +301,15 @@ fn nothing_that_is_half_done_or_damaged_is_used() {
     refused(&restore, "is not empty");
     refused(&["restore", text(&folder), "--data", text(&old[0].data)], "is not empty");
     assert!(done(&["check", text(&data)]).contains(" 100 keys"));
-    assert!(complaint(&new.refused(&["--join", &old[0].peer.to_string()])).contains("without --join"));
-    for begin in [&["--bootstrap"][..], &[]] {
+    // Packaged settings have `join`. The node must not join the old cluster.
+    for begin in [&["--join", &old[0].peer.to_string()][..], &["--bootstrap"], &[]] {
         new.spawn(begin);
         new.wait_ready();
         assert!(contents(&new, 0, &keys) == contents(&old[0], 0, &keys));
         super::users::play(&mut new.client(), "AUTH ann s3cret\n PING\n GET k -> NOPERM");
         new.kill();
     }
+    assert_eq!(old.status().unwrap().nodes.len(), 1);
 }
 
 #[test]
@@ -343,8 +344,9 @@ fn an_address_does_not_become_a_local_folder() {
     assert!(run(&["backup", "./odd://name", "--admin", &url]).status.success());
     assert!(run(&["backup", "02:00:00", "--admin", &url]).status.success());
     for place in ["s3://bucket/monday", "file:///monday", "host:/monday", "me@host:monday", "-"] {
-        for args in [["backup", place, "--admin", &url], ["restore", "./odd://name", "--data", place]] {
-            let output = run(&args);
+        let commands = [["backup", place, "--admin", &url], ["restore", "./odd://name", "--data", place]];
+        for args in &commands[usize::from(place == "-")..] {
+            let output = run(args);
             assert!(
                 output.status.code() == Some(2) && complaint(&output).contains("local folder"),
                 "{output:?}"

@@ -11,7 +11,7 @@ use std::time::SystemTime;
 const KEYS: usize = 200;
 
 /// From its next start on, the wall clock of the node can be shifted.
-fn make_shiftable(node: &mut Node) {
+pub fn make_shiftable(node: &mut Node) {
     let printed = Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
     let library = String::from_utf8(printed.expect("faketime is installed").stdout).unwrap();
     let file = node.data.with_extension("clock");

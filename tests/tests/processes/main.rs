@@ -36,12 +36,16 @@ mod stock_clients;
 mod access;
 mod admin_port;
 mod admission;
+mod audit;
+mod certificates;
 mod page;
 
 mod backup;
 mod collection_tools;
 mod command_line;
+mod from_redis;
 mod import;
+mod scheduled_backups;
 mod settings;
 
 mod copies;
@@ -59,6 +63,7 @@ mod network;
 mod shortages;
 
 mod alerts;
+mod deployment;
 mod problems;
 mod supervision;
 mod three_hosts;

@@ -92,14 +92,11 @@ impl Row {
             expires_at_ms.ok_or_else(|| format!("its column '{EXPIRES_COLUMN}' is not a valid time"))?;
         let key = bytes("key")?;
         match bytes("value") {
-            Ok(value) => Ok(Entry { key, kind: Kind::String, value, expires_at_ms }),
+            Ok(value) => Ok(Entry::new(key, Kind::String, value, expires_at_ms)),
             // The node reads the elements from the row as it is.
-            Err(_) if self.value("elements")? == Some(&Value::Other) => Ok(Entry {
-                key,
-                kind: self.collection_kind()?,
-                value: self.text.clone().into(),
-                expires_at_ms,
-            }),
+            Err(_) if self.value("elements")? == Some(&Value::Other) => {
+                Ok(Entry::new(key, self.collection_kind()?, self.text.clone().into(), expires_at_ms))
+            }
             Err(why) => Err(why),
         }
     }
@@ -242,11 +239,8 @@ mod tests {
     #[test]
     fn what_an_export_wrote_is_read_as_it_was_and_nothing_else_is() {
         let read = |text: &str| Row::from_json(text).unwrap().exported();
-        let entry = |key: &'static [u8], value: &'static [u8], expires_at_ms| Entry {
-            key: Bytes::from_static(key),
-            kind: Kind::String,
-            value: Bytes::from_static(value),
-            expires_at_ms,
+        let entry = |key: &'static [u8], value: &'static [u8], expires_at_ms| {
+            Entry::new(key.into(), Kind::String, value.into(), expires_at_ms)
         };
         assert_eq!(read(r#"{"key":"k","value":"v"}"#), Ok(entry(b"k", b"v", 0)));
         assert_eq!(read(r#"{"key_hex":"00ff","value":"","expires_at_ms":5}"#), Ok(entry(&[0, 0xff], b"", 5)));

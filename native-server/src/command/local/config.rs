@@ -2,7 +2,7 @@
 
 use crate::command::arguments::{CommandError, arity_of, err, is, unknown_subcommand};
 use crate::command::rights::no_member;
-use crate::command::{NodeFacts, Spec};
+use crate::command::{NodeFacts, Session, Spec};
 use crate::resp::{Args, Replies};
 use crate::tuning::{ENCODING_COUNT, Tunables};
 use kvorum_core::ring::Keyspace;
@@ -72,6 +72,7 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
 pub fn config(
     spec: &Spec,
     args: Args<'_>,
+    session: &Session,
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
 ) -> Result<(), CommandError> {
@@ -88,6 +89,9 @@ pub fn config(
         }
     } else if is(args.get(1), "set") && args.len() > 3 && args.len().is_multiple_of(2) {
         set(args, node)?;
+        // These are names of settings, and their values.
+        let words: Vec<String> = args.from(2).iter().map(|word| word.escape_ascii().to_string()).collect();
+        session.info.actor().log(format_args!("ran CONFIG SET {}", words.join(" ")));
         out.ok();
     } else if is(args.get(1), "resetstat") && args.len() == 2 {
         node.reset_stats();
@@ -147,6 +151,14 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                 "slowlog-log-slower-than" => tuned.slow_us = number(Tunables::SLOW_US)?,
                 "slowlog-max-len" => tuned.slow_count_max = number(Tunables::SLOW_COUNT)? as u32,
                 "notify-keyspace-events" => return Err(failed("Kvorum sends no keyspace notifications")),
+                "maxmemory" | "maxmemory-policy" => {
+                    return Err(failed(
+                        "Kvorum evicts nothing, and keeps on disk what does not fit in memory; --memory sizes its caches, and \
+                         --disk-max limits its data",
+                    ));
+                }
+                "save" | "appendonly" => return Err(failed("Kvorum logs every write; `kvorum backup` makes a copy")),
+                "appendfsync" => return Err(failed("use `kvorum keyspace alter --durability`")),
                 _ => {
                     return Err(err(format!(
                         "CONFIG SET failed - can't set '{name}': it is fixed while the server runs; \

@@ -46,6 +46,8 @@ const ACL: &[&str] = &[
     "    Return the rules of a user.",
     "LIST",
     "    Return the rules of all users.",
+    "LOG [<count> | RESET]",
+    "    Return the logins and commands that this node has refused lately, or forget them.",
     "SETUSER <username> [<rule> ...]",
     "    Create or change a user on all nodes.",
     "USERS",

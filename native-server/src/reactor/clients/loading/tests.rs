@@ -52,6 +52,7 @@ impl Node {
             protocols: Protocols::ALL,
             access: Access::default(),
             certificates: Default::default(),
+            zone: None,
             since: Instant::now(),
         };
         let (poll, clock, (sender, admin_calls)) =

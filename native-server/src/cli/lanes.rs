@@ -1,7 +1,7 @@
 //! Sends rows to a node over several connections. All rows of a key go over the same one, batch after batch, and a batch has
 //! a key once: so the last row of a key is the last to be written.
 
-use crate::admin::{BulkReply, Entry, write_entry};
+use crate::admin::{BulkReply, Entry};
 use crate::cli::client::{Answer, Client};
 use bytes::Bytes;
 use kvorum_core::value::Kind;
@@ -49,6 +49,8 @@ pub struct Failure {
     pub rows: u64,
     /// Why.
     pub why: String,
+    /// The key, if the cluster has refused it and would do so again.
+    pub refused_key: Option<Bytes>,
 }
 
 /// What became of a batch.
@@ -96,13 +98,13 @@ impl Lanes {
         });
         Lanes { lanes: lanes.collect(), outcomes }
     }
-    /// Puts a row on its way.
+    /// Puts a row on its way. Its line is 0 if it comes from no file.
     pub fn push(&mut self, line: u64, entry: Entry) {
         let mut hasher = DefaultHasher::new();
         entry.key.hash(&mut hasher);
         let (lane, batch) = &mut self.lanes[hasher.finish() as usize % LANES];
-        // A part of a collection may add to the row before it, so it cannot take that row's place.
-        if entry.kind != Kind::String && batch.places.contains_key(&entry.key) {
+        // A sibling or a part of a collection may add to the row before it, so it cannot take that row's place.
+        if (entry.kind != Kind::String || entry.sibling > 0) && batch.places.contains_key(&entry.key) {
             hand_over(lane, batch);
         }
         batch.push(line, entry);
@@ -153,9 +155,7 @@ fn send(client: &Client, mut items: Vec<Item>, is_lost: &AtomicBool) -> Outcome 
     let mut pause = RETRY_PAUSE;
     for attempt in 1.. {
         let mut body = Vec::new();
-        for Item { entry, .. } in &items {
-            write_entry(&mut body, &entry.key, entry.kind, &entry.value, entry.expires_at_ms);
-        }
+        items.iter().for_each(|item| item.entry.write(&mut body));
         let reply = client.post("/bulk", &body).and_then(Answer::done).and_then(|body| {
             serde_json::from_slice::<BulkReply>(&body).map_err(|error| format!("the node's answer: {error}"))
         });
@@ -166,8 +166,11 @@ fn send(client: &Client, mut items: Vec<Item>, is_lost: &AtomicBool) -> Outcome 
                 let rows = items.iter().map(|item| item.rows).sum();
                 let lines = items.iter().map(|item| item.line);
                 let (first, last) = (lines.clone().min().unwrap_or(0), lines.max().unwrap_or(0));
-                let why = format!("{rows} rows up to line {last} are not known to be written: {why}");
-                outcome.failed.push(Failure { line: first, rows, why });
+                let why = match last {
+                    0 => why,
+                    _ => format!("{rows} rows up to line {last} are not known to be written: {why}"),
+                };
+                outcome.failed.push(Failure { line: first, rows, why, refused_key: None });
                 is_lost.store(true, Ordering::Relaxed);
                 break;
             }
@@ -192,8 +195,9 @@ fn sort_out(items: Vec<Item>, reply: BulkReply, is_last: bool, outcome: &mut Out
             None => outcome.written += item.rows,
             Some((code, _)) if code != "ERR" && !is_last => again.push(item),
             Some((code, message)) => {
-                let why = format!("{code} {message}");
-                outcome.failed.push(Failure { line: item.line, rows: item.rows, why });
+                let (why, refused_key) =
+                    (format!("{code} {message}"), (code == "ERR").then_some(item.entry.key));
+                outcome.failed.push(Failure { line: item.line, rows: item.rows, why, refused_key });
             }
         }
     }
@@ -205,7 +209,7 @@ mod tests {
     use super::*;
 
     fn entry(key: &'static str, value: &'static str) -> Entry {
-        Entry { key: key.into(), kind: Kind::String, value: value.into(), expires_at_ms: 0 }
+        Entry::new(key.into(), Kind::String, value.into(), 0)
     }
 
     #[test]
@@ -233,7 +237,10 @@ mod tests {
         let again = sort_out(items(&["a", "b", "c"]), reply(), false, &mut outcome);
         assert_eq!(again.iter().map(|item| item.line).collect::<Vec<_>>(), [2]);
         assert_eq!((outcome.written, outcome.failed.len()), (1, 1));
-        assert_eq!(outcome.failed[0], Failure { line: 3, rows: 1, why: "ERR why".into() });
+        assert_eq!(
+            outcome.failed[0],
+            Failure { line: 3, rows: 1, why: "ERR why".into(), refused_key: Some("c".into()) }
+        );
         let mut outcome = Outcome::default();
         assert!(sort_out(items(&["a", "b", "c"]), reply(), true, &mut outcome).is_empty());
         assert_eq!(outcome.failed.len(), 2);

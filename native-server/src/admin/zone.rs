@@ -1,0 +1,31 @@
+//! `--zone`: asks the cluster to put this node into its zone, as `kvorum node zone` does.
+
+use super::Admin;
+use super::departure::unsure_of;
+use kvorum_core::control::{Assigned, Assignment, Input};
+use std::time::Duration;
+
+/// Between two requests. One that is not repeated within 3 s is dropped.
+const ASK_EVERY: Duration = Duration::from_millis(500);
+/// The first format of topologies that has zones.
+const FORMAT: u32 = 2;
+
+/// Asks until it is decided. That waits for partitions that move, also for those of this node's own join.
+pub async fn claim(admin: Admin, zone: String) {
+    loop {
+        if let Some(view) = admin.shared.view() {
+            let assignment = Assignment { member: view.me, what: Assigned::Zone(zone.clone()) };
+            match assignment.plan(&view) {
+                Ok(plan) if plan.is_under_way => return tracing::info!("this node is in zone {zone}"),
+                Ok(_) if unsure_of(&admin, &view, None, FORMAT).await.is_ok() => {
+                    admin.shared.tell_control(Input::Assign(assignment));
+                }
+                Err(obstacle) if !obstacle.is_passing => {
+                    return tracing::warn!("--zone {zone} is not applied: {}", obstacle.why);
+                }
+                _ => {}
+            }
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+}

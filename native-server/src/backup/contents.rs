@@ -1,0 +1,127 @@
+//! Turns the entries of a backup into what clients see: values, and collections as the parts that `/bulk` takes.
+
+use super::keys::Entry;
+use crate::admin::{self, Found, Part, found_in, page_op};
+use crate::hex::from_hex;
+use bytes::Bytes;
+use kvorum_core::base::{KeyspaceId, Reader};
+use kvorum_core::data::{BackedUp, Reply, read_cell, run_on_draft};
+use kvorum_core::value::{
+    Draft, Held, Interpreter, Kind, Script, Time, Totals, element_in, hash_of, key_record,
+};
+use std::collections::{BTreeMap, HashMap};
+
+/// Elements of a part.
+const PART_COUNT_MAX: u32 = 1_024;
+
+/// A collection whose parts are being made.
+struct Collection {
+    key: Bytes,
+    held: Held,
+    /// Its records that are still to come.
+    record_count: u64,
+    /// Its elements so far.
+    offset: u64,
+}
+
+/// Takes the entries of a checked backup in their order.
+#[derive(Default)]
+pub struct Contents {
+    /// Large collections by keyspace and id. Their elements follow the keys of their partition, so no two have the same id.
+    waiting: HashMap<(KeyspaceId, u64), Collection>,
+}
+
+impl Contents {
+    /// What is to be written for an entry, in this order. Values that have expired at `now_ms` are left out.
+    pub fn writes_of(&mut self, entry: Entry, now_ms: u64) -> Result<Vec<admin::Entry>, String> {
+        let damaged = |error| format!("key {} cannot be read: {error}", entry.key.escape_ascii());
+        match entry.content() {
+            BackedUp::Value => {
+                let Some(cell) = read_cell(&entry.stored).map_err(damaged)? else { return Ok(Vec::new()) };
+                // The winner is written last.
+                let live = cell
+                    .live(now_ms)
+                    .into_iter()
+                    .rev()
+                    .filter_map(|it| Some((it.value()?, it.expires_at_ms())));
+                let write = |(index, (value, ends_ms)): (usize, (&Bytes, Option<u64>))| admin::Entry {
+                    sibling: index.min(usize::from(admin::SIBLING_MAX)) as u8,
+                    ..admin::Entry::new(entry.key.clone(), Kind::String, value.clone(), ends_ms.unwrap_or(0))
+                };
+                Ok(live.enumerate().map(write).collect())
+            }
+            BackedUp::Collection => {
+                // Copies: slices would keep their whole block in memory.
+                let held = Held::of_record(&Bytes::copy_from_slice(&entry.stored)).map_err(damaged)?;
+                let shape = held.shape().unwrap_or_default();
+                let record_count = if shape.id > 0 { shape.record_count } else { 0 };
+                let mut collection =
+                    Collection { key: Bytes::copy_from_slice(&entry.key), held, record_count, offset: 0 };
+                if record_count == 0 {
+                    return collection.parts_of(BTreeMap::new(), now_ms);
+                }
+                self.waiting.insert((entry.keyspace, shape.id), collection);
+                Ok(Vec::new())
+            }
+            BackedUp::Elements(_) => {
+                let (mut by_id, mut r) = (
+                    BTreeMap::<u64, BTreeMap<_, _>>::new(),
+                    Reader::within(Some(&entry.stored), &entry.stored[1..]),
+                );
+                while r.remaining() > 0 {
+                    let (record_key, element) = (r.owned().map_err(damaged)?, r.owned().map_err(damaged)?);
+                    let id = element_in(&record_key).map_or(0, |(id, _)| id);
+                    by_id.entry(id).or_default().insert(record_key, element);
+                }
+                let mut writes = Vec::new();
+                for (id, records) in by_id {
+                    let mut collection =
+                        self.waiting.remove(&(entry.keyspace, id)).ok_or("elements come before their key")?;
+                    collection.record_count = collection.record_count.saturating_sub(records.len() as u64);
+                    writes.extend(collection.parts_of(records, now_ms)?);
+                    self.waiting
+                        .extend((collection.record_count > 0).then_some(((entry.keyspace, id), collection)));
+                }
+                Ok(writes)
+            }
+        }
+    }
+}
+
+impl Collection {
+    /// Has the core page through these records as if they were all that the collection has.
+    fn parts_of(
+        &mut self,
+        mut records: BTreeMap<Bytes, Bytes>,
+        now_ms: u64,
+    ) -> Result<Vec<admin::Entry>, String> {
+        let (mut writes, mut cursor) = (Vec::new(), self.held.lives_at(now_ms).then(Vec::new));
+        let lasting = Held { ends_ms: None, ..self.held.clone() };
+        records.insert(key_record(hash_of(&self.key), &self.key), lasting.to_record());
+        while let Some(from) = cursor.take() {
+            let (mut records, op) = (&records, page_op(&self.key, &from, PART_COUNT_MAX));
+            let mut draft = Draft::new(&mut records, Totals::default(), Time::UNKNOWN);
+            let reply = run_on_draft(op, &mut draft, &mut NoScripts).unwrap_or_else(Reply::Refused);
+            let Ok(Found::Collection(page)) = found_in(reply) else {
+                return Err(format!("the elements of key {} cannot be read", self.key.escape_ascii()));
+            };
+            cursor = page.cursor.and_then(|cursor| from_hex(cursor.as_bytes()));
+            let last_id = page.last_id.filter(|_| cursor.is_none() && self.record_count == 0);
+            let part = Part { offset: self.offset, last_id, elements: page.elements };
+            self.offset += part.elements.count() as u64;
+            writes.extend(part.into_entry(self.key.clone(), self.held.kind, self.held.ends_ms.unwrap_or(0)));
+        }
+        Ok(writes)
+    }
+}
+
+struct NoScripts;
+
+impl Interpreter for NoScripts {
+    fn run(&mut self, _: &Script, _: &mut Draft<'_>) -> Result<Bytes, Bytes> {
+        Err(Bytes::from_static(b"ERR a restore runs no scripts"))
+    }
+    fn is_turn_over(&self) -> bool {
+        false
+    }
+}

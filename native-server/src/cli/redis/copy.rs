@@ -1,0 +1,209 @@
+//! Copies the keys of one server. It asks for sizes before values, so that neither the source nor this command holds more than a few
+//! megabytes of replies.
+
+use super::Progress;
+use super::connection::Reply;
+use super::elements::{PAGE_BYTES, Pages};
+use super::source::Server;
+use crate::admin::Entry;
+use crate::cli::loading::{Loader, Target, quoted};
+use crate::server::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use bytes::Bytes;
+use kvorum_core::value::Kind;
+
+/// Bytes of values that are asked for at once.
+const GROUP_BYTES: usize = 2 << 20;
+
+/// A key that is to be read.
+struct Found {
+    key: Bytes,
+    expires_at_ms: u64,
+}
+
+/// An import under way. An error ends it; a key that cannot be copied is only noted.
+pub struct Copy<'a> {
+    pub target: &'a Target,
+    pub loader: &'a mut Loader,
+    pub progress: &'a mut Progress,
+}
+
+/// Cuts items with their sizes into groups of about [`GROUP_BYTES`].
+fn groups_of<T>(items: Vec<(T, usize)>) -> Vec<Vec<T>> {
+    let (mut groups, mut bytes) = (Vec::<Vec<T>>::new(), 0);
+    for (item, size) in items {
+        bytes += size;
+        match groups.last_mut() {
+            Some(group) if bytes <= GROUP_BYTES => group.push(item),
+            _ => {
+                groups.push(vec![item]);
+                bytes = size;
+            }
+        }
+    }
+    groups
+}
+
+impl Copy<'_> {
+    /// All keys of the server that match.
+    pub fn all(&mut self, server: &mut Server, pattern: &[u8]) -> Result<(), String> {
+        let mut cursor = Some(Bytes::from_static(b"0"));
+        while cursor.is_some() {
+            let keys = server.scan(&mut cursor, pattern)?;
+            self.page(server, keys)?;
+        }
+        Ok(())
+    }
+    fn leave_out(&mut self, key: &[u8], reason: &str) {
+        self.loader.findings.note(key, reason);
+        self.progress.add(1);
+    }
+    fn page(&mut self, server: &mut Server, keys: Vec<Bytes>) -> Result<(), String> {
+        for key in &keys {
+            server.connection.push([b"STRLEN", &key[..]]);
+            server.connection.push([server.expiry_command(), key]);
+        }
+        let (replies, now_ms) = (server.connection.replies()?, self.target.now_ms());
+        let (mut strings, mut others) = (Vec::new(), Vec::new());
+        for (key, replies) in keys.into_iter().zip(replies.chunks_exact(2)) {
+            match (&replies[0], server.expiry_in(&replies[1], now_ms)) {
+                (_, Ok(None)) => {}
+                (_, Err(why)) => self.leave_out(&key, &why),
+                _ if key.len() > KEY_BYTES_MAX as usize => {
+                    self.leave_out(&key, &format!("the key is longer than {} KiB", KEY_BYTES_MAX >> 10));
+                }
+                (Reply::Integer(length), _) if *length > i64::from(VALUE_BYTES_MAX) => {
+                    self.leave_out(&key, &format!("the value is larger than {} MiB", VALUE_BYTES_MAX >> 20));
+                }
+                (Reply::Integer(length), Ok(Some(expires_at_ms))) => {
+                    strings.push((Found { key, expires_at_ms }, *length as usize));
+                }
+                (Reply::Error(why), Ok(Some(expires_at_ms))) if why.starts_with("WRONGTYPE") => {
+                    others.push(Found { key, expires_at_ms });
+                }
+                (other, _) => self.leave_out(&key, &other.refusal()),
+            }
+        }
+        groups_of(strings).into_iter().try_for_each(|group| self.strings(server, group))?;
+        let collections = self.collections_among(server, others)?;
+        for group in groups_of(collections) {
+            group.iter().for_each(|pages| _ = pages.request(&mut server.connection));
+            for (mut pages, first) in group.into_iter().zip(server.connection.replies()?) {
+                let copied = self.collection(server, &mut pages, first);
+                let copied = copied.map_err(|why| {
+                    format!("{why}, in the middle of the {} {}", pages.kind.name(), quoted(&pages.key))
+                })?;
+                match copied {
+                    Ok(()) => self.progress.add(1),
+                    Err(why) => self.leave_out(&pages.key, &why),
+                }
+            }
+        }
+        Ok(())
+    }
+    fn strings(&mut self, server: &mut Server, group: Vec<Found>) -> Result<(), String> {
+        // MGET would need keys of one slot, and would hide a key that has become a collection.
+        group.iter().for_each(|found| server.connection.push([b"GET", &found.key[..]]));
+        let mut count = 0;
+        for (Found { key, expires_at_ms }, reply) in group.into_iter().zip(server.connection.replies()?) {
+            match reply {
+                Reply::Text(value) => {
+                    count += 1;
+                    self.loader.push(Entry::new(key, Kind::String, value, expires_at_ms))?;
+                }
+                Reply::Nil => {}
+                other => self.leave_out(&key, &other.refusal()),
+            }
+        }
+        self.progress.add(count);
+        Ok(())
+    }
+    /// Finds out the types of keys that are no strings, and about how large their first pages are.
+    fn collections_among(
+        &mut self,
+        server: &mut Server,
+        keys: Vec<Found>,
+    ) -> Result<Vec<(Pages, usize)>, String> {
+        for Found { key, .. } in &keys {
+            server.connection.push([b"TYPE", &key[..]]);
+            server.connection.push([b"MEMORY", &b"USAGE"[..], key]);
+        }
+        let mut collections = Vec::new();
+        for (Found { key, expires_at_ms }, replies) in
+            keys.into_iter().zip(server.connection.replies()?.chunks_exact(2))
+        {
+            let bytes = if let Reply::Integer(bytes) = replies[1] { bytes as usize } else { PAGE_BYTES };
+            match (&replies[0], Kind::named(replies[0].text())) {
+                (Reply::Text(name), _) if name == "none" => {}
+                (Reply::Text(name), None) => {
+                    self.leave_out(&key, &format!("Kvorum has no type {}", name.escape_ascii()))
+                }
+                (other, None) => self.leave_out(&key, &other.refusal()),
+                (_, Some(Kind::String)) => self.leave_out(&key, "it changed its type while it was read"),
+                (_, Some(kind)) => match &self.target.no_collections {
+                    Some(why) => {
+                        let why = why.trim_start_matches("not done: ");
+                        self.leave_out(&key, &format!("type {}, but {why} (see --keyspace)", kind.name()));
+                    }
+                    None => collections.push((
+                        Pages::new(key, kind, expires_at_ms, bytes < PAGE_BYTES),
+                        bytes.min(PAGE_BYTES),
+                    )),
+                },
+            }
+        }
+        Ok(collections)
+    }
+    /// Copies a collection whose first page has come. The inner error says what of it was not copied.
+    fn collection(
+        &mut self,
+        server: &mut Server,
+        pages: &mut Pages,
+        first: Reply,
+    ) -> Result<Result<(), String>, String> {
+        let (mut next, mut lacks) = (Some(first), Ok(()));
+        while let Some(reply) = next.take() {
+            let read =
+                pages.elements_in(&reply).and_then(|elements| Ok((pages.entries_of(&elements)?, elements)));
+            let (entries, elements) = match read {
+                Ok(read) => read,
+                Err(why) => return Ok(Err(why)),
+            };
+            entries.into_iter().try_for_each(|entry| self.loader.push(entry))?;
+            if pages.kind == Kind::Hash
+                && lacks.is_ok()
+                && has_expiring_fields(server, &pages.key, &elements)?
+            {
+                lacks = Err("the hash was copied, but its fields will not expire".into());
+            }
+            if pages.request(&mut server.connection) {
+                next = server.connection.replies()?.pop();
+            }
+            self.progress.add(0);
+        }
+        if pages.kind != Kind::Stream {
+            return Ok(lacks);
+        }
+        let info = server.connection.ask([b"XINFO", &b"STREAM"[..], &pages.key])?;
+        let Some(last_id) = info.field("last-generated-id") else {
+            return Ok(Err(format!("the stream's last id and groups are unknown: {}", info.refusal())));
+        };
+        pages.end_of_stream(last_id.text()).map_or(Ok(()), |entry| self.loader.push(entry))?;
+        Ok(match info.field("groups") {
+            Some(Reply::Integer(1..)) => {
+                Err("the stream's entries were copied, but not its consumer groups".into())
+            }
+            _ => Ok(()),
+        })
+    }
+}
+
+fn has_expiring_fields(server: &mut Server, key: &[u8], pairs: &[Vec<&[u8]>]) -> Result<bool, String> {
+    if !server.may_expire_fields || pairs.is_empty() {
+        return Ok(false);
+    }
+    let count = pairs.len().to_string();
+    let head = [b"HPTTL", key, b"FIELDS", count.as_bytes()];
+    let reply = server.connection.ask(head.into_iter().chain(pairs.iter().map(|pair| pair[0])))?;
+    server.may_expire_fields = !matches!(&reply, Reply::Error(why) if why.starts_with("ERR unknown command"));
+    Ok(reply.items().iter().any(|left| matches!(left, Reply::Integer(0..))))
+}

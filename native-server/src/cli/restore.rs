@@ -1,0 +1,184 @@
+//! `kvorum restore`: its flags, and `--into-cluster`, which writes a backup to a running cluster as a client would. `server/restore.rs`
+//! makes a data folder instead.
+
+use super::client::{Answer, Client, patiently};
+use super::follow::Witnesses;
+use super::loading::{Loader, Target};
+use super::status::Status;
+use super::{AdminOptions, KeysOptions, NOT_DONE, PARTLY, tell};
+use crate::backup::{Backup, Contents, local_folder};
+use crate::server::{Failure, restore, shard_count};
+use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use kvorum_core::ring::{Extension, Keyspace};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+
+/// Flags of `kvorum restore`.
+#[derive(Debug, Args)]
+#[command(after_long_help = "\
+With --into-cluster it fills a running, empty cluster of any size, through the node at --admin.
+
+With --data it makes the first node of a new cluster, which needs the space for all data. Run it for one node only:
+  1. kvorum restore BACKUP --data DIR
+  2. kvorum server --data DIR --name NAME
+  3. Start the other nodes with empty data folders and --join. They receive their share of the keys.
+
+A backup that is damaged or cut off is refused. If the command is interrupted, run it again; for a cluster, with --overwrite.
+
+Exit status: 0 done, 1 not done, 2 a mistake on the command line, 3 the cluster holds a part of the backup.")]
+pub struct RestoreOptions {
+    /// Folder that `kvorum backup` has written, a file that holds its stream, or - for stdin
+    backup: PathBuf,
+    /// A new or empty data folder for the first node
+    #[arg(long, value_name = "DIR", required_unless_present = "into_cluster", conflicts_with = "into_cluster",
+        value_parser = PathBufValueParser::new().try_map(local_folder))]
+    data: Option<PathBuf>,
+    /// Shards of that node: a power of two up to 16. By default as many as a server without flags takes
+    #[arg(long, value_name = "K", conflicts_with = "into_cluster", value_parser = shard_count::parse)]
+    shards: Option<u8>,
+    /// Write to the running cluster at --admin
+    #[arg(long)]
+    into_cluster: bool,
+    /// Also if that cluster has keys. Those of the backup replace them, and others stay
+    #[arg(long, conflicts_with = "data")]
+    overwrite: bool,
+    #[command(flatten)]
+    admin: AdminOptions,
+}
+
+/// `kvorum restore`.
+pub fn run(options: &RestoreOptions) -> u8 {
+    tell(match &options.data {
+        Some(data) => restore(&options.backup, data, options.shards),
+        None => into_cluster(options),
+    })
+}
+
+fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
+    let refused = |why| Failure { message: format!("nothing was restored: {why}"), status: NOT_DONE };
+    let admin = &options.admin;
+    let mut backup = Backup::open(&options.backup).map_err(refused)?;
+    let creations = check_cluster(&backup, admin, options.overwrite).map_err(refused)?;
+    // A running cluster cannot be marked as unfinished, so not even a pipe is written before it is checked.
+    let manifest = backup.spool().and_then(|()| backup.check()).map_err(refused)?;
+    for path in creations {
+        Witnesses::of(admin, "")
+            .and_then(|witnesses| witnesses.wait_until_settled(&path))
+            .map_err(refused)?;
+    }
+    let notes = write_keys(&backup, admin).and_then(|()| add_users(&backup, admin)).map_err(|why| Failure {
+        message: format!("{why}\nThe cluster holds only a part of the backup: fix the cause, and run this again with --overwrite"),
+        status: PARTLY,
+    })?;
+    Ok(format!("The cluster is restored.\n{manifest}{notes}"))
+}
+
+/// A setting as the admin port names it.
+fn word(setting: impl Serialize) -> String {
+    serde_json::to_value(setting).ok().and_then(|word| word.as_str().map(Into::into)).unwrap_or_default()
+}
+
+/// Refuses a cluster that cannot take the backup. Returns the requests that create the keyspaces which it lacks.
+fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<Vec<String>, String> {
+    let client = Client::new(admin);
+    let status: Status = client.get("/status")?.read()?;
+    let n = status.databases.first().ok_or("the node is not a member of a cluster yet")?.n;
+    // It changes nothing, and needs an administrator.
+    client.get("/keyspace?number=0")?.done()?;
+    let extension = Extension { single: backup.manifest.single, ..Extension::default() };
+    let mut creations = Vec::new();
+    for Keyspace { id, mode, resolve, r, w, durability, .. } in &backup.topology.keyspaces {
+        let (number, is_single) = (id.0, extension.is_single(*id));
+        let (mode, resolve, durability) = (word(mode), word(resolve), word(durability));
+        let flags = |mode: &str, resolve: &str, is_single| match (mode, is_single) {
+            ("strong", false) => "--mode strong".into(),
+            ("strong", true) => "--mode strong --single".into(),
+            _ => format!("--mode {mode} --resolve {resolve}"),
+        };
+        let Some(known) = status.databases.iter().find(|known| known.id == number) else {
+            let quorums =
+                if mode == "strong" { String::new() } else { format!("&r={}&w={}", r.min(&n), w.min(&n)) };
+            creations.push(format!(
+                "/keyspace?number={number}&new=true&mode={mode}&resolve={resolve}&single={is_single}&durability={durability}{quorums}"
+            ));
+            continue;
+        };
+        let wanted = flags(&mode, &resolve, is_single);
+        let found = flags(&known.mode, &known.resolve, status.single_databases.contains(&number));
+        if wanted != found {
+            return Err(format!(
+                "keyspace {number} has `{wanted}` in the backup and `{found}` in the cluster, which cannot change: begin a \
+                 cluster whose settings fit"
+            ));
+        }
+    }
+    for keyspace in status.databases.iter().map(|known| known.id).filter(|_| !overwrites) {
+        if has_keys(&Client::of_keys(&KeysOptions { keyspace, admin: admin.clone() }))? {
+            return Err(format!(
+                "keyspace {keyspace} of the cluster is not empty; with --overwrite the backup's keys replace those that it has"
+            ));
+        }
+    }
+    Ok(creations)
+}
+
+fn has_keys(client: &Client) -> Result<bool, String> {
+    let mut cursor = 0;
+    loop {
+        let answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1&types=true")))?;
+        cursor = answer.cursor.unwrap_or(0);
+        let is_empty = answer.done()?.is_empty();
+        if !is_empty || cursor == 0 {
+            return Ok(!is_empty);
+        }
+    }
+}
+
+fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {
+    let at = |keyspace| KeysOptions { keyspace, admin: admin.clone() };
+    let (target, bar) = (Target::ask(&Client::of_keys(&at(0)))?, backup.progress_bar());
+    let (mut contents, is_lost) = (Contents::default(), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        let mut loaders = BTreeMap::new();
+        let read = backup.read(|entry| {
+            let keyspace = entry.keyspace.0;
+            let loader =
+                loaders.entry(keyspace).or_insert_with(|| Loader::open(scope, &at(keyspace), &is_lost));
+            bar.inc(entry.key_count());
+            contents
+                .writes_of(entry, target.now_ms())?
+                .into_iter()
+                .try_for_each(|write| loader.push(write))?;
+            if loader.findings.count() > 0 { Err("the cluster refuses keys".into()) } else { Ok(()) }
+        });
+        let (mut ended, mut refusals) = (read.map(drop), String::new());
+        for (keyspace, loader) in loaders {
+            let (findings, finished) = loader.finish();
+            ended = ended.and(finished);
+            if findings.count() > 0 {
+                refusals += &format!("\nkeyspace {keyspace}:{findings}");
+            }
+        }
+        if refusals.is_empty() { ended } else { Err(format!("the cluster refuses keys.{refusals}")) }
+    })
+}
+
+/// Returns what the operator has to know.
+fn add_users(backup: &Backup, admin: &AdminOptions) -> Result<String, String> {
+    if backup.topology.users.is_empty() {
+        return Ok(String::new());
+    }
+    let (client, users) = (Client::new(admin), crate::access::Users::without_secret(&backup.topology.users)?);
+    let kept: Vec<String> = patiently(|| client.post("/users", &users))
+        .and_then(Answer::read)
+        .map_err(|why| format!("the users were not restored: {why}"))?;
+    Ok(match kept.join(", ") {
+        names if names.is_empty() => "\nIts users are restored.".into(),
+        names => format!(
+            "\nIts users are restored, except those that the cluster had already, which keep their rules: {names}."
+        ),
+    })
+}
