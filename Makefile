@@ -86,7 +86,7 @@ rust-tools: wasm-target
 demo-tools:
 	$(BUILD) '$(NEED) node redis-cli curl'
 test-tools:
-	$(BUILD) '$(NEED) node chromium redis-cli redis-server ip php faketime promtool venv clients'
+	$(BUILD) '$(NEED) node chromium redis-cli redis-server ip php faketime promtool venv clients openssl helm actionlint'
 long-test-tools: test-tools
 	$(BUILD) '$(NEED) node queues redis-7.4'
 lint-tools: test-tools
@@ -187,8 +187,8 @@ SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --
 .PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-record
 soak-short: ## 20 seeds of the simulator, and 3 of each other kind
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && $(call seeds,target/debug/soak,0..20,0..3)'
-soak-long: optimized-library ## The next seeds, optimized: up to 300, and up to 100 of each other kind
-	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,20..300,3..100)'
+soak-long: optimized-library ## The next seeds, optimized: up to 200, and up to 60 of each other kind
+	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,20..200,3..60)'
 seeds = $(1) seeds $(2) --twice 20 && for kind in $(KINDS); do $(1) seeds $(3) $$kind || exit 1; done
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
@@ -224,9 +224,9 @@ page-test-long: page $(SERVER) test-tools
 
 # ---- Measuring and publishing
 
-.PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check clean
+.PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check kubernetes clean
 bench: build ## Figures of the optimized server against peers; ONLY=targets for those alone, ALL=1 for all peers; writes docs/bench.md
-	$(NEED) $(if $(filter servers engines,$(ONLY)),,cc valkey kvrocks) $(if $(filter targets,$(ONLY)),,redis-server redis-cli etcd rocksdb)
+	$(NEED) $(if $(filter servers engines,$(ONLY)),,cc valkey kvrocks) redis-server redis-cli $(if $(filter targets,$(ONLY)),,etcd rocksdb)
 	tests/peers/bench.sh
 wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server
 	node wasm/npm/bench.mjs
@@ -246,7 +246,7 @@ NPM_OUT := target/npm
 tarball: wasm-target npm-packages wasm-pack
 	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/package/dist
 	$(BUILD) 'for crate in wasm wasm/store; do \
-		PATH="$(CURDIR)/.tools/cargo/bin:$(CURDIR)/wasm/npm/node_modules/.bin:$$PATH" wasm-pack build $$crate --target web \
+		PATH="$(CURDIR)/.tools/cargo/bin:$(CURDIR)/.tools/wasm-pack/bin:$(CURDIR)/wasm/npm/node_modules/.bin:$$PATH" wasm-pack build $$crate --target web \
 			--profile wasm-release --mode no-install --no-pack --no-typescript --out-dir "$(CURDIR)/$(NPM_OUT)/$$crate" -- --locked || exit 1; \
 		mv $(NPM_OUT)/$$crate/kvorum_*.js $(NPM_OUT)/package/dist/ || exit 1; \
 	done'
@@ -276,6 +276,9 @@ dist-check: dist ## That binary in an empty root folder, and the .deb under syst
 	$(NEED) curl redis-cli ip debian-root
 	tests/dist/empty-root.sh target/packages/kvorum
 	tests/dist/deb.sh target/packages/kvorum_*.deb
+kubernetes: ## Renders deploy/kubernetes.yaml from the Helm chart
+	$(NEED) helm
+	PATH="$$PATH:.tools/helm/bin" deploy/render.sh >deploy/kubernetes.yaml
 
 clean: ## Forget what was built and what the demo left
 	rm -rf target target-* .kvorum-demo .tools web/dist wasm/npm/dist

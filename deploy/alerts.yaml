@@ -98,8 +98,20 @@ groups:
         expr: kvorum_problems{code="certificate", severity="warning"} > 0
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires within two weeks"
-          description: Make a new one with kvorum cert node, and send the node SIGHUP.
+          summary: "A certificate in the chain of {{ $labels.instance }} expires within two weeks"
+          description: Replace it, or the intermediate or authority above it. The node reads changed files by itself.
+
+      # For a daily backup. Without any, the age is +Inf, and a new cluster gets as long for its first.
+      - alert: KvorumBackupOld
+        expr: >-
+          min without (instance, pod) (kvorum_backup_age_seconds) > 26 * 3600
+          unless (min without (instance, pod) (kvorum_backup_age_seconds) == +Inf
+          and max without (instance, pod) (kvorum_uptime_seconds) < 26 * 3600)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has had no complete backup for 26 hours
+          description: Read the log of the backup job, or schedule one. See docs/backup.md.
 
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_wal_fsync_duration_seconds_bucket[5m])) > 0.1

@@ -1,7 +1,16 @@
-# Three nodes with TLS and a password. docs/deploy.md says how to make the Secret and how to start them the first time.
-
-# The settings of each pod. Add a line for each further replica. No pod bootstraps: after the loss of its volume it would begin
-# a second, empty cluster.
+# Three nodes with TLS and a password. docs/kubernetes.md says how to make the Secret and how to start them the first time.
+# Rendered from deploy/helm by "make kubernetes".
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kvorum
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: kvorum }
+---
+# The settings of each pod: one line for each replica.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -26,7 +35,7 @@ spec:
     - { name: admin, port: 7380 }
     - { name: peer, port: 7381 }
 ---
-# For clients: only nodes that are ready.
+# For clients and the command line: only nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,15 +44,7 @@ spec:
   selector: { app.kubernetes.io/name: kvorum }
   ports:
     - { name: redis, port: 7379 }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kvorum
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app.kubernetes.io/name: kvorum }
+    - { name: admin, port: 7380 }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -86,13 +87,15 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - { name: KVORUM_ADVERTISE, value: $(KVORUM_NAME).kvorum-nodes.$(NAMESPACE).svc }
             - { name: KVORUM_CONFIG, value: /settings/$(KVORUM_NAME).toml }
-            - { name: KVORUM_CERTS, value: /secrets }
+            - { name: KVORUM_TLS_CERT, value: /tls/node.crt }
+            - { name: KVORUM_TLS_KEY, value: /tls/node.key }
+            - { name: KVORUM_TLS_CA, value: /tls/ca.crt }
+            - { name: KVORUM_PEER_NAME, value: node.kvorum }
             - { name: KVORUM_PASSWORD_FILE, value: /secrets/password }
             - { name: KVORUM_LOG_FORMAT, value: json }
-            # A quarter of the limit below. Clients take up to half as much again, and the page cache needs the rest.
-            - { name: KVORUM_MEMORY, value: 512M }
-            # For the page behind `kubectl port-forward`.
-            - { name: KVORUM_ADMIN_NAME, value: localhost }
+            - { name: KVORUM_MEMORY, value: "512M" }
+            # For the page behind `kubectl port-forward`, and for the Service.
+            - { name: KVORUM_ADMIN_NAME, value: "localhost,kvorum,kvorum.$(NAMESPACE).svc" }
           ports:
             - { name: redis, containerPort: 7379 }
             - { name: admin, containerPort: 7380 }
@@ -106,9 +109,7 @@ spec:
             httpGet: { path: /readyz, port: admin, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
-          resources:
-            requests: { cpu: 500m, memory: 2Gi }
-            limits: { memory: 2Gi }
+          resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":"500m","memory":"2Gi"}}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -116,10 +117,13 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: settings, mountPath: /settings, readOnly: true }
+            - { name: tls, mountPath: /tls, readOnly: true }
             - { name: secrets, mountPath: /secrets, readOnly: true }
       volumes:
         - name: settings
           configMap: { name: kvorum }
+        - name: tls
+          secret: { secretName: kvorum, defaultMode: 0440 }
         - name: secrets
           secret: { secretName: kvorum, defaultMode: 0440 }
   volumeClaimTemplates:

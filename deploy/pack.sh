@@ -16,7 +16,7 @@ name=kvorum-$version-linux-$(uname -m)
 tarball=$work/$name
 mkdir -p "$tarball/completions"
 install "$binary" "$tarball/kvorum"
-install -m 644 deploy/debian/kvorum.{service,toml} deploy/alerts.yaml "$tarball"
+install -m 644 deploy/debian/kvorum.{service,toml} deploy/debian/kvorum-backup.{service,timer} deploy/{alerts.yaml,dashboard.json} "$tarball"
 install -D -m 644 -t "$tarball/docs" docs/*.md
 deploy/licences.py >"$tarball/LICENSES"
 "$binary" completions bash >"$tarball/completions/kvorum"
@@ -29,11 +29,11 @@ deb=$work/deb
 put() { install -D -m 644 -t "$deb/$1" "${@:2}"; }
 install -D "$binary" "$deb/usr/bin/kvorum"
 put etc/kvorum deploy/debian/kvorum.toml
-put usr/lib/systemd/system deploy/debian/kvorum.service
+put usr/lib/systemd/system deploy/debian/kvorum.service deploy/debian/kvorum-backup.{service,timer}
 put usr/share/bash-completion/completions "$tarball/completions/kvorum"
 put usr/share/zsh/vendor-completions "$tarball/completions/_kvorum"
 put usr/share/fish/vendor_completions.d "$tarball/completions/kvorum.fish"
-put usr/share/kvorum deploy/alerts.yaml
+put usr/share/kvorum deploy/{alerts.yaml,dashboard.json}
 put usr/share/doc/kvorum docs/*.md CHANGELOG.md
 cp "$tarball/LICENSES" "$deb/usr/share/doc/kvorum/copyright"
 install -D -t "$deb/DEBIAN" deploy/debian/{postinst,prerm,postrm}

@@ -1,4 +1,4 @@
-# Publishes the npm package, the crate and the page when a tag `v…` is pushed: docs/publishing.md.
+# Publishes the server, its image, the npm package, the crate and the page when a tag `v…` is pushed: docs/publishing.md.
 name: publish
 on:
   push:
@@ -6,19 +6,87 @@ on:
 permissions:
   contents: read
 jobs:
-  packages:
-    runs-on: ubuntu-latest
+  server:
+    strategy:
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04 }
+          - { arch: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    permissions:
+      contents: read
+      packages: write
+    env:
+      ARCH: ${{ matrix.arch }}
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
           node-version: 20
+      - run: make dist
+      - name: Check that the tag names this version
+        run: test "$(target/packages/kvorum --version)" = "kvorum ${GITHUB_REF_NAME#v}"
+      - name: Build the image, run it, and push it
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCH"
+          docker build --tag "$image" --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" target/packages/image
+          docker run --rm "$image" --version
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          docker push "$image"
+      - run: mv target/packages/kvorum "target/packages/kvorum-linux-$(uname -m)"
+      - uses: actions/upload-artifact@v6
+        with:
+          name: server-${{ matrix.arch }}
+          path: target/packages/kvorum*
+          if-no-files-found: error
+  release:
+    needs: server
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: server-*
+          merge-multiple: true
+          path: files
+      - name: Give both images one name, and pack the chart with it
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}" version="${GITHUB_REF_NAME#v}"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker buildx imagetools create --tag "$image:$version" "$image:$version-amd64" "$image:$version-arm64"
+          sed -i "s|registry.example/kvorum|$image|" deploy/helm/values.yaml
+          helm package deploy/helm --version "$version" --app-version "$version" --destination files
+      - name: Create the release, with checksums
+        working-directory: files
+        run: |
+          sha256sum -- * >../SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file ../CHANGELOG.md -- * ../SHA256SUMS
+  packages:
+    needs: server
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+      # For npm's trusted publishing, which needs Node 24 and no token.
+      id-token: write
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
           registry-url: https://registry.npmjs.org
       - run: make publish
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
   page:
+    needs: server
     runs-on: ubuntu-latest
     permissions:
       contents: read

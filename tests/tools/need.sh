@@ -31,6 +31,20 @@ conda_forge() {
     exit 1
   fi
 }
+# optional FOLDER PROGRAM SPEC: from conda-forge into .tools/FOLDER, or a notice. Tests that need it are skipped without it.
+optional() {
+  [ ! -x ".tools/$1/bin/$2" ] || return 0
+  if ! has micromamba; then
+    echo "notice: no $3, because micromamba is not installed" >&2
+    return 0
+  fi
+  echo "installing $3 (conda-forge, into .tools/$1)" >&2
+  if ! micromamba create --quiet --yes --prefix "$PWD/.tools/$1" --override-channels --channel conda-forge "$3"; then
+    echo "notice: no $3, because micromamba could not get it from conda-forge" >&2
+    # A half-made folder would stop the next attempt.
+    rm -rf ".tools/$1"
+  fi
+}
 # The benchmarks look in the same order.
 peer_version() { PATH="$peers_env/bin:$PATH" "$1" --version 2>/dev/null; }
 # What the lock file of a folder names; again if that has changed since.
@@ -121,21 +135,10 @@ for what in "$@"; do
       npm_packages tests/clients/queues
       has sidekiq || apt ruby-sidekiq
       ;;
-    redis-7.4)
-      # Optional: what needs it is skipped without it.
-      if [ ! -x .tools/redis-7.4/bin/redis-server ]; then
-        if ! has micromamba; then
-          echo "notice: no Redis 7.4, because micromamba is not installed" >&2
-          continue
-        fi
-        echo "installing redis-server=7.4 (conda-forge, into .tools/redis-7.4)" >&2
-        if ! micromamba create --quiet --yes --prefix "$PWD/.tools/redis-7.4" --override-channels --channel conda-forge 'redis-server=7.4'; then
-          echo "notice: no Redis 7.4, because micromamba could not get it from conda-forge" >&2
-          # A half-made folder would stop the next attempt.
-          rm -rf .tools/redis-7.4
-        fi
-      fi
-      ;;
+    redis-7.4) optional redis-7.4 redis-server 'redis-server=7.4' ;;
+    helm) has helm || optional helm helm kubernetes-helm ;;
+    actionlint) has actionlint || optional actionlint actionlint actionlint ;;
+    openssl) has openssl || apt openssl ;;
     php) { has php && php -r 'exit((int) !extension_loaded("redis"));'; } || apt php-cli php-redis ;;
     npm-package)
       # wasm-opt, TypeScript, the package checkers and the browser's driver, as wasm/npm's lock file names them.
@@ -152,7 +155,10 @@ for what in "$@"; do
       # version. Its own lock file names crates that some registries do not have, so it gets the newest that this rustc builds.
       export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_RESOLVER_INCOMPATIBLE_RUST_VERSIONS=fallback
       version=$(sed -n 's/^wasm-bindgen = "=\(.*\)"$/\1/p' Cargo.toml)
-      [ -x .tools/cargo/bin/wasm-pack ] || cargo install --quiet --locked --root .tools/cargo wasm-pack --version 0.15.1
+      # conda-forge's build saves minutes.
+      [ -x .tools/cargo/bin/wasm-pack ] || ! has micromamba || optional wasm-pack wasm-pack 'wasm-pack>=0.14'
+      [ -x .tools/wasm-pack/bin/wasm-pack ] || [ -x .tools/cargo/bin/wasm-pack ] ||
+        cargo install --quiet --locked --root .tools/cargo wasm-pack --version 0.15.1
       .tools/cargo/bin/wasm-bindgen --version 2>/dev/null | grep -qx "wasm-bindgen $version" ||
         cargo install --quiet --root .tools/cargo wasm-bindgen-cli --version "$version"
       ;;

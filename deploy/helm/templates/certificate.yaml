@@ -1,0 +1,23 @@
+{{- if .Values.tls.certManager.enabled }}
+{{- $_ := required "tls.certManager.issuerRef.name must name an issuer" .Values.tls.certManager.issuerRef.name }}
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  secretName: {{ include "kvorum.tlsSecret" . }}
+  issuerRef: {{ toJson .Values.tls.certManager.issuerRef }}
+  privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
+  usages: [digital signature, server auth, client auth]
+  dnsNames:
+    - {{ .Release.Name }}.{{ .Release.Namespace }}.svc
+    - {{ .Release.Name }}
+    - "*.{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc"
+    - {{ include "kvorum.peerName" . }}
+    # For `kubectl exec` and `kubectl port-forward`.
+    - localhost
+    {{- range .Values.tls.certManager.extraDnsNames }}
+    - {{ quote . }}
+    {{- end }}
+  ipAddresses: [127.0.0.1]
+{{- end }}

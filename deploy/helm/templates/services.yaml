@@ -1,0 +1,25 @@
+# Gives each pod its DNS name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-nodes
+spec:
+  clusterIP: None
+  # A node becomes ready only after the others have reached it.
+  publishNotReadyAddresses: true
+  selector: {{ include "kvorum.selector" . }}
+  ports:
+    - { name: redis, port: 7379 }
+    - { name: admin, port: 7380 }
+    - { name: peer, port: 7381 }
+---
+# For clients and the command line: only nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  selector: {{ include "kvorum.selector" . }}
+  ports:
+    - { name: redis, port: 7379 }
+    - { name: admin, port: 7380 }

@@ -1,0 +1,77 @@
+# docs/kubernetes.md explains the steps.
+
+image:
+  repository: registry.example/kvorum
+  # By default the chart's appVersion.
+  tag: ""
+  pullSecrets: []
+
+# Drain the last node before you lower this.
+replicas: 3
+# True for the first installation only: pod 0 then begins the cluster. If it stayed true, pod 0 could begin a second, empty cluster
+# after the loss of its volume. A single replica has nobody to join, and always may.
+bootstrap: false
+
+# The Secret whose key `password` is the password of the user `default`. By default it has the release's name.
+passwordSecret: ""
+
+tls:
+  # Without cert-manager: the Secret with the nodes' certificate, and its keys. By default it has the release's name.
+  secret: ""
+  certKey: node.crt
+  keyKey: node.key
+  caKey: ca.crt
+  # A DNS name that the certificate bears, and that no client uses. By default node.kvorum, or with cert-manager
+  # peers.RELEASE-nodes.NAMESPACE.svc, so that two clusters of one issuer refuse each other's nodes.
+  peerName: ""
+  certManager:
+    enabled: false
+    # An issuer that puts `ca.crt` into the Secret, such as a CA or Vault issuer.
+    issuerRef: { kind: Issuer, name: "" }
+    extraDnsNames: []
+
+zones:
+  # Spreads the pods over zones, and the copies of each key too. Pods need the label below: see docs/kubernetes.md.
+  enabled: false
+  label: topology.kubernetes.io/zone
+
+# --memory. A quarter of the limit below: clients take up to half as much again, and the page cache needs the rest.
+memory: 512M
+resources:
+  requests: { cpu: 500m, memory: 2Gi }
+  limits: { memory: 2Gi }
+storage:
+  size: 20Gi
+  className: ""
+# Further variables of the nodes, such as KVORUM_PARTITIONS.
+env: {}
+nodeSelector: {}
+tolerations: []
+
+disruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+
+# For the Prometheus Operator. The Secret has the keys `username` and `password` of a user with +info.
+podMonitor:
+  enabled: false
+  secret: kvorum-prometheus
+  interval: 15s
+  labels: {}
+
+# A CronJob that makes a backup in a scratch volume, and then uploads it.
+backup:
+  enabled: false
+  schedule: "0 2 * * *"
+  deadlineSeconds: 72000
+  # The Secret has the key `password` of this user, which needs +sync %R~*.
+  user: backup
+  secret: kvorum-backup
+  # Room for the backup, and for the largest partition of a strong keyspace.
+  scratchSize: 20Gi
+  upload:
+    # An image and its arguments. /backup holds one folder, named after the pod.
+    image: ""
+    args: []
+    # A Secret with variables for it, such as credentials.
+    envSecret: ""
