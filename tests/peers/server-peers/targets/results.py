@@ -62,8 +62,10 @@ def measure_and_keep(group: Group) -> None:
     group.file.write_text(json.dumps({"about": about, "figures": figures}, indent=1))
 
 
-def table(groups: Sequence[Group]) -> str:
-    """Markdown of the last results of these groups."""
+def table(groups: Sequence[Group], written: str = "") -> str:
+    """Markdown of the last results of these groups. One without results keeps its rows of the table that was `written` before."""
+    old_lines = {line.split(" | ")[0][2:]: line for line in written.splitlines() if line.startswith("| ")}
+    old_about = re.search(r"Measured on (?P<date>.*), commit (?P<commit>.*); (?P<machine>.*); (?P<peer>.*)\.", written)
     lines = ["| row | measured | wanted | met | Kvorum | divided by |", "| --- | --: | --: | --- | --: | --: |"]
     abouts = []
     for group in groups:
@@ -72,11 +74,15 @@ def table(groups: Sequence[Group]) -> str:
             kept = json.loads(group.file.read_text())
             figures = {words: Figure(**figure) for words, figure in kept["figures"].items()}
             abouts.append(kept["about"])
+        elif old_about and all(row.words in old_lines for row in group.rows):
+            lines += [old_lines[row.words] for row in group.rows]
+            abouts.append(old_about.groupdict())
+            continue
         if figures or not group.is_on_request:
             lines += [f"| {' | '.join(row.cells(figures.get(row.words)))} |" for row in group.rows]
     if abouts:
         date, commit, machine, peer = (
-            " and ".join(dict.fromkeys(about[field] for about in abouts if about[field]))
+            " and ".join(dict.fromkeys(part for about in abouts for part in about[field].split(" and ") if part))
             for field in ("date", "commit", "machine", "peer")
         )
         lines += ["", f"Measured on {date}, commit {commit}; {machine}{peer and '; '}{peer}."]

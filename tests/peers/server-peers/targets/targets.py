@@ -4,9 +4,10 @@ docs/bench.md has the method.
 
   targets.py run [GROUP ...]  measures these groups, by default all but kvrocks-fill, and keeps their figures
   targets.py table            prints the last figures of all groups, with what is wanted
-  targets.py write            puts that table into RESULTS.md, docs/bench.md and the README
+  targets.py write            puts that table into RESULTS.md, docs/bench.md and the README; groups that
+                              were not measured in this checkout keep their rows
 
-Groups: fill, start, evicted, slow, hot, memory, strong, zones, kvrocks-fill, and collections. The last stands for
+Groups: fill, start, evicted, slow, hot, memory, strong, import, backup, zones, kvrocks-fill, and collections. The last stands for
 collections-kvrocks, -valkey, -sizes, -list, -wake and -idle, which also run alone.
 
 A missed target is no failure; a run that cannot prove its conditions is. ../README.md lists the environment variables.
@@ -22,6 +23,7 @@ import time
 import cold
 import elements
 import large
+import moving
 import resident
 import strong
 import zones
@@ -45,6 +47,8 @@ GROUPS = [
     Group("collections-list", [elements.PEAK, elements.DISK_LEFT], elements.measure_long_list),
     Group("collections-wake", [elements.WAKE], elements.measure_wake),
     Group("collections-idle", [elements.IDLE], elements.measure_idle),
+    Group("import", [moving.RATE, moving.MEMORY], moving.measure_import, "redis-server"),
+    Group("backup", [moving.BACKUP], moving.measure_backup),
     Group("zones", list(zones.LAYOUTS), zones.measure),
 ]
 
@@ -79,13 +83,10 @@ def write() -> None:
         raise SystemExit("only figures of the full size are written: unset PEERS_SCALE")
     path = ROOT / "tests/peers/RESULTS.md"
     before, _, rest = path.read_text(encoding="utf-8").partition(BEGIN)
-    _, end, after = rest.partition(END)
+    written, end, after = rest.partition(END)
     if not end:
         raise SystemExit(f"{path} lacks its markers:\n{BEGIN}{END}")
-    for group in GROUPS:
-        if not (group.file.exists() or group.is_on_request):
-            print(f"{group.file} is missing: its rows now say `not measured`", file=sys.stderr)
-    path.write_text(f"{before}{BEGIN}\n{table(GROUPS)}\n\n{END}{after}", encoding="utf-8")
+    path.write_text(f"{before}{BEGIN}\n{table(GROUPS, written)}\n\n{END}{after}", encoding="utf-8")
     subprocess.run([sys.executable, ROOT / "tests/peers/summary.py"], check=True)
 
 
