@@ -1,4 +1,4 @@
-"""Moving in and backing up: `kvorum import redis://` against `redis-cli --pipe`, its memory, and what a small backup costs the nodes."""
+"""`kvorum import redis://` against `redis-cli --pipe`, its memory, and what a small backup costs the nodes."""
 
 from __future__ import annotations
 
