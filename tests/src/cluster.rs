@@ -24,6 +24,8 @@ pub struct Status {
     /// Partitions on their way.
     #[serde(default)]
     pub moving: usize,
+    /// The peer protocol that all members speak, from 4 on.
+    pub protocol: Option<u16>,
 }
 
 /// One member in a status.

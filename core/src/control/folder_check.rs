@@ -39,6 +39,8 @@ pub(super) struct FolderCheck {
     is_in_force: bool,
     /// Until when the start waits for answers; `None` once it does not any more.
     waits_until: Option<Micros>,
+    /// Until when the start of a sole member waits for its switch to protocol 4.
+    switch_until: Option<Micros>,
     peers: BTreeMap<MemberId, Peer>,
     /// The newest own mark that is durable.
     durable: Option<StartMark>,
@@ -81,6 +83,7 @@ impl FolderCheck {
             is_new,
             is_in_force: false,
             waits_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
+            switch_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             peers: BTreeMap::new(),
             durable: None,
             writing: None,
@@ -97,6 +100,10 @@ impl FolderCheck {
             (None, Some(_)) => Folder::Unchecked,
             (None, None) => Folder::Current,
         }
+    }
+    /// Whether requests should wait for the switch to protocol 4, which leaves strong writes in flight in doubt.
+    pub fn awaits_switch(&self) -> bool {
+        self.switch_until.is_some()
     }
     /// The start in which this folder was found to be an old copy, until the topology shows that.
     pub fn put_back(&self) -> Option<u64> {
@@ -133,6 +140,7 @@ impl FolderCheck {
             self.peers.entry(member.id).or_insert(peer);
         }
         (self.is_in_force, self.ask_at) = (extension.is_in_force(), now);
+        self.switch_until.take_if(|_| self.is_in_force || !self.peers.is_empty());
     }
     /// A member speaks that has no newer topology than this node.
     pub fn on_level(&mut self, member: MemberId) {
@@ -221,6 +229,7 @@ impl FolderCheck {
         if self.waits_until.is_some_and(|until| until <= now || self.awaited().all(&is_silent)) {
             self.waits_until = None;
         }
+        self.switch_until.take_if(|until| *until <= now);
         if self.ask_at <= now && self.is_asking() {
             let is_urgent = self.is_in_force || self.awaited().next().is_some();
             self.ask_at = now + if is_urgent { ASK_EVERY } else { ASK_OLD_EVERY };
@@ -238,7 +247,8 @@ impl FolderCheck {
     }
     pub fn wake_at(&self) -> Option<Micros> {
         let asks = self.is_asking().then_some(self.ask_at);
-        [self.waits_until, asks, self.is_to_write().then_some(self.write_at)].into_iter().flatten().min()
+        let writes = self.is_to_write().then_some(self.write_at);
+        [self.waits_until, self.switch_until, asks, writes].into_iter().flatten().min()
     }
 
     fn write_soon(&mut self, now: Micros) {

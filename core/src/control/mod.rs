@@ -642,6 +642,7 @@ impl Control {
         unreachable.order();
         unreachable.dedup();
         let (topology, me, returns) = (current.topology.clone(), current.me, self.returns);
+        let is_starting = self.inheritance.is_some() || self.folder.awaits_switch();
         let mut view = ClusterView {
             view: View {
                 topology,
@@ -654,7 +655,7 @@ impl Control {
             extension: current.extension.clone(),
             clocks: self.clocks.offsets_ms().collect(),
             round_trips: self.round_trips.of_far_members().collect(),
-            folder: if self.inheritance.is_some() { Folder::Unchecked } else { self.folder.state() },
+            folder: if is_starting { Folder::Unchecked } else { self.folder.state() },
             unchecked,
             put_back,
             emptied: self.admission.emptied(now, &current.topology),

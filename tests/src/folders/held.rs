@@ -211,6 +211,14 @@ impl Held {
             });
         }
     }
+    /// Waits until strong keys are in journals: a write that is under way at the switch ends in doubt.
+    pub fn wait_switched(&self, nodes: &[Node]) {
+        for node in nodes {
+            until(PATIENCE, "the members switch to journals", || {
+                self.status::<Status>(node)?.protocol.ok_or_else(|| format!("{} has not", node.name))
+            });
+        }
+    }
     /// Waits until somebody keeps hints for a member that is down.
     pub fn wait_hints(&self, node: &Node) {
         until(PATIENCE, "hints wait", || match self.status::<Status>(node)?.hints {

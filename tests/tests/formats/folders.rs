@@ -53,6 +53,7 @@ impl Folders {
     }
     /// Writes, stops all nodes and opens them again.
     pub fn go_on(&mut self) {
+        self.held.wait_switched(&self.nodes);
         self.held.change_all(&self.nodes[0], "written by a later build");
         self.check();
         for node in &mut self.nodes {

@@ -4,6 +4,7 @@
 use super::world::{Rates, Stop, World};
 use crate::base::{Micros, Now, Random};
 use crate::control::{Input, Notice};
+use crate::ring::Folder;
 use alloc::{format, vec::Vec};
 
 #[test]
@@ -15,6 +16,24 @@ fn three_nodes_become_a_cluster_in_a_second_and_a_half() {
         world.expect_settled();
         assert!(took < 1_500, "{took} ms");
         assert!(world.epoch.0 <= 6, "{}", world.epoch);
+    }
+}
+
+#[test]
+fn an_upgraded_sole_member_serves_after_its_switch_or_soon_without_it() {
+    for is_full in [false, true] {
+        let mut world = World::new(1);
+        world.protocol = 3;
+        world.start_all(1);
+        world.run(1_000);
+        world.stop(0, Stop::Kill);
+        world.protocol = 4;
+        world.set_full(0, is_full);
+        world.start(0);
+        let took =
+            world.run_while(2_000, |world| world.view(0).is_none_or(|view| view.folder != Folder::Current));
+        assert!(took <= 510, "{took} ms");
+        assert_eq!(world.view(0).unwrap().extension.is_in_force(), !is_full);
     }
 }
 

@@ -67,6 +67,8 @@ pub(super) struct World {
     pub cuts: BTreeSet<(usize, usize)>,
     pub q: u16,
     pub n: u8,
+    /// The newest peer protocol of the nodes that start from now on.
+    pub protocol: u16,
     /// How long a shard takes to report, at most.
     pub transfer: Micros,
     pub disk: Micros,
@@ -97,6 +99,7 @@ impl World {
             cuts: BTreeSet::new(),
             q: 64,
             n: 3,
+            protocol: crate::message::Protocols::ALL.newest,
             transfer: Micros(20 * MS),
             disk: Micros(2 * MS),
             sabotage: Sabotage::NONE,
@@ -200,7 +203,7 @@ impl World {
     fn config(&self, index: usize, name: &str) -> Config {
         let node = &self.nodes[index];
         Config {
-            protocol: crate::message::Protocols::ALL.newest,
+            protocol: self.protocol,
             name: name.to_string(),
             store: node.store,
             listen: format!("{}/listen{}", address(index), node.moves),
