@@ -18,6 +18,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 use tempfile::NamedTempFile;
+use x509_parser::time::ASN1Time;
 
 /// With rcgen's default, P-384, each handshake holds a data thread for over a millisecond.
 const ALGORITHM: &rcgen::SignatureAlgorithm = &rcgen::PKCS_ECDSA_P256_SHA256;
@@ -231,12 +232,12 @@ fn sign(signing: &Signing, mut params: CertificateParams) -> Result<Signed, Stri
     let authority = authority
         .ok_or_else(|| wrong(&ca_path, &format!("no certificate in it belongs to {CA_KEY_FILE}")))?;
     let validity = parsed(&authority)?.validity().clone();
-    if !validity.is_valid() {
-        let (from, to) = (validity.not_before, validity.not_after);
-        return Err(wrong(
-            &ca_path,
-            &format!("the CA is valid only from {from} to {to}; nothing was written"),
-        ));
+    let (from, to, now) = (validity.not_before, validity.not_after, ASN1Time::now());
+    if to < now {
+        return Err(wrong(&ca_path, &format!("the CA has expired on {to}; nothing was written")));
+    }
+    if now < from {
+        complain(format!("warning: the CA is valid only from {from}; is this machine's clock right?"));
     }
     if validity.time_to_expiration().is_some_and(|left| left < DAY * signing.days) {
         complain(format!(

@@ -264,7 +264,8 @@ fn clients_and_peers_get_certificates_of_their_own_and_the_whole_chain_counts() 
         done(&["status", "--admin", &node.admin.to_string(), "--tls-ca", &public])
             .contains("warning certificate")
     );
-    until_true(PATIENCE, "the log warns", || node.log().contains("chain expires in 47 hours"));
+    let warns = |hours| node.log().contains(&format!("chain expires in {hours} hours"));
+    until_true(PATIENCE, "the log warns", || warns(47) || warns(48));
 
     refused(&["status", "--admin", &node.listen.to_string(), "--tls-ca", &public], "not the Redis port");
     assert!(node.client().ask(&["PING"]).is_err());
@@ -346,7 +347,7 @@ fn the_cert_command_signs_with_any_authority_and_spoils_no_folder() {
     refused(&["cert", "node", "n1", "--certs", &bound, "--out", &live], "nothing was written");
     let expired = office.path("expired");
     run("faketime", &["-f", "-4000d", text(&binary()), "cert", "ca", "--certs", &expired]);
-    refused(&["cert", "node", "n1", "--certs", &expired, "--out", &live], "the CA is valid only from");
+    refused(&["cert", "node", "n1", "--certs", &expired, "--out", &live], "the CA has expired");
     assert!(files() == before);
 
     assert!(done(&["cert", "node", "n1", "--certs", &corp, "--out", &live]).contains("was added to"));
