@@ -69,7 +69,7 @@ pub fn set_level(level: Level) {
 }
 
 /// Logs a line as `INFO`, whatever the level is.
-pub fn audit(message: &str) {
+pub fn at_any_level(message: &str) {
     if tracing::enabled!(Level::INFO) {
         return tracing::info!("{message}");
     }

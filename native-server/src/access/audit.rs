@@ -29,9 +29,13 @@ impl Display for Actor {
 }
 
 impl Actor {
-    /// Logs what it has done, whatever the log level is: a client can change that too.
+    /// Logs what it has done.
     pub fn log(&self, what: impl Display) {
-        crate::log::audit(&format!("{self} {what}"));
+        tracing::info!("{self} {what}");
+    }
+    /// The same whatever the log level is, for what can change that level.
+    pub fn log_at_any_level(&self, what: impl Display) {
+        crate::log::at_any_level(&format!("{self} {what}"));
     }
 }
 

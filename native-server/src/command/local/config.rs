@@ -91,7 +91,7 @@ pub fn config(
         set(args, node)?;
         // These are names of settings, and their values.
         let words: Vec<String> = args.from(2).iter().map(|word| word.escape_ascii().to_string()).collect();
-        session.info.actor().log(format_args!("ran CONFIG SET {}", words.join(" ")));
+        session.info.actor().log_at_any_level(format_args!("ran CONFIG SET {}", words.join(" ")));
         out.ok();
     } else if is(args.get(1), "resetstat") && args.len() == 2 {
         node.reset_stats();
