@@ -26,6 +26,7 @@ impl Admin {
     /// have been.
     pub async fn ask(&self, keyspace: KeyspaceId, ops: Vec<Op>) -> Vec<Reply> {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
+        self.history.count(ops.len());
         let unanswered: Vec<Reply> = ops.iter().map(|op| Reply::Refused(unanswered(op))).collect();
         let until = Instant::now() + BEGIN_MAX;
         let (sender, receiver) = oneshot::channel();

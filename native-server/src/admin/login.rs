@@ -1,6 +1,7 @@
 //! Logins and rights at the admin port. Each route needs the right to the Redis command that does the same, and a route
 //! that is not listed here needs an administrator.
 
+use super::browse::parameter;
 use super::early::Queue;
 use super::{Admin, percent_decode, problem};
 use crate::access::{Actor, Denied, KeyUse, Login, LoginError, Port, User};
@@ -9,7 +10,7 @@ use crate::command::rights::{forbidden_key, no_member, permit_named};
 use axum::Extension;
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::{Method, StatusCode, header};
+use axum::http::{Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
@@ -27,6 +28,8 @@ enum Need {
     Figures,
     /// Pictures and events, which show any key.
     Inside,
+    /// Names of keys. The route shows only those that the user may read.
+    Names,
     /// A command on one key.
     Key(&'static str, KeyUse, Vec<u8>),
     /// Commands on all keys.
@@ -37,14 +40,17 @@ enum Need {
 }
 
 impl Need {
-    fn of(method: &Method, path: &str) -> Need {
+    fn of(method: &Method, uri: &Uri) -> Need {
+        let path = uri.path();
         let within = path.strip_prefix("/keyspace/").and_then(|rest| rest.find('/').map(|at| &rest[at..]));
         let path = within.unwrap_or(path).trim_start_matches('/');
         let (route, rest) = path.split_once('/').unwrap_or((path, ""));
         // The handler refuses a key that is not percent-encoded.
         let key = || percent_decode(rest).unwrap_or_default();
         match route {
-            "status" | "metrics" => Need::Figures,
+            "status" | "metrics" | "history" | "slowlog" => Need::Figures,
+            "keys" | "hot" => Need::Names,
+            "key" => Need::Key("get", KeyUse::READ, parameter(uri, "key").unwrap_or_default()),
             "picture" | "events" | "copies" => Need::Inside,
             "members" if matches!(rest.split_once('/'), Some((_, "picture" | "events"))) => Need::Inside,
             "kv" if method == Method::PUT => Need::Key("set", KeyUse::WRITE, key()),
@@ -62,6 +68,7 @@ impl Need {
     fn check(&self, user: &User) -> Result<(), CommandError> {
         let (commands, has_keys): (&[&str], bool) = match self {
             Need::Figures => (&["info"], true),
+            Need::Names => (&["scan"], true),
             Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
             Need::Key(command, wanted, key) => (std::slice::from_ref(command), user.may_use(key, *wanted)),
             Need::AllKeys(commands, wanted) => (commands, user.may_use_all(*wanted)),
@@ -141,7 +148,7 @@ pub async fn permit(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (need, access) = (Need::of(request.method(), request.uri().path()), &admin.shared.settings.access);
+    let (need, access) = (Need::of(request.method(), request.uri()), &admin.shared.settings.access);
     let actor = Actor { user: login.user.name.clone(), address: address.ip() };
     let (status, error) = match need.check(&login.user) {
         Ok(()) if login.is_provisional && !matches!(need, Need::Figures | Need::Inside) => {

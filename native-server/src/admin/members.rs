@@ -10,6 +10,8 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use kvorum_core::base::MemberId;
 use kvorum_core::ring::View;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -18,7 +20,7 @@ const ANSWER_MAX: Duration = Duration::from_millis(500);
 /// No answer of a member is longer.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// A connection is closed after one or two such times without a request.
-const IDLE_MAX: Duration = Duration::from_secs(1);
+const IDLE_MAX: Duration = Duration::from_secs(2);
 /// Most connections that are kept, to all members together.
 const IDLE_COUNT_MAX: usize = 32;
 
@@ -60,7 +62,32 @@ impl Pool {
 /// The body of an answer, or why there is none.
 pub type Answer = Result<Bytes, String>;
 
+/// The query of a route that answers for the whole cluster, or with `local=1` for this node alone.
+#[derive(Debug, Deserialize)]
+pub struct Extent {
+    local: Option<String>,
+}
+
+impl Extent {
+    /// Whether no other member is to be asked.
+    pub fn is_local(&self) -> bool {
+        self.local.is_some()
+    }
+}
+
 impl Admin {
+    /// This node's answer and those of the other members to `path?local=1`, and the names of the members that gave none.
+    pub async fn gather<T: DeserializeOwned>(&self, path: &str, own: T) -> (Vec<T>, Vec<String>) {
+        let (mut answers, mut silent) = (vec![own], Vec::new());
+        let Some(view) = self.shared.view() else { return (answers, silent) };
+        for (id, answer) in self.call_members(&view, Method::GET, &format!("{path}?local=1")).await {
+            match answer.ok().and_then(|body| serde_json::from_slice(&body).ok()) {
+                Some(answer) => answers.push(answer),
+                None => silent.extend(view.topology.member(id).map(|member| member.name.clone())),
+            }
+        }
+        (answers, silent)
+    }
     /// Asks all other members the same; those that do not answer in time are left out.
     pub async fn ask_members(&self, view: &View, path: &str) -> Vec<(MemberId, Bytes)> {
         let answers = self.call_members(view, Method::GET, path).await;

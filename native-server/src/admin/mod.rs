@@ -9,15 +9,19 @@ mod members;
 
 mod compaction;
 mod departure;
+mod history;
+mod hot_keys;
 mod keyspaces;
 mod metrics;
 mod problems;
 mod refill;
+mod slow_log;
 mod status;
 mod subscribers;
 mod zone;
 
 mod backup;
+mod browse;
 mod budget;
 mod elements;
 mod kv;
@@ -87,6 +91,7 @@ pub struct Admin {
     previews: preview::Previews,
     pool: members::Pool,
     last_backup: last_backup::LastBackup,
+    history: history::History,
 }
 
 /// The admin thread at work.
@@ -133,7 +138,9 @@ pub fn start(
                 previews: Default::default(),
                 pool: Default::default(),
                 last_backup: last_backup::LastBackup::read(&shared.settings.data_dir),
+                history: Default::default(),
             };
+            tokio::spawn(admin.history.clone().record(shared.clone()));
             tokio::spawn(admin.pool.clone().prune());
             if shared.settings.certificates.is_on() {
                 tokio::spawn(report_clock_lag(admin.clone()));
@@ -181,6 +188,8 @@ fn router(admin: Admin) -> Router {
         .route_layer(axum::middleware::from_fn(guard::share));
     Router::new()
         .route("/metrics", get(metrics::metrics))
+        .route("/history", get(history::history))
+        .route("/slowlog", get(slow_log::slow_log))
         .route("/copies/{key}", get(copies::copies))
         .route("/copies/", get(copies::copies))
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
@@ -222,6 +231,9 @@ fn keys(admin: &Admin) -> Router<Admin> {
         .route("/elements", post(elements::post))
         .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(kv::BULK_BYTES_MAX)))
         .route("/scan", get(kv::scan))
+        .route("/keys", get(browse::keys))
+        .route("/key", get(browse::key))
+        .route("/hot", get(hot_keys::hot))
         .route("/missing", post(kv::missing))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), budget::meter))
 }

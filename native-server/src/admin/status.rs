@@ -16,6 +16,8 @@ use std::sync::atomic::Ordering;
 pub struct StatusQuery {
     /// What this node holds, without asking others.
     local: Option<String>,
+    /// Without partitions and their roots, which cost most.
+    brief: Option<String>,
 }
 
 /// What one node holds.
@@ -46,6 +48,9 @@ pub struct Local {
     /// What is free on its disk, within `--disk-max`.
     #[serde(default)]
     free_bytes: Option<u64>,
+    /// Of its build; older builds do not say it.
+    #[serde(default)]
+    version: Option<String>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -82,6 +87,7 @@ struct Cluster {
 struct Node {
     name: String,
     state: Liveness,
+    version: Option<String>,
     listen: String,
     admin: String,
     peer: String,
@@ -123,12 +129,13 @@ struct Partition {
 
 /// `GET /status`: the cluster as this node sees it, with what each reachable member holds.
 pub async fn status(State(admin): State<Admin>, Query(query): Query<StatusQuery>) -> Json<serde_json::Value> {
-    let own = local(&admin).await;
+    let is_brief = query.brief.is_some();
+    let own = describe(&admin, is_brief).await;
     if query.local.is_some() {
         return json(&own);
     }
     match admin.shared.view() {
-        Some(view) => json(&cluster(&admin, &view, own).await),
+        Some(view) => json(&cluster(&admin, &view, own, is_brief).await),
         None => json(&serde_json::json!({
             "epoch": 0, "node": own.name, "nodes": [], "partitions": [], "hints": own.hints,
             "problems": own.problems,
@@ -155,6 +162,10 @@ fn json(value: &impl Serialize) -> Json<serde_json::Value> {
 
 /// What this node holds.
 pub async fn local(admin: &Admin) -> Local {
+    describe(admin, false).await
+}
+
+async fn describe(admin: &Admin, is_brief: bool) -> Local {
     let ((snapshots, refusals), name) = (admin.snapshots().await, &admin.shared.settings.name);
     let own = problems::own(&admin.shared, &snapshots, &refusals);
     let mut local = Local {
@@ -170,6 +181,7 @@ pub async fn local(admin: &Admin) -> Local {
         refusing: None,
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
         free_bytes: None,
+        version: Some(env!("CARGO_PKG_VERSION").into()),
         roots: BTreeMap::new(),
     };
     for snapshot in snapshots {
@@ -182,17 +194,18 @@ pub async fn local(admin: &Admin) -> Local {
         let bytes = engine.memtable_bytes + engine.table_bytes.iter().sum::<u64>();
         local.bytes = local.bytes.map(|sum| sum + bytes);
         local.uncollected_seconds = local.uncollected_seconds.max(snapshot.counters.uncollected_seconds);
-        let roots = snapshot.roots.iter().map(|(partition, root)| (partition.0, format!("{root:032x}")));
-        local.roots.extend(roots);
+        let roots = snapshot.roots.iter().filter(|_| !is_brief);
+        local.roots.extend(roots.map(|(partition, root)| (partition.0, format!("{root:032x}"))));
     }
     local
 }
 
-async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
+async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) -> Cluster {
     let topology = &view.topology;
     let mut answers: BTreeMap<String, Local> = BTreeMap::from([(own.name.clone(), own)]);
     let mut silences = BTreeMap::new();
-    for (id, answer) in admin.call_members(view, Method::GET, "/status?local=1").await {
+    let path = if is_brief { "/status?local=1&brief=1" } else { "/status?local=1" };
+    for (id, answer) in admin.call_members(view, Method::GET, path).await {
         match answer.map(|body| serde_json::from_slice::<Local>(&body)) {
             Ok(local) => answers.extend(local.map(|local| (local.name.clone(), local))),
             Err(why) => silences.extend([(id, why)]),
@@ -215,6 +228,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
         Node {
             name: member.name.clone(),
             state: view.liveness_of(member.id),
+            version: answer.and_then(|local| local.version.clone()),
             listen: member.listen.clone(),
             admin: member.admin.clone(),
             peer: member.peer.clone(),
@@ -258,7 +272,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local) -> Cluster {
             .filter(|state| !state.next.is_empty())
             .count()
             .max(view.extension.merging.len()),
-        partitions: topology.partitions.iter().enumerate().map(partition).collect(),
+        partitions: topology.partitions.iter().filter(|_| !is_brief).enumerate().map(partition).collect(),
         hints: answers.values().map(|local| local.hints).sum(),
         keys: answers.values().map(|local| local.keys).sum(),
         tombstones: answers.values().map(|local| local.tombstones).sum(),

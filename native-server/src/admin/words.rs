@@ -58,6 +58,23 @@ impl Serialize for Word<'_> {
     }
 }
 
+/// A word on its own: a key, or a part of a value.
+#[derive(Debug)]
+pub struct OwnedWord(pub Vec<u8>);
+
+impl Serialize for OwnedWord {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        Word(&self.0).serialize(out)
+    }
+}
+
+impl<'de> Deserialize<'de> for OwnedWord {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<OwnedWord, D::Error> {
+        let mut elements = Elements::default();
+        Reading(&mut elements, Level::Word).deserialize(from).map(|()| OwnedWord(elements.bytes))
+    }
+}
+
 struct Element<I>(I);
 
 impl<'a, I: ExactSizeIterator<Item = &'a [u8]> + Clone> Serialize for Element<I> {

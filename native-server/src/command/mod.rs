@@ -30,6 +30,7 @@ mod admin_call;
 mod login;
 pub mod rights;
 
+mod hot_keys;
 mod node;
 mod script;
 mod session;
@@ -43,6 +44,7 @@ pub use admin_call::{AdminCall, AdminCallDone};
 pub use answer::{Answer, Moment, refusal_message, refuse, reply_bytes};
 pub use arguments::{CommandError, ttl};
 pub use blocking::{Blocking, Interruption};
+pub use hot_keys::{HotKeys, Sampler};
 pub use measured::Measured;
 pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::{Plan, plan, plan_plain};

@@ -40,13 +40,21 @@ impl Summary {
     pub fn first_argument(&self) -> Option<&[u8]> {
         self.first.get(..self.first_bytes as usize)
     }
+    /// What is kept of the first argument.
+    pub fn kept_bytes(&self) -> &[u8] {
+        self.first_argument().unwrap_or(&self.first)
+    }
+    /// Whether anything stands behind the name.
+    pub fn has_arguments(&self) -> bool {
+        self.argument_count > 0
+    }
     /// Whether [`Summary::first_argument`] is this key of the command.
     #[inline]
     pub fn has_key(&self, key: &[u8]) -> bool {
         key.len() <= KEPT_BYTES && (self.verb == Some(Verb::Get) || self.first_argument() == Some(key))
     }
     /// The command as Redis abbreviates one.
-    fn words(&self) -> Vec<Vec<u8>> {
+    pub fn words(&self) -> Vec<Vec<u8>> {
         let name = self.verb.map_or("", |verb| specs()[verb as usize].name).to_ascii_uppercase();
         let first = match self.first_argument() {
             _ if self.verb == Some(Verb::Auth) => b"(redacted)".to_vec(),
@@ -97,6 +105,10 @@ impl SlowLog {
         entries.next_id += 1;
         entries.commands.push_front(command);
         entries.commands.truncate(count_max as usize);
+    }
+    /// The latest commands, the newest first.
+    pub fn latest<T>(&self, count: usize, read: impl Fn(&SlowCommand) -> T) -> Vec<T> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).commands.iter().take(count).map(read).collect()
     }
     pub(super) fn answer(
         &self,

@@ -1,7 +1,7 @@
 //! The Redis clients of a data thread, from their accept to their close.
 //!
 //! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
-//! tasks into the outbox. In the node's shared state it changes the list of clients, the counters and the slow log.
+//! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
 //! `dispatch` reads commands and starts them, `loading` answers while the node starts, `stalls` watches clients that stop,
 //! `messages` delivers to subscribers, and `facts` answers what commands ask about the node.
@@ -20,7 +20,9 @@ use super::mailbox::{Caller, Mail};
 use super::pause::PausedSince;
 use super::shared::bump;
 use crate::budget::Account;
-use crate::command::{AdminCallDone, ClientInfo, Interruption, Session, SlowCommand, Task, reply_bytes};
+use crate::command::{
+    AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand, Task, reply_bytes,
+};
 use crate::keepalive::keep_alive;
 use crate::pubsub::Address;
 use crate::stream::Stream;
@@ -47,6 +49,7 @@ pub struct Clients {
     dispatcher: Dispatcher,
     early: EarlyClients,
     stalls: Stalls,
+    sampler: Sampler,
     /// Connections that may have room now for a read or a task that had to wait.
     resumable: Vec<u32>,
     /// The epoch of the users that the rights of the clients were last compared with.
@@ -455,6 +458,11 @@ impl Clients {
                 settings.slow_log.add(command, settings.tuning.get().slow_count_max);
             }
         }
+        self.sampler.choose(now.mono, &self.dispatcher.answered, |timing, weight| {
+            if let Some(connection) = self.connections.get(timing.place as usize) {
+                cx.shared.hot_keys.add(now.mono, connection.session.keyspace, &timing.summary, weight);
+            }
+        });
         self.dispatcher.answered.clear();
     }
 

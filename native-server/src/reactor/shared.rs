@@ -4,7 +4,7 @@
 use super::transit::Transit;
 use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, SharedShard, Stats, Watch};
 use crate::clock::Clock;
-use crate::command::{ClientInfo, NodeSettings, specs};
+use crate::command::{ClientInfo, HotKeys, NodeSettings, specs};
 use crate::peer::{AddressBook, Greeting, Reach};
 use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal};
@@ -86,6 +86,8 @@ pub struct Shared {
     pub mailboxes: Vec<Mailbox>,
     /// One for each data thread, by its number.
     pub counters: Vec<ThreadCounters>,
+    /// A sample of the commands of all data threads.
+    pub hot_keys: HotKeys,
     /// Where the other members were last heard from.
     pub addresses: Arc<AddressBook>,
     /// Which of them hear this node, and which answer.
@@ -147,6 +149,7 @@ impl Shared {
             shards: OnceLock::new(),
             mailboxes,
             counters,
+            hot_keys: HotKeys::default(),
             admin_calls,
             transit: Transit::default(),
             throttle: Mutex::default(),

@@ -38,6 +38,7 @@ mod admin_port;
 mod admission;
 mod audit;
 mod certificates;
+mod overview;
 mod page;
 
 mod backup;

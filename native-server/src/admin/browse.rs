@@ -1,0 +1,206 @@
+//! What the page's Keys view reads: `GET /keys` searches names, and `GET /key` describes one key with a page of its value.
+//! A key travels in the query, because a browser would change `.` and `..` in a path.
+
+use super::budget::Room;
+use super::elements::{Found, found_in, page_op};
+use super::keyspaces::Within;
+use super::kv::{bad, read, refused};
+use super::login::permit_elements;
+use super::words::OwnedWord;
+use super::{Admin, percent_decode};
+use crate::access::{KeyUse, Login};
+use crate::command::rights::permit_named;
+use crate::command::{ScanWalk, cursor_of, place_of, refusal_message};
+use crate::hex::from_hex;
+use crate::reactor::NOT_BEGUN;
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{HeaderValue, Uri, header};
+use axum::response::Response;
+use bytes::Bytes;
+use kvorum_core::base::{KeyspaceId, glob_matches};
+use kvorum_core::data::{Op, ReadReply, Refusal, Reply};
+use kvorum_core::value::Kind;
+use serde_json::{Value, json};
+
+/// A page of names ends with so many, with so many bytes, or after so many calls like those of `SCAN`.
+const KEY_COUNT: usize = 100;
+const KEY_BYTES: usize = 256 << 10;
+const WALK_COUNT_MAX: usize = 16;
+const WALK_KEY_COUNT: u32 = 512;
+/// Matching can take time for each pair of a byte of the pattern and one of a key. A page also ends after so many pairs.
+const PAIR_COUNT_MAX: usize = 1 << 26;
+const PATTERN_BYTES_MAX: usize = 256;
+/// A page of a value.
+const ELEMENT_COUNT: u32 = 100;
+const VALUE_BYTES: usize = 16 << 10;
+
+/// The first parameter of that name, empty if there is none. `None` if it is not percent-encoded.
+pub fn parameter(uri: &Uri, name: &str) -> Option<Vec<u8>> {
+    let mut pairs = uri.query().unwrap_or_default().split('&').filter_map(|part| part.split_once('='));
+    let value = pairs.find(|(known, _)| *known == name).map_or("", |(_, value)| value);
+    percent_decode(&value.replace('+', " "))
+}
+
+fn number<T: std::str::FromStr + Default>(digits: &[u8]) -> Option<T> {
+    if digits.is_empty() { Some(T::default()) } else { str::from_utf8(digits).ok()?.parse().ok() }
+}
+
+async fn send(mut room: Room, answer: Value) -> Response {
+    let body = answer.to_string();
+    drop(answer);
+    if !room.grow_to(body.len(), 0) {
+        room.wait().await;
+    }
+    let mut response = room.send(body.into());
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}
+
+/// `GET /keys?pattern=P&cursor=C`.
+pub async fn keys(
+    State(admin): State<Admin>,
+    Within(keyspace): Within,
+    Extension(login): Extension<Login>,
+    uri: Uri,
+) -> Response {
+    let Some(view) = admin.shared.view() else {
+        return refused(&admin, &Refusal::TryAgain("this node is not a member of a cluster yet"));
+    };
+    let Some(pattern) = parameter(&uri, "pattern").filter(|pattern| pattern.len() <= PATTERN_BYTES_MAX)
+    else {
+        return bad(&format!(
+            "the pattern must be percent-encoded, and at most {PATTERN_BYTES_MAX} bytes long"
+        ));
+    };
+    let partition_count = view.topology.partition_count();
+    let cursor = parameter(&uri, "cursor").and_then(|digits| number::<u64>(&digits));
+    let Some(mut at) = cursor.and_then(|cursor| place_of(cursor, partition_count)) else {
+        return bad("invalid cursor");
+    };
+    let is_wanted = |key: &[u8]| {
+        (pattern.is_empty() || glob_matches(&pattern, key)) && login.user.may_use(key, KeyUse::READ)
+    };
+    let (mut found, mut bytes, mut pairs, mut cursor) = (Vec::new(), 0, 0, 0);
+    'walks: for _ in 0..WALK_COUNT_MAX {
+        let mut walk = ScanWalk::new(Some(at), partition_count, WALK_KEY_COUNT);
+        while let Some(op @ Op::Scan { partition, .. }) = walk.pull() {
+            let entries = match admin.ask_one(keyspace, op).await {
+                Reply::Page(page) => walk.on_page(page),
+                Reply::Refused(refusal) => return refused(&admin, &refusal),
+                _ => return bad("internal error: unexpected reply from a shard"),
+            };
+            // Keys of one hash stay together, for a cursor cannot lie between them.
+            for alike in entries.chunk_by(|one, other| one.hash == other.hash) {
+                if found.len() >= KEY_COUNT || bytes >= KEY_BYTES || pairs >= PAIR_COUNT_MAX {
+                    cursor = cursor_of(partition, alike[0].hash);
+                    break 'walks;
+                }
+                pairs += pattern.len() * alike[0].key.len();
+                for entry in alike.iter().filter(|entry| is_wanted(&entry.key)) {
+                    bytes += entry.key.len();
+                    found.push(json!({ "key": OwnedWord(entry.key.to_vec()), "type": entry.kind.name() }));
+                }
+            }
+        }
+        cursor = walk.cursor();
+        match place_of(cursor, partition_count).filter(|_| cursor != 0) {
+            Some(next) => at = next,
+            None => break,
+        }
+    }
+    let cursor = (cursor != 0).then(|| cursor.to_string());
+    send(Room::new(&admin), json!({ "keys": found, "cursor": cursor })).await
+}
+
+/// `GET /key?key=K&cursor=C`.
+pub async fn key(
+    State(admin): State<Admin>,
+    Within(keyspace): Within,
+    Extension(login): Extension<Login>,
+    uri: Uri,
+) -> Response {
+    let (Some(key), Some(cursor)) = (parameter(&uri, "key"), parameter(&uri, "cursor")) else {
+        return bad("the key or the cursor is not percent-encoded");
+    };
+    let (key, mut room) = (Bytes::from(key), Room::new(&admin));
+    // Before the read, which repairs owners that differ.
+    let owners = owners(&admin, &login, keyspace, &key).await;
+    let reply = read(&admin, keyspace, &[Op::Get { key: key.clone(), r: None }], &mut room, 0).await.pop();
+    let held = match reply.unwrap_or(Reply::Refused(NOT_BEGUN)) {
+        Reply::Read(read) if read.kind == Kind::String || read.winner(admin.now_ms()).is_none() => {
+            let Some(offset) = number(&cursor) else { return bad("invalid cursor") };
+            Ok(string(&read, offset, admin.now_ms()))
+        }
+        Reply::Read(_) => {
+            let Some(cursor) = from_hex(&cursor) else { return bad("invalid cursor") };
+            let page = [page_op(&key, &cursor, ELEMENT_COUNT)];
+            let reply = read(&admin, keyspace, &page, &mut room, 0).await.pop();
+            match found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))) {
+                Ok(Found::Collection(page)) => {
+                    let kind = Kind::named(page.kind.as_bytes()).unwrap_or_default();
+                    if let Err(refusal) = permit_elements(&login, kind, KeyUse::READ) {
+                        return *refusal;
+                    }
+                    Ok(json!(page))
+                }
+                Ok(Found::Nothing) => Ok(Value::Null),
+                Ok(Found::String) => Err(Refusal::TryAgain("the key has changed its type")),
+                Err(refusal) => Err(refusal),
+            }
+        }
+        Reply::Refused(refusal) => Err(refusal),
+        _ => return bad("internal error: unexpected reply from a shard"),
+    };
+    // Without a quorum, what single owners hold is all that can be told.
+    let refusal = held.as_ref().err().map(|refusal| {
+        json!({ "code": refusal.code(), "message": refusal_message(refusal, admin.shared.view().as_deref()) })
+    });
+    let answer = json!({ "held": held.ok(), "refusal": refusal, "owners": owners, "now_ms": admin.now_ms() });
+    send(room, answer).await
+}
+
+/// As `KV.EXPLAIN` has them; null for a user without that command.
+async fn owners(admin: &Admin, login: &Login, keyspace: KeyspaceId, key: &Bytes) -> Option<Value> {
+    permit_named(&login.user, b"kv.explain").ok()?;
+    let Reply::Explained(text) = admin.ask_one(keyspace, Op::Explain { key: key.clone() }).await else {
+        return None;
+    };
+    Some(serde_json::from_str::<Value>(&text).ok()?.get_mut("owners")?.take())
+}
+
+/// A page of a string, in the shape of a collection's: its one element is the bytes from `offset` on.
+fn string(read: &ReadReply, offset: usize, now_ms: u64) -> Value {
+    let Some((winner, value)) = read.winner(now_ms).and_then(|winner| Some((winner, winner.value()?))) else {
+        return Value::Null;
+    };
+    let rest = value.get(offset..).unwrap_or_default();
+    let part = &rest[..page_end(rest)];
+    json!({
+        "type": Kind::String.name(),
+        "length": value.len(),
+        "expires_at_ms": winner.expires_at_ms(),
+        "siblings": read.cell.as_ref().map_or(1, |cell| cell.live(read.judged_at(now_ms)).len()),
+        "cursor": (part.len() < rest.len()).then(|| (offset + part.len()).to_string()),
+        "elements": [OwnedWord(part.to_vec())],
+    })
+}
+
+/// Not within a character, or two pages of a text would be none.
+fn page_end(bytes: &[u8]) -> usize {
+    let begins_character = |at: &usize| bytes.get(*at).is_none_or(|byte| byte & 0xc0 != 0x80);
+    let end = bytes.len().min(VALUE_BYTES);
+    (end.saturating_sub(3)..=end).rev().find(begins_character).unwrap_or(end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_ends_between_characters_and_always_advances() {
+        assert_eq!(page_end("서".repeat(6_000).as_bytes()), VALUE_BYTES - VALUE_BYTES % 3);
+        assert_eq!(page_end(&[0x80; 2 * VALUE_BYTES]), VALUE_BYTES);
+        assert_eq!([page_end(b""), page_end(&[0x80, 0x80])], [0, 2]);
+    }
+}
