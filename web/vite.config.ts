@@ -33,7 +33,7 @@ export default defineConfig({
   build: {
     target: "es2022",
     sourcemap: false,
-    rolldownOptions: { input: ["index.html", "essay.html", "essay-ko.html"].map(path) },
+    rolldownOptions: { input: ["index.html", "overview.html", "essay.html", "essay-ko.html"].map(path) },
     // A strict CSP allows no inline scripts and no data: fonts; every file stays a file.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },

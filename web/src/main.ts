@@ -1,4 +1,4 @@
-/** Mounts the view on the model: with `figure.ts`, the only place that knows both. */
+/** Mounts the view on the model. Only the files of this folder know both. */
 import { mount } from "svelte";
 import { createApp } from "./model/app.svelte.ts";
 import { expose } from "./model/debug.ts";

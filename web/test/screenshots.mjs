@@ -2,12 +2,14 @@
  * The pictures in docs/screenshots, of the built page and of real processes: `make screenshots`. What they show is the same
  * every time (seed, actions and virtual times are), but for the live ones.
  */
+import { execFile } from "node:child_process";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { openLive, threeNodes } from "./e2e/cluster.mjs";
-import { act, launch, open, pass, passUntil, sceneOf, send, serve, shows } from "./e2e/harness.mjs";
+import { act, launch, open, pass, passUntil, sceneOf, send, serve, shows, tabOf } from "./e2e/harness.mjs";
 
 const OUT = fileURLToPath(new URL("../../docs/screenshots/", import.meta.url));
 const KEY = "city:KR:Seoul";
@@ -128,6 +130,46 @@ async function live(browser, shots) {
   }
 }
 
+const CONSOLE = [
+  { name: "overview-light", theme: "light", width: 1280, height: 720 },
+  { name: "keys-dark", theme: "dark", width: 1280, height: 720, hash: "#keys" },
+];
+
+/** Clients have worked for some minutes, and one node has just been killed. */
+async function overview(browser, shots) {
+  const folder = await mkdtemp(join(tmpdir(), "kvorum-pictures-"));
+  const nodes = await threeNodes(folder, ["--slowlog-log-slower-than", "30000", "--slowlog-max-len", "2", "--disk-max", "20G"]);
+  const run = (program, ...words) => promisify(execFile)(program, ["-p", nodes[0].listen.split(":")[1], ...words]);
+  try {
+    await run("redis-cli", "-n", "1", "hset", "user:42", "name", "Ann", "city", "Seoul", "plan", "team");
+    await run("redis-cli", "-n", "1", "expire", "user:42", "86400");
+    for (const until = Date.now() + 150_000; Date.now() < until; ) {
+      const clients = String(1 + (Math.floor(Date.now() / 30_000) % 3));
+      await run("redis-benchmark", "-q", "-c", clients, "-n", "1000", "-r", "100000", "-t", "set,get");
+      await run("redis-benchmark", "-q", "-c", "1", "-n", "100", "-r", "5", "--dbnum", "1", "lpush", "jobs:__rand_int__", "resize");
+      await run("redis-cli", "-n", "1", "-r", "100", "hget", "user:42", "name");
+    }
+    await nodes[2].stop();
+    for (const { name, hash = "", ...options } of shots) {
+      const { page, close } = await tabOf(browser, options);
+      await page.goto(`http://${nodes[0].admin}/overview.html${hash}`);
+      if (hash === "") {
+        await page.locator("[data-problem=member-down]").waitFor();
+      } else {
+        await page.getByRole("combobox").selectOption("1");
+        await page.locator("[data-found]").getByRole("button", { name: "user:42" }).click();
+      }
+      await page.waitForTimeout(1_500);
+      await page.screenshot({ path: join(OUT, `${name}.png`) });
+      await close();
+      console.log(name);
+    }
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
 const wanted = process.argv.slice(2);
 const chosen = (shots) => shots.filter((one) => wanted.length === 0 || wanted.includes(one.name));
 await mkdir(OUT, { recursive: true });
@@ -175,6 +217,7 @@ try {
     console.log(name);
   }
   if (chosen(LIVE).length > 0) await live(browser, chosen(LIVE));
+  if (chosen(CONSOLE).length > 0) await overview(browser, chosen(CONSOLE));
 } finally {
   await browser.close();
   await site.close();

@@ -56,9 +56,11 @@ const SERVING_MS_MAX = 3_000;
 export async function servingNode(page: { protocol: string; host: string; href: string }): Promise<string | null> {
   if (!page.protocol.startsWith("http")) return null;
   try {
-    const response = await fetch(new URL("./status?local=1", page.href), { signal: AbortSignal.timeout(SERVING_MS_MAX), cache: "no-store" });
-    const value: unknown = response.ok ? await response.json() : null;
-    return isRecord(value) && typeof value["name"] === "string" && typeof value["epoch"] === "number" ? page.host : null;
+    const response = await fetch(new URL("./status?local=1&brief=1", page.href), { signal: AbortSignal.timeout(SERVING_MS_MAX), cache: "no-store" });
+    const value: unknown = await response.json();
+    if (!isRecord(value)) return null;
+    // A user without `+info` hears that from a node, too.
+    return value["code"] === "NOPERM" || (typeof value["name"] === "string" && typeof value["epoch"] === "number") ? page.host : null;
   } catch {
     // A static host answers with a page of its own, or not at all.
     return null;

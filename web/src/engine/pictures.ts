@@ -22,61 +22,7 @@ import type {
   TablePicture,
   WalkStep,
 } from "kvorum";
-import { isRecord } from "./json.ts";
-
-/** The message is not what this build of the page understands. */
-export class Malformed extends Error {}
-
-type Read<T> = (value: unknown, path: string) => T;
-
-const malformed = (path: string, what: string): never => {
-  throw new Malformed(`${path} is no ${what}`);
-};
-
-const text: Read<string> = (value, path) => (typeof value === "string" ? value : malformed(path, "text"));
-const flag: Read<boolean> = (value, path) => (typeof value === "boolean" ? value : malformed(path, "yes or no"));
-const amount: Read<number> = (value, path) =>
-  typeof value === "number" && Number.isFinite(value) ? value : malformed(path, "number");
-const place: Read<number> = (value, path) =>
-  typeof value === "number" && Number.isInteger(value) && value >= 0 ? value : malformed(path, "place");
-
-function orNull<T>(read: Read<T>): Read<T | null> {
-  return (value, path) => (value === null || value === undefined ? null : read(value, path));
-}
-
-function maybe<T>(read: Read<T>): Read<T | undefined> {
-  return (value, path) => (value === null || value === undefined ? undefined : read(value, path));
-}
-
-function list<T>(read: Read<T>): Read<T[]> {
-  return (value, path) =>
-    Array.isArray(value)
-      ? value.map((item: unknown, index) => read(item, `${path}[${index}]`))
-      : malformed(path, "list");
-}
-
-function oneOf<T extends string>(choices: readonly T[]): Read<T> {
-  return (value, path) => choices.find((choice) => choice === value) ?? malformed(path, `${choices.join(" or ")}`);
-}
-
-const pair: Read<[number, number]> = (value, path) => {
-  const [from, to] = list(place)(value, path);
-  return from === undefined || to === undefined ? malformed(path, "pair") : [from, to];
-};
-
-/** An object of exactly these fields; others are passed over. A field that is `undefined` is left out. */
-function object<T extends object>(fields: { [K in keyof T]-?: Read<T[K]> }): Read<T> {
-  return (value, path) => {
-    if (!isRecord(value)) return malformed(path, "object");
-    const made: Partial<T> = {};
-    for (const name in fields) {
-      const part = fields[name](value[name], `${path}.${name}`);
-      if (part !== undefined) made[name] = part;
-    }
-    // Every field was read by its own reader, so the whole is what it says.
-    return made as T;
-  };
-}
+import { amount, flag, list, maybe, object, oneOf, orNull, pair, place, text } from "./readers.ts";
 
 const STATES: readonly NodeState[] = ["up", "suspect", "down", "paused", "stopped", "joining", "refilling"];
 const RESOLVES: readonly Resolve[] = ["lww", "siblings"];

@@ -46,14 +46,15 @@ export async function show(language: Language): Promise<void> {
 type CountedBase<Key> = Key extends `${infer Base}.other` ? Base : never;
 type CountHoles<Words, Base extends string> = Exclude<HolesOf<Words[keyof Words & `${Base}.${"one" | "other"}`] & string>, "count">;
 
-/** The look-ups for a part of the page that has these English words. */
-export function wordsOf<Words extends Readonly<Record<string, string>>>(english: Words) {
+/** The look-ups for a part of the page that has these English words, and these Korean ones beside those of `ko.ts`. */
+export function wordsOf<Words extends Readonly<Record<string, string>>>(english: Words, korean: Readonly<Record<string, string>> = {}) {
   type Key = keyof Words & string;
 
   /** A key that was put together from data; `fallback` if there is none such. */
   function lookUp(key: string, fallback: Key, holes: Readonly<Record<string, string | number>> = {}): string {
     const known = Object.hasOwn(english, key) ? key : fallback;
-    return fill(shown.catalog[known] ?? english[known] ?? known, holes);
+    const own = shown.language === "ko" ? korean[known] : undefined;
+    return fill(own ?? shown.catalog[known] ?? english[known] ?? known, holes);
   }
 
   function t<One extends Key>(key: One, ...[holes]: HolesArgument<Words[One]>): string {

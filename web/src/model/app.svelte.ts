@@ -40,6 +40,8 @@ export interface AppParts {
   lessons?: LessonMemory;
   /** Leaves the page for the essay. Without it, a first visit begins with a lesson. */
   toEssay?(): void;
+  /** Leaves the page for the Overview of the node that served it. */
+  toOverview?(): void;
   /** Without it, Back leaves the page and a reload begins anew. */
   trail?: Trail;
 }
@@ -70,6 +72,7 @@ function browserAppParts(): AppParts {
     servingNode: () => servingNode(location),
     lessons: browserLessonMemory(),
     toEssay: () => location.replace(navigator.language.startsWith("ko") ? "./essay-ko.html" : "./essay.html"),
+    toOverview: () => location.replace(`./overview.html${location.search}`),
   };
 }
 
@@ -127,7 +130,7 @@ class PageApp implements App {
     return this.#language;
   }
 
-  /** Begins where the address says; an address that says nothing, at the node that served the page, or in the simulation. */
+  /** Begins where the address says; an address that says nothing, at the Overview of the node that served the page, or in the simulation. */
   async begin(): Promise<void> {
     const generation = this.#generation;
     void linkCode();
@@ -138,16 +141,18 @@ class PageApp implements App {
     const kept = asked.kind === "default" || asked.kind === "play" ? (this.#parts.trail?.kept() ?? null) : null;
     const start = kept === null ? asked : await startOf({ hash: kept, search: "" });
     const lesson = start.kind === "default" ? (this.#parts.lessons?.first() ?? null) : null;
-    // A static host greets a first visit with the essay.
-    if (lesson !== null && this.#parts.toEssay !== undefined && this.#parts.lessons?.isNew() === true) {
-      this.#isLessonComing = true;
-      if ((await this.#parts.servingNode()) === null) return this.#parts.toEssay();
+    if (start.kind === "default") {
+      this.#isLessonComing = lesson !== null;
+      const isNode = (await this.#parts.servingNode()) !== null;
+      if (generation === this.#generation) {
+        if (isNode && this.#parts.toOverview !== undefined) return this.#parts.toOverview();
+        // A static host greets a first visit with the essay.
+        if (lesson !== null && this.#parts.toEssay !== undefined && this.#parts.lessons?.isNew() === true) return this.#parts.toEssay();
+      }
       this.#isLessonComing = false;
     }
-    if (lesson !== null && generation === this.#generation) return this.#openLesson(lesson);
-    const address = start.kind === "default" ? await this.#parts.servingNode() : null;
     if (generation !== this.#generation) return;
-    if (address !== null) return this.#attach(address);
+    if (lesson !== null) return this.#openLesson(lesson);
     this.#start(start);
   }
 

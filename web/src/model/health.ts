@@ -1,5 +1,4 @@
 /** The health of a live cluster in one word. The nodes decide what is a problem; this only sums up their list. */
-import type { ClusterPicture } from "kvorum";
 import type { Status } from "../engine/pictures.ts";
 
 export type Health = "unknown" | "notServing" | "noWrites" | "critical" | "degraded" | "moving" | "healthy";
@@ -7,8 +6,15 @@ export type Health = "unknown" | "notServing" | "noWrites" | "critical" | "degra
 /** With one of these problems, requests for some or all keys are refused. */
 const NOT_SERVING: readonly string[] = ["no-member", "no-quorum", "majority-lost", "loss-not-accepted"];
 
+/** What counts of a `ClusterPicture`. */
+interface Seen {
+  keyspace: { w: number };
+  nodes: readonly { state: string }[];
+  moving: { length: number };
+}
+
 /** `status` is `null` while no node has answered `/status` lately. */
-export function healthOf(picture: ClusterPicture | null, status: Status | null): Health {
+export function healthOf(picture: Seen | null, status: Status | null): Health {
   if (status === null) return "unknown";
   const { problems = [], nodes } = status;
   if (problems.some(({ code }) => NOT_SERVING.includes(code))) return "notServing";

@@ -14,6 +14,7 @@
 <header class="top">
   <a class="brand" href={t("nav.essayFile")} title={t("nav.essay")}><Logo /><b lang="en">{t("app.name")}</b></a>
   <nav class="tabs" aria-label={t("nav.views")}>
+    {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a>{/if}
     <button type="button" class:on={scene.view === "cluster"} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
     <button type="button" class:on={scene.view === "request"} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
     <button type="button" class:on={scene.lesson !== null} aria-pressed={scene.lesson !== null} data-lessons onclick={() => actions.lesson(scene.lesson === null ? { kind: "open", name: null } : { kind: "close" })}>{t("nav.lessons")}</button>
@@ -77,6 +78,12 @@
     align-items: stretch;
     padding-left: 24px;
   }
+  .tabs a {
+    display: flex;
+    align-items: center;
+    text-decoration: none;
+  }
+  .tabs a,
   .tabs button {
     min-width: 24px;
     color: var(--muted);

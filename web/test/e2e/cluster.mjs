@@ -20,12 +20,12 @@ export class Node {
   constructor(name, folder, [listen, admin, peer], first, flags = []) {
     Object.assign(this, { name, folder, first, flags, listen: `127.0.0.1:${listen}`, admin: `127.0.0.1:${admin}`, peer: `127.0.0.1:${peer}` });
   }
-  start() {
+  start(variables = {}) {
     const way = this.first === null ? ["--bootstrap"] : ["--join", this.first.peer];
     const { name, listen, admin, peer } = this;
     const data = join(this.folder, name);
     const options = ["--data", data, "--name", name, "--listen", listen, "--admin", admin, "--peer", peer, "--memory", "256M", ...PATIENT, ...way, ...this.flags];
-    this.process = spawn(BINARY, ["server", ...options], { stdio: ["ignore", "ignore", "pipe"] });
+    this.process = spawn(BINARY, ["server", ...options], { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, ...variables } });
     this.words = "";
     this.process.stderr.on("data", (bytes) => (this.words = (this.words + bytes).slice(-4_000)));
   }
@@ -96,11 +96,11 @@ export async function threeGuarded(folder, password) {
 }
 
 /** Three that know each other and hold their partitions. */
-export async function threeNodes(folder) {
+export async function threeNodes(folder, flags = []) {
   const ports = await freePorts(9);
   const nodes = [];
   for (const [index, name] of ["n1", "n2", "n3"].entries()) {
-    nodes.push(new Node(name, folder, ports.slice(index * 3, index * 3 + 3), nodes[0] ?? null));
+    nodes.push(new Node(name, folder, ports.slice(index * 3, index * 3 + 3), nodes[0] ?? null, flags));
     nodes[index].start();
   }
   const deadline = Date.now() + PATIENCE_MS;

@@ -37,7 +37,7 @@ describe("a page behind a password", { timeout: HANG_MS }, () => {
       await withPatience(page);
       await withDist(page, `https://${admin}`);
     };
-    const { page, close } = await open(stand.browser, `https://${admin}/`, { context, before });
+    const { page, close } = await open(stand.browser, `https://${admin}/?live=${admin}`, { context, before });
     await shows(page, () => window.kvorum.scene.live?.status === "attached" && window.kvorum.scene.picture?.nodes.length === 3);
     const relayed = ["events", "members/n2/events", "members/n3/events"].map((path) => `wss://${admin}/${path}`);
     const deadline = Date.now() + PATIENCE_MS;

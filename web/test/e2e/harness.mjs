@@ -259,7 +259,7 @@ export const NODE_FLAGS = IS_DIST_SERVED ? [`--disable-features=${FEATURES_OFF.j
 /** For `before` of `open`: with `KVORUM_PAGE=dist`, the page at this origin is the one in `web/dist`. */
 export async function withDist(page, origin) {
   if (!IS_DIST_SERVED) return;
-  const isPart = (url) => url.origin === origin && (url.pathname === "/" || url.pathname.startsWith("/assets/"));
+  const isPart = (url) => url.origin === origin && (["/", "/overview.html"].includes(url.pathname) || url.pathname.startsWith("/assets/"));
   await page.route(isPart, async (route) => {
     const file = new URL(route.request().url()).pathname.slice(1) || "index.html";
     const headers = { "content-type": TYPES[extname(file)] ?? "text/plain", "content-security-policy": POLICY };

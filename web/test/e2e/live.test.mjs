@@ -27,7 +27,7 @@ async function attached(options = {}) {
   const { admin } = nodes[0];
   await nodes[0].knowsAll(3);
   const before = (page) => Promise.all([withPatience(page), withDist(page, `http://${admin}`)]);
-  const tab = await open(stand.browser, `http://${admin}/`, { ...options, before });
+  const tab = await open(stand.browser, `http://${admin}/?live=${admin}`, { ...options, before });
   await shows(tab.page, () => window.kvorum.scene.live?.status === "attached" && window.kvorum.scene.picture?.nodes.length === 3);
   // The test before may have started one again a moment ago.
   await shows(tab.page, () => window.kvorum.scene.picture.nodes.every((node) => node.state === "up"));

@@ -390,7 +390,7 @@ describe("a page", () => {
       const to = opened.filter((one) => one.address === address).at(-1);
       to?.ears.onMessage(JSON.stringify({ node, me: 1, topology: {}, picture: clusterOf(3, { nodes }) }));
     };
-    const { scene, actions } = await page({}, false, () => Promise.resolve(A), openSocket);
+    const { scene, actions } = await page({ search: `?live=${A}` }, false, () => Promise.resolve(A), openSocket);
     answer(A, "n1");
     answer(B, "n2");
     answer(C, "n3");

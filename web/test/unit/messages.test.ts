@@ -1,10 +1,12 @@
 import { describe, expect, it } from "vitest";
+import { english, korean } from "../../src/messages/console.ts";
 import { en as first } from "../../src/messages/en.ts";
 import { holesIn } from "../../src/messages/holes.ts";
-import { ko } from "../../src/messages/ko.ts";
+import { ko as firstKo } from "../../src/messages/ko.ts";
 import { later } from "../../src/messages/later.ts";
 
-const en = { ...first, ...later };
+const en = { ...first, ...later, ...english };
+const ko = { ...firstKo, ...korean };
 
 const END = "(?=[.:!?\\n”]|$)";
 

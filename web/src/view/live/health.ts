@@ -13,7 +13,7 @@ export interface HealthLook {
   role: Role;
 }
 
-const MARKS: Readonly<Record<Health, Pick<HealthLook, "icon" | "role">>> = {
+export const HEALTH_MARKS: Readonly<Record<Health, Pick<HealthLook, "icon" | "role">>> = {
   unknown: { icon: "unknown", role: "muted" },
   notServing: { icon: "down", role: "down" },
   noWrites: { icon: "down", role: "down" },
@@ -28,5 +28,5 @@ export function healthLook({ picture, live }: Pick<Scene, "picture" | "live">): 
   const nodes = picture?.nodes ?? [];
   const count = (state: string): number => nodes.filter((node) => node.state === state).length;
   const holes = { up: count("up"), total: nodes.length, suspects: count("suspect") };
-  return { health, word: t(`health.${health}`), members: t(holes.suspects > 0 ? "health.upSuspect" : "health.up", holes), ...MARKS[health] };
+  return { health, word: t(`health.${health}`), members: t(holes.suspects > 0 ? "health.upSuspect" : "health.up", holes), ...HEALTH_MARKS[health] };
 }

@@ -69,6 +69,7 @@
         <button type="button" onclick={() => ui.toggleTheme()}>{t("nav.theme")}</button>
         <button type="button" aria-pressed={ui.isTable} onclick={() => choose(() => (ui.isTable = !ui.isTable))}>{t(ui.isTable ? "stage.asRing" : "stage.asTable")}</button>
         <button type="button" onclick={() => choose(() => (ui.isHelpOpen = !ui.isHelpOpen))}>{t("nav.help")}</button>
+        {#if scene.mode === "live" && scene.live}<a href="//{scene.live.address}/overview.html">{t("nav.overview")}</a>{/if}
         <a href={t("nav.essayFile")}>{t("nav.essay")}</a>
       </div>
     </nav>

@@ -1,0 +1,164 @@
+/** The routes of the serving node that the Overview and the Keys view read; docs/page-routes.md describes them. */
+import { isRecord } from "./json.ts";
+import { type Read, amount, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
+
+/** Bytes as the admin port sends them. */
+export type Word = string | { hex: string };
+
+export interface Failure {
+  /** `silent`: no node has answered. `forbidden`: the user lacks a right. */
+  kind: "silent" | "forbidden" | "refused";
+  /** The node's own words, if it has answered. */
+  message: string;
+}
+
+export type Answer<T> = { ok: true; value: T } | { ok: false; failure: Failure };
+
+export interface Member {
+  name: string;
+  state: "up" | "suspect" | "down";
+  admin: string;
+  zone: string;
+  version: string | null;
+  answers: boolean;
+  refilling: boolean;
+  leaving: boolean;
+  away: boolean;
+  refusing: string | null;
+  keys: number | null;
+  bytes: number | null;
+  free_bytes: number | null;
+  replicas: number;
+}
+
+export interface ClusterStatus {
+  node: string;
+  nodes: Member[];
+  problems: { code: string; severity: string; message: string; next_step: string; nodes: string[] }[];
+  /** These are missing until the node is a member. */
+  databases?: { id: number; mode: string; w: number }[];
+  partition_count?: number;
+  moving?: number;
+}
+
+export interface History {
+  step_seconds: number;
+  bounds_us: number[];
+  /** The oldest first. `p50` and `p99` are indexes into `bounds_us`, or its length for more than the last bound. */
+  points: { requests: number; errors: number; p50: number | null; p99: number | null; members: number }[];
+  silent: string[];
+}
+
+export interface SlowLog {
+  commands: { node: string; age_ms: number; took_us: number; words: Word[]; client: string | null }[];
+  silent: string[];
+}
+
+export interface HotKeys {
+  keys: { key: Word; is_prefix: boolean; per_second: number }[];
+  silent: string[];
+}
+
+export interface KeyPage {
+  keys: { key: Word; type: string }[];
+  cursor: string | null;
+}
+
+export interface Version {
+  dot: string;
+  stamp_ms: number;
+  live: boolean;
+  /** -1 for a tombstone. */
+  value_bytes: number;
+  type?: string;
+  length?: number;
+}
+
+export interface Owner {
+  name: string;
+  /** `null`: nothing. */
+  holds: { siblings: Version[] } | "no answer" | "damaged" | null;
+}
+
+export interface KeyDetail {
+  /** `null`: the key has no value, or the read was refused. */
+  held: { type: string; length: number; expires_at_ms: number | null; siblings?: number; cursor: string | null; elements: Word[][] } | null;
+  refusal: { code: string; message: string } | null;
+  /** `null`: the user may not see them. */
+  owners: Owner[] | null;
+  now_ms: number;
+}
+
+type Item<T extends readonly unknown[] | undefined> = NonNullable<T>[number];
+
+const word: Read<Word> = (value, path) => (typeof value === "string" ? value : object<{ hex: string }>({ hex: text })(value, path));
+const element: Read<Word[]> = (value, path) => (Array.isArray(value) ? list(word)(value, path) : [word(value, path)]);
+const [count, names] = [orNull(amount), list(text)];
+
+const clusterStatus = object<ClusterStatus>({
+  node: text,
+  nodes: list(object<Member>({
+    name: text, state: oneOf(["up", "suspect", "down"]), admin: text, zone: text, version: orNull(text), answers: flag, refilling: flag,
+    leaving: flag, away: flag, refusing: orNull(text), keys: count, bytes: count, free_bytes: count, replicas: amount,
+  })),
+  problems: list(object<Item<ClusterStatus["problems"]>>({ code: text, severity: text, message: text, next_step: text, nodes: names })),
+  databases: maybe(list(object<Item<ClusterStatus["databases"]>>({ id: amount, mode: text, w: amount }))),
+  partition_count: maybe(amount),
+  moving: maybe(amount),
+});
+const history = object<History>({
+  step_seconds: amount,
+  bounds_us: list(amount),
+  points: list(object<Item<History["points"]>>({ requests: amount, errors: amount, p50: count, p99: count, members: amount })),
+  silent: names,
+});
+const slowLog = object<SlowLog>({
+  commands: list(object<Item<SlowLog["commands"]>>({ node: text, age_ms: amount, took_us: amount, words: list(word), client: orNull(text) })),
+  silent: names,
+});
+const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount })), silent: names });
+const keyPage = object<KeyPage>({ keys: list(object<Item<KeyPage["keys"]>>({ key: word, type: text })), cursor: orNull(text) });
+const version = object<Version>({ dot: text, stamp_ms: amount, live: flag, value_bytes: amount, type: maybe(text), length: maybe(amount) });
+const holds: Read<Owner["holds"]> = (value, path) =>
+  typeof value === "string" ? oneOf(["no answer", "damaged"])(value, path) : orNull(object<{ siblings: Version[] }>({ siblings: list(version) }))(value, path);
+const keyDetail = object<KeyDetail>({
+  held: orNull(object<NonNullable<KeyDetail["held"]>>({
+    type: text, length: amount, expires_at_ms: count, siblings: maybe(amount), cursor: orNull(text), elements: list(element),
+  })),
+  refusal: orNull(object<NonNullable<KeyDetail["refusal"]>>({ code: text, message: text })),
+  owners: orNull(list(object<Owner>({ name: text, holds }))),
+  now_ms: amount,
+});
+
+/** A status that takes longer says nothing about now. Reads of keys wait for the node's own time limit. */
+const STATUS_MS_MAX = 3_000;
+const ANSWER_MS_MAX = 40_000;
+
+async function ask<T>(path: string, read: Read<T>, timeoutMs = ANSWER_MS_MAX): Promise<Answer<T>> {
+  try {
+    // Not relative to the document, whose address may hold a login, which `fetch` refuses.
+    const url = new URL(path, location.origin + location.pathname);
+    const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), cache: "no-store" });
+    if (response.ok) return { ok: true, value: read(await response.json(), path) };
+    const said: unknown = response.headers.get("content-type") === "application/json" ? await response.json() : null;
+    const message = isRecord(said) && typeof said["message"] === "string" ? said["message"] : `${String(response.status)} ${response.statusText}`;
+    return { ok: false, failure: { kind: response.status === 401 || response.status === 403 ? "forbidden" : "refused", message } };
+  } catch {
+    return { ok: false, failure: { kind: "silent", message: "" } };
+  }
+}
+
+function encoded(key: Word): string {
+  return typeof key === "string" ? new URLSearchParams({ "": key }).toString().slice(1) : key.hex.replace(/../g, "%$&");
+}
+
+export const admin = {
+  status: (): Promise<Answer<ClusterStatus>> => ask("status?brief=1", clusterStatus, STATUS_MS_MAX),
+  history: (): Promise<Answer<History>> => ask("history", history, STATUS_MS_MAX),
+  slowLog: (): Promise<Answer<SlowLog>> => ask("slowlog", slowLog, STATUS_MS_MAX),
+  hotKeys: (database: number): Promise<Answer<HotKeys>> => ask(`keyspace/${String(database)}/hot`, hotKeys, STATUS_MS_MAX),
+  keys: (database: number, pattern: string, cursor: string): Promise<Answer<KeyPage>> =>
+    ask(`keyspace/${String(database)}/keys?pattern=${encoded(pattern)}&cursor=${cursor}`, keyPage),
+  key: (database: number, key: Word, cursor: string): Promise<Answer<KeyDetail>> =>
+    ask(`keyspace/${String(database)}/key?key=${encoded(key)}&cursor=${cursor}`, keyDetail),
+};

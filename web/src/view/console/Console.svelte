@@ -1,0 +1,94 @@
+<!-- The frame of the Overview and the Keys view. -->
+<script lang="ts">
+  import { t } from "../../messages/console.ts";
+  import { languages, shown } from "../../messages/index.svelte.ts";
+  import type { Keys } from "../../model/console/keys.svelte.ts";
+  import type { Overview } from "../../model/console/overview.svelte.ts";
+  import Logo from "../parts/Logo.svelte";
+  import { ui } from "../ui.svelte.ts";
+  import KeysView from "./KeysView.svelte";
+  import OverviewView from "./OverviewView.svelte";
+
+  let { overview, keys }: { overview: Overview; keys: Keys } = $props();
+  const names = { en: "EN", ko: "한국어" } as const;
+  const asked = languages.find((one) => one === new URLSearchParams(location.search).get("lang")) ?? null;
+  const port = location.port || (location.protocol === "https:" ? "443" : "80");
+  let hash = $state(location.hash);
+  const isKeys = $derived(hash === "#keys");
+
+  $effect(() => ui.start(asked));
+  $effect(() => overview.watchStatus());
+  $effect(() => {
+    document.documentElement.dataset["theme"] = ui.theme;
+    document.documentElement.lang = shown.language;
+    document.title = `${t(`health.${overview.health}`)} · ${t("app.name")}`;
+  });
+</script>
+
+<svelte:window onhashchange={() => (hash = location.hash)} />
+
+<div class="console">
+  <header>
+    <span class="brand"><Logo /><b class="b t15" lang="en">{t("app.name")}</b></span>
+    <nav aria-label={t("nav.views")}>
+      <a href="#overview" class:on={!isKeys} aria-current={isKeys ? undefined : "page"}>{t("nav.overview")}</a>
+      <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("console.keys")}</a>
+      <a href="./?live={location.hostname}:{port}">{t("console.ring")}</a>
+      <a href="./#lesson=server">{t("nav.lessons")}</a>
+    </nav>
+    <span class="grow"></span>
+    <span class="settings m">
+      {#each languages as language (language)}
+        <button type="button" lang={language} class:on={shown.language === language} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
+      {/each}
+      <button type="button" onclick={() => ui.toggleTheme()}>{t("nav.theme")}</button>
+    </span>
+  </header>
+  <main>
+    {#if isKeys}<KeysView {keys} databases={overview.cluster?.databases} />{:else}<OverviewView {overview} />{/if}
+  </main>
+</div>
+
+<style>
+  header,
+  nav,
+  .brand,
+  .settings {
+    display: flex;
+    align-items: center;
+    gap: 0 20px;
+    white-space: nowrap;
+  }
+  header {
+    flex-wrap: wrap;
+    padding: 0 24px;
+    border-bottom: 1px solid var(--hair);
+  }
+  .brand {
+    gap: 10px;
+    height: 48px;
+  }
+  nav a {
+    min-width: 24px;
+    line-height: 44px;
+    color: var(--muted);
+    text-decoration: none;
+    border-block: 2px solid transparent;
+  }
+  nav .on {
+    border-bottom-color: var(--ink);
+  }
+  header .on {
+    color: var(--ink);
+    font-weight: 600;
+  }
+  button {
+    min-width: 24px;
+    min-height: 32px;
+  }
+  @media (max-width: 600px) {
+    header {
+      padding: 0 16px;
+    }
+  }
+</style>

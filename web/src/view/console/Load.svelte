@@ -1,0 +1,62 @@
+<!-- Requests, errors and response times of the last 15 minutes. A time is the upper bound of its histogram bucket. -->
+<script lang="ts">
+  import { t } from "../../messages/console.ts";
+  import type { Answer, History } from "../../model/console/overview.svelte.ts";
+  import Chart from "./Chart.svelte";
+  import Failed from "./Failed.svelte";
+  import { duration, rounded } from "./formats.ts";
+  import Silent from "./Silent.svelte";
+
+  let { history }: { history: Answer<History> | null } = $props();
+  const WINDOW_SECONDS = 900;
+
+  function timeOf(bounds: readonly number[], bucket: number | null | undefined): string {
+    if (bucket === null || bucket === undefined) return "–";
+    const bound = bounds[bucket];
+    return bound === undefined ? `> ${duration(bounds.at(-1) ?? 0)}` : `≤ ${duration(bound)}`;
+  }
+</script>
+
+<section>
+  <h2>{t("overview.load")}</h2>
+  {#if history?.ok === false}
+    <Failed failure={history.failure} />
+  {:else if history?.value.points.length === 0}
+    <p class="m">{t("overview.firstStep")}</p>
+  {:else if history !== null}
+    {@const { points, step_seconds: step, bounds_us: bounds, silent } = history.value}
+    {@const last = points.at(-1)}
+    {@const slowest = Math.max(-1, ...points.map(({ p99 }) => p99 ?? -1))}
+    {@const heights = (name: "p50" | "p99") => points.map((point) => (point[name] === null ? null : point[name] + 1))}
+    <div class="charts">
+      {#each [["requests", "owner"], ["errors", "down"]] as const as [name, role] (name)}
+        {@const values = points.map((point) => point[name] / step)}
+        {@const top = Math.max(...values)}
+        <Chart {name} title={t(`overview.${name}`)} now={t("overview.rate", { rate: rounded(values.at(-1) ?? 0) })} peak={rounded(top)} {top} steps={WINDOW_SECONDS / step} lines={[{ values, role }]} />
+      {/each}
+      <Chart
+        name="time"
+        title={t("overview.time")}
+        now={last?.p50 === null ? t("overview.noRequests") : ""}
+        peak={timeOf(bounds, slowest < 0 ? null : slowest)}
+        top={slowest + 1}
+        steps={WINDOW_SECONDS / step}
+        lines={(["p50", "p99"] as const).map((name) => ({
+          values: heights(name),
+          role: name === "p50" ? "flight" : "hint",
+          isDashed: name === "p99",
+          label: last?.[name] === null ? name : `${name} ${timeOf(bounds, last?.[name])}`,
+        }))}
+      />
+    </div>
+    <Silent names={silent} />
+  {/if}
+</section>
+
+<style>
+  .charts {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(min(100%, 300px), 1fr));
+    gap: 16px 32px;
+  }
+</style>

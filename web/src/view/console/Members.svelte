@@ -1,0 +1,44 @@
+<!-- A row for each member. What a member has not said is a dash, never a zero. -->
+<script lang="ts">
+  import { t } from "../../messages/console.ts";
+  import { number } from "../../messages/index.svelte.ts";
+  import type { Member } from "../../model/console/overview.svelte.ts";
+  import { size } from "../names.ts";
+
+  let { members }: { members: readonly Member[] } = $props();
+
+  function stateOf({ state, answers, leaving, refilling, away, refusing }: Member): string {
+    const notes = [[leaving, "leaving"], [refilling, "refilling"], [away, "away"], [refusing !== null, "refusing"], [!answers && state !== "down", "noAnswer"]] as const;
+    return [t(`state.${state}`), ...notes.filter(([isSo]) => isSo).map(([, name]) => t(`overview.${name}`))].join(", ");
+  }
+</script>
+
+<section>
+  <h2 id="members">{t("overview.members")}</h2>
+  <!-- A keyboard must be able to scroll it on a phone. -->
+  <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
+  <div class="scroller" role="group" aria-labelledby="members" tabindex="0">
+    <table>
+      <thead>
+        <tr>
+          <th>{t("overview.name")}</th><th>{t("overview.state")}</th><th>{t("overview.zone")}</th><th>{t("overview.version")}</th>
+          <th class="r">{t("overview.copies")}</th><th class="r">{t("overview.disk")}</th><th class="r">{t("overview.free")}</th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each members as member (member.name)}
+          {@const { name, state, answers, refusing, zone, version, keys, bytes, free_bytes } = member}
+          <tr data-member={name}>
+            <th scope="row" class="b">{name}</th>
+            <td class={state === "down" || refusing !== null ? "c-down" : state === "up" && answers ? "" : "c-hint"}>{stateOf(member)}</td>
+            <td>{zone || "–"}</td>
+            <td>{version ?? "–"}</td>
+            <td class="r">{keys === null ? "–" : number(keys)}</td>
+            <td class="r">{bytes === null ? "–" : size(bytes)}</td>
+            <td class="r">{free_bytes === null ? "–" : size(free_bytes)}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  </div>
+</section>

@@ -1,0 +1,29 @@
+<!-- A bar for the partitions that move, and one for each member that leaves. Each is full when it is over. -->
+<script lang="ts">
+  import { t } from "../../messages/console.ts";
+  import type { ClusterStatus } from "../../model/console/overview.svelte.ts";
+
+  let { cluster }: { cluster: ClusterStatus } = $props();
+  const { partition_count: total = 0, moving = 0, nodes } = $derived(cluster);
+  const bars = $derived([
+    ...(moving > 0 ? [{ left: moving, words: t("overview.moving", { moving, total }) }] : []),
+    ...nodes.filter(({ leaving }) => leaving).map(({ name, replicas }) => ({ left: replicas, words: t("overview.draining", { node: name, left: replicas, total }) })),
+  ]);
+</script>
+
+{#if bars.length > 0}
+  <section data-moves>
+    <h2>{t("overview.moves")}</h2>
+    {#each bars as { left, words }, index (index)}<label class="words">{words}<progress max={total} value={total - left}></progress></label>{/each}
+  </section>
+{/if}
+
+<style>
+  progress {
+    display: block;
+    width: 100%;
+    max-width: 600px;
+    margin-bottom: 6px;
+    accent-color: var(--owner);
+  }
+</style>

@@ -1,0 +1,79 @@
+<!-- The cluster at a glance: its health and problems first. -->
+<script lang="ts">
+  import { t } from "../../messages/console.ts";
+  import { list } from "../../messages/index.svelte.ts";
+  import type { Overview } from "../../model/console/overview.svelte.ts";
+  import { HEALTH_MARKS } from "../live/health.ts";
+  import Icon from "../parts/Icon.svelte";
+  import Failed from "./Failed.svelte";
+  import Load from "./Load.svelte";
+  import Members from "./Members.svelte";
+  import Moves from "./Moves.svelte";
+  import SlowCommands from "./SlowCommands.svelte";
+
+  let { overview }: { overview: Overview } = $props();
+  const { status, cluster, health } = $derived(overview);
+  const mark = $derived(HEALTH_MARKS[health]);
+
+  $effect(() => overview.watchFigures());
+</script>
+
+<div class="head" role="status">
+  <h1 class="chk c-{mark.role}" data-health={health}><Icon name={mark.icon} role={mark.role} size={20} />{status === null ? t("console.loading") : t(`health.${health}`)}</h1>
+  {#if cluster !== null}
+    <span>{t("health.up", { up: cluster.nodes.filter(({ state }) => state === "up").length, total: cluster.nodes.length })}</span>
+    <span class="m words">{t("console.seenBy", { node: cluster.node })}</span>
+  {/if}
+</div>
+
+{#if status?.ok === false}
+  <section>
+    <Failed failure={status.failure} />
+    {#if status.failure.kind !== "forbidden" && overview.others.length > 0}
+      <p class="others">
+        {t("console.others")}
+        {#each overview.others as { name, admin } (name)}<a href="//{admin}/overview.html">{name}</a>{/each}
+      </p>
+    {/if}
+  </section>
+{:else if cluster !== null}
+  <section>
+    <h2>{t("live.problems")}</h2>
+    <ul class="words">
+      {#each cluster.problems as { code, severity, message, next_step, nodes }, index (index)}
+        <li class={severity} data-problem={code}>
+          <b class="b {severity === 'critical' ? 'c-down' : 'c-hint'}">{t(severity === "critical" ? "health.critical" : "live.warning")}</b>
+          <span lang="en">{message}</span>
+          <p class="m">{t("live.nextStep")} <span lang="en">{next_step}</span></p>
+          <p class="q t12">{t("overview.reportedBy", { names: list(nodes) })}</p>
+        </li>
+      {/each}
+    </ul>
+    {#if cluster.problems.length === 0}<p class="m">{t("overview.noProblems")}</p>{/if}
+  </section>
+  <Moves {cluster} />
+  <Members members={cluster.nodes} />
+  <Load history={overview.history} />
+  <SlowCommands log={overview.slowLog} />
+{/if}
+
+<style>
+  .head {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 0 16px;
+  }
+  li {
+    margin-bottom: 8px;
+    padding-left: 12px;
+    border-left: 3px solid var(--hint);
+  }
+  .critical {
+    border-left-color: var(--down);
+  }
+  .others a {
+    display: inline-block;
+    padding: 4px 8px;
+  }
+</style>
