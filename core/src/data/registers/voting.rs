@@ -80,6 +80,7 @@ pub fn merge_record(
     let is_frozen = cx.view().extension.is_in_force();
     let is_collected = || {
         origin != Origin::Transfer
+            && held.is_none()
             && incoming.accepted().is_some_and(|(ballot, _)| past(cx, partition, ballot).is_some())
     };
     if is_frozen

@@ -106,3 +106,30 @@ fn the_import_takes_the_newest_register_of_a_majority_and_then_the_registers_go(
         assert!(!world.context(owner).store.trees().holds(partition));
     }
 }
+
+#[test]
+fn a_deletion_that_an_owner_has_missed_outlasts_garbage_collection_until_the_import() {
+    for stale in 0..3 {
+        let mut world = World::collecting(3, 3, Micros::from_secs(1)).into_strong(3);
+        world.set_journals(false);
+        let (key, (partition, owners)) = (Bytes::from("price"), world.place("price"));
+        let ask = |world: &mut World, op| {
+            let request = world.ask(owners[(stale + 1) % 3], 0, op);
+            world.run(500);
+            world.reply(request).cloned().expect("it is answered")
+        };
+        ask(&mut world, Op::Update { key: key.clone(), update: Update::Add(1).into() });
+        world.set_up(owners[stale], false);
+        ask(&mut world, Op::Delete { key: key.clone(), context: None, w: None });
+        world.run(2_000);
+        // Rounds of garbage collection end before the import begins.
+        world.holds_back = |sent| matches!(sent.message, DataMessage::Journal(_));
+        world.set_journals(true);
+        world.set_up(owners[stale], true);
+        world.run(8_000);
+        world.let_go();
+        world.run(15_000);
+        assert_eq!(ask(&mut world, Op::Count { partition }), Reply::Count(0), "owner {stale}");
+        assert!(owners.iter().all(|owner| !world.context(*owner).store.trees().holds(partition)));
+    }
+}

@@ -60,12 +60,15 @@ impl World {
     }
     /// The same with one keyspace, which is strong.
     pub fn strong(members: u16, n: u8) -> World {
-        let mut world =
-            World::made(members, n, 1, &|config| Config { value_bytes_max: CELL_VALUE_BYTES_MAX, ..config });
-        let topology = Arc::make_mut(&mut world.view.topology);
+        World::made(members, n, 1, &|config| Config { value_bytes_max: CELL_VALUE_BYTES_MAX, ..config })
+            .into_strong(n)
+    }
+    /// Its one keyspace becomes strong.
+    pub fn into_strong(mut self, n: u8) -> World {
+        let topology = Arc::make_mut(&mut self.view.topology);
         topology.keyspaces = alloc::vec![Keyspace { id: KeyspaceId(0), ..Keyspace::strong(n) }];
-        world.publish();
-        world
+        self.publish();
+        self
     }
     /// The same with one keyspace; what is dead for that long is collected.
     pub fn collecting(members: u16, n: u8, after: Micros) -> World {
