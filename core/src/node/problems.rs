@@ -3,12 +3,12 @@
 //! This is the only place that decides what counts as a problem. The status, the metrics and the simulator's operator all
 //! read this list. A problem goes away with its cause, so the list has no memory.
 
-use crate::base::{MemberId, Now, PartitionId};
+use crate::base::{MemberId, Now, PartitionId, Sabotage};
 use crate::control::Loss;
 use crate::data::DiskReport;
 use crate::lsm::DiskState;
-use crate::quorum::Electorate;
-use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, wall_offset_ms};
+use crate::quorum::{Electorate, Plan, Purpose};
+use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, Mode, wall_offset_ms};
 use alloc::{format, string::String, vec::Vec};
 use serde::Serialize;
 
@@ -284,7 +284,7 @@ impl List {
                 "correct the file and send SIGHUP again; a restart would fail",
             );
         }
-        let renew = "replace it, for example with `kvorum cert node`, and send SIGHUP";
+        let renew = "replace it, for example with `kvorum cert node`; the node reads the new files by itself";
         match facts.certificate_left_seconds {
             Some(..=0) => {
                 self.critical(Code::Certificate, format!("the certificate of {name} has expired"), renew)
@@ -368,6 +368,28 @@ impl List {
                 format!("{message} until the data of {refilling} is restored from the others"),
                 "wait: `kvorum status` shows the progress",
             );
+        } else if !silent.is_empty() {
+            self.of_keyspaces(view, &silent);
+        }
+    }
+    /// A keyspace may need more than a majority of the owners.
+    fn of_keyspaces(&mut self, view: &ClusterView, silent: &str) {
+        let topology = &*view.topology;
+        for keyspace in topology.keyspaces.iter().filter(|keyspace| keyspace.mode == Mode::Available) {
+            let (id, needed) = (keyspace.id.0, keyspace.r.max(keyspace.w));
+            let is_refused = |partition: &u16| {
+                let plan = Plan::new(view, PartitionId(*partition), needed, Purpose::Write, Sabotage::NONE);
+                plan.is_some_and(|plan| plan.tally.possible() < plan.tally.needed())
+            };
+            let (count, all) =
+                ((0..topology.partition_count()).filter(is_refused).count(), topology.partitions.len());
+            if count > 0 {
+                self.critical(
+                    Code::NoQuorum,
+                    format!("{count} of {all} partitions lack the {needed} replicas that R or W of keyspace {id} needs: no answer from {silent}"),
+                    &format!("start these nodes, or lower R and W with `kvorum keyspace alter {id}`"),
+                );
+            }
         }
     }
     fn of_folders(&mut self, view: &ClusterView) {

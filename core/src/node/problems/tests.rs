@@ -33,6 +33,17 @@ fn one_dead_member_of_three_names_node_remove() {
 }
 
 #[test]
+fn a_keyspace_that_needs_all_owners_has_no_quorum_without_one_unless_another_stands_in() {
+    for (members, is_refused) in [(3, true), (4, false)] {
+        let mut view = cluster(members);
+        Arc::make_mut(&mut view.view.topology).keyspaces[0].w = 3;
+        view.view.liveness = vec![(MemberId(2), Liveness::Down)];
+        assert_eq!(codes(&view).contains(&Code::NoQuorum), is_refused);
+        assert_eq!(list(&view)[0].next_step.contains("`kvorum keyspace alter 0`"), is_refused);
+    }
+}
+
+#[test]
 fn the_last_node_of_three_has_no_quorum_although_nobody_is_down() {
     let mut view = cluster(3);
     view.view.liveness = vec![(MemberId(1), Liveness::Suspect), (MemberId(2), Liveness::Suspect)];
