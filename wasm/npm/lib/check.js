@@ -54,8 +54,12 @@ function toBytes(value, name, bytesMax) {
   if (value.length > bytesMax) {
     throw invalid(`${name} has ${value.length} bytes; at most ${bytesMax} are allowed`);
   }
-  // Not `slice`, which makes no copy of a Buffer.
-  return isText ? value : new Uint8Array(value);
+  try {
+    // Not `slice`, which makes no copy of a Buffer.
+    return isText ? value : new Uint8Array(value);
+  } catch (error) {
+    throw error instanceof TypeError ? invalid(`${name} has a buffer that was transferred or has shrunk`) : error;
+  }
 }
 
 /** @param {unknown} key */

@@ -4,6 +4,8 @@ import { checkPlace, commonChannel, hold, leaderLock } from "./topic.js";
 
 /** The tabs that have the store open get so long to let it go. */
 const WAIT_MS = 30_000;
+/** A page that stands in a debugger loses its messages. */
+const TELL_EVERY_MS = 1_000;
 
 /**
  * Removes a store from the browser's private file system. It ends in all tabs that have it open.
@@ -13,8 +15,10 @@ export async function destroyShared(name) {
   checkPlace(name);
   const common = commonChannel(name);
   try {
-    common.postMessage({ removed: true });
-    const letGo = await hold(leaderLock(name), { signal: AbortSignal.timeout(WAIT_MS) });
+    const tell = () => common.postMessage({ removed: true });
+    tell();
+    const timer = setInterval(tell, TELL_EVERY_MS);
+    const letGo = await hold(leaderLock(name), { signal: AbortSignal.timeout(WAIT_MS) }).finally(() => clearInterval(timer));
     await whenFree(() => removeFolder(name)).finally(letGo);
   } catch (cause) {
     if (!(cause instanceof DOMException)) throw cause;

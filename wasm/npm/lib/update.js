@@ -24,7 +24,8 @@ export function update({ engine, values }, key, change, { ttlMs, signal }) {
   return inTurn(engine, key, signal, async () => {
     let [found] = await abortable({ signal }, () => engine.getMany([key]));
     for (;;) {
-      const value = await change(found && values.decode(found.slice()));
+      const old = found && values.decode(found.slice());
+      const value = await abortable({ signal }, () => change(old));
       signal?.throwIfAborted();
       const swapped = await engine.swap(
         value === undefined ? { type: "del", key } : { type: "put", key, value: values.encode(value, "the new value"), ttlMs },

@@ -193,6 +193,10 @@ for (const storage of ["memory", "file"]) {
     await assert.rejects(store.update("n", () => 1n), fails("INVALID_ARGUMENT", /JSON cannot/));
     await assert.rejects(store.update("n", 1), fails("INVALID_ARGUMENT", /needs a function/));
     await assert.rejects(store.update("n", () => 1, { signal: AbortSignal.abort() }), { name: "AbortError" });
+    const [stop, sent] = [new AbortController(), new Uint8Array(1)];
+    await assert.rejects(store.update("n", () => new Promise(() => stop.abort()), { signal: stop.signal }), { name: "AbortError" });
+    structuredClone(sent, { transfer: [sent.buffer] });
+    await assert.rejects(store.sublevel("raw", { keyEncoding: "bytes" }).update(sent, () => 1), fails("INVALID_ARGUMENT", /transferred/));
     assert.equal(await store.get("n"), 200);
     assert.deepEqual([await store.update("n", () => undefined), await store.has("n")], [undefined, false]);
     const raw = store.sublevel("raw", { valueEncoding: "bytes" });
