@@ -26,7 +26,8 @@ impl Admin {
     /// have been.
     pub async fn ask(&self, keyspace: KeyspaceId, ops: Vec<Op>) -> Vec<Reply> {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
-        self.history.count(ops.len());
+        // A search asks every partition, and would dwarf the clients' requests.
+        self.history.count(ops.iter().filter(|op| !matches!(op, Op::Scan { .. })).count());
         let unanswered: Vec<Reply> = ops.iter().map(|op| Reply::Refused(unanswered(op))).collect();
         let until = Instant::now() + BEGIN_MAX;
         let (sender, receiver) = oneshot::channel();

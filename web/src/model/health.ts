@@ -20,7 +20,8 @@ export function healthOf(picture: Seen | null, status: Status | null): Health {
   if (problems.some(({ code }) => NOT_SERVING.includes(code))) return "notServing";
   if (picture === null || nodes.length === 0) return "unknown";
   const refusing = nodes.filter((node) => node.refusing !== null).length;
-  if (refusing > 0 && nodes.length - refusing < Math.min(picture.keyspace.w, nodes.length)) return "noWrites";
+  const down = picture.nodes.filter(({ state }) => state === "down").length;
+  if (refusing > 0 && nodes.length - refusing - down < Math.min(picture.keyspace.w, nodes.length)) return "noWrites";
   if (refusing > 0 || problems.some(({ severity }) => severity === "critical")) return "critical";
   if (problems.length > 0 || nodes.some(({ answers }) => !answers) || picture.nodes.some(({ state }) => state !== "up")) return "degraded";
   return picture.moving.length > 0 || nodes.some(({ leaving }) => leaving) ? "moving" : "healthy";

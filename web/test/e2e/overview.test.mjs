@@ -191,7 +191,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
       // The drain waits for a member that stands still.
       nodes[2].process.kill("SIGSTOP");
       const since = Date.now();
-      await page.locator("[data-moves]", { hasText: "n4 is leaving" }).getByRole("progressbar").first().waitFor();
+      await page.locator("[data-moves]", { hasText: "n4 is leaving" }).getByRole("meter").first().waitFor();
       console.log(`the drain was on the page after ${Date.now() - since} ms`);
       await page.locator("[data-member=n4]", { hasText: "leaving" }).waitFor();
       nodes[2].process.kill("SIGCONT");

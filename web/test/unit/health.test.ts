@@ -25,6 +25,11 @@ describe("the health of three members that are all up", () => {
   ])("is %s by their status (%#)", (health, status) => {
     expect(healthOf(cluster(3), status)).toBe(health);
   });
+
+  it("is noWrites with one full disk once another member is down", () => {
+    const picture = { ...cluster(3), nodes: [{ state: "up" }, { state: "up" }, { state: "down" }] };
+    expect(healthOf(picture, { nodes: nodes(FULL) })).toBe("noWrites");
+  });
 });
 
 describe("the rate of requests", () => {

@@ -75,6 +75,7 @@
   {#if search !== null && !search.isName}
     <section class="found" data-found>
       <h2 role="status">{search.isRunning ? t("keys.searching") : tn(search.cursor === null ? "keys.all" : "keys.some", search.found.length)}</h2>
+      {#if /[[\\]/.test(search.pattern)}<p class="m t12">{t("keys.escape")}</p>{/if}
       {#if search.found.length > 0}
         <table>
           <thead><tr><th>{t("keys.key")}</th><th class="r">{t("keys.type")}</th></tr></thead>

@@ -1,4 +1,4 @@
-<!-- A bar for the partitions that move, and one for each member that leaves. Each is full when it is over. -->
+<!-- A bar for the partitions that move, and one for each member that leaves. Each shows what is left, and is empty when it is over. -->
 <script lang="ts">
   import { t } from "../../messages/console.ts";
   import type { ClusterStatus } from "../../model/console/overview.svelte.ts";
@@ -14,16 +14,15 @@
 {#if bars.length > 0}
   <section data-moves>
     <h2>{t("overview.moves")}</h2>
-    {#each bars as { left, words }, index (index)}<label class="words">{words}<progress max={total} value={total - left}></progress></label>{/each}
+    {#each bars as { left, words }, index (index)}<label class="words">{words}<meter max={total} value={left}></meter></label>{/each}
   </section>
 {/if}
 
 <style>
-  progress {
+  meter {
     display: block;
     width: 100%;
     max-width: 600px;
     margin-bottom: 6px;
-    accent-color: var(--owner);
   }
 </style>

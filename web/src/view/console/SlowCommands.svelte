@@ -38,6 +38,11 @@
 </section>
 
 <style>
+  @media (min-width: 700px) {
+    td:not(:nth-child(4)) {
+      white-space: nowrap;
+    }
+  }
   span {
     margin-right: 6px;
   }
