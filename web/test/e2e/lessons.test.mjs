@@ -24,6 +24,7 @@ const LAST_PICTURES = {
   quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],
   consistency: [/“old”, stale.*“new”$/, /W 2 stored stored.*R 2 answered answered/],
   cap: [/a owner “milk, bread”.*d owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*d owner “milk” .*stored.*refused.*refused/],
+  strong: [/a proposer “bread” b owner stopped.*d owner “bread”.*stored$/, /a owner stopped b owner “bread”.*d owner “bread”.*via b “bread”$/, /a owner stopped b owner “bread”.*d owner stopped.*refused$/],
   conflict: [/“milk, bread” vector \[a: 2, d: 0\] “milk, cheese” vector \[a: 1, d: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
   failure: [/a no link to b b counts as up c reaches b/, /b declared down.*reports b/],
   gossip: [/19 \/ 19/],

@@ -42,6 +42,7 @@ export const frame = {
   owner: "owner",
   slowOwner: "owner, slow",
   coordinator: "coordinator",
+  proposer: "proposer",
   stoodIn: "stood in",
   hintFor: "hint for {node}",
   noValue: "no value",
@@ -236,6 +237,30 @@ export const words: LessonWords = {
           ask: "Who can write now?",
           choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
           close: "{served} are a majority of this key’s owners, so their side goes on with “{value}”. {refused} refuse to write and to read it. The store stayed consistent and gave up availability: CP.",
+        },
+      ],
+    },
+    strong: {
+      title: "Consensus: a strong key",
+      steps: [
+        {
+          say: "In a strong cluster one owner, the proposer, puts the writes of a key in order. A write counts when a majority of the owners has stored it. The cart says “milk”. Owner b dies, and a client writes “bread”.",
+          ask: "Does the write succeed?",
+          choices: ["No", "Yes"],
+          close: "{proposer} proposed it, and {nodes} stored it: two of three. No other node stands in for b, because only owners may vote.",
+        },
+        {
+          say: "Now the proposer dies, and b comes back. It has missed “bread”. A client reads through b.",
+          ask: "What does it receive?",
+          choices: ["Milk", "Bread", "An error"],
+          close: "It received “{value}”. Before it answered, b asked a majority for their last write, and caught up. Any two majorities share an owner, here d, so no acknowledged write is missed.",
+        },
+        {
+          say: "Now d dies too. Only b is left, and it has the newest value.",
+          ask: "Does b answer a read?",
+          choices: ["Yes", "No"],
+          close: "b refuses. It cannot tell dead owners from a broken network, behind which a and d could have agreed on a newer value.",
+          more: "Try it with all controls: start a again, and read.",
         },
       ],
     },

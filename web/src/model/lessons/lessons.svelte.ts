@@ -12,11 +12,12 @@ import type { Beginning } from "../simulated.svelte.ts";
 import { clockwise, copies, quorum, ring, server } from "./beginning.ts";
 import { captionsOf, paced } from "./captions.ts";
 import { bloom } from "./storage.ts";
+import { strong } from "./strong.ts";
 import { cap, conflict, consistency, failure, gossip, hint, power, promise, repair } from "./trouble.ts";
 import { KEY, type Lesson, type Move, type Seen, type Step } from "./step.ts";
 
 const LESSONS: Readonly<Record<LessonName, Lesson>> = {
-  server, ring, clockwise, copies, quorum, consistency, cap, conflict, failure, gossip, hint, repair, power, bloom, promise,
+  server, ring, clockwise, copies, quorum, consistency, cap, strong, conflict, failure, gossip, hint, repair, power, bloom, promise,
 };
 
 /** By then nodes have met, and clocks are asked less often. */

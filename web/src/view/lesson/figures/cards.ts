@@ -13,12 +13,19 @@ export interface Card {
   isStopped: boolean;
 }
 
-/** A picture tells only whether a copy is current, and of a strong key not even that. Any other holds the last value that its node acknowledged. */
+/**
+ * A picture tells only whether a copy is current, and of a strong key not even that. Any other holds the last value that its node
+ * acknowledged, or read for a client: an owner of a strong key catches up before it answers.
+ */
 function valueOf(scene: Scene, copy: CopyPicture): string {
   const siblings = scene.keyPicture?.siblings ?? [];
-  if (copy.isCurrent && scene.picture?.keyspace.mode !== "strong") return siblings.length > 1 ? w("versionCount", { count: siblings.length }) : `“${siblings[0]?.value ?? ""}”`;
-  const stored = scene.requests.findLast(({ verb, legs }) => verb === "put" && legs.some((leg) => leg.node === copy.node && (leg.syncedUs !== null || leg.answer === "ack")));
-  return stored?.value == null ? w("older") : `“${stored.value}”`;
+  const isStrong = scene.picture?.keyspace.mode === "strong";
+  if (copy.isCurrent && !isStrong) return siblings.length > 1 ? w("versionCount", { count: siblings.length }) : `“${siblings[0]?.value ?? ""}”`;
+  const last = scene.requests.findLast(({ verb, legs, coordinator, outcome }) =>
+    verb === "put" ? legs.some((leg) => leg.node === copy.node && (leg.syncedUs !== null || leg.answer === "ack")) : isStrong && outcome === "done" && coordinator === copy.node,
+  );
+  const value = last?.value ?? last?.received?.values[0];
+  return value === undefined ? w("older") : `“${value}”`;
 }
 
 function stoppedWord(scene: Scene, node: number): string {
@@ -31,13 +38,14 @@ export function keyCards(scene: Scene, picture: ClusterPicture): Card[] {
   const key = scene.keyPicture;
   const owners = key === null ? [] : (picture.owners[key.partition] ?? []);
   const request = scene.requests.at(-1);
+  const isProposed = picture.keyspace.mode === "strong" && request?.verb === "put";
   return picture.nodes.map(({ isRunning, slowMs }, node) => {
     const copy = key?.copies.find((one) => one.node === node);
     const isOwner = owners.includes(node);
     const hintFor = copy?.hintFor ?? null;
-    const isHandedTo = request?.coordinator === node && request.entry !== node;
+    const isHandedTo = request?.coordinator === node && request.entry !== node && isRunning;
     const stoodIn = request?.verb === "get" && request.votes.some((vote) => vote.node === node && vote.hinted);
-    const ownerRole = isHandedTo ? "coordinator" : slowMs > 0 ? "slowOwner" : "owner";
+    const ownerRole = isHandedTo ? (isProposed ? "proposer" : "coordinator") : slowMs > 0 ? "slowOwner" : "owner";
     const role = hintFor !== null ? w("hintFor", { node: nameIn(scene, hintFor) }) : isOwner ? w(ownerRole) : stoodIn ? w("stoodIn") : "";
     const body = !isRunning ? stoppedWord(scene, node) : copy !== undefined ? valueOf(scene, copy) : isOwner ? w("noValue") : "";
     return { role, body, look: hintFor !== null || stoodIn ? "hint" : copy?.isCurrent === false ? "behind" : isOwner ? "owner" : "plain", isStopped: !isRunning };
