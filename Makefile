@@ -231,9 +231,10 @@ bench: build ## Figures of the optimized server against peers; ONLY=targets for 
 wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server
 	node wasm/npm/bench.mjs
 	node wasm/npm/test/server-bench.mjs
-page-bench: web ## What a frame of the optimized page costs, how soon the first put is done: figures, not a test
+page-bench: web ## What a frame of the optimized page and an open Overview cost, how soon they are there: figures, not a test
+	@$(MAKE) build
 	$(NEED) chromium
-	cd web && node test/e2e/bench.mjs
+	cd web && node test/e2e/bench.mjs && KVORUM_BIN="$(RELEASE_BIN)" node test/e2e/overview-bench.mjs
 screenshots: web ## The pictures in docs/screenshots, from the optimized page
 	@$(MAKE) build
 	$(NEED) chromium
