@@ -25,7 +25,7 @@ export function update({ engine, values }, key, change, { ttlMs, signal }) {
     let [found] = await abortable({ signal }, () => engine.getMany([key]));
     for (;;) {
       const old = found && values.decode(found.slice());
-      const value = await abortable({ signal }, () => change(old));
+      const value = await abortable({ signal }, async () => change(old));
       signal?.throwIfAborted();
       const swapped = await engine.swap(
         value === undefined ? { type: "del", key } : { type: "put", key, value: values.encode(value, "the new value"), ttlMs },
