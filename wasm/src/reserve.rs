@@ -16,6 +16,9 @@ const BYTES_MIN: u64 = 64 << 10;
 /// The engine takes a disk of this size for low with that much free space, so puts stay refused until the ballast fits again.
 const LOW_DISK_BYTES: u64 = 4 << 30;
 const FREE_BYTES_MAX: u64 = 256 << 20;
+/// A step of a compaction writes a quarter of the free space, and a browser counts the smallest file as 1 MiB. Smaller steps
+/// would fill its quota with small tables.
+const BROWSER_FREE_BYTES_MIN: u64 = 4 << 20;
 
 /// The ballast of one store.
 #[derive(Debug)]
@@ -47,8 +50,8 @@ impl Reserve {
     /// Frees the ballast if the engine has run out of space, and tells whether it did. Then only deletions are taken.
     pub(crate) fn release_if_full(&mut self, db: &mut Db, disk: &mut Disk) -> bool {
         let released = self.held.take_if(|_| db.disk_state() == DiskState::Full);
-        let Some((mut ballast, _)) = released else { return false };
-        self.capacity_bytes = Some(used_bytes(disk));
+        let Some((mut ballast, bytes)) = released else { return false };
+        self.capacity_bytes = Some(used_bytes(disk).saturating_sub(margin_bytes(bytes, disk)));
         ballast.tend(db, disk);
         self.measure(db, disk);
         true
@@ -66,9 +69,10 @@ impl Reserve {
             return;
         }
         // Without a ballast so far, it is a guess that half of one would fit.
-        let capacity_bytes = used_bytes(disk) + if self.held.is_some() { 0 } else { wanted / 2 };
+        let free_bytes = self.held.as_ref().map_or(wanted / 2, |(_, bytes)| *bytes);
         self.remove(disk);
-        let mut ballast = Ballast::new(wanted);
+        let capacity_bytes = used_bytes(disk) + free_bytes;
+        let mut ballast = Ballast::new(wanted + margin_bytes(wanted, disk));
         ballast.tend(db, disk);
         self.held = disk.len(FILE).is_ok().then_some((ballast, wanted));
         self.capacity_bytes = self.capacity_bytes.or(Some(capacity_bytes)).filter(|_| self.held.is_none());
@@ -77,13 +81,9 @@ impl Reserve {
     /// Tells the engine how much room is left, if the ballast is freed.
     pub(crate) fn measure(&self, db: &mut Db, disk: &Disk) {
         if let Some(capacity_bytes) = self.capacity_bytes {
-            db.set_space(
-                Space::new(
-                    LOW_DISK_BYTES,
-                    capacity_bytes.saturating_sub(used_bytes(disk)).min(FREE_BYTES_MAX),
-                ),
-                1,
-            );
+            let free_bytes_min = if is_browser(disk) { BROWSER_FREE_BYTES_MIN } else { 0 };
+            let free_bytes = capacity_bytes.saturating_sub(used_bytes(disk));
+            db.set_space(Space::new(LOW_DISK_BYTES, free_bytes.clamp(free_bytes_min, FREE_BYTES_MAX)), 1);
         }
     }
     /// A closed store needs none.
@@ -92,6 +92,16 @@ impl Reserve {
             let _ = disk.remove(FILE); // The next start removes what stays.
         }
     }
+}
+
+/// What a ballast of this size holds besides, of which the engine is not told: a browser counts a file up to twice
+/// (`npm/lib/pool.js`).
+fn margin_bytes(bytes: u64, disk: &Disk) -> u64 {
+    if is_browser(disk) { bytes + BROWSER_FREE_BYTES_MIN } else { 0 }
+}
+
+fn is_browser(disk: &Disk) -> bool {
+    !disk.syncs_in_background()
 }
 
 fn used_bytes(disk: &Disk) -> u64 {

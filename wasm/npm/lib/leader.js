@@ -111,7 +111,8 @@ export class Leader {
           else answers.push(answer);
           break;
         } catch (error) {
-          const isShort = error instanceof KvorumError && error.code === "NOT_DONE" && error.retryable && (method === "write" || method === "swap");
+          const code = error instanceof KvorumError && error.retryable && (method === "write" || method === "swap") ? error.code : null;
+          const isShort = code === "NOT_DONE" || (code === "STORAGE_FULL" && this.#parts.pool.holdsSpace);
           if (!isShort || growth >= GROWTH_MIN << GROWTH_TRIES) {
             answers.push(answered(number, Promise.reject(error)));
             break;

@@ -7,6 +7,8 @@ const NAME_BYTES_MAX = 40;
 const MAGIC = 0x6b766f31;
 /** The module makes fewer files than this between two calls of `grow`. */
 const FREE_COUNT = 16;
+/** So many free ones stay open in any case, also if they have held data. */
+const FREE_COUNT_MIN = 8;
 /** More free ones than this are given back when a store is opened. */
 const FREE_COUNT_MAX = 64;
 /** The longest of the growing pauses while files are held: about 20 seconds in all. */
@@ -21,6 +23,9 @@ const decoder = new TextDecoder();
  * Browsers open files asynchronously only. So some are open ahead, under names that mean nothing, and each says in its first
  * bytes which file of the store it is. Making, renaming and removing a file changes those bytes alone.
  *
+ * Chromium counts an open file against the quota with the greatest length that it has had, rounded up to a power of two and to
+ * at least 1 MiB. So a file that was removed is closed, and opened again as a free one.
+ *
  * Source: the "opfs-sahpool" VFS of SQLite. Differs: a rename that replaces a file is atomic, for the engine relies on it. Of
  * two files of one name the one that was renamed later counts.
  */
@@ -33,7 +38,7 @@ export class Pool {
   #folder;
   /** Ends, and never fails, when the files that are being opened are open. */
   #growing = Promise.resolve();
-  /** `{ file, name, generation }` by number; no name: free. */
+  /** `{ id, file, name, generation, wasUsed }` by number. No name: free. No file: closed until `grow` wants it. */
   #slots = [];
   #byName = new Map();
   /** Heads that were erased and are not durable yet. */
@@ -77,7 +82,11 @@ export class Pool {
   }
   /** Whether `grow` has something to do. */
   get isShort() {
-    return this.#slots.length - this.#byName.size < FREE_COUNT;
+    return this.#slots.filter(isFresh).length < FREE_COUNT;
+  }
+  /** Whether `grow` would give space back to the quota. */
+  get holdsSpace() {
+    return this.#slots.some(isUsed);
   }
   /** Whether the files are still there. A browser that clears a site's data lets open files take writes as before. */
   async isThere() {
@@ -86,22 +95,25 @@ export class Pool {
     return this.#folder.getFileHandle(slot.id).then(() => true, (error) => error?.name !== "NotFoundError");
   }
   async #grow(count) {
-    const missing = count - this.#slots.filter(({ name }) => name === null).length;
+    const missing = count - this.#slots.filter(isFresh).length;
     if (missing <= 0 || this.#isEnded) return;
-    const made = Array.from({ length: missing }, async () => {
-      const id = crypto.randomUUID();
+    const closed = this.#slots.filter(({ file }) => file === null);
+    const made = Array.from({ length: missing }, async (_, index) => {
+      const id = closed[index]?.id ?? crypto.randomUUID();
       const handle = await this.#folder.getFileHandle(id, { create: true });
       const file = await handle.createSyncAccessHandle();
       // The next leader could not open it.
       if (this.#isEnded) file.close();
+      else if (index < closed.length) closed[index].file = file;
       else this.#slots.push({ id, file, name: null, generation: 0 });
     });
     const failed = (await Promise.allSettled(made)).find(({ status }) => status === "rejected");
+    this.#closeUsed();
     if (failed !== undefined) throw failed.reason;
   }
   end() {
     this.#isEnded = true;
-    for (const { file } of this.#slots) told(() => file.close());
+    for (const { file } of this.#slots) told(() => file?.close());
     this.#slots = [];
     this.#byName.clear();
   }
@@ -111,7 +123,9 @@ export class Pool {
       const found = this.#byName.get(name);
       if (!make) return found ?? failure("NotFoundError");
       if (found !== undefined) return failure("EEXIST");
-      const number = this.#slots.findIndex((slot) => slot.name === null);
+      // One that was used is counted against the quota already.
+      const used = this.#slots.findIndex(isUsed);
+      const number = used === -1 ? this.#slots.findIndex(isFresh) : used;
       if (number === -1) return TOO_MANY_OPEN;
       this.#slots[number].file.truncate(HEAD_BYTES);
       this.#name(number, name);
@@ -194,11 +208,35 @@ export class Pool {
   }
   #erase(number) {
     const slot = this.#slots[number];
-    slot.name = null;
+    [slot.name, slot.wasUsed] = [null, true];
     writeHead(slot.file, null, 0);
     slot.file.truncate(HEAD_BYTES);
     this.#erased.add(number);
+    this.#closeUsed();
   }
+  /** Gives the space of removed files back to the quota. */
+  #closeUsed() {
+    let freeCount = this.#slots.filter((slot) => isFresh(slot) || isUsed(slot)).length;
+    for (const [number, slot] of this.#slots.entries()) {
+      if (freeCount <= FREE_COUNT_MIN) return;
+      if (!isUsed(slot)) continue;
+      if (this.#erased.has(number)) slot.file.flush();
+      this.#erased.delete(number);
+      slot.file.close();
+      [slot.file, slot.wasUsed] = [null, false];
+      freeCount -= 1;
+    }
+  }
+}
+
+/** Free and open, and takes no space. */
+function isFresh({ name, file, wasUsed }) {
+  return name === null && file !== null && !wasUsed;
+}
+
+/** Free and open, and takes the space of what it has held. */
+function isUsed({ name, wasUsed }) {
+  return name === null && wasUsed === true;
 }
 
 function failure(name) {

@@ -2,8 +2,14 @@
 
 export const AS_EXPECTED = { first: "STORAGE_FULL", afterDel: "done", second: "STORAGE_FULL", missing: 0, afterClear: "done", left: 1 };
 
-/** @param {() => Promise<import("kvorum").KeyValueStore>} open */
-export async function fillAndDelete(open) {
+/** Longer than a store waits before it gives space back. */
+const PAUSE_MS = 1_200;
+
+/**
+ * @param {() => Promise<import("kvorum").KeyValueStore>} open
+ * @param {number[]} pauses After so many deletions the store gets the time to compact, which frees little then.
+ */
+export async function fillAndDelete(open, pauses = []) {
   let store = await open();
   const keys = new Set();
   let next = 0;
@@ -19,7 +25,10 @@ export async function fillAndDelete(open) {
   };
 
   const first = await fill();
-  for (const key of [...keys].filter((_, index) => index % 4 !== 0)) await store.del(key).then(() => keys.delete(key));
+  for (const [count, key] of [...keys].filter((_, index) => index % 4 !== 0).entries()) {
+    if (pauses.includes(count)) await new Promise((done) => setTimeout(done, PAUSE_MS));
+    await store.del(key).then(() => keys.delete(key));
+  }
   const [afterDel, second] = [await put(), await fill()];
   await store.close();
   store = await open();

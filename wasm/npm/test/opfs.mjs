@@ -31,6 +31,7 @@ const PAGES = {
     const { Store } = await import("/kvorum/index.js");
     const text = (bytes) => (bytes === undefined ? null : new TextDecoder().decode(bytes));
     globalThis.open = async (name, options) => { globalThis.store = await Store.open({ name, storage: "opfs", ...options }); return store.storage; };
+    globalThis.destroy = (name) => Store.destroy(name);
     globalThis.get = async (key) => text(await store.get(key));
     globalThis.told = (promise) => promise.then((value) => value ?? "done", ({ code, message, retryable }) => ({ code, message, retryable }));
     globalThis.last = lastWhole;
@@ -230,16 +231,41 @@ it("a full quota is told with what to do, and heals", async () => {
   await page.close();
 });
 
-it("at a full quota keys can be deleted, also after the store was opened again, and that makes room", async () => {
-  // A site of its own, so that the stores of other tests do not count.
-  const address = site.address.replace("127.0.0.1", "localhost");
-  const page = await tab(address);
-  await (await browser.newCDPSession(page)).send("Storage.overrideQuotaForOrigin", { origin: address, quotaSize: 24 << 20 });
-  const outcomes = await page.evaluate(async () => {
+// A site of its own, so that the stores of other tests do not count.
+const OTHER_SITE = site.address.replace("127.0.0.1", "localhost");
+const QUOTAS = {
+  short: [{ mebibytes: 40, pauses: [] }, { mebibytes: 40, pauses: [1, 2, 20] }],
+  long: [36, 48, 60].map((mebibytes) => ({ mebibytes, pauses: [1, 2, 3, 5, 20, 40] })),
+};
+const nameOf = ({ mebibytes, pauses }) => `at a full quota of ${mebibytes} MiB, deleting with ${pauses.length} pauses makes room, also after the store was opened again`;
+matrix(QUOTAS, nameOf, async ({ mebibytes, pauses }) => {
+  const page = await tab(OTHER_SITE);
+  await (await browser.newCDPSession(page)).send("Storage.overrideQuotaForOrigin", { origin: OTHER_SITE, quotaSize: mebibytes << 20 });
+  const outcomes = await page.evaluate(async (pauses) => {
     const { fillAndDelete } = await import("/filling.js");
-    return fillAndDelete(() => open("brim", { memtableBytes: 1 << 20, durability: "interval" }).then(() => store));
-  });
+    const reopen = () => open("brim", { memtableBytes: 1 << 20, durability: "interval" }).then(() => store);
+    return fillAndDelete(reopen, pauses).finally(() => destroy("brim"));
+  }, pauses);
   assert.deepEqual(outcomes, AS_EXPECTED);
+  await page.close();
+});
+
+it("the space of removed files goes back to the quota while the store is open", async () => {
+  const page = await tab(OTHER_SITE);
+  await (await browser.newCDPSession(page)).send("Storage.overrideQuotaForOrigin", { origin: OTHER_SITE });
+  const [full, emptied] = await page.evaluate(async () => {
+    const usage = async () => (await navigator.storage.estimate()).usage;
+    await open("emptied", { memtableBytes: 1 << 20 });
+    for (let index = 0; index < 300; index += 1) await store.put(`${index}`, crypto.getRandomValues(new Uint8Array(50_000)));
+    const full = await usage();
+    await store.clear();
+    await store.compact();
+    const emptied = await usage();
+    await store.close();
+    await destroy("emptied");
+    return [full, emptied];
+  });
+  assert.ok(emptied < full / 2, `${emptied} of ${full} bytes are still counted`);
   await page.close();
 });
 
