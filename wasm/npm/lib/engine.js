@@ -32,7 +32,7 @@ const NO_ROOM = Symbol("no room");
  * @property {(isSynced: boolean) => Promise<void> | void} confirm called before a commit is acknowledged; fails with
  *   `STORAGE_REMOVED` if the files are gone
  * @property {() => Promise<number>} [synced] the outcome of the syncs that the module has just started in another thread
- * @property {() => void} end lets the files go
+ * @property {() => Promise<void> | void} end lets the files go
  */
 
 /**
@@ -217,7 +217,7 @@ export class Engine {
       try {
         this.#module.call(() => [this.#batch, this.#handle].forEach((what) => what?.free()));
       } finally {
-        this.#host.end();
+        await this.#host.end();
       }
     }
   }

@@ -112,12 +112,14 @@ export class Leader {
           break;
         } catch (error) {
           const code = error instanceof KvorumError && error.retryable && (method === "write" || method === "swap") ? error.code : null;
-          const isShort = code === "NOT_DONE" || (code === "STORAGE_FULL" && this.#parts.pool.holdsSpace);
+          // Once, for a refused write leaves a removed file too.
+          const mayFree = code === "STORAGE_FULL" && growth === GROWTH_MIN && this.#parts.pool.holdsSpace;
+          const isShort = code === "NOT_DONE" || mayFree;
           if (!isShort || growth >= GROWTH_MIN << GROWTH_TRIES) {
             answers.push(answered(number, Promise.reject(error)));
             break;
           }
-          await this.#grow(growth);
+          await this.#grow(mayFree ? undefined : growth);
         }
       }
     }

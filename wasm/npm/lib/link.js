@@ -1,5 +1,6 @@
 import { Candidate } from "./candidate.js";
 import { KvorumError, removed } from "./errors.js";
+import { folderOf } from "./pool.js";
 import { channelOf, commonChannel, hold, leaderLock, openLock } from "./topic.js";
 
 /**
@@ -58,6 +59,7 @@ export class Link {
   /** @type {ReturnType<typeof setInterval> | undefined} */
   #timer;
   #isFrozen = false;
+  #isClosing = false;
   #ended = new AbortController();
   #letGo = () => {};
 
@@ -107,6 +109,8 @@ export class Link {
   /** Closes the store if this tab leads. */
   async close() {
     const candidate = this.#candidate;
+    this.#isClosing = true;
+    if (candidate?.isLeading) this.expectAnswer();
     try {
       await candidate?.close();
     } finally {
@@ -161,6 +165,8 @@ export class Link {
   }
   #onTick() {
     const candidate = this.#candidate;
+    if (candidate?.isLeading && !this.#wasHeard && this.session > 0) this.#lookForFiles();
+    if (this.#isClosing) return void (this.#wasHeard = false);
     this.#silentTicks = this.#wasHeard || candidate?.isLeading || this.#isFrozen ? 0 : this.#silentTicks + 1;
     this.#wasHeard = false;
     const isOver = this.#silentTicks >= (candidate?.isAlive === false ? LOADING_TICKS_MAX : SILENT_TICKS_MAX);
@@ -172,6 +178,12 @@ export class Link {
     } else if (this.#silentTicks > 0) {
       this.#search();
     }
+  }
+  /** A worker hangs for good if it closes a file just after the site's data was cleared. */
+  #lookForFiles() {
+    folderOf(this.#options.name, false).catch((error) => {
+      if (error?.name === "NotFoundError" && !this.#ended.signal.aborted) this.#events.onEnded(removed());
+    });
   }
   /** Asks who leads, and stands in if nobody does. */
   #search() {

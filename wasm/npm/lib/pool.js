@@ -24,7 +24,8 @@ const decoder = new TextDecoder();
  * bytes which file of the store it is. Making, renaming and removing a file changes those bytes alone.
  *
  * Chromium counts an open file against the quota with the greatest length that it has had, rounded up to a power of two and to
- * at least 1 MiB. So a file that was removed is closed, and opened again as a free one.
+ * at least 1 MiB. So a file that was removed is closed, and opened again as a free one. But closing never returns once the site's
+ * data was cleared: it is done only right after a look at the files, or when the quota is full.
  *
  * Source: the "opfs-sahpool" VFS of SQLite. Differs: a rename that replaces a file is atomic, for the engine relies on it. Of
  * two files of one name the one that was renamed later counts.
@@ -56,7 +57,7 @@ export class Pool {
     const failed = opened.find(({ status }) => status === "rejected");
     for (const { value } of opened) if (value !== undefined) pool.#take(value);
     if (failed !== undefined) {
-      pool.end();
+      await pool.end();
       throw failed.reason;
     }
     const surplus = pool.#slots.filter(({ name }) => name === null).slice(FREE_COUNT_MAX);
@@ -67,14 +68,14 @@ export class Pool {
     }
     pool.#slots.forEach(({ name }, number) => name !== null && pool.#byName.set(name, number));
     // At a full quota the files that are there may do. If not, the engine says what is missing.
-    await pool.grow().catch((error) => {
+    await pool.grow().catch(async (error) => {
       if (pool.#byName.has("CURRENT")) return;
-      pool.end();
+      await pool.end();
       throw error;
     });
     return pool;
   }
-  /** Opens files ahead, so that `count` are free. */
+  /** Opens files ahead, so that `count` are free, and closes those that were removed. */
   grow(count = FREE_COUNT) {
     const grown = this.#growing.then(() => this.#grow(count));
     this.#growing = grown.catch(() => {});
@@ -82,7 +83,7 @@ export class Pool {
   }
   /** Whether `grow` has something to do. */
   get isShort() {
-    return this.#slots.filter(isFresh).length < FREE_COUNT;
+    return this.holdsSpace || this.#slots.filter(isFresh).length < FREE_COUNT;
   }
   /** Whether `grow` would give space back to the quota. */
   get holdsSpace() {
@@ -90,13 +91,13 @@ export class Pool {
   }
   /** Whether the files are still there. A browser that clears a site's data lets open files take writes as before. */
   async isThere() {
-    const slot = this.#slots[this.#byName.get("CURRENT")];
+    const slot = this.#slots[this.#byName.get("CURRENT") ?? 0];
     if (slot === undefined) return true; // It is closed.
     return this.#folder.getFileHandle(slot.id).then(() => true, (error) => error?.name !== "NotFoundError");
   }
   async #grow(count) {
     const missing = count - this.#slots.filter(isFresh).length;
-    if (missing <= 0 || this.#isEnded) return;
+    if (this.#isEnded) return;
     const closed = this.#slots.filter(({ file }) => file === null);
     const made = Array.from({ length: missing }, async (_, index) => {
       const id = closed[index]?.id ?? crypto.randomUUID();
@@ -108,24 +109,24 @@ export class Pool {
       else this.#slots.push({ id, file, name: null, generation: 0 });
     });
     const failed = (await Promise.allSettled(made)).find(({ status }) => status === "rejected");
-    this.#closeUsed();
+    if (this.holdsSpace && (await this.isThere())) this.#closeUsed();
     if (failed !== undefined) throw failed.reason;
   }
-  end() {
+  async end() {
     this.#isEnded = true;
-    for (const { file } of this.#slots) told(() => file?.close());
+    if (await this.isThere()) for (const { file } of this.#slots) told(() => file?.close());
     this.#slots = [];
     this.#byName.clear();
   }
 
   open(name, make) {
-    return told(() => {
+    return this.#withSpace(() => {
       const found = this.#byName.get(name);
       if (!make) return found ?? failure("NotFoundError");
       if (found !== undefined) return failure("EEXIST");
-      // One that was used is counted against the quota already.
-      const used = this.#slots.findIndex(isUsed);
-      const number = used === -1 ? this.#slots.findIndex(isFresh) : used;
+      // One that was used is counted against the quota already, but a small file would keep all of that.
+      const [used, fresh] = [this.#slots.findIndex(isUsed), this.#slots.findIndex(isFresh)];
+      const number = fresh === -1 || (used !== -1 && this.#freeCount <= FREE_COUNT_MIN) ? used : fresh;
       if (number === -1) return TOO_MANY_OPEN;
       this.#slots[number].file.truncate(HEAD_BYTES);
       this.#name(number, name);
@@ -142,13 +143,13 @@ export class Pool {
   write(number, offset, bytes) {
     const before = this.beforeWrite();
     if (before < 0) return before;
-    return told(() => {
+    return this.#withSpace(() => {
       const count = this.#slots[number].file.write(bytes, { at: HEAD_BYTES + offset });
       return count === bytes.length ? count : NO_SPACE;
     });
   }
   truncate(number, bytes) {
-    return told(() => this.#slots[number].file.truncate(HEAD_BYTES + bytes) ?? 0);
+    return this.#withSpace(() => this.#slots[number].file.truncate(HEAD_BYTES + bytes) ?? 0);
   }
   sync(number) {
     return told(() => this.#slots[number].file.flush() ?? 0);
@@ -212,19 +213,27 @@ export class Pool {
     writeHead(slot.file, null, 0);
     slot.file.truncate(HEAD_BYTES);
     this.#erased.add(number);
-    this.#closeUsed();
+  }
+  get #freeCount() {
+    return this.#slots.filter((slot) => isFresh(slot) || isUsed(slot)).length;
+  }
+  /** Does what may need more of the quota. If that is full, tries again with the space of removed files. */
+  #withSpace(work) {
+    const result = told(work);
+    if (result !== NO_SPACE || !this.holdsSpace) return result;
+    return told(() => {
+      this.#closeUsed();
+      return work();
+    });
   }
   /** Gives the space of removed files back to the quota. */
   #closeUsed() {
-    let freeCount = this.#slots.filter((slot) => isFresh(slot) || isUsed(slot)).length;
     for (const [number, slot] of this.#slots.entries()) {
-      if (freeCount <= FREE_COUNT_MIN) return;
-      if (!isUsed(slot)) continue;
+      if (!isUsed(slot) || this.#freeCount <= FREE_COUNT_MIN) continue;
       if (this.#erased.has(number)) slot.file.flush();
       this.#erased.delete(number);
       slot.file.close();
       [slot.file, slot.wasUsed] = [null, false];
-      freeCount -= 1;
     }
   }
 }

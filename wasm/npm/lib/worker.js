@@ -99,7 +99,7 @@ async function openParts({ name, memtableBytes, wasm }) {
     const receipts = new Receipts(pool, module.call(() => handle.ticket()));
     return { engine: new Engine(module, handle, hostOf(pool, presence), "interval"), pool, receipts, presence };
   } catch (error) {
-    pool.end();
+    await pool.end();
     throw error;
   }
 }

@@ -25,6 +25,20 @@ const site = await serve(folder, {
   "/": "<!doctype html><title>tabs</title><script type=module src=/page.js></script>",
   "/page.js": await readFile(new URL("tabs-page.mjs", import.meta.url), "utf8"),
   "/logout": "",
+  // A worker whose site is cleared at the worst moment: after it has looked at its files.
+  "/unlucky.js": `
+    import "/kvorum/lib/worker.js";
+    const { close } = FileSystemSyncAccessHandle.prototype;
+    let isUnlucky = false;
+    addEventListener("message", ({ data }) => (isUnlucky ||= data.isUnlucky));
+    FileSystemSyncAccessHandle.prototype.close = function () {
+      if (isUnlucky) {
+        const request = new XMLHttpRequest();
+        request.open("GET", "/logout", false);
+        request.send();
+      }
+      close.call(this);
+    };`,
   "/service.js": `
     import { Store } from "/kvorum/index.js";
     const visit = async () => {
@@ -186,6 +200,28 @@ it("after the site's data is cleared nothing is acknowledged, and the same page 
   const left = await second.run(async () => Array.fromAsync((await (await navigator.storage.getDirectory()).getDirectoryHandle("kvorum")).keys()));
   assert.deepEqual(left, []);
   assert.deepEqual(await first.run(() => app.open("cleared").then(app.entries)), []);
+});
+
+it("a store can be closed and destroyed right after the site's data was cleared", async () => {
+  const tab = await newTab("logged out");
+  const outcomes = await tab.run(async () => {
+    await app.store.put("old", 1);
+    await fetch("/logout");
+    return [await app.outcome(app.store.close()), await app.outcome(app.Store.destroy("logged out"))];
+  });
+  assert.deepEqual(outcomes, ["done", "done"]);
+});
+
+it("calls end although the site's data is cleared just as the worker closes a file", async () => {
+  for (const [call, expected] of [["close", "done"], ["compact", "STORAGE_REMOVED"]]) {
+    const tab = await newTab(`unlucky ${call}`, { worker: "/unlucky.js" });
+    const outcome = await tab.run(async (call) => {
+      await app.store.put("old", 1).then(() => app.store.compact()).then(() => app.store.put("old", 2));
+      app.workers.at(-1).postMessage({ isUnlucky: true });
+      return app.outcome(app.store[call]());
+    }, call);
+    assert.equal(outcome, expected);
+  }
 });
 
 it("a service worker follows a page's leader, and says what to do if there is none", async () => {
