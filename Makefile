@@ -23,6 +23,8 @@ RECORD :=
 KIND :=
 CRATE := core
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
+# Optimizing the server's unit tests takes far longer than they run.
+SERVER_UNOPTIMIZED := --config profile.dev.package.kvorum-server.opt-level=0
 
 .PHONY: help
 help: ## What there is to make
@@ -52,7 +54,7 @@ test-steps:
 		wasm-test page-test process-build
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long unit-core-long fuzz-short unit-wasm long-test-tools
+	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long sabotage-long unit-core-long fuzz-short unit-wasm long-test-tools
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
 	@$(MAKE) tarball-test
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
@@ -161,13 +163,13 @@ unit-core:
 unit-core-long:
 	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib -- one_topology_for_each_epoch voters_that_crash'
 unit-server:
-	$(STEP) '$(CARGO) test --quiet $(NATIVE) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+	$(STEP) '$(CARGO) test --quiet $(NATIVE) $(SERVER_UNOPTIMIZED) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
 unit-wasm:
 	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
 
 process-build: server
 	$(BUILD) '$(CARGO) build $(NATIVE) --test "*"'
-process-test: test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages) ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one
+process-test: $(if $(RECORD),long-)test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages) ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one
 	$(STEP) 'tests/tools/process_tests.py --suite "$(SUITE)" $(if $(RECORD),--record) $(TEST)'
 
 fuzz-short: ## Random bytes for every decoder, from a new seed
@@ -184,11 +186,11 @@ KINDS := --many-pages --late-trees --collecting --leaving --strong --filling --c
 # The server is not among the packages: it refuses to build with named bugs.
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
-.PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-record
+.PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
 soak-short: ## 20 seeds of the simulator, and 3 of each other kind
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && $(call seeds,target/debug/soak,0..20,0..3)'
-soak-long: optimized-library ## The next seeds, optimized: up to 200, and up to 60 of each other kind
-	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,20..200,3..60)'
+soak-long: optimized-library ## The next seeds, optimized: up to 300, and up to 100 of each other kind
+	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,20..300,3..100)'
 seeds = $(1) seeds $(2) --twice 20 && for kind in $(KINDS); do $(1) seeds $(3) $$kind || exit 1; done
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
@@ -197,6 +199,8 @@ sabotage: ## Every named bug is caught by its checker within WITHIN seeds
 	$(STEP) '$(SABOTAGE) sabotage --within $(WITHIN)'
 sabotage-recorded: ## Every named bug at its recorded seed, and 10 seeds without one
 	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt --more 10'
+sabotage-long:
+	$(STEP) '$(SABOTAGE) seeds 10..50'
 sabotage-record: ## Finds a new seed for each named bug that its recorded seed has stopped showing
 	$(STEP) '$(SABOTAGE) record tests/data/sabotage.txt --within $(WITHIN)'
 
