@@ -42,6 +42,11 @@ export class Background {
   /** Works until nothing is due, or until `isEnough` says so. */
   async settle(isEnough = () => false) {
     while (!isEnough() && this.#turn()) await this.#pause();
+    const freeing = this.#host.onSettled?.();
+    if (freeing === undefined) return;
+    await freeing;
+    // What was written meanwhile has started no run of its own.
+    while (!isEnough() && this.#turn()) await this.#pause();
   }
   /** Begins no more work, and waits for what must not be left half way. */
   async stop() {

@@ -31,6 +31,7 @@ const NO_ROOM = Symbol("no room");
  * @property {() => Promise<void>} pause lets other tasks run
  * @property {(isSynced: boolean) => Promise<void> | void} confirm called before a commit is acknowledged; fails with
  *   `STORAGE_REMOVED` if the files are gone
+ * @property {() => Promise<void> | void} [onSettled] called when background work has ended
  * @property {() => Promise<number>} [synced] the outcome of the syncs that the module has just started in another thread
  * @property {() => Promise<void> | void} end lets the files go
  */

@@ -138,6 +138,7 @@ function hostOf(pool, presence) {
       await new Promise((done) => setTimeout(done));
       await pool.grow().catch(() => {}); // The engine says what is missing.
     },
+    onSettled: () => (pool.holdsSpace ? pool.grow().catch(() => {}) : undefined),
     confirm: (isSynced) => (isSynced ? presence.look() : presence.lookForWrite())?.then(check) ?? check(),
     end: () => pool.end(),
   };
