@@ -23,8 +23,6 @@ RECORD :=
 KIND :=
 CRATE := core
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
-# Optimizing the server's unit tests takes far longer than they run.
-SERVER_UNOPTIMIZED := --config profile.dev.package.kvorum-server.opt-level=0
 
 .PHONY: help
 help: ## What there is to make
@@ -163,7 +161,7 @@ unit-core:
 unit-core-long:
 	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib -- one_topology_for_each_epoch voters_that_crash'
 unit-server:
-	$(STEP) '$(CARGO) test --quiet $(NATIVE) $(SERVER_UNOPTIMIZED) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+	$(STEP) '$(CARGO) test --quiet $(NATIVE) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
 unit-wasm:
 	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
 
