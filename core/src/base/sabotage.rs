@@ -146,6 +146,8 @@ bugs! {
     LoneNodeTrustsClock = "lone-node-trusts-clock",
     /// A member is marked away although the other owners have not compared their data.
     AwayWithoutComparison = "away-without-comparison",
+    /// A member is marked away although another owner is behind in a journal.
+    AwayWithoutJournals = "away-without-journals",
     /// A member is marked away although only two voters remain.
     AwayLeavesTwoVoters = "away-leaves-two-voters",
     /// A member deletes its old data although too few others can refill it.

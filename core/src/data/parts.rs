@@ -105,7 +105,7 @@ impl Parts {
                 self.scans.on_message(cx, head, message)
             }
             Round { .. } | RepairRound { .. } | RoundDone { .. } => {
-                self.gc.handle(cx, &mut self.repair, head, message)
+                self.gc.handle(cx, &mut self.repair, &mut self.journals, head, message)
             }
             _ => self.repair.on_message(cx, head, message),
         }

@@ -33,7 +33,7 @@ impl Hazard {
         Some(match bug {
             Bug::RoundTrustsOneClock => (Hazard::Clocks, 4, 2),
             Bug::LoneNodeTrustsClock => (Hazard::Clocks, 4, 0),
-            Bug::AwayWithoutComparison => (Hazard::Away, 2, 1),
+            Bug::AwayWithoutComparison | Bug::AwayWithoutJournals => (Hazard::Away, 2, 1),
             Bug::AwayLeavesTwoVoters => (Hazard::Away, 8, 0),
             Bug::OldFolderBelieved => (Hazard::OldFolders, 8, 1),
             Bug::EmptiedWithoutSources => (Hazard::OldFolders, 8, 4),

@@ -101,6 +101,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::VersionIsIndex
         | Bug::LostStoreVotes
         | Bug::AwayWithoutComparison
+        | Bug::AwayWithoutJournals
         | Bug::OldFolderBelieved
         | Bug::LossNotNoticed
         | Bug::OwnRegistersImported => Checker::C1,

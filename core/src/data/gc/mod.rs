@@ -11,6 +11,7 @@ mod sweep;
 mod trusted_time;
 
 use super::context::{Context, Envelope, Part};
+use super::journal::Journals;
 use super::pending::{PartId, Token};
 use super::repair::Repair;
 use super::store::{PageResult, ReadResult};
@@ -49,8 +50,15 @@ impl Gc {
     pub fn part(&mut self, id: PartId) -> &mut dyn Part {
         if id == PartId::Census { &mut self.census } else { self }
     }
-    /// One step of a round is anti-entropy, which `repair` does.
-    pub fn handle(&mut self, cx: &mut Context, repair: &mut Repair, head: Envelope, message: DataMessage) {
+    /// One step of a round is anti-entropy, which `repair` does. A repair round also waits for `journals`.
+    pub fn handle(
+        &mut self,
+        cx: &mut Context,
+        repair: &mut Repair,
+        journals: &mut Journals,
+        head: Envelope,
+        message: DataMessage,
+    ) {
         let (epoch, step, purpose) = match message {
             DataMessage::Round { epoch, step, through, .. } => (epoch, step, Purpose::Collect { through }),
             DataMessage::RepairRound { epoch, step, without, .. } => {
@@ -63,7 +71,7 @@ impl Gc {
         };
         cx.saw_epoch(head.from, epoch);
         if epoch == cx.epoch() {
-            self.rounds.on_step(cx, repair.anti_entropy(), head, step, purpose);
+            self.rounds.on_step(cx, repair.anti_entropy(), journals, head, step, purpose);
         }
     }
     pub fn tick(&mut self, cx: &mut Context) {

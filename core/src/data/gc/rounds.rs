@@ -22,12 +22,14 @@
 //! A member refuses a round whose T its own clock has not reached. So a value is removed only once it has expired by the
 //! clocks of all members.
 //!
-//! A *repair round* has only the steps `Home` and `Agree`, and leaves out one member that is down. Afterwards the other
-//! owners have all of its writes, and it can be marked away (`control/away.rs`).
+//! A *repair round* has only the steps `Home` and `Agree`, and leaves out one member that is down. In its `Home` the
+//! owners of journals catch up with each other too, for trees do not cover those. Afterwards the other owners have all of that
+//! member's writes, and it can be marked away (`control/away.rs`).
 
 use crate::base::{BTreeMap, Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex};
 use crate::data::context::{Context, Envelope};
 use crate::data::io::ToControl;
+use crate::data::journal::Journals;
 use crate::data::pending::{Continuations, PartId, Token};
 use crate::data::repair::AntiEntropy;
 use crate::data::store::{Until, group_of, partitions_of};
@@ -213,6 +215,7 @@ impl Rounds {
         &mut self,
         cx: &mut Context,
         anti_entropy: &mut AntiEntropy,
+        journals: &mut Journals,
         head: Envelope,
         step: RoundStep,
         purpose: Purpose,
@@ -241,7 +244,11 @@ impl Rounds {
                 }
                 cx.store.change_repaired(group, |repaired| repaired.promise(group, through)).is_ok()
             }
-            RoundStep::Home => is_home(cx, group, purpose.without()),
+            RoundStep::Home => {
+                let without = purpose.without().filter(|_| !cx.has_bug(Bug::AwayWithoutJournals));
+                without.is_none_or(|without| journals.are_replicated(cx, head, without))
+                    && is_home(cx, group, purpose.without())
+            }
             RoundStep::Agree => {
                 cx.has_bug(Bug::RoundWithoutComparison) || anti_entropy.agrees(cx, head, purpose.without())
             }

@@ -1,15 +1,24 @@
 //! Owners tell each other how far their journals go, as often as they compare trees. So one that has missed the last steps of an idle
-//! journal fetches them, and steps that all owners have applied are dropped.
+//! journal fetches them, and steps that all owners have applied are dropped. A repair round waits for the same.
 
 use super::voting::has_void_data;
 use super::{Asker, Journals, say, send};
 use crate::base::{KeyspaceId, MemberId, PartitionId, Writer, hash128};
-use crate::data::context::Context;
+use crate::data::context::{Context, Envelope};
 use crate::data::store::{JournalId, group_of};
-use crate::message::{JournalWord as Word, StepId};
+use crate::message::{JournalWord as Word, OpId, StepId};
 use alloc::vec::Vec;
 
 type Positions = Vec<(PartitionId, KeyspaceId, StepId)>;
+
+/// What the other owners have to apply before a repair round may go on.
+#[derive(Debug, Clone)]
+pub(super) struct Targets {
+    /// The round, and its leader.
+    round: (OpId, MemberId),
+    /// The highest index of each journal when the round first asked. An accepted step counts, for it may have been acknowledged.
+    tops: Vec<(JournalId, u64)>,
+}
 
 /// The last applied steps of the journals of a group that this node and a peer both own.
 fn positions(cx: &mut Context, peer: MemberId, group: u8) -> Positions {
@@ -59,6 +68,36 @@ impl Journals {
                 send(cx, JournalId { partition, keyspace }, peer, 0, Word::Compare(digest(&own)));
             }
         }
+    }
+    /// Whether all other owners but one have applied what this node held when `round` first asked. Tells those who have not.
+    pub fn are_replicated(&mut self, cx: &mut Context, round: Envelope, without: MemberId) -> bool {
+        let (group, round) = (group_of(round.partition), (round.op, round.from));
+        if self.targets.get(&group).is_none_or(|targets| targets.round != round) {
+            let journals = cx.store.journals().iter();
+            let own = journals.filter(|(id, _)| group_of(id.partition) == group && cx.owns(id.partition));
+            let tops: Vec<_> = own.map(|(id, journal)| (id, journal.top())).collect();
+            for (id, _) in &tops {
+                // An owner may have started again since it told its position.
+                self.live.get_mut(*id).follower.positions.clear();
+            }
+            self.targets.insert(group, Targets { round, tops });
+        }
+        let mut behind: Vec<(MemberId, JournalId)> = Vec::new();
+        for &(id, top) in self.targets.get(&group).into_iter().flat_map(|targets| &targets.tops) {
+            let known = &self.live.get_mut(id).follower.positions;
+            for &owner in &cx.partition(id.partition).owners {
+                let is_excused = owner == cx.me() || owner == without || cx.view().topology.is_away(owner);
+                let applied = known.iter().find(|(member, _)| *member == owner).map_or(0, |it| it.1);
+                if !is_excused && applied < top && behind.iter().all(|(member, _)| *member != owner) {
+                    behind.push((owner, id));
+                }
+            }
+        }
+        for &(peer, id) in &behind {
+            let steps = positions(cx, peer, group);
+            send(cx, id, peer, 0, Word::Positions { steps, wants_answer: true });
+        }
+        behind.is_empty()
     }
     pub(super) fn on_compare(&mut self, cx: &mut Context, asker: Asker, theirs: u128) {
         if has_void_data(cx) {

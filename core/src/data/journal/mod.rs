@@ -50,7 +50,7 @@ use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
 use super::timers::Timer;
 use super::wording::{is_of_slot, transaction_of};
-use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random};
+use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, Random};
 use crate::message::{DataMessage, HAS_REGISTERS, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
@@ -145,6 +145,8 @@ pub struct Journals {
     waiters: Waiters,
     /// Picks the next peer to compare with.
     turn: usize,
+    /// Of the last repair round, by group.
+    targets: BTreeMap<u8, comparing::Targets>,
     /// In the ballots and requests of this start.
     nonce: u64,
     /// The latest end of a key that a step of this shard has removed as expired, in Unix milliseconds.
@@ -167,6 +169,7 @@ impl Journals {
             heirs: Heirs::default(),
             waiters: Waiters::default(),
             turn: 0,
+            targets: BTreeMap::new(),
             nonce: Random::named(cx.config().entropy, "journals").next_u64(),
             removed_end_ms: 0,
         }
