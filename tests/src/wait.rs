@@ -24,3 +24,26 @@ pub fn until<T>(deadline: Duration, what: &str, mut ask: impl FnMut() -> Result<
 pub fn until_true(deadline: Duration, what: &str, mut ask: impl FnMut() -> bool) -> Duration {
     until(deadline, what, || ask().then_some(()).ok_or_else(|| "not so".into())).1
 }
+
+/// Runs `work` for as long as it takes, provided that `left` reaches a new low within each `deadline`. For work that grows with the
+/// data: a deadline for all of it would test the speed of the machine.
+pub fn while_progressing<T: Send + 'static>(
+    deadline: Duration,
+    what: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+    mut left: impl FnMut() -> Result<i64, String>,
+) -> T {
+    // Not scoped: a scope would wait for work that hangs.
+    let worker = std::thread::spawn(work);
+    let mut least = i64::MAX;
+    while !worker.is_finished() {
+        let lower = || match left() {
+            _ if worker.is_finished() => Ok(least),
+            Ok(left) if left >= least => Err(format!("{left} are left")),
+            left => left,
+        };
+        least = until(deadline, what, lower).0;
+        std::thread::sleep(10 * PAUSE);
+    }
+    worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}

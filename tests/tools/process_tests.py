@@ -2,9 +2,9 @@
 """Builds the integration tests and runs them side by side, each in a process of its own, longest first.
 
 Most of them wait for nodes most of the time, so many run at once. tests/data/durations.txt says how long each takes and
-how much of a core it uses. That decides the order and the number at a time, never a result. A test whose name ends in
-`_on_a_quiet_machine` runs alone, after the others. No test runs twice. Those of tests/data/repeats.txt run only if
-they are named, or with KVORUM_TESTS=long.
+how much of a core it uses, and durations-long.txt the same with KVORUM_TESTS=long. That decides the order and the number
+at a time, never a result. A test whose name ends in `_on_a_quiet_machine` runs alone, after the others. No test runs
+twice. Those of tests/data/repeats.txt run only if they are named, or with KVORUM_TESTS=long.
 """
 
 from __future__ import annotations
@@ -24,7 +24,8 @@ from pathlib import Path
 from typing import IO
 
 ROOT = Path(__file__).resolve().parents[2]
-DURATIONS = ROOT / "tests" / "data" / "durations.txt"
+IS_LONG = os.environ.get("KVORUM_TESTS") == "long"
+DURATIONS = ROOT / "tests" / "data" / ("durations-long.txt" if IS_LONG else "durations.txt")
 REPEATS = ROOT / "tests" / "data" / "repeats.txt"
 QUIET_SUFFIX = "_on_a_quiet_machine"
 # A test that runs longer than this hangs.
@@ -85,7 +86,7 @@ def read_durations() -> dict[str, Duration]:
 
 
 def write_durations(results: list[Result]) -> None:
-    lines = ["# Seconds and CPU-seconds of each integration test, for their order: `make process-test RECORD=1`."]
+    lines = ["# Seconds and CPU-seconds of each integration test, for their order. CONTRIBUTING.md says how to record."]
     for result in sorted(results, key=lambda result: result.test.label):
         lines.append(f"{result.took.seconds:.1f} {result.took.cpu_seconds:.1f} {result.test.label}")
     DURATIONS.write_text("\n".join(lines) + "\n")
@@ -198,7 +199,7 @@ def main() -> int:
     if options.record and (options.names or options.suite != "*"):
         parser.error("--record needs all tests")
     tests = [test for test in build(options.suite) if any(name in test.label for name in options.names or [""])]
-    if not (options.names or options.record or os.environ.get("KVORUM_TESTS") == "long"):
+    if not (options.names or options.record or IS_LONG):
         repeats = tuple(line for line in REPEATS.read_text().splitlines() if line and not line.startswith("#"))
         tests = [test for test in tests if not test.label.startswith(repeats)]
     if not tests:

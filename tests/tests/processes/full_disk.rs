@@ -5,11 +5,12 @@ use kvorum_tests::folders::{data_of, unpack};
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::wait::{until, until_true, while_progressing};
 use kvorum_tests::{say, short_or_long};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 const NOT_MOUNTED: &str =
     "SKIPPED: no file system can be mounted here (that takes root), so a full disk was not tried";
@@ -107,13 +108,29 @@ fn wait_for_room(node: &Node, database: &str) {
     });
 }
 
-/// Repeats a deletion that outlasts the request time, as one may that waits for compaction. Other errors are returned.
-fn delete(client: &mut Client, command: &[&str]) -> Reply {
-    let attempt = || match client.ask(command).unwrap() {
+/// `Err` if the deletion outlasted the request time, as one may that waits for compaction.
+fn try_to_delete(client: &mut Client, command: &[&str]) -> Result<Reply, String> {
+    match client.ask(command).unwrap() {
         Reply::Error(text) if text.starts_with("TRYAGAIN") || text.ends_with("answered in time") => Err(text),
         reply => Ok(reply),
+    }
+}
+
+fn delete(client: &mut Client, command: &[&str]) -> Reply {
+    until(2 * PATIENCE, "a deletion is answered in time", || try_to_delete(client, command)).0
+}
+
+fn flush_all(node: &Node, database: &str) -> Reply {
+    let (mut client, mut counter) = (client_of(node, database), client_of(node, database));
+    client.stream().set_read_timeout(None).unwrap();
+    let flush = move || until(Duration::MAX, "FLUSHALL ends", || try_to_delete(&mut client, &["FLUSHALL"]));
+    let count = || {
+        let reply = counter.ask(&["DBSIZE"]).unwrap();
+        reply.integer().ok_or_else(|| format!("{reply:?}"))
     };
-    until(2 * PATIENCE, "a deletion is answered in time", attempt).0
+    let (reply, took) = while_progressing(PATIENCE, "FLUSHALL deletes keys", flush, count);
+    say(format!("FLUSHALL took {:.1} s", took.as_secs_f64()));
+    reply
 }
 
 /// Three full nodes restart, answer reads, take `FLUSHALL`, and then writes again.
@@ -142,7 +159,7 @@ fn restart_and_empty(
     let first = format!("k{}", acked[0]);
     assert!(delete(&mut client, &["DEL", &first]).integer().is_some());
     assert_eq!(client.ask(&["EXISTS", &first]).unwrap().integer(), Some(0));
-    assert_eq!(delete(&mut client, &["FLUSHALL"]), Reply::ok());
+    assert_eq!(flush_all(&cluster[1], database), Reply::ok());
     cluster.nodes.iter().for_each(|node| wait_for_room(node, database));
 }
 
@@ -420,7 +437,7 @@ fn a_quiet_node_keeps_no_removed_file_open() {
         node.metric("kvorum_lsm_sstable_bytes") < 10_000.0
     });
     // Their files are removed a moment later.
-    std::thread::sleep(std::time::Duration::from_millis(500));
+    std::thread::sleep(Duration::from_millis(500));
     until(PATIENCE, "all removed files are closed", || {
         let open = std::fs::read_dir(format!("/proc/{}/fd", node.pid())).unwrap();
         let mut names = open.filter_map(|fd| Some(fd.ok()?.path().read_link().ok()?.display().to_string()));
