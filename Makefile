@@ -66,7 +66,7 @@ process-build: | unit-core
 unit-server: | process-build
 soak-short: | unit-server
 sabotage-recorded: | soak-short
-clippy: | soak-short
+clippy: | no-std
 no-std: | store-module unit-core
 page-check: | server
 page-test-browser: | process-build
@@ -145,8 +145,9 @@ fmt:
 	$(STEP) '$(CARGO) fmt --all --check'
 tidy:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-tidy && tests/peers/summary.py --check'
+# In the folder of the modules, so that it runs beside the builds in target/debug.
 clippy: rust-tools
-	$(BUILD) '$(CARGO) clippy --workspace --all-targets --locked -- -D warnings'
+	$(BUILD) '$(CARGO) clippy $(UNOPTIMIZED) --workspace --all-targets --locked -- -D warnings'
 lint: lint-tools store-module npm-packages ## ruff, mypy, shellcheck, eslint and tsc on the files that are not exempt
 	$(STEP) tests/lint/run.sh
 # The modules show the same for WebAssembly.
