@@ -1,8 +1,9 @@
 //! A small RESP client: pipelining, timeouts, and raw bytes for what no client library would send.
 
+use crate::wait::note_if_close;
 use std::io::{Error, ErrorKind, Read, Result, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +61,7 @@ impl Reply {
 /// One connection.
 pub struct Client {
     stream: TcpStream,
+    patience: Duration,
     input: Vec<u8>,
     at: usize,
     out: Vec<u8>,
@@ -72,7 +74,7 @@ impl Client {
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(patience))?;
         stream.set_write_timeout(Some(patience))?;
-        Ok(Client { stream, input: Vec::new(), at: 0, out: Vec::new() })
+        Ok(Client { stream, patience, input: Vec::new(), at: 0, out: Vec::new() })
     }
     /// The socket, for those who want to be rude.
     pub fn stream(&mut self) -> &mut TcpStream {
@@ -165,7 +167,10 @@ impl Client {
             self.at = 0;
         }
         let mut chunk = [0; 64 << 10];
-        match self.stream.read(&mut chunk)? {
+        let began = Instant::now();
+        let count = self.stream.read(&mut chunk)?;
+        note_if_close("a reply", began.elapsed(), self.patience);
+        match count {
             0 => Err(ErrorKind::UnexpectedEof.into()),
             count => {
                 self.input.extend_from_slice(&chunk[..count]);

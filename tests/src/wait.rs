@@ -11,12 +11,22 @@ pub fn until<T>(deadline: Duration, what: &str, mut ask: impl FnMut() -> Result<
     let began = Instant::now();
     loop {
         match ask() {
-            Ok(found) => return (found, began.elapsed()),
+            Ok(found) => {
+                note_if_close(what, began.elapsed(), deadline);
+                return (found, began.elapsed());
+            }
             Err(complaint) if began.elapsed() >= deadline => {
                 panic!("{what}: not within {deadline:?}; at last: {complaint}")
             }
             Err(_) => std::thread::sleep(PAUSE),
         }
+    }
+}
+
+/// Prints a wait that took over half of its deadline: it may fail on a slower machine.
+pub(crate) fn note_if_close(what: &str, took: Duration, deadline: Duration) {
+    if took > deadline / 2 {
+        crate::say(format!("close to its deadline: {what}, {took:.1?} of {deadline:?}"));
     }
 }
 

@@ -121,8 +121,8 @@ fn delete(client: &mut Client, command: &[&str]) -> Reply {
 }
 
 fn flush_all(node: &Node, database: &str) -> Reply {
-    let (mut client, mut counter) = (client_of(node, database), client_of(node, database));
-    client.stream().set_read_timeout(None).unwrap();
+    let mut client = Client::connect(node.listen, Duration::MAX).unwrap();
+    let mut counter = client_of(node, database);
     let flush = move || until(Duration::MAX, "FLUSHALL ends", || try_to_delete(&mut client, &["FLUSHALL"]));
     let count = || {
         let reply = counter.ask(&["DBSIZE"]).unwrap();
