@@ -1,5 +1,6 @@
 //! Waits until a condition holds, by asking again until a deadline.
 
+use crate::node::PATIENCE;
 use std::time::{Duration, Instant};
 
 /// Pause between two questions.
@@ -23,9 +24,10 @@ pub fn until<T>(deadline: Duration, what: &str, mut ask: impl FnMut() -> Result<
     }
 }
 
-/// Prints a wait that took over half of its deadline: it may fail on a slower machine.
+/// Prints a wait that took over half of its deadline: it may fail on a slower machine. Short deadlines are left out, for
+/// tests that set one expect to miss it.
 pub(crate) fn note_if_close(what: &str, took: Duration, deadline: Duration) {
-    if took > deadline / 2 {
+    if deadline >= PATIENCE && took > deadline / 2 {
         crate::say(format!("close to its deadline: {what}, {took:.1?} of {deadline:?}"));
     }
 }
