@@ -624,11 +624,11 @@ fn a_node_that_waits_for_another_says_so_and_why() {
     ] {
         let mut process = command(&path, &["--join", seed]).spawn().unwrap();
         let lines = BufReader::new(process.stderr.take().unwrap()).lines();
-        let (since, mut told, mut all) = (Instant::now(), Vec::new(), Vec::new());
+        let (mut told, mut all) = (Vec::new(), Vec::new());
         for line in lines.map_while(Result::ok) {
             all.push(line.clone());
             if line.contains("waiting to be taken in by") {
-                told.push((line, since.elapsed()));
+                told.push(line);
             }
             // An unanswered first attempt may be told as such.
             if told.len() == 2 {
@@ -637,9 +637,8 @@ fn a_node_that_waits_for_another_says_so_and_why() {
         }
         let _ = process.kill();
         let _ = process.wait();
-        let (last, at) = told.last().unwrap();
+        let [_, last] = told.as_slice() else { panic!("it is not told twice: {all:?}") };
         assert!(last.contains(&format!("taken in by {seed}: {why};")), "{last}");
-        assert!(told[0].1 < Duration::from_secs(4) && *at > Duration::from_secs(4), "{told:?}");
         assert!(all.len() < 10, "it floods the log: {all:?}");
     }
 }

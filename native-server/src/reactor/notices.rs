@@ -258,4 +258,19 @@ mod tests {
         }
         assert_eq!(told, [(10, true), (110, true), (210, true), (279, false)]);
     }
+
+    #[test]
+    fn a_node_that_waits_for_its_seed_says_so_early_and_then_every_five_seconds() {
+        let millis_told = |problem: Option<&str>| -> Vec<u64> {
+            let mut notices = JoinNotices::new("seed:7381".into());
+            let is_told = |millis: &u64| {
+                let now = Micros::from_millis(*millis);
+                notices.waits(now, false, problem);
+                notices.told_at == Some(now)
+            };
+            (0..11_000).step_by(100).filter(is_told).collect()
+        };
+        assert_eq!(millis_told(Some("connection refused")), [0, 5_000, 10_000]);
+        assert_eq!(millis_told(None), [500, 5_500, 10_500]);
+    }
 }
