@@ -4,14 +4,16 @@
 //! so there a map is a sorted array, which needs a fifth of the code. Runs depend on nothing but the order of the
 //! entries, and that is the same; tests compare the two. Inserting into an array moves all entries behind the new one,
 //! so in WebAssembly a map is good for thousands of entries.
+//!
+//! The unit tests and the build with named bugs use the array too: the core then compiles in two thirds of the time.
 
-#[cfg(not(target_arch = "wasm32"))]
+#[cfg(not(any(test, feature = "sabotage", target_arch = "wasm32")))]
 pub use alloc::collections::{BTreeMap, BTreeSet};
 
-#[cfg(target_arch = "wasm32")]
+#[cfg(any(test, feature = "sabotage", target_arch = "wasm32"))]
 pub use lean::{BTreeMap, BTreeSet};
 
-#[cfg(any(test, target_arch = "wasm32"))]
+#[cfg(any(test, feature = "sabotage", target_arch = "wasm32"))]
 #[allow(missing_docs, reason = "each does what it does in alloc")]
 mod lean {
     use alloc::vec::{self, Vec};

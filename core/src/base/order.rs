@@ -1,7 +1,8 @@
 //! Stable sorting.
 //!
 //! Native builds use the standard sort. In WebAssembly that would cost four kilobytes of code for each sorted type.
-//! There one function sorts the indices for all types, and the items are then moved to their places.
+//! There one function sorts the indices for all types, and the items are then moved to their places. The builds that have
+//! the small maps of `map.rs` to compile faster use it too.
 
 use core::cmp::Ordering;
 
@@ -26,9 +27,9 @@ pub trait Order<T> {
 
 impl<T> Order<T> for [T] {
     fn order_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering) {
-        #[cfg(not(target_arch = "wasm32"))]
+        #[cfg(not(any(test, feature = "sabotage", target_arch = "wasm32")))]
         self.sort_by(compare);
-        #[cfg(target_arch = "wasm32")]
+        #[cfg(any(test, feature = "sabotage", target_arch = "wasm32"))]
         lean::sort_by(self, compare);
     }
     fn order_first_by(&mut self, count: usize, compare: impl FnMut(&T, &T) -> Ordering) {
@@ -44,7 +45,7 @@ impl<T> Order<T> for [T] {
     }
 }
 
-#[cfg(any(test, target_arch = "wasm32"))]
+#[cfg(any(test, feature = "sabotage", target_arch = "wasm32"))]
 mod lean {
     use alloc::vec::Vec;
     use core::cmp::Ordering;
