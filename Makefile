@@ -61,13 +61,12 @@ test-long-steps:
 # server first. A compiler often uses one core only, so the other steps are spread along that chain.
 ifdef IN_ORDER
 server-library: | tidy
-unit-core: | server
-process-build: | unit-core
-unit-server: | process-build
+clippy: | process-build
+unit-core: | clippy
+unit-server: | unit-core
 soak-short: | unit-server
 sabotage-recorded: | soak-short
-clippy: | no-std
-no-std: | store-module unit-core
+no-std: | store-module server
 page-check: | server
 page-test-browser: | process-build
 fmt: | rust-tools
@@ -145,9 +144,8 @@ fmt:
 	$(STEP) '$(CARGO) fmt --all --check'
 tidy:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-tidy && tests/peers/summary.py --check'
-# In the folder of the modules, so that it runs beside the builds in target/debug.
 clippy: rust-tools
-	$(BUILD) '$(CARGO) clippy $(UNOPTIMIZED) --workspace --all-targets --locked -- -D warnings'
+	$(BUILD) '$(CARGO) clippy --workspace --all-targets --locked -- -D warnings'
 lint: lint-tools store-module npm-packages ## ruff, mypy, shellcheck, eslint and tsc on the files that are not exempt
 	$(STEP) tests/lint/run.sh
 # The modules show the same for WebAssembly.
@@ -161,8 +159,10 @@ unit-core:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
 unit-core-long:
 	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib -- one_topology_for_each_epoch voters_that_crash'
+# Optimizing the server once more takes longer than these tests run without it. Unoptimized code needs more stack.
 unit-server:
-	$(STEP) '$(CARGO) test --quiet $(NATIVE) --lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+	$(STEP) 'RUST_MIN_STACK=16777216 $(CARGO) test --quiet --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) \
+		--lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
 unit-wasm:
 	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
 
