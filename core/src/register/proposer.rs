@@ -95,8 +95,8 @@ impl<V: Clone> Proposer<V> {
     pub fn with_nonce(self, nonce: u64) -> Proposer<V> {
         Proposer { nonce, ..self }
     }
-    /// The value is so large that it takes this much longer to send and to store. A question that is repeated sooner is only in
-    /// its own way.
+    /// Answers take this much longer than usual, for the value is large or the voters are slow. A question or an attempt that is
+    /// repeated sooner is only in its own way.
     pub fn allow_for(&mut self, way: Micros) {
         self.way = way;
     }
@@ -216,7 +216,7 @@ impl<V: Clone> Proposer<V> {
     }
     fn give_up(&mut self, now: Micros) {
         self.attempt = None;
-        let pause = Micros(self.pause.0 << self.conflicts.min(5)).min(PAUSE_MAX);
+        let pause = Micros(self.pause.0 << self.conflicts.min(5)).min(PAUSE_MAX) + self.way;
         self.conflicts = self.conflicts.saturating_add(1);
         self.not_before = now + Micros(self.random.between(pause.0 / 2, pause.0 * 3 / 2));
     }

@@ -6,7 +6,7 @@
 //! Clients of a busy key come back right after their answer. So after a large request the next one waits a moment for them:
 //! otherwise the first to come back would get a vote of its own, and the others would wait for its end.
 
-use super::{NEEDS_JOURNALS, PART, Registers, Running, StrongKey, nonce, strong_key};
+use super::{BACKOFF_MAX, NEEDS_JOURNALS, PART, Registers, Running, StrongKey, nonce, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{MemberId, Members, Micros, Order, PartitionId};
 use crate::data::client::{Client, MAY_BE_OLD, RESTAMP_WITHIN, Refusal, RequestId, Requester, WriteReply};
@@ -91,6 +91,7 @@ pub(super) struct AskOp {
     asked: SmallVec<[(MemberId, Micros, bool); 3]>,
     /// Somebody was asked twice: what it says to one copy proves nothing about the other.
     may_be_done: bool,
+    began: Micros,
     /// When the next one is asked; an earlier timer means nothing.
     next_at: Micros,
 }
@@ -217,9 +218,9 @@ impl Registers {
             (Some((client, deadline, worded)), update)
         });
         let (clients, updates) = parts.unzip();
-        let (asked, may_be_done, next_at) = (SmallVec::new(), false, Micros(0));
-        self.ops
-            .insert(id, Running::Ask(AskOp { key, stamp, updates, clients, asked, may_be_done, next_at }));
+        let (asked, may_be_done, began, next_at) = (SmallVec::new(), false, cx.now().mono, Micros(0));
+        let op = AskOp { key, stamp, updates, clients, asked, may_be_done, began, next_at };
+        self.ops.insert(id, Running::Ask(op));
         self.trace_ask(cx, id);
         self.hedge_ask(cx, id);
     }
@@ -314,7 +315,8 @@ impl Registers {
         let to = fresh.or_else(oldest);
         // A large value takes its time, and a second proposer would only be in its way.
         let bytes: usize = op.updates.iter().map(Update::bytes).sum();
-        op.next_at = now + NEXT_AFTER + Micros(bytes as u64 / BYTES_IN_MICRO);
+        op.next_at =
+            now + NEXT_AFTER + now.since(op.began).min(BACKOFF_MAX) + Micros(bytes as u64 / BYTES_IN_MICRO);
         let next_at = op.next_at;
         cx.arm_hedge(PART, id, next_at);
         if let Some(to) = to {

@@ -49,6 +49,8 @@ use proposing::Proposing;
 use voting::tell_unseen;
 
 const PART: PartId = PartId::Registers;
+/// A pause before something is asked again grows by the time that its request has waited, up to this.
+const BACKOFF_MAX: Micros = Micros::from_secs(4);
 
 /// The client's thread has seen the switch to journals a moment before this shard.
 pub const NEEDS_JOURNALS: Refusal =

@@ -6,7 +6,7 @@
 
 use super::full::added_by;
 use super::voting::past;
-use super::{AfterRead, PART, Registers, Running, StrongKey, VoteAnswer, strong_key};
+use super::{AfterRead, BACKOFF_MAX, PART, Registers, Running, StrongKey, VoteAnswer, strong_key};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
 use crate::data::client::Requester;
@@ -63,12 +63,24 @@ struct Proposal {
     /// In the one that is being voted on, with what comes of them: `None` if nobody can tell.
     proposed: Vec<(Asked, Option<Vec<Outcome>>)>,
     own: Own,
+    /// How much longer than usual the content takes to send and to store.
+    transfer: Micros,
     /// When its latest timer is due. An older timer must not set that one again, or those of a busy key would pile up.
     armed: Micros,
     /// What the voters are told that the vote under way adds: [`Vote::adds`].
     adds: Option<u32>,
     /// Voters that have refused it for lack of space.
     full: Vec<MemberId>,
+}
+
+impl Proposal {
+    /// The longer a request has waited, the longer the pauses. With fixed ones, overloaded voters get repeated questions faster than
+    /// they can answer, and rival proposers interrupt each other for good.
+    fn back_off(&mut self, now: Micros) {
+        let asked = self.waiting.first().into_iter().chain(self.proposed.first().map(|(asked, _)| asked));
+        let waited = asked.map(|asked| now.since(asked.arrived)).max().unwrap_or_default();
+        self.proposer.allow_for(self.transfer + waited.min(BACKOFF_MAX));
+    }
 }
 
 /// What this node's own record of the key says of promises that its proposers had.
@@ -90,6 +102,7 @@ struct Asked {
     actor: Actor,
     stamp: Hlc,
     updates: Vec<Update>,
+    arrived: Micros,
     deadline: Micros,
     /// It was in a proposal whose end is not known.
     may_be_done: bool,
@@ -139,8 +152,8 @@ impl Registers {
         }
         cx.observe(stamp);
         let lifetime = Micros::from_millis(u64::from(lifetime_ms).saturating_sub(over_ms.min(LATE_MS_MAX)));
-        let deadline = cx.now().mono + lifetime;
-        let asked = Asked { from, op, actor, stamp, updates, deadline, may_be_done: false };
+        let (arrived, deadline) = (cx.now().mono, cx.now().mono + lifetime);
+        let asked = Asked { from, op, actor, stamp, updates, arrived, deadline, may_be_done: false };
         let cell_key = key.cell_key.clone();
         let proposal = self.proposing.0.get_or_insert(&cell_key, || {
             let proposer = Proposer::new(cx.random.fork("proposer"), PAUSE).with_nonce(self.nonce);
@@ -154,6 +167,7 @@ impl Registers {
                 waiting: Vec::with_capacity(1),
                 proposed: Vec::with_capacity(1),
                 own: Own::Unseen,
+                transfer: Micros(0),
                 armed: Micros(0),
                 adds: None,
                 full: Vec::new(),
@@ -205,6 +219,7 @@ impl Registers {
         let adds = added_by(proposal.waiting.iter().flat_map(|asked| &asked.updates));
         proposal.adds = adds;
         proposal.full.clear();
+        proposal.back_off(now);
         let holds_promise = proposal.proposer.holds_promise();
         // So are voters that may have no space: they can refuse a promise without leaving anybody in doubt.
         let is_adding = holds_promise && adds != Some(0);
@@ -237,13 +252,13 @@ impl Registers {
     /// The own record of the key is known. If the last ballot in it is one of this life's, and nothing newer was promised, the
     /// promises for it still hold: one round is enough.
     pub(super) fn resume_proposing(&mut self, cx: &mut Context, cell_key: &Bytes, value: Option<Bytes>) {
-        let way = transfer_time(value.as_ref());
+        let transfer = transfer_time(value.as_ref());
         let found = self.own_promise(cx, cell_key, value);
         let Some(proposal) = self.proposing.0.get_mut(cell_key) else { return };
         if core::mem::replace(&mut proposal.own, Own::Seen) != Own::Awaited {
             return; // Read for a proposal that has been given up.
         }
-        proposal.proposer.allow_for(way);
+        proposal.transfer = transfer;
         if let Some((ballot, step, content, voters)) = found {
             proposal.content = content;
             proposal.proposer.resume(ballot, step, voters);
@@ -288,7 +303,8 @@ impl Registers {
             proposal.proposed.push((asked, outcomes));
         }
         let content = proposal.content.to_bytes();
-        proposal.proposer.allow_for(transfer_time(Some(&content)));
+        proposal.transfer = transfer_time(Some(&content));
+        proposal.back_off(cx.now().mono);
         content
     }
     /// All that waits begins to be voted on.
@@ -342,6 +358,7 @@ impl Registers {
         }
         let Some(proposal) = self.proposing.0.get_mut(&cell_key) else { return };
         proposal.through = proposal.through.max(through);
+        proposal.back_off(now);
         match proposal.proposer.on_answer(now, from, answer) {
             Step::Open if proposal.proposer.is_busy() => {}
             Step::Open => self.vote_again(cx, &cell_key),
@@ -435,6 +452,7 @@ impl Registers {
         if proposal.waiting.is_empty() && proposal.proposed.is_empty() {
             proposal.proposer.reset();
         }
+        proposal.back_off(now);
         let questions: Questions = proposal.proposer.tick(now).collect();
         let is_busy = proposal.proposer.is_busy();
         for asked in over {

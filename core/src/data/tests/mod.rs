@@ -7,6 +7,7 @@ mod world;
 pub(super) use alone::cell;
 
 mod get;
+mod overload;
 mod prefetch;
 mod put;
 mod scan;

@@ -15,7 +15,7 @@ use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 const MS: Micros = Micros::from_millis(1);
-/// How long a client waits.
+/// How long a client waits, unless a test says otherwise.
 pub(super) const PATIENCE: Micros = Micros::from_millis(1_000);
 
 struct Member {
@@ -41,7 +41,12 @@ pub(super) struct World {
     wires: Vec<Sent>,
     /// Which messages are held back, until the test lets them go.
     pub holds_back: fn(&Sent) -> bool,
-    held_back: Vec<Sent>,
+    /// Those that are.
+    pub held_back: Vec<Sent>,
+    /// Most messages that arrive in a millisecond. The others queue up, as they do when the members are overloaded.
+    pub messages_per_ms: usize,
+    /// How long a client waits.
+    pub patience: Micros,
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
     has_journals: bool,
@@ -87,6 +92,8 @@ impl World {
             wires: Vec::new(),
             holds_back: |_| false,
             held_back: Vec::new(),
+            messages_per_ms: usize::MAX,
+            patience: PATIENCE,
             replies: BTreeMap::new(),
             next_request: 0,
             has_journals: true,
@@ -183,7 +190,9 @@ impl World {
     pub fn run(&mut self, millis: u64) {
         for _ in 0..millis {
             self.now = self.now + MS;
-            for sent in core::mem::take(&mut self.wires) {
+            let arriving: Vec<Sent> =
+                self.wires.drain(..self.wires.len().min(self.messages_per_ms)).collect();
+            for sent in arriving {
                 if (self.holds_back)(&sent) {
                     self.held_back.push(sent);
                 } else if !self.is_away(sent.from) && !self.is_away(sent.to) {
@@ -246,7 +255,7 @@ impl World {
         self.next_request += 1;
         let (now, id) = (self.clocks_of(MemberId(at)), RequestId(self.next_request));
         let request =
-            Request { keyspace: KeyspaceId(keyspace), deadline: now.mono + PATIENCE, since: None, op };
+            Request { keyspace: KeyspaceId(keyspace), deadline: now.mono + self.patience, since: None, op };
         self.shard(MemberId(at)).handle(now, Input::Request { id, request });
         self.drain(MemberId(at));
         id.0
