@@ -6,7 +6,7 @@
 
 use super::making::step_of;
 use super::{AfterPage, Asker, Journals, nudge, say};
-use crate::base::{BTreeMap, MemberId, Micros};
+use crate::base::{BTreeMap, MemberId, Micros, Order};
 use crate::data::context::Context;
 use crate::data::store::key::place_of;
 use crate::data::store::{HashPage, HashRange, JournalId, Paging, Record};
@@ -16,8 +16,10 @@ use crate::value::{Draft, NoRecords, Time, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// Most imports for which no request waits that begin with one tick.
+/// Most imports under way for which no request waits. So slow members import slowly, and have time left for their clients.
 const IMPORTS_MAX: usize = 8;
+/// After this an import no longer counts as under way, and takes its next turn after all the others.
+const IMPORT_TIMEOUT: Micros = Micros::from_secs(2);
 /// A step takes no keys of a further hash once it has so many bytes, or would pass them.
 const STEP_BYTES: u64 = 1 << 20;
 
@@ -87,21 +89,19 @@ impl Journals {
         if !crate::message::HAS_REGISTERS || !cx.view().extension.is_in_force() {
             return;
         }
-        let (now, mut due) = (cx.now().mono, Vec::new());
+        let (now, mut left) = (cx.now().mono, Vec::new());
         for (partition, keyspace, tree) in
             cx.store.trees().all().filter(|(_, keyspace, _)| cx.is_strong(*keyspace))
         {
             let id = JournalId { partition, keyspace };
-            let is_left = !tree.is_empty() && cx.store.has_registers(id) && cx.owns(partition);
-            if is_left
-                && due.len() < IMPORTS_MAX
-                && self.live.get(id).is_none_or(|live| live.proposer.sweep_at <= now)
-            {
-                due.push(id);
+            if !tree.is_empty() && cx.store.has_registers(id) && cx.owns(partition) {
+                left.push((self.live.get(id).map_or(Micros(0), |live| live.proposer.sweep_at), id));
             }
         }
-        for id in due {
-            self.live.get_mut(id).proposer.sweep_at = now + Micros::from_secs(2);
+        let under_way = left.extract_if(.., |(until, _)| now < *until).count();
+        left.order_by_key(|(until, _)| *until);
+        for (_, id) in left.into_iter().take(IMPORTS_MAX.saturating_sub(under_way)) {
+            self.live.get_mut(id).proposer.sweep_at = now + IMPORT_TIMEOUT;
             nudge(cx, id, cx.store.journal(id).applied().index + 1);
         }
     }
