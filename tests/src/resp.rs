@@ -140,9 +140,9 @@ impl Client {
     }
     /// Sets `k0` and so on, `keys` of them, to the same value.
     pub fn set_keys(&mut self, keys: usize, value: &str) -> Result<()> {
-        // More at once would fill sockets with what nobody reads yet.
-        for first in (0..keys).step_by(500) {
-            let batch = first..keys.min(first + 500);
+        // All that are in flight must end within one request time, also on a busy machine.
+        for first in (0..keys).step_by(100) {
+            let batch = first..keys.min(first + 100);
             for key in batch.clone() {
                 self.push(&[b"SET", format!("k{key}").as_bytes(), value.as_bytes()]);
             }
