@@ -246,11 +246,13 @@ screenshots: web ## The pictures in docs/screenshots, from the optimized page
 # As it is published: by wasm-pack, which must find the tools of our versions and download none. Each module has a folder of its
 # own, for wasm-pack optimizes every module that lies beside its output, and the second time makes it pack worse.
 NPM_OUT := target/npm
+PACK_TOOLS := $(CURDIR)/$(NPM_OUT)/bin:$(CURDIR)/.tools/cargo/bin:$(CURDIR)/.tools/wasm-pack/bin:$(CURDIR)/wasm/npm/node_modules/.bin
 # It is packed from a copy, so that wasm/npm/dist stays as other steps need it.
 tarball: wasm-target npm-packages wasm-pack
-	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/package/dist
-	$(BUILD) 'for crate in wasm wasm/store; do \
-		PATH="$(CURDIR)/.tools/cargo/bin:$(CURDIR)/.tools/wasm-pack/bin:$(CURDIR)/wasm/npm/node_modules/.bin:$$PATH" wasm-pack build $$crate --target web \
+	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/bin $(NPM_OUT)/package/dist
+	$(BUILD) '$(CARGO) build $(UNOPTIMIZED) --locked -p kvorum-xtask --bin bindgen && \
+		cp target/wasm-dev/bindgen $(NPM_OUT)/bin/wasm-bindgen && for crate in wasm wasm/store; do \
+		PATH="$(PACK_TOOLS):$$PATH" wasm-pack build $$crate --target web \
 			--profile wasm-release --mode no-install --no-pack --no-typescript --out-dir "$(CURDIR)/$(NPM_OUT)/$$crate" -- --locked || exit 1; \
 		mv $(NPM_OUT)/$$crate/kvorum_*.js $(NPM_OUT)/package/dist/ || exit 1; \
 	done'

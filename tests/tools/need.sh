@@ -151,16 +151,10 @@ for what in "$@"; do
       fc-list 2>/dev/null | grep -qi nanum || apt fontconfig fonts-nanum
       ;;
     wasm-pack)
-      # Only for `make npm`. Both run for seconds, so they are not optimized. wasm-bindgen-cli must be of the library's very
-      # version. Its own lock file names crates that some registries do not have, so it gets the newest that this rustc builds.
-      export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_RESOLVER_INCOMPATIBLE_RUST_VERSIONS=fallback
-      version=$(sed -n 's/^wasm-bindgen = "=\(.*\)"$/\1/p' Cargo.toml)
-      # conda-forge's build saves minutes.
+      # Only for `make npm`. conda-forge's build saves minutes. Ours runs for seconds, so it is not optimized.
       [ -x .tools/cargo/bin/wasm-pack ] || ! has micromamba || optional wasm-pack wasm-pack 'wasm-pack>=0.14'
       [ -x .tools/wasm-pack/bin/wasm-pack ] || [ -x .tools/cargo/bin/wasm-pack ] ||
-        cargo install --quiet --locked --root .tools/cargo wasm-pack --version 0.15.1
-      .tools/cargo/bin/wasm-bindgen --version 2>/dev/null | grep -qx "wasm-bindgen $version" ||
-        cargo install --quiet --root .tools/cargo wasm-bindgen-cli --version "$version"
+        CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo install --quiet --locked --root .tools/cargo wasm-pack --version 0.15.1
       ;;
     *) echo "need.sh: nobody knows how to get \`$what\`" >&2; exit 2 ;;
   esac
