@@ -21,6 +21,8 @@ TEST :=
 SUITE = $(if $(TEST),processes,*)
 RECORD :=
 KIND :=
+# A build for later, with which `make test` fills the cores that its last compilers leave idle.
+ALSO :=
 CRATE := core
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
@@ -49,7 +51,7 @@ test-long: ## What only repeats a check: more seeds, browser matrices, kill loop
 .PHONY: test-steps test-long-steps
 test-steps:
 	@$(SIDE_BY_SIDE) IN_ORDER=1 fmt tidy lint clippy no-std unit-core unit-server soak-short sabotage-recorded \
-		wasm-test page-test process-build
+		wasm-test page-test process-build $(ALSO)
 	@$(MAKE) process-test
 test-long-steps:
 	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long sabotage-long unit-core-long fuzz-short unit-wasm long-test-tools
@@ -70,6 +72,7 @@ no-std: | store-module server
 page-check: | server
 page-test-browser: | process-build
 fmt: | rust-tools
+$(ALSO): | wasm-test page-test
 # In `make test-long`: wasm-pack then finds the modules compiled.
 tarball: | store-module
 endif
