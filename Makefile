@@ -34,7 +34,7 @@ help: ## What there is to make
 
 .PHONY: demo dev check test test-long
 demo: ## A 5-node cluster on this machine with 171,075 cities in it, and the page that shows it; Ctrl-C ends it
-	@echo "building the server and its page: five to six minutes the first time"
+	@echo "building the server and its page: five to eight minutes the first time"
 	@$(SIDE_BY_SIDE) server demo-tools
 	native-server/demo/demo.sh
 dev: ## The server with its page, into target/debug/kvorum, and both modules of the npm package
