@@ -3,10 +3,10 @@
 //! The same steps as wasm-pack's, with the tool of the very version that Cargo.lock pins and without installing any:
 //! `make test` and the page use this, `make npm` uses wasm-pack.
 
+use kvorum_xtask::generate_bindings;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::SystemTime;
-use wasm_bindgen_cli_support::Bindgen;
 
 /// The crates that become modules, the names of their bindings, and their files.
 const MODULES: &[(&str, &str, &str)] =
@@ -79,16 +79,7 @@ fn bindgen((package, name, file): (&str, &str, &str), wishes: &Wishes) -> Result
     // Without it, a module that is left half done is not taken for the one that the stamp describes.
     let _ = std::fs::remove_file(&stamp);
     std::fs::create_dir_all(&dist).map_err(|error| format!("cannot make {}: {error}", dist.display()))?;
-    Bindgen::new()
-        .input_path(&built)
-        .out_name(name)
-        .typescript(false)
-        .keep_debug(wishes.keeps_names)
-        // The package says where its module lies; a second opinion would send bundlers after a file that is not there.
-        .omit_default_module_path(true)
-        .web(true)
-        .and_then(|bindgen| bindgen.generate(&dist))
-        .map_err(|error| format!("wasm-bindgen: {error:#}"))?;
+    generate_bindings(&built, &dist, wishes.keeps_names)?;
     rename(&dist.join(format!("{name}_bg.wasm")), &module)?;
     let how = match &optimizer {
         Some(tool) => {

@@ -5,8 +5,8 @@
 //! also holds a test runner with a web server.
 #![allow(clippy::print_stdout)] // wasm-pack reads the version there.
 
+use kvorum_xtask::generate_bindings;
 use std::process::ExitCode;
-use wasm_bindgen_cli_support::Bindgen;
 
 const FLAGS: [&str; 4] = ["--no-typescript", "--target", "web", "--omit-default-module-path"];
 
@@ -18,24 +18,16 @@ fn main() -> ExitCode {
             println!("wasm-bindgen {}", wasm_bindgen_shared::version());
             Ok(())
         }
-        [module, "--out-dir", folder, ref flags @ ..] if flags == FLAGS => generate(module, folder),
-        _ => Err(format!("got {words:?}; usage: MODULE --out-dir FOLDER {}", FLAGS.join(" "))),
+        [module, "--out-dir", folder, ref flags @ ..] if flags == FLAGS => {
+            generate_bindings(module.as_ref(), folder.as_ref(), false)
+        }
+        _ => Err(format!("wasm-bindgen: got {words:?}; usage: MODULE --out-dir FOLDER {}", FLAGS.join(" "))),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
-            eprintln!("wasm-bindgen: {problem}");
+            eprintln!("{problem}");
             ExitCode::FAILURE
         }
     }
-}
-
-fn generate(module: &str, folder: &str) -> Result<(), String> {
-    Bindgen::new()
-        .input_path(module)
-        .typescript(false)
-        .omit_default_module_path(true)
-        .web(true)
-        .and_then(|bindgen| bindgen.generate(folder))
-        .map_err(|error| format!("{error:#}"))
 }
