@@ -37,8 +37,24 @@ pub fn until_true(deadline: Duration, what: &str, mut ask: impl FnMut() -> bool)
     until(deadline, what, || ask().then_some(()).ok_or_else(|| "not so".into())).1
 }
 
-/// Runs `work` for as long as it takes, provided that `left` reaches a new low within each `deadline`. For work that grows with the
-/// data: a deadline for all of it would test the speed of the machine.
+/// Waits until nothing is `left`, provided that it reaches a new low within each `deadline`. For work that grows with the data or
+/// the clients: a deadline for all of it would test the speed of the machine.
+pub fn until_zero(deadline: Duration, what: &str, mut left: impl FnMut() -> Result<i64, String>) {
+    let mut least = i64::MAX;
+    loop {
+        let lower = || match left()? {
+            left if left >= least => Err(format!("{left} are left, and the lowest was {least}")),
+            left => Ok(left),
+        };
+        least = until(deadline, what, lower).0;
+        if least == 0 {
+            return;
+        }
+        std::thread::sleep(10 * PAUSE);
+    }
+}
+
+/// Runs `work` for as long as it takes, provided that `left` falls as in [`until_zero`].
 pub fn while_progressing<T: Send + 'static>(
     deadline: Duration,
     what: &str,
@@ -47,15 +63,26 @@ pub fn while_progressing<T: Send + 'static>(
 ) -> T {
     // Not scoped: a scope would wait for work that hangs.
     let worker = std::thread::spawn(work);
-    let mut least = i64::MAX;
-    while !worker.is_finished() {
-        let lower = || match left() {
-            _ if worker.is_finished() => Ok(least),
-            Ok(left) if left >= least => Err(format!("{left} are left")),
-            left => left,
-        };
-        least = until(deadline, what, lower).0;
-        std::thread::sleep(10 * PAUSE);
-    }
+    // The end of the work counts as one more step.
+    until_zero(deadline, what, || if worker.is_finished() { Ok(0) } else { Ok(left()? + 1) });
     worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_that_advances_may_outlast_the_deadline() {
+        let mut counts = [3, 2, 1, 0].into_iter();
+        until_zero(Duration::ZERO, "it ends", || Ok(counts.next().unwrap()));
+        assert_eq!(counts.next(), None);
+    }
+
+    #[test]
+    #[should_panic(expected = "the lowest was 1")]
+    fn work_that_goes_back_and_forth_misses_the_deadline() {
+        let mut counts = [2, 1].into_iter().cycle();
+        until_zero(5 * PAUSE, "it ends", || Ok(counts.next().unwrap()));
+    }
 }

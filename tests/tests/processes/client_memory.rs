@@ -3,7 +3,7 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, PATIENCE, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::until_true;
+use kvorum_tests::wait::{until_true, until_zero};
 use kvorum_tests::{http, say, short_or_long};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -80,7 +80,9 @@ fn exceed(node: &Node) -> Client {
     client
 }
 
+/// Clients that have hung up are still answered, one after another. For a crowd, those answers total gigabytes.
 fn wait_all_given_back(node: &Node) {
+    until_zero(PATIENCE, "no client waits for the budget", || Ok(node.metric(WAITING) as i64));
     until_true(PATIENCE, "the budget is free", || node.metric(USED) + node.metric(WAITING) == 0.0);
 }
 
