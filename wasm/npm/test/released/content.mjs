@@ -5,7 +5,7 @@
  * A row of a list names a key as `export` does (`key` or `key_hex`), with the `sublevels` that it is in. It has a `value` or
  * `value_hex`, which is there `times` times in a row, and perhaps `expires_at_ms`. Or it says why the key is `gone`.
  */
-const { TextEncoder, setTimeout } = globalThis;
+const { TextDecoder, TextEncoder, setTimeout } = globalThis;
 
 /** No test outlives it. */
 const CENTURY_MS = 100 * 365 * 86_400_000;
@@ -89,6 +89,14 @@ class Writer {
     this.note({ key: `${tag}cleared b`, value: "is back" });
     this.note({ key: `${tag}cleared c`, gone: "put and deleted in one batch" });
   }
+  /** Values that `update` has made, changed and removed. */
+  async updates() {
+    const append = (value) => `${value === undefined ? "" : new TextDecoder().decode(value)}+`;
+    for (const key of ["updated", "updated", "updated away"]) await this.#store.update(key, append);
+    await this.#store.update("updated away", () => undefined);
+    this.note({ key: "updated", value: "++" });
+    this.note({ key: "updated away", gone: "removed by update" });
+  }
   /** Writes enough to fill some memtables. */
   async bulk(text) {
     for (let number = 0; number < 60; number += 1) await this.put({ key: `bulk/${number}`, value: `${text} of ${number}. `, times: 50 });
@@ -102,16 +110,21 @@ class Writer {
   }
 }
 
-/** Fills a new store, so that it has merged tables and newer writes in its log. Returns its list. */
+/** Fills a new store, so that it was compacted once, and has merged tables and newer writes in its log. Returns its list. */
 export async function fill(store) {
   const writer = new Writer(store, []);
   await writer.allKinds("old ");
+  // A store of 256 KiB gets a ballast file, which only `close` removes.
+  await writer.put({ key: "compacted away", value: "0123456789 ", times: 30_000 });
+  await writer.del({ key: "compacted away" }, "deleted before a compaction");
+  await store.compact();
   await writer.put({ key: "long value", value: "0123456789 ", times: 10_000 });
   for (let round = 1; round <= 3 || (await store.stats()).tables.slice(1).every((count) => count === 0); round += 1) {
     await writer.bulk(`round ${round}`);
   }
   await writer.change("written over a table");
   await writer.allKinds("");
+  await writer.updates();
   if ((await store.stats()).memtable_bytes === 0) throw new Error("no write is in the log alone");
   return writer.rows;
 }

@@ -17,6 +17,8 @@ assert.equal(process.argv.length, 4, "usage: node make.mjs PACKAGE OUT");
 const [packageFolder, out] = process.argv.slice(2).map((path) => resolve(path));
 /** The package encodes these characters in the name of the store's folder. Later versions must find it. */
 const OPFS_NAME = "notes.v1/서울";
+/** The file that keeps space back for deletions. */
+const BALLAST = "000000.tmp";
 
 const root = fs.mkdtempSync(join(tmpdir(), "kvorum-released-"));
 try {
@@ -26,6 +28,7 @@ try {
     const writer = fileURLToPath(new URL("writer.mjs", import.meta.url));
     const { status, signal } = spawnSync(process.execPath, [writer, packageFolder, folder, list, end], { stdio: "inherit" });
     assert.deepEqual([status, signal], end === "closed" ? [0, null] : [null, "SIGKILL"]);
+    assert.equal(fs.existsSync(join(folder, BALLAST)), end === "killed", "only a store that was not closed has its ballast");
     const story = `A folder with tables and a log, written in Node and ${end}.`;
     keep(folder, join(out, "file", end), { story }, JSON.parse(fs.readFileSync(list, "utf8")));
   }
