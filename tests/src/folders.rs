@@ -9,10 +9,12 @@
 //! `src/bin/folders` makes them, `tests/formats` opens them. A list is compared only with what clients can see, so it
 //! stays true when a later build stores the same in another way.
 
+mod collection;
 mod held;
 mod rows;
 mod users;
 
+pub use collection::{Collection, Elements, Kind};
 pub use held::{About, Held, Keyspace, Place};
 pub use rows::{Row, Text, ask, series_pair};
 pub use users::User;

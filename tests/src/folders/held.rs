@@ -45,6 +45,9 @@ impl Place {
 pub struct About {
     /// How the folders came about.
     pub story: String,
+    /// What their maker found in them, if the story names a state that is hard to catch.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub proof: String,
     /// The members. A backup has none.
     pub nodes: Vec<Place>,
     /// Nodes that were drained or removed. Their folders are there, and must never serve again.
@@ -73,6 +76,9 @@ pub struct Keyspace {
     pub resolve: String,
     /// When a replica acknowledges.
     pub durability: String,
+    /// Whether all its keys count as one slot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_single: bool,
 }
 
 /// Any line but the first.
@@ -88,6 +94,8 @@ enum Line {
 #[derive(Deserialize)]
 struct Decided {
     databases: Vec<Keyspace>,
+    #[serde(default)]
+    single_databases: Vec<u8>,
     nodes: Vec<Place>,
 }
 
@@ -139,6 +147,11 @@ impl Held {
             lines.iter().map(|line| serde_json::to_string(line).expect("it has a form in JSON") + "\n"),
         );
         std::fs::write(path, text).expect("the file can be written");
+    }
+    /// The same with this [`About::proof`].
+    pub fn with_proof(mut self, proof: String) -> Held {
+        self.about.proof = proof;
+        self
     }
     /// Compares all of it with what this node serves: keyspaces, zones, users and keys.
     pub fn check(&self, node: &Node) {
@@ -227,7 +240,11 @@ impl Held {
         });
     }
     fn decided(&self, node: &Node) -> Decided {
-        until(PATIENCE, "the node tells its status", || self.status(node)).0
+        let mut decided: Decided = until(PATIENCE, "the node tells its status", || self.status(node)).0;
+        for keyspace in &mut decided.databases {
+            keyspace.is_single = decided.single_databases.contains(&keyspace.id);
+        }
+        decided
     }
     /// `GET /status`, with the login if one is needed.
     pub fn status<T: DeserializeOwned>(&self, node: &Node) -> Result<T, String> {

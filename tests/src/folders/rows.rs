@@ -1,5 +1,6 @@
 //! The keys of one keyspace as a list names them, and how a client compares them with what a node serves.
 
+use super::collection::{Collection, Elements, Kind, shown};
 use crate::node::PATIENCE;
 use crate::resp::{Client, Reply};
 use crate::wait::until;
@@ -74,6 +75,17 @@ pub enum Row {
         /// The values.
         values: Vec<Text>,
     },
+    /// A hash, list, set, sorted set or stream.
+    Collection(Collection),
+    /// A list to which a client pushed numbered elements when its node was killed.
+    Pushed {
+        /// Its key.
+        key: Text,
+        /// Elements from 0 on that are there. At least one.
+        pushed: usize,
+        /// Elements behind them whose pushes were never answered: each is there once, or not at all.
+        in_doubt: usize,
+    },
     /// Nothing any more.
     Gone {
         /// The key.
@@ -141,6 +153,18 @@ pub(super) fn check(rows: &[Row], client: &mut Client) {
                 assert_eq!(found, values, "{key:?}");
                 there.insert(key.bytes());
             }
+            Row::Collection(collection) => {
+                collection.check(client);
+                there.insert(collection.key.bytes());
+            }
+            Row::Pushed { key, pushed, in_doubt } => {
+                let mut list = Collection::new(key.clone(), Kind::List, Vec::new());
+                let found = list.read(client);
+                list.elements
+                    .push(Elements::Numbered { from: 0, to: found.len().clamp(*pushed, pushed + in_doubt) });
+                assert_eq!(shown(&found), shown(&list.listed()), "the pushes to {key:?}");
+                there.insert(key.bytes());
+            }
             Row::Gone { key, gone } => {
                 assert_eq!(ask(client, &[b"GET", &key.bytes()]), Reply::Null, "{key:?} was {gone}");
                 assert_eq!(ask(client, &[b"EXISTS", &key.bytes()]), Reply::Integer(0), "{key:?} was {gone}");
@@ -201,6 +225,14 @@ pub(super) fn change(rows: &mut Vec<Row>, client: &mut Client, is_strong: bool, 
             (Row::Counter { key, counted }, _) => {
                 *counted += 1;
                 assert_eq!(ask(client, &[b"INCR", &key.bytes()]), Reply::Integer(*counted), "{key:?}");
+            }
+            (Row::Collection(collection), _) => collection.change(client, text),
+            (Row::Pushed { key, pushed, in_doubt }, _) => {
+                // Its answer ends the doubt.
+                let length = ask(client, &[b"RPUSH", &key.bytes(), bytes]).integer().expect("a length");
+                let to = (length as usize - 1).clamp(*pushed, *pushed + *in_doubt);
+                let elements = vec![Elements::Numbered { from: 0, to }, Elements::One(vec![text.into()])];
+                *row = Row::Collection(Collection::new(key.clone(), Kind::List, elements));
             }
             _ => {}
         }

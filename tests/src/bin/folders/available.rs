@@ -1,6 +1,8 @@
 //! Folders whose keys are all in available keyspaces.
 
+use crate::catch::{proof, until_caught};
 use crate::site::{SMALL, Site, wait_down, wait_merged};
+use crate::stored::Stored;
 use crate::writer::Writer;
 use kvorum_tests::folders::Held;
 
@@ -49,6 +51,34 @@ pub fn sixteen_shards_memory(site: &Site) -> Held {
     writer.series("few/", 100, 1, 50);
     node.kill();
     writer.held("One node of 16 shards, durability memory, all data in the logs, killed when idle.", &[node])
+}
+
+/// A shard begins to keep checkpoints of its trees when it holds 64 MiB.
+pub fn checkpoint_killed(site: &Site) -> Held {
+    until_caught(site, |site| {
+        let mut node = site.begin(&["--partitions", "64", "--shards", "1", "--memory", "512M"]);
+        let mut writer = Writer::at(&node);
+        writer.all_kinds("old ");
+        writer.series("bulk/", 90, 1, 1 << 20);
+        writer.held.rows.entry(0).or_default().pop();
+        writer.series("bulk/", 90, 1, 50);
+        node.terminate();
+        node.flags = SMALL.iter().map(|flag| flag.to_string()).collect();
+        node.spawn(&[]);
+        node.wait_ready();
+        writer.move_to(&node);
+        writer.series("more/", 20, 12, 35_000);
+        wait_merged(&node);
+        writer.held.change_all(&node, "written after the checkpoint");
+        writer.all_kinds("");
+        node.kill();
+        let Stored { has_checkpoint, annotation_count, .. } = Stored::of(&node)?;
+        let found =
+            proof(&[(has_checkpoint.into(), "checkpoints"), (annotation_count, "records of changes")])?;
+        let story = "One node with a checkpoint of its trees, and changes since. Its tables hold large values that were replaced. \
+                     Killed when idle.";
+        Ok(writer.held(story, &[node]).with_proof(found))
+    })
 }
 
 pub fn three_members(site: &Site) -> Held {

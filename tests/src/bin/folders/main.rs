@@ -4,36 +4,69 @@
 //! KVORUM_BIN=PATH folders OUT [NAME…]    OUT/NAME.tar.gz and OUT/NAME.jsonl, written by the kvorum at PATH; all without NAME
 //! ```
 //!
+//! The folders of an upgrade also need `KVORUM_FORMER_BIN`, a kvorum of format 1.
+//!
 //! `CONTRIBUTING.md` says when. `tests/formats` opens what is in `tests/data`.
 
+mod catch;
+mod collections;
 mod site;
+mod stored;
 mod writer;
 
 mod available;
+mod journals;
+mod moving;
 mod strong;
+mod upgrading;
 
 use kvorum_tests::folders::{Held, claim_ports, pack};
+use kvorum_tests::node::{Node, binary};
 use site::Site;
 use std::path::Path;
+use stored::Stored;
 
 type Make = fn(&Site) -> Held;
 
-/// The name of each, the first of its hundred ports, and what makes it. Folders of several members have ports of their own,
-/// so that their tests run side by side. All lie below the ports that tests or the system give out.
+/// The name of each, which hundred of its format's ports it has, and what makes it. Folders of several members have ports of
+/// their own, so that their tests run side by side. Lone nodes and backups are tested at other ports.
 const ALL: &[(&str, u16, Make)] = &[
-    ("newborn", 21_000, available::newborn),
-    ("one-shard", 21_000, available::one_shard),
-    ("two-shards-killed", 21_000, available::two_shards_killed),
-    ("sixteen-shards-memory", 21_000, available::sixteen_shards_memory),
-    ("three-members", 21_100, available::three_members),
-    ("late-member-killed", 21_200, available::late_member_killed),
-    ("hints-only", 21_300, available::hints_only),
-    ("strong-tables", 21_000, strong::strong_tables),
-    ("strong-killed", 21_000, strong::strong_killed),
-    ("strong-members-killed", 21_400, strong::strong_members_killed),
-    ("members-left", 21_500, strong::members_left),
-    ("backups/three-members", 21_600, strong::backup),
+    ("newborn", 0, available::newborn),
+    ("one-shard", 0, available::one_shard),
+    ("two-shards-killed", 0, available::two_shards_killed),
+    ("sixteen-shards-memory", 0, available::sixteen_shards_memory),
+    ("checkpoint-killed", 0, available::checkpoint_killed),
+    ("three-members", 1, available::three_members),
+    ("late-member-killed", 2, available::late_member_killed),
+    ("hints-only", 3, available::hints_only),
+    ("strong-tables", 0, strong::strong_tables),
+    ("strong-killed", 0, strong::strong_killed),
+    ("strong-members-killed", 4, strong::strong_members_killed),
+    ("members-left", 5, strong::members_left),
+    ("collections", 0, journals::collections),
+    ("single-killed", 0, journals::single_killed),
+    ("lagging-owner", 6, journals::lagging_owner),
+    ("killed-under-load", 7, journals::killed_under_load),
+    ("stopped-during-move", 8, moving::stopped_during_move),
+    ("half-upgraded", 9, upgrading::half_upgraded),
+    ("killed-during-import", 0, upgrading::killed_during_import),
+    ("backups/three-members", 0, strong::backup),
+    ("backups/collections", 0, journals::backup_folder),
+    ("backups/collections-stream", 0, journals::backup_stream),
 ];
+
+/// Each format from 1 on has a thousand ports below this one. Tests and the system give out those above it.
+const PORTS_END: u16 = 22_000;
+
+/// The format that the binary writes.
+fn format_of_binary() -> u32 {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let mut node = Node::new(dir.path(), "n1", &[]);
+    node.spawn(&["--bootstrap"]);
+    node.wait_ready();
+    node.terminate();
+    Stored::of(&node).expect("it has ended").format
+}
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -43,14 +76,17 @@ fn main() {
         assert!(ALL.iter().any(|(known, ..)| known == name), "no folders are named {name}");
     }
     std::fs::create_dir_all(out.join("backups")).expect("the folder can be made");
-    for &(name, ports, make) in ALL {
+    let (binary, format) = (binary(), format_of_binary());
+    for &(name, hundred, make) in ALL {
         if !names.is_empty() && !names.iter().any(|wanted| wanted == name) {
             continue;
         }
+        let ports = PORTS_END - 1_000 * format as u16 + 100 * hundred;
         let _claim = claim_ports(ports);
         let dir = tempfile::tempdir().expect("a temporary folder");
-        let held = make(&Site { root: dir.path(), ports });
+        let held = make(&Site { root: dir.path(), binary: &binary, format, ports });
         pack(dir.path(), &out.join(format!("{name}.tar.gz")));
         held.write(&out.join(format!("{name}.jsonl")));
+        kvorum_tests::say(format!("{name} is made. {}", held.about.proof));
     }
 }

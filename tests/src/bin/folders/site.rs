@@ -13,6 +13,10 @@ pub const SMALL: &[&str] = &["--memory", "8M"];
 pub struct Site<'a> {
     /// All that is in here at the end is packed.
     pub root: &'a Path,
+    /// What its nodes run.
+    pub binary: &'a Path,
+    /// The format that is being made.
+    pub format: u32,
     /// The first of its ports.
     pub ports: u16,
 }
@@ -20,6 +24,7 @@ pub struct Site<'a> {
 impl Site<'_> {
     fn node(&self, index: u16, flags: &[&str]) -> Node {
         let mut node = Node::new(self.root, &format!("n{index}"), flags);
+        node.binary = self.binary.into();
         let address = |offset: u16| SocketAddr::from(([127, 0, 0, 1], self.ports + index * 10 + offset));
         (node.listen, node.admin, node.peer) = (address(1), address(2), address(3));
         node
@@ -33,18 +38,23 @@ impl Site<'_> {
     }
     /// One more member.
     pub fn join(&self, nodes: &mut Vec<Node>, flags: &[&str]) {
+        self.spawn_next(nodes, flags);
+        Held::default().wait_whole(nodes);
+    }
+    /// One more node, which begins to join.
+    pub fn spawn_next(&self, nodes: &mut Vec<Node>, flags: &[&str]) {
         let mut node = self.node(nodes.len() as u16 + 1, flags);
         node.spawn(&["--join", &nodes[0].peer.to_string()]);
         nodes.push(node);
-        Held::default().wait_whole(nodes);
     }
 }
 
-/// Runs a command of the binary against this node. Blanks stand between its words.
-pub fn done(node: &Node, command: &str) {
+/// Runs a command of the binary against this node. Blanks stand between its words. Returns its output.
+pub fn done(node: &Node, command: &str) -> Vec<u8> {
     let url = node.url();
     let output = kvorum(&command.split(' ').chain(["--admin", &url]).collect::<Vec<_>>());
     assert!(output.status.success(), "{command}: {}", complaint(&output));
+    output.stdout
 }
 
 /// Waits until the node's engines have merged tables, which compresses them.

@@ -7,7 +7,7 @@ use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::wait::until_true;
 
 /// Makes the keyspaces 2 (strong), 3 (siblings) and 15 (empty), alters two, and writes keys of all kinds.
-fn fill(writer: &mut Writer, node: &Node) {
+pub fn fill(writer: &mut Writer, node: &Node) {
     let made = ["create 2 --mode strong", "create 3 --resolve siblings", "create 15 --durability memory"];
     writer.keyspaces(node, &made);
     writer.keyspaces(node, &["alter 2 --durability interval", "alter 3 --durability interval"]);
@@ -24,10 +24,11 @@ fn fill(writer: &mut Writer, node: &Node) {
     writer.strong_keys("old:");
 }
 
-fn three(site: &Site) -> Vec<Node> {
-    let mut nodes = vec![site.begin(&[SMALL, &["--partitions", "64"]].concat())];
-    site.join(&mut nodes, &[SMALL, &["--shards", "2"]].concat());
-    site.join(&mut nodes, SMALL);
+/// Three members, one of them of two shards. Each has these flags.
+pub fn three(site: &Site, flags: &[&str]) -> Vec<Node> {
+    let mut nodes = vec![site.begin(&[SMALL, flags, &["--partitions", "64"]].concat())];
+    site.join(&mut nodes, &[SMALL, flags, &["--shards", "2"]].concat());
+    site.join(&mut nodes, &[SMALL, flags].concat());
     nodes
 }
 
@@ -64,7 +65,7 @@ pub fn strong_killed(site: &Site) -> Held {
 
 pub fn strong_members_killed(site: &Site) -> Held {
     let zones = ["east", "west", "west"];
-    let mut nodes = three(site);
+    let mut nodes = three(site, &[]);
     let mut writer = Writer::at(&nodes[0]);
     for (node, zone) in nodes.iter().zip(zones) {
         done(&nodes[0], &format!("node zone {} {zone} --yes", node.name));
@@ -90,7 +91,7 @@ pub fn strong_members_killed(site: &Site) -> Held {
 }
 
 pub fn members_left(site: &Site) -> Held {
-    let mut nodes = three(site);
+    let mut nodes = three(site, &[]);
     let mut writer = Writer::at(&nodes[0]);
     writer.all_kinds("");
     writer.select(1);
@@ -119,21 +120,31 @@ pub fn members_left(site: &Site) -> Held {
 }
 
 pub fn backup(site: &Site) -> Held {
+    let write = |writer: &mut Writer, node: &Node| {
+        fill(writer, node);
+        writer.keyspaces(node, &["alter 0 --w 3 --r 1"]);
+        // One partition of several pages.
+        writer.series("{bulk}/", 400, 1, 3_500);
+        writer.select(0);
+        writer.series("bulk/", 300, 2, 100);
+        writer.users();
+        "A backup of three members with five keyspaces, users and `default` off."
+    };
+    back_up(site, &site.root.join("backup").display().to_string(), write).0
+}
+
+/// Runs `kvorum backup TARGET` against three members with `default` off, and returns its output too. `write` makes their keys and
+/// users, and returns the story.
+pub fn back_up(site: &Site, target: &str, write: fn(&mut Writer, &Node) -> &'static str) -> (Held, Vec<u8>) {
     let elsewhere = tempfile::tempdir().expect("a temporary folder");
-    let nodes = three(&Site { root: elsewhere.path(), ..*site });
+    let nodes = three(&Site { root: elsewhere.path(), ..*site }, &[]);
     let mut writer = Writer::at(&nodes[0]);
-    fill(&mut writer, &nodes[0]);
-    writer.keyspaces(&nodes[0], &["alter 0 --w 3 --r 1"]);
-    // One partition of several pages.
-    writer.series("{bulk}/", 400, 1, 3_500);
-    writer.select(0);
-    writer.series("bulk/", 300, 2, 100);
-    writer.users();
+    let story = write(&mut writer, &nodes[0]);
     writer.require_login();
     let (user, password) = writer.held.about.login.clone().expect("it was just required");
     let file = elsewhere.path().join("password");
     std::fs::write(&file, password).expect("the file can be written");
-    let folder = site.root.join("backup");
-    done(&nodes[0], &format!("backup {} --user {user} --password-file {}", folder.display(), file.display()));
-    writer.held("A backup of three members with five keyspaces, users and `default` off.", &[])
+    let output =
+        done(&nodes[0], &format!("backup {target} --user {user} --password-file {}", file.display()));
+    (writer.held(story, &[]), output)
 }

@@ -6,9 +6,17 @@ use kvorum_tests::node::Node;
 use kvorum_tests::resp::{Client, Reply};
 
 /// In the year 2999: no test outlives it.
-const FAR_MS: u64 = 32_472_144_000_123;
+pub const FAR_MS: u64 = 32_472_144_000_123;
 /// The user with all rights.
 const ROOT: (&str, &str) = ("root", "root-password");
+
+fn list(items: &[&str]) -> Vec<String> {
+    items.iter().map(|item| item.to_string()).collect()
+}
+
+fn user(name: &str, passwords: &[&str], refused: &[&str]) -> User {
+    User { user: name.into(), passwords: list(passwords), refused: list(refused), ..User::default() }
+}
 
 pub struct Writer {
     client: Client,
@@ -31,16 +39,16 @@ impl Writer {
         self.say(&format!("SELECT {keyspace}"));
         self.keyspace = keyspace;
     }
-    fn note(&mut self, row: Row) {
+    pub fn note(&mut self, row: Row) {
         self.held.rows.entry(self.keyspace).or_default().push(row);
     }
-    fn ask(&mut self, args: &[&[u8]]) -> Reply {
+    pub fn ask(&mut self, args: &[&[u8]]) -> Reply {
         let reply = ask(&mut self.client, args);
         assert!(reply.error().is_empty(), "{}", reply.error());
         reply
     }
     /// Sends commands that have blanks between their words and `; ` between them.
-    fn say(&mut self, commands: &str) {
+    pub fn say(&mut self, commands: &str) {
         for command in commands.split("; ") {
             self.ask(&command.split(' ').map(str::as_bytes).collect::<Vec<_>>());
         }
@@ -199,6 +207,14 @@ impl Writer {
             self.set(Text::Plain(format!("{tag}{name}")), name.into(), None);
         }
     }
+    /// A transaction about keys of different slots. Needs a single keyspace.
+    pub fn across_slots(&mut self) {
+        self.say(
+            "MULTI; SET payer 100; DECRBY payer 30; INCRBY payee 30; EXEC; EVAL return(1) 2 payer payee",
+        );
+        self.note(Row::Counter { key: "payer".into(), counted: 70 });
+        self.note(Row::Counter { key: "payee".into(), counted: 30 });
+    }
     /// Runs `kvorum keyspace` with each of these lines.
     pub fn keyspaces(&mut self, node: &Node, commands: &[&str]) {
         for command in commands {
@@ -208,13 +224,6 @@ impl Writer {
     }
     /// Makes users of all kinds.
     pub fn users(&mut self) {
-        let list = |items: &[&str]| items.iter().map(|item| item.to_string()).collect::<Vec<_>>();
-        let user = |name: &str, passwords: &[&str], refused: &[&str]| User {
-            user: name.into(),
-            passwords: list(passwords),
-            refused: list(refused),
-            ..User::default()
-        };
         self.say(&format!("ACL SETUSER {} on >{} ~* +@all", ROOT.0, ROOT.1));
         self.say("ACL SETUSER shop on >former >first >second ~cart:* %R~price:* %W~log:* +@all -@dangerous -strlen +info");
         self.say("ACL SETUSER shop <former");
@@ -246,6 +255,28 @@ impl Writer {
             user("disabled", &[], &["its-password"]),
             User { is_deleted: true, ..user("deleted", &[], &["its-password"]) },
         ];
+    }
+    /// Adds users with rules about channels to those of [`Writer::users`].
+    pub fn channel_users(&mut self) {
+        let cases: [(&str, &str, &[&str], &[&str]); 3] = [
+            (
+                "reporter",
+                "&former resetchannels &news.* &서울 +@pubsub",
+                &["PUBLISH news.today hello", "PUBLISH 서울 hello", "SPUBLISH news.today hello"],
+                &["PUBLISH former hello", "SUBSCRIBE sports", "PSUBSCRIBE news.t*"],
+            ),
+            ("announcer", "allchannels +publish", &["PUBLISH anything hello"], &["GET fruit"]),
+            // A user of format 1 with these commands and keys has all channels.
+            ("silent", "~* +@all resetchannels", &["GET fruit"], &["PUBLISH news.today hello"]),
+        ];
+        for (name, rules, may, may_not) in cases {
+            self.say(&format!("ACL SETUSER {name} on >its-password {rules}"));
+            self.held.users.push(User {
+                may: list(may),
+                may_not: list(may_not),
+                ..user(name, &["its-password"], &[])
+            });
+        }
     }
     /// Lets nobody in without a login. Needs [`Writer::users`].
     pub fn require_login(&mut self) {

@@ -1,0 +1,93 @@
+//! Folders of a cluster that was stopped while partitions moved to a new member.
+
+use crate::catch::{freeze_when, proof, until_caught};
+use crate::site::{SMALL, Site, wait_down};
+use crate::stored::{JournalId, Stored};
+use crate::strong::three;
+use crate::writer::Writer;
+use kvorum_tests::folders::{Held, pack, unpack};
+use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::wait::until;
+use rustix::process::Signal;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+/// A quarter of the partitions that the fourth member gets.
+const SOME: usize = 12;
+
+/// Out of `GET /status`.
+#[derive(Deserialize)]
+struct Ring {
+    partitions: Vec<Partition>,
+}
+
+#[derive(Deserialize)]
+struct Partition {
+    id: u16,
+    /// Its owners after the move; none if it does not move.
+    #[serde(default)]
+    next: Vec<String>,
+}
+
+/// Works with a binary of format 1 too, and writes no collections then.
+pub fn stopped_during_move(site: &Site) -> Held {
+    until_caught(site, |site| {
+        let mut nodes = three(site, &[]);
+        let mut writer = Writer::at(&nodes[0]);
+        writer.all_kinds("");
+        writer.select(1);
+        writer.all_kinds("");
+        writer.strong_kinds("");
+        writer.series("bulk/", 80, 1, 50);
+        if site.format >= 2 {
+            writer.collections("");
+        }
+        site.spawn_next(&mut nodes, SMALL);
+        // It stays frozen until the others have ended, so it gets no more than these.
+        freeze_when(&nodes[3..], "n4 has some partitions", || match Stored::of(&nodes[3])?.strong().len() {
+            count if count < SOME => Err(format!("only {count}")),
+            _ => Ok(()),
+        });
+        wait_down(&writer.held, &nodes[0], "n4");
+        writer.held.change_all(&nodes[0], "written during the move");
+        for node in &mut nodes[..3] {
+            node.terminate();
+        }
+        nodes[3].signal(Signal::TERM);
+        nodes[3].signal(Signal::CONT);
+        nodes[3].terminate();
+
+        let (old, new) = (Stored::of(&nodes[0])?.strong(), Stored::of(&nodes[3])?.strong());
+        let moving = moving_partitions(&nodes[0]);
+        let (arrived, awaited): (Vec<JournalId>, Vec<_>) =
+            old.iter().filter(|(partition, _)| moving.contains(partition)).partition(|id| new.contains(*id));
+        let found = proof(&[
+            (moving.len(), "partitions that move in the topology of n1"),
+            (arrived.len(), "strong ones among them of which n4 has keys"),
+            (awaited.len(), "of which it has none"),
+        ])?;
+        // The writes during the move may have begun a few journals.
+        if awaited.len() < SOME {
+            return Err(found);
+        }
+        let story = "Three members with strong keys. n4 joined and hung when it had some of its partitions. The others wrote \
+                     on. All were stopped by SIGTERM.";
+        Ok(writer.held(story, &nodes).with_proof(found))
+    })
+}
+
+/// Asks a copy of the node's folder. Alone it cannot change the topology.
+fn moving_partitions(node: &Node) -> BTreeSet<u16> {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let (mut copy, archive) = (Node::new(dir.path(), &node.name, &[]), dir.path().join("copy.tar.gz"));
+    (copy.listen, copy.admin, copy.peer) = (node.listen, node.admin, node.peer);
+    pack(node.data.parent().expect("it is in a directory"), &archive);
+    unpack(&archive, dir.path());
+    copy.spawn(&[]);
+    let ring = || match Held::default().status::<Ring>(&copy)?.partitions {
+        partitions if partitions.is_empty() => Err("it has none".into()),
+        partitions => Ok(partitions),
+    };
+    let partitions = until(PATIENCE, "the copy tells its topology", ring).0;
+    partitions.iter().filter(|partition| !partition.next.is_empty()).map(|partition| partition.id).collect()
+}
