@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 const WIDTH: usize = 120;
 /// Most lines of an answer that a failing test shows.
 const SHOWN_LINES_MAX: usize = 60;
+/// The line in front of what RESP2 answers in another shape.
+const IN_RESP2: &str = "---- RESP2";
 
 /// One file.
 pub struct Conversation {
@@ -27,6 +29,8 @@ pub struct Step {
     pub asked: Vec<String>,
     /// What is to come back, line by line.
     pub expected: Vec<String>,
+    /// What is to come back through RESP2 instead; empty if it is the same.
+    in_resp2: Vec<String>,
 }
 
 /// Part of an answer.
@@ -63,7 +67,7 @@ impl Conversation {
         for block in lines.split(|line| line.is_empty()) {
             let remark_count = block.iter().take_while(|line| line.starts_with('#')).count();
             let (remarks, rest) = block.split_at(remark_count);
-            let mut parts = rest.splitn(2, |line| *line == "----");
+            let mut parts = rest.splitn(3, |line| *line == "----" || *line == IN_RESP2);
             let mut next = || parts.next().unwrap_or_default().iter().map(|line| line.to_string()).collect();
             if !block.is_empty() {
                 steps.push(Step {
@@ -71,6 +75,7 @@ impl Conversation {
                     remarks: remarks.iter().map(|line| line.to_string()).collect(),
                     asked: next(),
                     expected: next(),
+                    in_resp2: next(),
                 });
             }
             at += block.len() + 1;
@@ -81,9 +86,11 @@ impl Conversation {
     pub fn write(&self) {
         let blocks = self.steps.iter().map(|step| {
             let mut lines = [&step.remarks[..], &step.asked].concat();
-            if !step.expected.is_empty() {
-                lines.push("----".into());
-                lines.extend(step.expected.iter().cloned());
+            for (head, expected) in [("----", &step.expected), (IN_RESP2, &step.in_resp2)] {
+                if !expected.is_empty() {
+                    lines.push(head.into());
+                    lines.extend(expected.iter().cloned());
+                }
             }
             lines.join("\n") + "\n"
         });
@@ -95,7 +102,8 @@ impl Conversation {
 impl Step {
     /// All that does not fit an answer; nothing if it fits.
     pub fn misfits(&self, answer: &Answer, names: &mut Names) -> Vec<String> {
-        let expected = read_said(&self.expected, names);
+        let has_own = answer.is_flat && !self.in_resp2.is_empty();
+        let expected = read_said(if has_own { &self.in_resp2 } else { &self.expected }, names);
         let mut fit = Fit { is_flat: answer.is_flat, names };
         let mut misfits = Vec::new();
         let (asides, expected): (Vec<_>, Vec<_>) =
@@ -131,8 +139,8 @@ impl Step {
         }
         misfits
     }
-    /// Expects from now on what two recordings have in common.
-    pub fn expect(&mut self, one: &Answer, other: &Answer) {
+    /// Expects from now on what two recordings have in common: of both protocols, or only of RESP2.
+    pub fn expect(&mut self, one: &Answer, other: &Answer, is_only_resp2: bool) {
         let full =
             |text: &str| text.lines().filter(|line| !line.is_empty()).map(String::from).collect::<Vec<_>>();
         if one.said.is_empty() {
@@ -155,7 +163,7 @@ impl Step {
         if has_failed && !one.asides.is_empty() && expected.len() == 1 {
             expected.push("> <text>".into());
         }
-        self.expected = expected;
+        *if is_only_resp2 { &mut self.in_resp2 } else { &mut self.expected } = expected;
     }
 }
 

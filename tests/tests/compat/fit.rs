@@ -14,11 +14,17 @@ const TEXT_KINDS: &[&str] = &["digits", "hex", "word", "text"];
 /// In front of a list: the order says nothing.
 const ANY_ORDER: &str = "<any order>";
 /// In front of a list: a set of RESP3, which has no order and may grow.
-const SET: &str = "<set>";
+pub const SET: &str = "<set>";
+/// In front of a list: a pushed message of RESP3.
+pub const PUSH: &str = "<push>";
 /// In front of a list: all of its items, and there is one, fit the one pattern.
 const EACH: &str = "<each>";
 /// At the end of a list: others may follow.
 const MORE: &str = "<more>";
+/// At the end of a set: it has no other members.
+const NO_MORE: &str = "<no more>";
+/// The null array of RESP2, which typed clients tell from a null string. RESP3 has only one null.
+pub const NULL_LIST: &str = "<null list>";
 
 /// A longer list is recorded as [`EACH`].
 const LIST_LENGTH_MAX: usize = 16;
@@ -41,6 +47,7 @@ impl Fit<'_> {
         match (expected, found) {
             (Tree::Text(pattern), _) if self.kind(pattern, found) => Ok(()),
             (Tree::Text(pattern), Tree::Text(text)) if self.text(pattern, text) => Ok(()),
+            (Tree::Text(pattern), Tree::Null) if pattern == NULL_LIST && !self.is_flat => Ok(()),
             (Tree::List(expected), Tree::List(found)) => self.list(expected, found),
             (Tree::Map(expected), Tree::Map(found)) => self.map(expected, found),
             (Tree::Map(expected), Tree::List(items)) if self.is_flat && items.len().is_multiple_of(2) => {
@@ -85,7 +92,10 @@ impl Fit<'_> {
                 items.find_map(|(at, item)| self.all([(place(at), &expected[1], item)].into_iter()).err());
             return misfits.map_or(Ok(()), Err);
         }
-        // RESP2 has no sets.
+        // RESP2 has neither pushes nor sets.
+        if head == PUSH && self.is_flat {
+            return self.list(&expected[1..], found);
+        }
         let is_set = head == SET;
         let found = match found.split_first() {
             Some((Tree::Text(first), rest)) if is_set && first == SET => rest,
@@ -96,6 +106,7 @@ impl Fit<'_> {
         let expected = if has_order { expected } else { &expected[1..] };
         let (expected, may_grow) = match expected.split_last() {
             Some((Tree::Text(last), rest)) if last == MORE => (rest, true),
+            Some((Tree::Text(last), rest)) if last == NO_MORE => (rest, false),
             _ => (expected, is_set),
         };
         if expected.len() > found.len() || (expected.len() < found.len() && !may_grow) {
@@ -263,6 +274,21 @@ mod tests {
         assert!(fits(r#"["<set>","a"]"#, r#"["<set>","b","a"]"#) && !fits(r#"["<set>","a"]"#, r#"["a"]"#));
         assert!(fits(r#"["<each>","<int>"]"#, "[1,2]") && !fits(r#"["<each>","<int>"]"#, r#"[1,"2"]"#));
         assert!(!fits(r#"["<each>","<int>"]"#, "[]"));
+    }
+
+    #[test]
+    fn each_protocol_has_its_own_types() {
+        let fits_resp2 = |expected: &str, found: &str| {
+            let (expected, found) = (Tree::parse(expected).unwrap(), Tree::parse(found).unwrap());
+            Fit { is_flat: true, names: &mut Names::new() }.check(&expected, &found).is_ok()
+        };
+        let (push, null_list, set) = (r#"["<push>",1]"#, r#""<null list>""#, r#"["<set>",1,"<no more>"]"#);
+        assert!(fits(push, push) && !fits(push, "[1]"));
+        assert!(fits_resp2(push, "[1]") && !fits_resp2(push, push));
+        assert!(fits(null_list, "null") && fits_resp2(null_list, null_list));
+        assert!(!fits_resp2(null_list, "null") && !fits_resp2("null", null_list));
+        assert!(fits(set, r#"["<set>",1]"#) && !fits(set, r#"["<set>",1,2]"#));
+        assert!(fits_resp2(set, "[1]") && !fits_resp2(set, "[1,2]"));
     }
 
     #[test]

@@ -80,14 +80,14 @@ fn play(conversation: &Conversation, protocol: u8) -> (Stage, Vec<Answer>, Vec<(
 }
 
 /// Writes what came where it does not fit what is expected. Returns the steps to which nothing came.
-fn record(path: &Path) -> Vec<(usize, String)> {
+fn record(path: &Path, protocol: u8, is_only_resp2: bool) -> Vec<(usize, String)> {
     let mut conversation = Conversation::read(path);
-    let (first, one, problems) = play(&conversation, 3);
+    let (first, one, problems) = play(&conversation, protocol);
     // Twice: what differs is no part of the promise.
-    let (second, other, _) = play(&conversation, 3);
+    let (second, other, _) = play(&conversation, protocol);
     for (index, _) in &problems {
         let (one, other) = (one[*index].named(&first.names), other[*index].named(&second.names));
-        conversation.steps[*index].expect(&one, &other);
+        conversation.steps[*index].expect(&one, &other, is_only_resp2);
     }
     if !problems.is_empty() {
         conversation.write();
@@ -113,7 +113,8 @@ fn hold(folder_name: &str, protocols: &[u8]) {
                     let Some((file, protocol)) = next else { break };
                     // A node that does not come up panics; the other conversations are of interest all the same.
                     let played = catch_unwind(|| match is_recording {
-                        true => record(file),
+                        true if protocols.len() == 1 => record(file, protocol, false),
+                        true => [record(file, 3, false), record(file, 2, true)].concat(),
                         false => play(&Conversation::read(file), protocol).2,
                     });
                     let found = played.unwrap_or_else(|panic| {

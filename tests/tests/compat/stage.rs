@@ -28,8 +28,8 @@ pub struct Stage {
     nodes: Vec<Node>,
     /// Who is asked.
     at: usize,
-    /// Connections to that node: the usual one and `second`.
-    wires: [Option<Wire>; 2],
+    /// Connections to that node: the usual one, `second` and `third`.
+    wires: [Option<Wire>; 3],
     javascript: Option<JavaScript>,
     /// What is known by name.
     pub names: Names,
@@ -50,7 +50,16 @@ impl Stage {
         let mut names = Names::from([("dir".into(), dir.path().display().to_string())]);
         names.extend((1..=3).map(|number| (format!("free{number}"), free_address().to_string())));
         let beside = conversation.parent().expect("a file lies in a folder").to_path_buf();
-        Stage { dir, beside, protocol, nodes: vec![], at: 0, wires: [None, None], javascript: None, names }
+        Stage {
+            dir,
+            beside,
+            protocol,
+            nodes: vec![],
+            at: 0,
+            wires: Default::default(),
+            javascript: None,
+            names,
+        }
     }
     /// Does one step: commands of RESP go out together, all else line by line.
     pub fn perform(&mut self, asked: &[String]) -> Outcome {
@@ -92,12 +101,12 @@ impl Stage {
             ["server" | "launch" | "kvorum", ..] => self.process(&texts, &[]),
             ["on", name] => {
                 self.at = self.place(name)?;
-                self.wires = [None, None];
+                self.wires = Default::default();
                 Ok(Answer::default())
             }
             ["stop", name, signal @ ..] => {
                 let at = self.place(name)?;
-                self.wires = [None, None];
+                self.wires = Default::default();
                 let node = &mut self.nodes[at];
                 if signal == ["INT"] {
                     node.signal(Signal::INT);
@@ -121,10 +130,11 @@ impl Stage {
             ["kill", name] => {
                 let at = self.place(name)?;
                 self.nodes[at].kill();
-                self.wires = [None, None];
+                self.wires = Default::default();
                 Ok(Answer::default())
             }
-            ["second", ..] => self.ask(1, &[args[1..].to_vec()]),
+            ["second", ..] => self.aside(1, &args[1..]),
+            ["third", ..] => self.aside(2, &args[1..]),
             ["scan", ..] => self.scan(&args[1..]),
             ["json", ..] => {
                 let answer = self.ask(0, &[args[1..].to_vec()])?;
@@ -196,12 +206,34 @@ impl Stage {
         node.spawn(flags);
         node
     }
-    fn ask(&mut self, place: usize, commands: &[Vec<Vec<u8>>]) -> Outcome {
+    fn wire(&mut self, place: usize) -> Result<&mut Wire, String> {
         let node = self.nodes.get(self.at).ok_or("no node runs")?;
-        let wire = match &mut self.wires[place] {
+        Ok(match &mut self.wires[place] {
             Some(wire) => wire,
             none => none.insert(Wire::connect(node.listen, self.protocol).map_err(told)?),
-        };
+        })
+    }
+    /// Does a line for another connection than the usual one. Those can block and subscribe.
+    fn aside(&mut self, place: usize, args: &[Vec<u8>]) -> Outcome {
+        let wire = self.wire(place)?;
+        match args {
+            [word, command @ ..] if word == b"sends" => {
+                wire.send_commands(&[command.to_vec()]).map_err(told)?;
+                Ok(Answer::default())
+            }
+            [word] if word == b"receives" => {
+                if wire.is_closed().map_err(told)? {
+                    self.wires[place] = None;
+                    return said(vec![Said::Word("closed".into())]);
+                }
+                let said = vec![said_of(wire.receive().map_err(told)?)];
+                Ok(Answer { said, is_flat: wire.protocol == 2, ..Answer::default() })
+            }
+            _ => self.ask(place, &[args.to_vec()]),
+        }
+    }
+    fn ask(&mut self, place: usize, commands: &[Vec<Vec<u8>>]) -> Outcome {
+        let wire = self.wire(place)?;
         let replies = wire.ask(commands).map_err(told)?;
         let is_flat = wire.protocol == 2;
         Ok(Answer { said: replies.into_iter().map(said_of).collect(), is_flat, ..Answer::default() })
@@ -296,11 +328,13 @@ impl Stage {
     }
     /// Runs the binary, in the folder of the conversation.
     fn command(&mut self, args: &[&str], variables: &Variables<'_>) -> Outcome {
-        let (args, input) = match args {
-            [args @ .., "<<<", input] => (args, *input),
-            _ => (args, ""),
-        };
         let file = |name: &str| self.dir.path().join(name);
+        let (args, input, output) = match args {
+            [args @ .., "<<<", text] => (args, text.as_bytes().to_vec(), None),
+            [args @ .., "<", name] => (args, std::fs::read(file(name)).map_err(told)?, None),
+            [args @ .., ">", name] => (args, Vec::new(), Some(*name)),
+            _ => (args, Vec::new(), None),
+        };
         std::fs::write(file("stdin"), input).map_err(told)?;
         let mut command = Command::new(binary());
         command.args(args).current_dir(self.dir.path());
@@ -314,7 +348,7 @@ impl Stage {
         }
         command.envs(variables.iter().copied());
         command.stdin(File::open(file("stdin")).map_err(told)?);
-        command.stdout(File::create(file("stdout")).map_err(told)?);
+        command.stdout(File::create(file(output.unwrap_or("stdout"))).map_err(told)?);
         command.stderr(File::create(file("stderr")).map_err(told)?);
         let mut child = Ended(command.spawn().map_err(told)?);
         let (status, _) = until(PATIENCE, &format!("kvorum {args:?} ends"), || {
@@ -322,11 +356,8 @@ impl Stage {
         });
         let text = |name: &str| std::fs::read(file(name)).map(|bytes| text_of(&bytes)).map_err(told);
         let asides = text("stderr")?.lines().map(String::from).collect();
-        Ok(Answer {
-            said: [vec![exit_of(status)], parts_of(&text("stdout")?)].concat(),
-            asides,
-            is_flat: false,
-        })
+        let printed = if output.is_some() { Vec::new() } else { parts_of(&text("stdout")?) };
+        Ok(Answer { said: [vec![exit_of(status)], printed].concat(), asides, is_flat: false })
     }
     fn javascript(&mut self) -> Result<&mut JavaScript, String> {
         if self.javascript.is_none() {

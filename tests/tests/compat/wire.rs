@@ -1,5 +1,6 @@
 //! A RESP client that keeps all types of both protocol versions apart, as client libraries do.
 
+use crate::fit::{NULL_LIST, PUSH, SET};
 use crate::tree::Tree;
 use kvorum_tests::node::PATIENCE;
 use std::io::{BufRead, BufReader, Error, ErrorKind, Read, Result, Write};
@@ -24,8 +25,8 @@ impl Wire {
         }
         Ok(wire)
     }
-    /// Sends commands in one stretch, and reads the reply to each.
-    pub fn ask(&mut self, commands: &[Vec<Vec<u8>>]) -> Result<Vec<Tree>> {
+    /// Sends commands in one stretch.
+    pub fn send_commands(&mut self, commands: &[Vec<Vec<u8>>]) -> Result<()> {
         let mut bytes = Vec::new();
         for args in commands {
             write!(bytes, "*{}\r\n", args.len())?;
@@ -35,7 +36,11 @@ impl Wire {
                 bytes.extend_from_slice(b"\r\n");
             }
         }
-        self.send(&bytes)?;
+        self.send(&bytes)
+    }
+    /// Sends commands in one stretch, and reads the reply to each.
+    pub fn ask(&mut self, commands: &[Vec<Vec<u8>>]) -> Result<Vec<Tree>> {
+        self.send_commands(commands)?;
         let mut replies = Vec::new();
         for args in commands {
             let reply = self.receive()?;
@@ -58,13 +63,16 @@ impl Wire {
     /// What else comes until the server closes the connection.
     pub fn receive_all(&mut self) -> Result<Vec<Tree>> {
         let mut replies = Vec::new();
-        loop {
-            match self.stream.fill_buf() {
-                Ok([]) => return Ok(replies),
-                Err(error) if error.kind() == ErrorKind::ConnectionReset => return Ok(replies),
-                Err(error) => return Err(error),
-                Ok(_) => replies.push(self.receive()?),
-            }
+        while !self.is_closed()? {
+            replies.push(self.receive()?);
+        }
+        Ok(replies)
+    }
+    /// Waits until the server sends something or closes the connection.
+    pub fn is_closed(&mut self) -> Result<bool> {
+        match self.stream.fill_buf() {
+            Err(error) if error.kind() == ErrorKind::ConnectionReset => Ok(true),
+            bytes => Ok(bytes?.is_empty()),
         }
     }
     /// The next reply. Of an error only its first word: sentences may change.
@@ -81,10 +89,15 @@ impl Wire {
             "+" => Tree::Text(format!("+{rest}")),
             "-" => Tree::Text(format!("-{}", rest.split(' ').next().unwrap_or_default())),
             ":" => Tree::whole(count()?),
-            "," => rest.parse().ok().and_then(serde_json::Number::from_f64).map_or(Tree::Null, Tree::Number),
+            "," => {
+                // JSON has no infinity.
+                let finite = rest.parse().ok().and_then(serde_json::Number::from_f64);
+                finite.map_or_else(|| Tree::Text(format!(",{rest}")), Tree::Number)
+            }
             "#" => Tree::Bool(rest == "t"),
             "_" => Tree::Null,
-            "$" | "=" | "*" | "%" | "~" if count()? < 0 => Tree::Null,
+            "*" if count()? < 0 => Tree::Text(NULL_LIST.into()),
+            "$" | "=" | "%" | "~" if count()? < 0 => Tree::Null,
             "$" | "=" => {
                 let mut bytes = vec![0; count()? as usize + 2];
                 self.stream.read_exact(&mut bytes)?;
@@ -92,7 +105,8 @@ impl Wire {
                 Tree::Text(text_of(bytes.strip_prefix(b"txt:").filter(|_| kind == "=").unwrap_or(&bytes)))
             }
             "*" => Tree::List(self.items(count()?)?),
-            "~" => Tree::List([vec![Tree::Text("<set>".into())], self.items(count()?)?].concat()),
+            "~" => Tree::List([vec![Tree::Text(SET.into())], self.items(count()?)?].concat()),
+            ">" => Tree::List([vec![Tree::Text(PUSH.into())], self.items(count()?)?].concat()),
             "%" => {
                 let items = self.items(count()? * 2)?;
                 let pairs = items.chunks_exact(2);
