@@ -58,6 +58,7 @@ fn a_majority_of_an_electorate_decides() {
     assert_eq!(electorate, Electorate::new(ids([0, 1, 2])));
     assert_eq!(electorate.members().collect::<Vec<_>>(), ids([0, 1, 2]));
     assert!(electorate.contains(MemberId(2)) && !electorate.contains(MemberId(3)));
+    assert!(electorate.counts(MemberId(2)));
     assert!(electorate.is_decided(|member| member != MemberId(0)));
     assert!(!electorate.is_decided(|member| member == MemberId(0)));
     assert_eq!(electorate.within_reach(|member| member == MemberId(0)), (1_u8, 2_u8));

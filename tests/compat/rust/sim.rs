@@ -15,7 +15,7 @@ fields!(Options {
     faults: FaultLevels, power_cut: bool, keyspaces: u8, page_cells: u32, cells_at_open: u32,
     collect_after: Option<Micros>, away_max: Option<Micros>, upgrades: bool, leavers: u8, zones: bool,
     memtable_bytes: u32, row_bytes: u32, events_max: Option<u64>, sabotage: Sabotage, judged_by: Option<Checker>,
-    keep_trace: bool,
+    keep_trace: bool, has_queues: bool,
 });
 fields!(FaultLevels {
     delay: Level,
@@ -109,6 +109,8 @@ fn every_action_has_its_words() {
         ("stop n0 power", Action::Power(one)),
         ("wipe n0", Action::Wipe(one)),
         ("rot n0", Action::Rot(one)),
+        ("snapshot n0", Action::Snapshot(one)),
+        ("restore n0", Action::Restore(one)),
         ("pause n0", Action::Pause(one)),
         ("resume n0", Action::Resume(one)),
         ("cut n0 n1", Action::Cut(one, other)),
@@ -129,6 +131,7 @@ fn every_action_has_its_words() {
         ("put n0 k v seen=0 w=2 ttl=9", Action::Ask(one, put)),
         ("del n0 k", Action::Ask(one, GuestAsk::Delete { key: key(), seen: None, w: None })),
         ("power", Action::PowerAll),
+        ("operator", Action::Operator),
         ("heal", Action::Heal),
     ];
     let (mut text, mut script) = (String::new(), Script::default());

@@ -118,6 +118,7 @@ fn files_have_their_names() {
         (FileKind::Manifest, 17, "000017.manifest"),
         (FileKind::Temporary, 17, "000017.tmp"),
         (FileKind::Current, 0, "CURRENT"),
+        (FileKind::Current, 1, "000001.state"),
     ] {
         assert_eq!(FileId { kind, number }.to_string(), name);
         assert_eq!(FileId::of_name(name), Some(FileId { kind, number }));
@@ -138,6 +139,8 @@ fn a_folder_keeps_files_and_has_one_user() {
     disk.set_open_max(8);
     use_every_call(&mut disk);
     disk.close_removed();
+    disk.close_all();
+    assert_eq!(read(&disk, LOG), b"hello");
     assert_eq!(std::fs::read(disk.directory().join("000017.wal")).unwrap(), b"hello");
 }
 

@@ -9,6 +9,7 @@ export async function level(): Promise<number | undefined> {
     durability: "interval",
     memtableBytes: 1 << 20,
     wasm: "kvorum.wasm",
+    worker: "/lib/worker.js",
   };
   const synced: WriteOptions = { sync: true };
   const brief: TimedOptions = { ttlMs: 1_000 };
