@@ -8,7 +8,7 @@ use crate::tree::Tree;
 use std::collections::BTreeSet;
 
 /// The same options in every command that asks a node: one use of each is enough.
-const LOGIN_FLAGS: [&str; 4] = ["--admin", "--certs", "--user", "--password-file"];
+const LOGIN_FLAGS: [&str; 5] = ["--admin", "--certs", "--tls-ca", "--user", "--password-file"];
 
 fn steps_of(folders: &[&str]) -> Vec<Step> {
     let files = folders.iter().flat_map(|folder| conversations(folder));
@@ -17,7 +17,9 @@ fn steps_of(folders: &[&str]) -> Vec<Step> {
 
 /// The words of a line, without those in front that only say how it is sent.
 fn words_of(line: &str) -> Vec<&str> {
-    let is_manner = |word: &&str| matches!(*word, "until" | "second" | "json" | "env") || word.contains('=');
+    let is_manner = |word: &&str| {
+        matches!(*word, "until" | "second" | "third" | "sends" | "json" | "env") || word.contains('=')
+    };
     line.split(' ').skip_while(is_manner).collect()
 }
 
@@ -31,9 +33,14 @@ fn every_command_has_its_conversation() {
         listed
             .extend(names.iter().filter_map(Tree::text).filter(|name| !name.contains('<')).map(String::from));
     }
-    assert!(listed.len() > 70, "{listed:?}");
+    assert!(listed.len() >= 205, "{listed:?}");
     let lines = steps.iter().flat_map(|step| &step.asked);
-    let sent = lines.filter_map(|line| Some(words_of(line).first()?.to_ascii_lowercase())).collect();
+    // A subcommand is listed as `acl|log`.
+    let names_of = |line: &String| {
+        let words = words_of(line);
+        [1, 2].map(|count| words[..count.min(words.len())].join("|").to_ascii_lowercase())
+    };
+    let sent = lines.flat_map(names_of).collect();
     let silent: Vec<_> = listed.difference(&sent).collect();
     assert!(silent.is_empty(), "no conversation in tests/compat/commands sends {silent:?}");
 }
@@ -65,6 +72,6 @@ fn every_subcommand_and_flag_has_its_conversation() {
             }
         }
     }
-    assert!(listed_count > 150, "only {listed_count} subcommands and flags were found in the recorded help");
+    assert!(listed_count >= 241, "only {listed_count} subcommands and flags were found in the recorded help");
     assert!(silent.is_empty(), "no conversation in tests/compat runs {silent:#?}");
 }
