@@ -9,5 +9,6 @@ mod folders;
 
 mod backups;
 mod damage;
+mod dead_member;
 mod messages;
 mod released;

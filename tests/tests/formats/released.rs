@@ -1,7 +1,7 @@
 //! Each set of folders that a released build wrote opens whole. Each has tests of its own, so that they run side by side.
 
 use crate::folders::Folders;
-use kvorum_tests::folders::{Held, Row, data_of};
+use kvorum_tests::folders::{Collection, Elements, Held, Kind, Row, data_of};
 use kvorum_tests::node::{PATIENCE, complaint};
 use kvorum_tests::wait::until;
 use std::collections::BTreeSet;
@@ -43,6 +43,26 @@ released! {
     format_1_strong_killed: 1 "strong-killed",
     format_1_strong_members_killed: 1 "strong-members-killed",
     format_1_members_left: 1 "members-left",
+    format_1_stopped_during_move: 1 "stopped-during-move",
+    format_2_newborn: 2 "newborn",
+    format_2_one_shard: 2 "one-shard",
+    format_2_two_shards_killed: 2 "two-shards-killed",
+    format_2_sixteen_shards_memory: 2 "sixteen-shards-memory",
+    format_2_checkpoint_killed: 2 "checkpoint-killed",
+    format_2_three_members: 2 "three-members",
+    format_2_late_member_killed: 2 "late-member-killed",
+    format_2_hints_only: 2 "hints-only",
+    format_2_strong_tables: 2 "strong-tables",
+    format_2_strong_killed: 2 "strong-killed",
+    format_2_strong_members_killed: 2 "strong-members-killed",
+    format_2_members_left: 2 "members-left",
+    format_2_collections: 2 "collections",
+    format_2_single_killed: 2 "single-killed",
+    format_2_lagging_owner: 2 "lagging-owner",
+    format_2_killed_under_load: 2 "killed-under-load",
+    format_2_stopped_during_move: 2 "stopped-during-move",
+    format_2_half_upgraded: 2 "half-upgraded",
+    format_2_killed_during_import: 2 "killed-during-import",
 }
 
 fn opens_whole_and_goes_on(mut folders: Folders) {
@@ -87,11 +107,13 @@ fn all_other_folders_open_whole_too() {
 
 #[test]
 fn hints_wait_through_a_start_until_their_owner_is_back() {
-    let mut folders = Folders::named(1, "hints-only");
-    folders.nodes[0].spawn(&[]);
-    folders.held.wait_hints(&folders.nodes[0]);
-    folders.nodes[0].kill();
-    folders.open();
+    for format in [1, 2] {
+        let mut folders = Folders::named(format, "hints-only");
+        folders.nodes[0].spawn(&[]);
+        folders.held.wait_hints(&folders.nodes[0]);
+        folders.nodes[0].kill();
+        folders.open();
+    }
 }
 
 #[test]
@@ -112,7 +134,10 @@ fn a_member_that_missed_changes_of_strong_keys_does_not_bring_back_old_values() 
 
 #[test]
 fn members_that_have_left_stay_out() {
-    let mut folders = Folders::named(1, "members-left");
+    [1, 2].into_iter().for_each(|format| stay_out(Folders::named(format, "members-left")));
+}
+
+fn stay_out(mut folders: Folders) {
     let [drained, removed] = [0, 1].map(|index| folders.node_at(&folders.held.about.former[index]));
     // The drained one knows it by itself. The removed one hears it from the others.
     let said = complaint(&drained.refused(&[]));
@@ -124,13 +149,14 @@ fn members_that_have_left_stay_out() {
     folders.check();
 }
 
+type Falsify = fn(&mut Held);
+
 /// Without this, a check that compares nothing would let all other tests pass.
 #[test]
 fn a_list_that_differs_from_the_folders_is_noticed() {
     fn strong(held: &mut Held) -> &mut Vec<Row> {
         held.rows.get_mut(&1).unwrap()
     }
-    type Falsify = fn(&mut Held);
     let cases: [(&str, Falsify); 10] = [
         ("nobody wrote", |held| strong(held).retain(|row| !matches!(row, Row::Counter { .. }))),
         ("lost", |held| {
@@ -147,7 +173,48 @@ fn a_list_that_differs_from_the_folders_is_noticed() {
         ("root with guess", |held| held.users[0].passwords.push("guess".into())),
         ("root may not PING", |held| held.users[0].may_not.push("PING".into())),
     ];
-    let mut folders = Folders::named(1, "strong-killed");
+    assert_noticed(Folders::named(1, "strong-killed"), &cases);
+
+    fn collection<'a>(held: &'a mut Held, key: &str) -> &'a mut Collection {
+        let found = held.rows.get_mut(&0).unwrap().iter_mut().find_map(|row| match row {
+            Row::Collection(collection) if collection.key == key.into() => Some(collection),
+            _ => None,
+        });
+        found.unwrap()
+    }
+    /// Keeps the length: the first elements are those from 1 to 4.
+    fn renumber(held: &mut Held, key: &str) {
+        collection(held, key).elements[0] = Elements::Numbered { from: 0, to: 4 };
+    }
+    let cases: [(&str, Falsify); 14] = [
+        ("keyspaces differ", |held| held.keyspaces[0].is_single = false),
+        ("the type of", |held| collection(held, "large-set").kind = Kind::List),
+        ("the end of", |held| collection(held, "odd-large-hash").ends_at_ms = None),
+        ("the length of", |held| drop(collection(held, "inline-hash").elements.pop())),
+        ("the elements of", |held| renumber(held, "large-hash")),
+        ("the elements of", |held| renumber(held, "inline-set")),
+        ("the elements of", |held| renumber(held, "large-stream")),
+        ("the elements of", |held| collection(held, "large-list").elements.swap(0, 1)),
+        ("the elements of", |held| {
+            collection(held, "large-zset").elements[1] = Elements::One(vec!["5.5".into(), "m5".into()])
+        }),
+        ("the deleted id of", |held| collection(held, "inline-stream").deleted_id = Some((12, 2))),
+        ("the pushes to", |held| {
+            let row = Row::Pushed { key: "{trimmed}".into(), pushed: 19, in_doubt: 1 };
+            held.rows.get_mut(&0).unwrap().push(row)
+        }),
+        ("nobody wrote", |held| {
+            held.rows.get_mut(&0).unwrap().retain(|row| !matches!(row, Row::Collection(_)))
+        }),
+        ("silent may PUBLISH", |held| held.users.last_mut().unwrap().may.push("PUBLISH news hello".into())),
+        // The last one, because the stream takes this id.
+        ("the last id of", |held| collection(held, "{empty-stream}").last_id = Some((77, 8))),
+    ];
+    assert_noticed(Folders::named(2, "single-killed"), &cases);
+}
+
+/// Each falsified list fails the check, with a message that has the expected words.
+fn assert_noticed(mut folders: Folders, cases: &[(&str, Falsify)]) {
     folders.open();
     for (expected, falsify) in cases {
         let mut held = folders.held.clone();

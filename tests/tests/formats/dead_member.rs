@@ -1,0 +1,56 @@
+//! Folders whose members differ serve all strong keys when one member stays dead, and that member catches up later.
+
+use crate::folders::Folders;
+
+/// Each line names a test, its folders, and the index of the dead member.
+macro_rules! without {
+    ($($test:ident: $format:literal $name:literal $dead:literal,)*) => {
+        $(#[test]
+        fn $test() {
+            serves_without(Folders::named($format, $name), $dead);
+        })*
+    };
+}
+
+without! {
+    // Every majority needs n3, which is behind.
+    an_owner_that_lags_serves_nothing_old_without_n1: 2 "lagging-owner" 0,
+    an_owner_that_lags_serves_nothing_old_without_n2: 2 "lagging-owner" 1,
+    a_member_that_was_killed_first_serves_nothing_old_without_n1: 2 "strong-members-killed" 0,
+    // The dead one may be the only one that has applied a step.
+    accepted_steps_count_without_n1: 2 "killed-under-load" 0,
+    accepted_steps_count_without_n2: 2 "killed-under-load" 1,
+    accepted_steps_count_without_n3: 2 "killed-under-load" 2,
+    a_move_of_format_1_loses_nothing_without_an_old_owner: 1 "stopped-during-move" 0,
+    a_move_of_format_1_loses_nothing_without_the_new_owner: 1 "stopped-during-move" 3,
+    a_move_of_format_2_loses_nothing_without_an_old_owner: 2 "stopped-during-move" 0,
+    a_move_of_format_2_loses_nothing_without_the_new_owner: 2 "stopped-during-move" 3,
+    // Every majority needs n1, which is behind.
+    a_half_upgraded_cluster_serves_without_an_upgraded_member: 2 "half-upgraded" 1,
+    a_half_upgraded_cluster_serves_without_its_older_member: 2 "half-upgraded" 2,
+    // Every majority needs n3, whose registers are behind.
+    an_import_goes_on_without_n1: 2 "killed-during-import" 0,
+    an_import_goes_on_without_n2: 2 "killed-during-import" 1,
+}
+
+fn serves_without(mut folders: Folders, dead: usize) {
+    let mut absent = folders.nodes.remove(dead);
+    // Available keyspaces may answer with old values until their hints are delivered.
+    let (mut strong, all) = (folders.held.clone(), &mut folders.held);
+    let ids: Vec<u8> = all.keyspaces.iter().filter(|it| it.mode == "strong").map(|it| it.id).collect();
+    strong.rows.retain(|id, _| ids.contains(id));
+    folders.nodes.iter_mut().for_each(|node| node.spawn(&[]));
+    for node in &mut folders.nodes {
+        node.wait_ready();
+    }
+    // The last member first: in most folders it is the one that is behind.
+    folders.nodes.iter().rev().for_each(|node| strong.check(node));
+    strong.change_all(&folders.nodes[0], "written without a member");
+    strong.check(&folders.nodes[1]);
+
+    all.rows.extend(strong.rows);
+    absent.spawn(&[]);
+    folders.nodes.insert(dead, absent);
+    all.wait_whole(&mut folders.nodes);
+    all.check(&folders.nodes[dead]);
+}
