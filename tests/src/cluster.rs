@@ -117,6 +117,11 @@ impl Cluster {
         cluster.wait_whole();
         cluster
     }
+    /// Starts one small node that keeps one copy of each key.
+    pub fn lone(flags: &[&str]) -> Cluster {
+        let small = ["--n", "1", "--r", "1", "--w", "1", "--partitions", "64", "--memory", "16M"];
+        Cluster::start(1, &[&small, flags].concat())
+    }
     /// Starts nodes on two hosts, each with its place on the cables, and waits until all are members and ready.
     pub fn between(ends: &[Ends], far: &FarHost) -> Cluster {
         let mut cluster = Cluster::empty();

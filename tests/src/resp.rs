@@ -138,6 +138,30 @@ impl Client {
         self.flush()?;
         self.receive()
     }
+    /// Sends a command as one line of text, and returns [`Client::receive_text`].
+    pub fn ask_inline(&mut self, line: &str) -> String {
+        self.send_raw(format!("{line}\r\n").as_bytes()).expect("the node takes commands");
+        self.receive_text()
+    }
+    /// The next reply as it is on the wire, such as `+OK`, `$-1` or `_`. A bulk is its content, the items of a nested reply
+    /// stand in brackets, and the end of the connection is `closed`.
+    pub fn receive_text(&mut self) -> String {
+        let line = match self.line() {
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => return "closed".into(),
+            line => line.expect("the node answers"),
+        };
+        let (kind, rest) = line.split_at(1);
+        match (kind, rest.parse::<usize>()) {
+            ("$" | "=", Ok(length)) => {
+                String::from_utf8_lossy(&self.take(length + 2).expect("the reply is whole")[..length]).into()
+            }
+            ("*" | "~" | "%", Ok(count)) => {
+                let count = if kind == "%" { count * 2 } else { count };
+                format!("[{}]", (0..count).map(|_| self.receive_text()).collect::<Vec<_>>().join(" "))
+            }
+            _ => line.trim_end().into(),
+        }
+    }
     /// Sets `k0` and so on, `keys` of them, to the same value.
     pub fn set_keys(&mut self, keys: usize, value: &str) -> Result<()> {
         // All that are in flight must end within one request time, also on a busy machine.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 /// Runs a command against a node.
-fn run(node: &Node, args: &[&str]) -> Output {
+pub fn run(node: &Node, args: &[&str]) -> Output {
     kvorum(&[args, &["--admin", &node.url()]].concat())
 }
 

@@ -8,6 +8,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
 
 mod one_node;
+mod operators;
 mod starts;
 mod stops;
 
@@ -19,6 +20,7 @@ mod keyspaces;
 mod pipelines;
 mod pubsub;
 mod reads;
+mod replies;
 mod strong;
 mod transactions;
 mod users;
@@ -28,6 +30,7 @@ mod watching;
 mod bad_input;
 mod beyond_memory;
 mod client_memory;
+mod connections;
 mod cut_clients;
 mod large_values;
 mod queues;
@@ -38,6 +41,7 @@ mod admin_port;
 mod admission;
 mod audit;
 mod certificates;
+mod metrics;
 mod overview;
 mod page;
 
