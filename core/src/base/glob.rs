@@ -97,7 +97,7 @@ mod tests {
         let mut draw = || -> Vec<u8> {
             (0..random.below(20)).map(|_| *random.pick(b"ab*?[]^-\\\0\xff").unwrap()).collect()
         };
-        for _ in 0..if cfg!(miri) { 50 } else { 2_000 } {
+        for _ in 0..2_000 {
             let (mut pattern, text) = (draw(), draw());
             let _ = glob_matches(&pattern, &text);
             pattern.retain(|byte| !b"[\\".contains(byte));

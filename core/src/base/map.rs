@@ -450,8 +450,7 @@ mod lean {
 
         #[test]
         fn a_lean_map_does_what_the_map_of_alloc_does() {
-            // Miri is too slow for all of them.
-            for seed in 0..if cfg!(miri) { 1 } else { 50 } {
+            for seed in 0..50 {
                 let mut random = Random::named(seed, "map");
                 let (mut lean, mut twin) = (BTreeMap::new(), collections::BTreeMap::new());
                 for turn in 0..400u64 {
@@ -489,7 +488,7 @@ mod lean {
         #[test]
         fn a_lean_set_does_what_the_set_of_alloc_does() {
             let mut random = Random::named(1, "set");
-            for _ in 0..if cfg!(miri) { 10 } else { 200 } {
+            for _ in 0..200 {
                 let mut draw =
                     || (0..random.below(12)).map(|_| random.below(16)).collect::<alloc::vec::Vec<_>>();
                 let (one, other) = (draw(), draw());

@@ -106,7 +106,7 @@ mod lean {
         #[test]
         fn it_does_what_the_sort_of_core_does() {
             let mut random = Random::named(1, "order");
-            for _ in 0..if cfg!(miri) { 20 } else { 500 } {
+            for _ in 0..500 {
                 let count = random.below(40);
                 let things: Vec<(u64, usize)> =
                     (0..count as usize).map(|place| (random.below(1 + count / 2), place)).collect();
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn the_first_are_in_their_places() {
         let mut random = Random::named(2, "order");
-        for _ in 0..if cfg!(miri) { 20 } else { 500 } {
+        for _ in 0..500 {
             let things: Vec<u64> = (0..random.below(60)).map(|_| random.below(40)).collect();
             let (mut one, mut other, count) = (things.clone(), things, random.below(70) as usize);
             one.order_first_by(count, u64::cmp);

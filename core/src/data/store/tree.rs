@@ -361,7 +361,7 @@ mod tests {
     fn no_living_key_lies_in_a_stretch_that_is_called_dead() {
         let (mut random, mut skips) = (crate::base::Random::new(1), 0);
         let (mut tree, mut keys) = (Tree::default(), [None; 128]);
-        for _ in 0..if cfg!(miri) { 20 } else { 5_000 } {
+        for _ in 0..5_000 {
             let (at, now_ms) = (random.below(128) as usize, 1 + random.below(200));
             let until_ms = [0, 1 + random.below(100), u64::MAX][random.below(41) as usize / 20];
             let new = random.chance(3, 4).then_some(Weight { sum: 1, until_ms });
@@ -374,7 +374,7 @@ mod tests {
                 skips += u32::from(next.is_some());
             }
         }
-        assert!(skips > 0 || cfg!(miri));
+        assert!(skips > 0);
     }
 
     #[test]
