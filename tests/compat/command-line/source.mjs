@@ -62,7 +62,10 @@ function encode(reply) {
 export function serve(socket) {
   let [lines, isLoggedIn] = [[""], false];
   const answer = (name, ...words) => {
-    if (name === "AUTH") return (isLoggedIn = words.at(-1) === "secret") ? "OK" : new Error("WRONGPASS wrong password");
+    if (name === "AUTH") {
+      isLoggedIn = words.at(-1) === "secret";
+      return isLoggedIn ? "OK" : new Error("WRONGPASS wrong password");
+    }
     if (!isLoggedIn) return new Error("NOAUTH no password");
     return name in COMMANDS ? COMMANDS[name](...words) : new Error("ERR unknown command");
   };

@@ -148,3 +148,30 @@ fn every_action_has_its_words() {
     assert_eq!((error.line, error.kind), (2, ScriptProblem::NoAction));
     assert_eq!((error.kind.name(), error.kind.most()), ("noAction", None::<u32>));
 }
+
+/// `Options::sabotaged` takes them.
+const BUG_NAMES: &str = "
+    ack-before-sync hint-ack-before-sync reporter-counted-twice reply-counted-twice
+    actor-reused-after-wipe old-owner-drops-early joint-set-skipped promise-not-synced tree-keeps-old-hash
+    torn-middle-skipped merge-drops-sibling tombstone-dropped-early sibling-bound-ignored
+    deadline-never-armed process-dependent-order lost-write-not-restamped proposer-prefers-own
+    pull-forgets-keyspace only-first-keyspace-compared log-not-rewritten stand-in-speaks-for-owner
+    abandoned-put-restamped waiting-put-taken-for-new delete-counted-alone repeated-put-adds-sibling
+    returned-owner-counts-early collected-without-proof round-without-comparison void-data-kept
+    fence-skipped promise-forgotten hints-overlooked absent-member-skipped seen-forgotten-early
+    deletion-not-kept hints-left-behind low-disk-refuses-all partly-stored-called-not-done
+    request-stamped-again request-not-remembered answered-before-decision vote-before-sync promise-broken
+    move-decided-by-old-owners votes-not-inherited read-believes-one-owner read-ignores-accepted
+    only-own-steps-recovered lowest-ballot-recovered proposer-does-not-catch-up applied-by-index
+    only-last-step-kept copy-without-steps idle-request-forgotten version-is-index lost-store-votes
+    waiter-does-not-poll timeout-drops-pop own-registers-imported step-trusts-one-clock
+    round-trusts-one-clock lone-node-trusts-clock away-without-comparison away-without-journals
+    away-leaves-two-voters emptied-without-sources old-folder-believed loss-not-noticed
+    recover-keeps-one-copy";
+
+#[test]
+fn bugs_keep_their_names() {
+    for name in BUG_NAMES.split_whitespace() {
+        assert!(kvorum_core::base::Bug::named(name).is_some(), "{name}");
+    }
+}
