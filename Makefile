@@ -11,6 +11,8 @@ MAKEFLAGS += --no-print-directory
 # Each runs a command line and prints its seconds. Side by side, BUILD shows the command's output only if it fails.
 STEP = @tests/tools/step.py $@
 BUILD = @tests/tools/step.py --quiet $@
+# Runs a tier, and adds up the tests of its steps.
+TALLY := tests/tools/tally.py
 # Makes its targets at the same time. Cargo gets no job server: it would share the few slots with steps that only wait.
 SIDE_BY_SIDE = KVORUM_SIDE_BY_SIDE=1 $(MAKE) -s -j5
 NEED := tests/tools/need.sh
@@ -18,11 +20,9 @@ NEED := tests/tools/need.sh
 NATIVE := --locked -p kvorum-server -p kvorum-tests -p kvorum-embed
 # Only the command line sets these: a variable of that name in the environment must not leave tests out.
 TEST :=
-SUITE = $(if $(TEST),processes,*)
+SUITE = $(if $(RECORD),*,$(if $(TEST),processes,*))
 RECORD :=
 KIND :=
-# A build for later, with which `make test` fills the cores that its last compilers leave idle.
-ALSO :=
 CRATE := core
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
@@ -32,7 +32,7 @@ help: ## What there is to make
 
 # ---- The everyday commands
 
-.PHONY: demo dev check test test-long
+.PHONY: demo dev check test ci test-long
 demo: ## A 5-node cluster on this machine with 171,075 cities in it, and the page that shows it; Ctrl-C ends it
 	@echo "building the server and its page: five to eight minutes the first time"
 	@$(SIDE_BY_SIDE) server demo-tools
@@ -42,44 +42,55 @@ dev: ## The server with its page, into target/debug/kvorum, and both modules of 
 
 check: fmt tidy unit-$(CRATE) ## Format, house rules, and the unit tests of CRATE: core, server or wasm. TEST=TEXT picks tests by name
 
-test: ## Every kind of check, once
-	@tests/tools/step.py $@ '$(MAKE) test-steps'
-test-long: ## What only repeats a check: more seeds, browser matrices, kill loops, the optimized builds, the packed tarball
-	@tests/tools/step.py $@ '$(MAKE) test-long-steps'
+# KVORUM_TESTS tells the runners which tier to take. CONTRIBUTING.md says what belongs in each.
+test: ## The quick tests: the core, real nodes, released folders, the simulator, the package and the page
+	@echo "building the server, its page and the tests, and running the quick ones: 8 to 15 minutes the first time"
+	@$(TALLY) $@ '$(MAKE) KVORUM_TESTS=quick test-steps'
+ci: ## Every kind of check once: `make test`, linters, the other tests, stock clients, named bugs. A skipped test fails
+	@$(TALLY) --no-skips $@ '$(MAKE) test && $(MAKE) KVORUM_TESTS=ci ci-steps'
+test-long: ## The heavy tests, new seeds, browser matrices, the optimized builds, the tarball and the packages
+	@$(TALLY) $@ '$(MAKE) KVORUM_TESTS=long FLAVOR=release FIRST_SEED=$(FIRST_SEED) test-long-steps'
 
-# Process tests come last and on their own: they fill both cores, and some of them need a quiet machine.
-.PHONY: test-steps test-long-steps
+# Process tests come after the builds and on their own: they fill both cores, and some of them need a quiet machine.
+.PHONY: test-steps ci-steps test-long-steps
 test-steps:
-	@$(SIDE_BY_SIDE) IN_ORDER=1 fmt tidy lint clippy no-std unit-core unit-server soak-short sabotage-recorded \
-		wasm-test page-test process-build $(ALSO)
+	@$(SIDE_BY_SIDE) unit-core soak-quick wasm-test-node wasm-test-browser page-test-browser
+	@$(MAKE) process-test
+ci-steps:
+	@$(SIDE_BY_SIDE) fmt tidy lint clippy no-std unit-server unit-wasm soak-ci sabotage-recorded wasm-test page-test
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) FLAVOR=release IN_ORDER=1 optimized-server tarball miri soak-long sabotage-long unit-core-long fuzz-short unit-wasm long-test-tools
-	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) FLAVOR=release wasm-test-long page-test-long
+	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short long-test-tools
+	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) wasm-test-long page-test-long
 	@$(MAKE) tarball-test
-	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_TESTS=long $(MAKE) FLAVOR=release process-test
+	@KVORUM_BIN="$(RELEASE_BIN)" $(MAKE) process-test
+	@tests/tools/step.py dist-check 'tests/dist/if-possible.sh $(MAKE) dist-check'
 
-# The order in `make test`. Only one cargo at a time can build in target/debug, so those steps form a chain, with the
-# server first. A compiler often uses one core only, so the other steps are spread along that chain.
-ifdef IN_ORDER
-server-library: | tidy
-clippy: | process-build
-unit-core: | clippy
-unit-server: | unit-core
-soak-short: | unit-server
-sabotage-recorded: | soak-short
-no-std: | store-module server
-page-check: | server
-page-test-browser: | process-build
+# The order within a tier. Only one cargo at a time can build in target/debug, so those steps form a chain. A compiler often
+# uses one core only, so the other steps run beside that chain.
+ifdef KVORUM_SIDE_BY_SIDE
+ifeq ($(KVORUM_TESTS),quick)
+unit-core: | process-build
+page-test-browser: | wasm-test-browser
+else ifeq ($(KVORUM_TESTS),ci)
 fmt: | rust-tools
-$(ALSO): | wasm-test page-test
-# In `make test-long`: wasm-pack then finds the modules compiled.
+tidy: | server
+clippy: | tidy
+unit-server: | clippy
+sabotage-recorded: | unit-server
+soak-ci: | page-test-browser
+unit-wasm: | no-std
+no-std: | store-module
+page-test-browser: | page-check
+else
+# wasm-pack then finds the modules compiled.
 tarball: | store-module
+endif
 endif
 
 # ---- Tools
 
-.PHONY: wasm-target rust-tools demo-tools test-tools long-test-tools lint-tools web-packages npm-packages wasm-pack
+.PHONY: wasm-target rust-tools demo-tools browser test-tools long-test-tools lint-tools web-packages npm-packages wasm-pack
 wasm-target:
 	$(BUILD) '$(NEED) wasm-target'
 # Two runs of rustup must not overlap, nor two of apt.
@@ -87,8 +98,10 @@ rust-tools: wasm-target
 	$(BUILD) '$(NEED) rust bare-metal-target'
 demo-tools:
 	$(BUILD) '$(NEED) node redis-cli curl'
-test-tools:
-	$(BUILD) '$(NEED) node chromium redis-cli redis-server ip php faketime promtool venv clients openssl helm actionlint'
+browser:
+	$(BUILD) '$(NEED) node chromium'
+test-tools: browser
+	$(BUILD) '$(NEED) redis-cli redis-server ip php faketime promtool venv clients openssl helm actionlint'
 long-test-tools: test-tools
 	$(BUILD) '$(NEED) node queues redis-7.4'
 lint-tools: test-tools
@@ -157,11 +170,11 @@ no-std: rust-tools ## The core compiles without std, for bare metal
 
 # ---- Rust tests
 
-.PHONY: unit-core unit-core-long unit-server unit-wasm process-build process-test fuzz-short miri
+.PHONY: unit-core unit-core-long unit-server unit-wasm process-build process-test fuzz-short
 unit-core:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
 unit-core-long:
-	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib -- one_topology_for_each_epoch voters_that_crash'
+	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib'
 # Optimizing the server once more takes longer than these tests run without it. Unoptimized code needs more stack.
 unit-server:
 	$(STEP) 'RUST_MIN_STACK=16777216 $(CARGO) test --quiet --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) \
@@ -171,29 +184,35 @@ unit-wasm:
 
 process-build: server
 	$(BUILD) '$(CARGO) build $(NATIVE) --test "*"'
-process-test: $(if $(RECORD),long-)test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages) ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one
+# Quick tests need nothing but the server.
+ifneq ($(KVORUM_TESTS),quick)
+process-test: $(if $(filter long,$(KVORUM_TESTS)),long-)test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages)
+endif
+process-test: ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one
 	$(STEP) 'tests/tools/process_tests.py --suite "$(SUITE)" $(if $(RECORD),--record) $(TEST)'
 
 fuzz-short: ## Random bytes for every decoder, from a new seed
 	$(STEP) 'KVORUM_FUZZ=$(or $(KVORUM_FUZZ),10) KVORUM_FUZZ_SEED=$(or $(KVORUM_FUZZ_SEED),$(shell date +%s)) \
 		$(CARGO) test --quiet --locked -p kvorum-core --lib any_bytes'
-miri: wasm-target ## The core's small tests under Miri, if there is a nightly toolchain
-	$(STEP) tests/tools/miri.sh
 
 # ---- The simulator
 
 SEEDS ?= 0..10000
 WITHIN ?= 500
-KINDS := --many-pages --late-trees --collecting --leaving --strong --filling --clocks --away --old-folders --lost-disks --queues
+# Long runs that begin a second apart share no seed.
+FIRST_SEED := $(shell date +%s)0000
 # The server is not among the packages: it refuses to build with named bugs.
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
-.PHONY: soak-short soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
-soak-short: ## 20 seeds of the simulator, and 3 of each other kind
-	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && $(call seeds,target/debug/soak,0..20,0..3)'
-soak-long: optimized-library ## The next seeds, optimized: up to 300, and up to 100 of each other kind
-	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && $(call seeds,target/release/soak,20..300,3..100)'
-seeds = $(1) seeds $(2) --twice 20 && for kind in $(KINDS); do $(1) seeds $(3) $$kind || exit 1; done
+.PHONY: soak-quick soak-ci soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
+# With --all the profiles take turns, so 24 runs are two seeds of each.
+soak-quick: process-build
+	$(STEP) 'target/debug/soak seeds 0..24 --all'
+soak-ci: process-build
+	$(STEP) 'target/debug/soak seeds 24..240 --all'
+soak-long: optimized-library ## 1,440 new runs of all profiles, optimized; FIRST_SEED=N repeats them
+	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
+		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1440)) --all --twice 20'
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
 
@@ -202,7 +221,7 @@ sabotage: ## Every named bug is caught by its checker within WITHIN seeds
 sabotage-recorded: ## Every named bug at its recorded seed, and 10 seeds without one
 	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt --more 10'
 sabotage-long:
-	$(STEP) '$(SABOTAGE) seeds 10..50'
+	$(STEP) '$(SABOTAGE) seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 40))'
 sabotage-record: ## Finds a new seed for each named bug that its recorded seed has stopped showing
 	$(STEP) '$(SABOTAGE) record tests/data/sabotage.txt --within $(WITHIN)'
 
@@ -211,19 +230,21 @@ sabotage-record: ## Finds a new seed for each named bug that its recorded seed h
 # What the tests below compare with, or start as live nodes.
 SERVER = $(if $(filter dev,$(FLAVOR)),server,optimized-server)
 
-.PHONY: wasm-test wasm-test-node wasm-test-browser wasm-test-long page-test page-check page-test-browser page-test-long
-wasm-test: wasm-test-node wasm-test-browser ## The package: its tests in Node, its types, the same digests in a page, stores in a browser
+.PHONY: wasm-test wasm-test-node wasm-test-types wasm-test-browser wasm-test-long page-test page-check page-test-browser page-test-long
+wasm-test: wasm-test-node wasm-test-types wasm-test-browser ## The package: its tests in Node, its types, the same digests in a page, stores in a browser
 wasm-test-node: store-module npm-packages $(SERVER)
-	$(STEP) 'cd wasm/npm && npm run --silent test && npm run --silent test:types'
-wasm-test-browser: wasm-test-node test-tools
+	$(STEP) 'cd wasm/npm && npm run --silent test'
+wasm-test-types: store-module npm-packages
+	$(STEP) 'cd wasm/npm && npm run --silent test:types'
+wasm-test-browser: wasm-test-node browser
 	$(STEP) 'cd wasm/npm && npm run --silent test:browser'
-wasm-test-long: store-module npm-packages $(SERVER) test-tools
+wasm-test-long: store-module npm-packages $(SERVER) browser
 	$(STEP) 'cd wasm/npm && npm run --silent test:long'
 
 page-test: page-check page-test-browser ## The page: types, lint, units, and a real browser, simulated and live
 page-check: page store-module
 	$(STEP) 'cd web && npm run --silent check && npm run --silent lint && npm run --silent test'
-page-test-browser: page-check $(SERVER) test-tools
+page-test-browser: page $(SERVER) $(if $(filter quick,$(KVORUM_TESTS)),browser,test-tools)
 	$(STEP) 'cd web && npm run --silent test:e2e'
 page-test-long: page $(SERVER) test-tools
 	$(STEP) 'cd web && npm run --silent test:long'

@@ -17,7 +17,7 @@ pub mod wait;
 pub mod folders;
 pub mod network;
 
-/// `short` in `make test`, and `long` in `make test-long`: how often a test repeats a check, or with how much data.
+/// `short` in `make test` and `make ci`, and `long` in `make test-long`: how often a test repeats a check, or with how much data.
 pub fn short_or_long<T>(short: T, long: T) -> T {
     if std::env::var_os("KVORUM_TESTS").is_some_and(|run| run == "long") { long } else { short }
 }

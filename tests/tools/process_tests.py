@@ -4,7 +4,7 @@
 Most of them wait for nodes most of the time, so many run at once. tests/data/durations.txt says how long each takes and
 how much of a core it uses, and durations-long.txt the same with KVORUM_TESTS=long. That decides the order and the number
 at a time, never a result. A test whose name ends in `_on_a_quiet_machine` runs alone, after the others. No test runs
-twice. Those of tests/data/repeats.txt run only if they are named, or with KVORUM_TESTS=long.
+twice. KVORUM_TESTS selects tiers (tiers.py); a test that is named runs whatever its tier is.
 """
 
 from __future__ import annotations
@@ -23,10 +23,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
+from tiers import TIERS_OF_RUN, tier_of
+
 ROOT = Path(__file__).resolve().parents[2]
-IS_LONG = os.environ.get("KVORUM_TESTS") == "long"
-DURATIONS = ROOT / "tests" / "data" / ("durations-long.txt" if IS_LONG else "durations.txt")
-REPEATS = ROOT / "tests" / "data" / "repeats.txt"
+RUN = os.environ.get("KVORUM_TESTS", "short")
+DURATIONS = ROOT / "tests" / "data" / ("durations-long.txt" if RUN == "long" else "durations.txt")
 QUIET_SUFFIX = "_on_a_quiet_machine"
 # A test that runs longer than this hangs.
 TIMEOUT_S = 900
@@ -52,6 +53,7 @@ class Test:
     name: str
     program: str
     folder: Path
+    tier: str
     expected: Duration
 
     @property
@@ -76,8 +78,8 @@ class Result:
 
     @property
     def was_skipped(self) -> bool:
-        """The system does not allow what the test needs, such as a network namespace."""
-        return self.has_passed and "SKIPPED:" in self.output
+        """The system lacks what the test needs, such as a network namespace, or the test harness has ignored it."""
+        return self.has_passed and ("SKIPPED:" in self.output or "; 1 ignored;" in self.output)
 
 
 def read_durations() -> dict[str, Duration]:
@@ -85,10 +87,12 @@ def read_durations() -> dict[str, Duration]:
     return {label: Duration(float(seconds), float(cpu_seconds)) for seconds, cpu_seconds, label in rows}
 
 
-def write_durations(results: list[Result]) -> None:
+def write_durations(tests: list[Test], results: list[Result]) -> None:
+    """Tests that did not run keep their recorded durations."""
+    durations = read_durations() | {result.test.label: result.took for result in results}
     lines = ["# Seconds and CPU-seconds of each integration test, for their order. CONTRIBUTING.md says how to record."]
-    for result in sorted(results, key=lambda result: result.test.label):
-        lines.append(f"{result.took.seconds:.1f} {result.took.cpu_seconds:.1f} {result.test.label}")
+    for label in sorted(durations.keys() & {test.label for test in tests}):
+        lines.append(f"{durations[label].seconds:.1f} {durations[label].cpu_seconds:.1f} {label}")
     DURATIONS.write_text("\n".join(lines) + "\n")
 
 
@@ -109,7 +113,8 @@ def build(suite: str) -> Iterator[Test]:
             for line in subprocess.check_output([program, "--list", "--format", "terse"], text=True).splitlines():
                 name = line.rpartition(": ")[0]
                 expected = durations.get(f"{target}::{name}", Duration())
-                yield Test(target, name, program, Path(message["manifest_path"]).parent, expected)
+                tier = tier_of(Path(message["target"]["src_path"]), name)
+                yield Test(target, name, program, Path(message["manifest_path"]).parent, tier, expected)
 
 
 def start(test: Test) -> Running:
@@ -195,15 +200,22 @@ def main() -> int:
     parser.add_argument("--suite", default="*", help="build and run only this test target, such as `processes`")
     parser.add_argument("--jobs", type=int, default=cores * TESTS_PER_CORE, help="most tests at a time")
     parser.add_argument("--record", action="store_true", help=f"write {DURATIONS.relative_to(ROOT)}")
+    parser.add_argument("--list", action="store_true", help="print each test with its tier, and run none")
     options = parser.parse_args()
-    if options.record and (options.names or options.suite != "*"):
-        parser.error("--record needs all tests")
-    tests = [test for test in build(options.suite) if any(name in test.label for name in options.names or [""])]
-    if not (options.names or options.record or IS_LONG):
-        repeats = tuple(line for line in REPEATS.read_text().splitlines() if line and not line.startswith("#"))
-        tests = [test for test in tests if not test.label.startswith(repeats)]
+    if RUN not in TIERS_OF_RUN:
+        parser.error(f"KVORUM_TESTS must be one of {', '.join(TIERS_OF_RUN)}, not `{RUN}`")
+    if options.record and options.suite != "*":
+        parser.error("--record needs all suites")
+    built = list(build(options.suite))
+    tests = [test for test in built if any(name in test.label for name in options.names or [""])]
+    if options.list:
+        print("\n".join(sorted(f"{test.tier} {test.label}" for test in tests)))
+        return 0
+    if not options.names:
+        tests = [test for test in tests if test.tier in TIERS_OF_RUN[RUN]]
     if not tests:
-        parser.error(f"no test of the suite `{options.suite}` has {' or '.join(options.names)} in its name")
+        wanted = f"has {' or '.join(options.names)} in its name" if options.names else f"runs with KVORUM_TESTS={RUN}"
+        parser.error(f"no test of the suite `{options.suite}` {wanted}")
     results = run(tests, cores, options.jobs)
     failed = [result for result in results if not result.has_passed]
     skipped = sum(result.was_skipped for result in results)
@@ -211,7 +223,7 @@ def main() -> int:
         print(f"\n---- {result.test.label} ----\n{result.output.strip()}")
         print(f"repeat with: make process-test SUITE={result.test.suite} TEST={result.test.name}")
     if options.record:
-        write_durations(results)
+        write_durations(built, results)
     print(f"{len(results) - len(failed) - skipped} passed, {len(failed)} failed, {skipped} skipped")
     return int(bool(failed))
 

@@ -5,7 +5,7 @@ usage: step.py [--quiet] NAME COMMAND
 
 COMMAND is a line for the shell. With KVORUM_SIDE_BY_SIDE set, other steps run at the same time. The output then goes to
 target/steps/NAME.log and is printed in one piece at the end, with --quiet only if the step fails. Meanwhile a line now
-and then says how far the step is.
+and then says how far the step is. The tests that the output counts are reported to tally.py.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+
+import tally
 
 LOGS = Path(__file__).resolve().parents[2] / "target" / "steps"
 PROGRESS_EVERY_S = 20
@@ -60,6 +62,18 @@ def run_logged(name: str, command: str, log: Path) -> int:
             say(f"   {name}, {time.monotonic() - began:.0f} s: {progress(log)}")
 
 
+def run_shown(command: str) -> tuple[int, str]:
+    """Passes the output on as it comes, and returns it too. Outside a tier the command keeps the terminal."""
+    if tally.VARIABLE not in os.environ:
+        return subprocess.call(command, shell=True), ""
+    lines = []
+    with subprocess.Popen(command, shell=True, stdout=subprocess.PIPE, text=True, errors="replace") as child:
+        for line in child.stdout or []:
+            lines.append(line)
+            say(line.removesuffix("\n"))
+    return child.returncode, ESCAPES.sub("", "".join(lines))
+
+
 def main(arguments: list[str]) -> int:
     is_quiet = arguments[:1] == ["--quiet"]
     name, command = arguments[1:] if is_quiet else arguments
@@ -69,12 +83,16 @@ def main(arguments: list[str]) -> int:
     if os.environ.get("KVORUM_SIDE_BY_SIDE"):
         LOGS.mkdir(parents=True, exist_ok=True)
         log = LOGS / f"{name}.log"
+        if not is_quiet:
+            say(f"   {name}: running")
         status = run_logged(name, command, log)
+        printed = without_bars(log)
         if status != 0 or not is_quiet:
-            output = f"-- {name}: {command}\n{without_bars(log)}\n"
+            output = f"-- {name}: {command}\n{printed}\n"
     else:
         say(command)
-        status = subprocess.call(command, shell=True)
+        status, printed = run_shown(command)
+    tally.report(name, tally.counts_in(printed), has_failed=status != 0)
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     times = f"{time.monotonic() - began:.0f} s ({used.ru_utime + used.ru_stime:.0f} CPU-s)"
     say(f"{output}== {name}: {'done in' if status == 0 else 'FAILED after'} {times}")

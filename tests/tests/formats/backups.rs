@@ -1,4 +1,6 @@
 //! Backups of released builds are verified and restored.
+//!
+//! Tier: quick
 
 use crate::folders::Folders;
 use kvorum_tests::folders::{Row, ask};
@@ -30,11 +32,13 @@ fn a_stream_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections-stream"));
 }
 
+// Tier: ci
 #[test]
 fn a_backup_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections"));
 }
 
+// Tier: ci
 #[test]
 fn a_stream_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections-stream"));

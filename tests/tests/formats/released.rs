@@ -13,6 +13,7 @@ macro_rules! released {
     ($($module:ident: $format:literal $name:literal,)*) => {
         const NAMED: &[(u32, &str)] = &[$(($format, $name)),*];
         $(mod $module {
+            // Tier: quick
             #[test]
             fn opens_whole_and_goes_on() {
                 super::opens_whole_and_goes_on(super::Folders::named($format, $name));
@@ -89,6 +90,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 }
 
 /// Folders that somebody puts into `tests/data` are tested without a line above.
+// Tier: quick
 #[test]
 fn all_other_folders_open_whole_too() {
     let formats = entries(data_of(0).parent().unwrap())

@@ -1,4 +1,6 @@
 //! `BLPOP` and its kin: who is woken, and how a wait ends.
+//!
+//! Tier: quick
 
 use crate::journals::{client, converse, shown};
 use kvorum_tests::cluster::Cluster;

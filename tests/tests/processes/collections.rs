@@ -26,6 +26,7 @@ fn random_commands_get_the_answers_of_redis_7_0() {
     compare_with("redis-server", "1..8");
 }
 
+// Tier: long
 #[test]
 fn random_commands_get_the_answers_of_redis_7_4() {
     let redis_server = root().join(".tools/redis-7.4/bin/redis-server");
@@ -61,6 +62,7 @@ fn fill(client: &mut Client, command: &str, key: &str, count: usize, bytes: usiz
     }
 }
 
+// Tier: quick
 #[test]
 fn commands_on_keys_know_the_types() {
     let cluster = Cluster::start(4, &[]);
@@ -140,6 +142,7 @@ fn large_answers_keep_their_place_in_a_pipeline_and_too_large_ones_change_nothin
     assert!(client.ask(&["LRANGE", "{a}list", "0", "-1"]).unwrap().items() == vec![Reply::Bulk(value); 3]);
 }
 
+// Tier: quick
 #[test]
 fn large_collections_survive_kills_and_move_to_a_new_member() {
     let mut cluster = Cluster::start(3, &[]);

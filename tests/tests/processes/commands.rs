@@ -1,4 +1,6 @@
 //! Answers to Redis commands that client libraries and tools depend on.
+//!
+//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;

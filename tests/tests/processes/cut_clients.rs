@@ -1,5 +1,7 @@
 //! Stock clients with their defaults, while one node is cut off from the others for a minute: what they are told of
 //! their writes is true, and they can write again soon after.
+//!
+//! Tier: long
 
 use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;

@@ -71,7 +71,8 @@ fn the_chart_renders_the_manifest_and_sets_only_variables_that_exist() {
 #[test]
 fn the_workflow_passes_actionlint() {
     if let Some(folder) = folder_of("actionlint") {
-        run(folder.join("actionlint"), &[".github/workflows/publish.yml"]);
+        // It finds all workflows by itself.
+        run(folder.join("actionlint"), &[]);
     }
 }
 

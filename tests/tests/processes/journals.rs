@@ -58,6 +58,7 @@ fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
     restored
 }
 
+// Tier: quick
 #[test]
 fn keys_of_one_slot_change_in_one_step_through_any_node() {
     let cluster = Cluster::start(4, &[]);
@@ -288,6 +289,7 @@ fn assert_transfers_add_up(cluster: &mut Cluster, disturb: impl FnOnce(&mut Clus
     assert!(sum == 0 && count >= newest.load(Relaxed));
 }
 
+// Tier: long
 #[test]
 fn transfers_by_script_add_up_in_every_reading_and_in_a_backup_while_nodes_fail_come_and_go() {
     let mut cluster = Cluster::start(3, &[]);

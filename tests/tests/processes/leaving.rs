@@ -32,6 +32,7 @@ fn expect_left(cluster: &mut Cluster, index: usize) {
     assert!(refused.status.code() == Some(1) && complaint(&refused).contains("has left this cluster"));
 }
 
+// Tier: long
 #[test]
 fn three_nodes_become_six_and_three_again_under_load_and_nothing_is_lost() {
     let flags = ["--partitions", "128"];
@@ -81,6 +82,7 @@ fn three_nodes_become_six_and_three_again_under_load_and_nothing_is_lost() {
     outcome.assert_only_retryable();
 }
 
+// Tier: quick
 #[test]
 fn a_dead_node_is_removed_and_brings_nothing_back() {
     let flags = ["--partitions", "64"];

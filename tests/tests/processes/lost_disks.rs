@@ -108,6 +108,7 @@ fn a_node_whose_data_is_damaged_is_refilled_by_the_others() {
     cluster.wait_whole();
 }
 
+// Tier: long
 #[test]
 fn the_others_go_on_without_a_node_that_is_away_for_long_and_refill_it() {
     let mut cluster = Cluster::start(4, &["--away-max", "4s"]);

@@ -2,6 +2,8 @@
 //!
 //! `tests/clients/queues/run.py` runs the programs, asks for the kills and checks the jobs.
 //! `tests/tools/need.sh node queues` gets what it needs.
+//!
+//! Tier: long
 
 use crate::stock_clients::root;
 use kvorum_tests::cluster::{Cluster, Status};

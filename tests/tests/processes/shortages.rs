@@ -98,7 +98,9 @@ fn end(mut node: Node) {
 
 #[test]
 fn a_log_on_a_full_disk_costs_its_lines_only() {
-    let Ok(full) = OpenOptions::new().write(true).open("/dev/full") else { return };
+    let Ok(full) = OpenOptions::new().write(true).open("/dev/full") else {
+        return kvorum_tests::say("SKIPPED: this system has no /dev/full");
+    };
     let node = serves_without_log(full);
     assert!(node.metric("kvorum_log_lines_lost_total") > 0.0);
     end(node);

@@ -1,4 +1,6 @@
 //! Transactions, scripts and pipelines: what is one step, what shares syncs, and who waits for whom.
+//!
+//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::Node;
@@ -177,6 +179,7 @@ fn commands_about_the_node_run_at_exec() {
     );
 }
 
+// Tier: ci
 #[test]
 fn others_are_served_between_slow_scripts() {
     const SCRIPTS: usize = 20;

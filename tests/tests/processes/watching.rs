@@ -1,4 +1,6 @@
 //! What operators see and change while a node runs: slow commands, clients, settings.
+//!
+//! Tier: quick
 
 use super::users::{ask, play};
 use kvorum_tests::cluster::Cluster;

@@ -3,6 +3,7 @@
  *
  *   node test/browser.mjs [folder of the package]
  */
+// Tier: quick
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+// Tier: quick
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { Cluster, FLIGHT_FIELDS, KvorumError, MESSAGE_KINDS } from "kvorum";

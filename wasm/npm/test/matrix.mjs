@@ -1,12 +1,21 @@
 /**
- * Which tests belong to the short run (`make test`) and which to the long one (`make test-long`), for the package and the page.
- * A test is short unless it is a cell under `long` in a `matrix`.
+ * Which tests of the package and the page run with each value of `KVORUM_TESTS`. A cell under `long` in a `matrix` is in the
+ * tier `long`. All other tests are short: in the tier `quick` if their file has that mark, else in `ci`.
  */
 import process from "node:process";
 import { it as declare } from "node:test";
 
 const RUN = process.env.KVORUM_TESTS ?? "short";
-if (RUN !== "short" && RUN !== "long") throw new Error(`KVORUM_TESTS must be "short" or "long", not "${RUN}"`);
+if (!["quick", "ci", "short", "long"].includes(RUN)) throw new Error(`KVORUM_TESTS must be quick, ci, short or long, not "${RUN}"`);
+
+/**
+ * Whether a file has tests for this run. Only a matrix has long tests: other files would run their short ones again.
+ * @param {string} source
+ */
+export function hasTests(source) {
+  if (RUN === "long") return source.includes('/matrix.mjs"');
+  return RUN === "short" || RUN === (/^\/\/ Tier: quick$/m.test(source) ? "quick" : "ci");
+}
 
 /**
  * A test of the short run. A file with a matrix uses this one: that of `node:test` would run in both.
@@ -14,7 +23,7 @@ if (RUN !== "short" && RUN !== "long") throw new Error(`KVORUM_TESTS must be "sh
  * @param {() => unknown} body
  */
 export function it(name, body) {
-  if (RUN === "short") declare(name, body);
+  if (RUN !== "long") declare(name, body);
 }
 
 /**
@@ -23,7 +32,7 @@ export function it(name, body) {
  * @param {{ short?: Cell[], long: Cell[] }} cells
  */
 export function cellsOf(cells) {
-  return cells[RUN] ?? [];
+  return cells[RUN === "long" ? "long" : "short"] ?? [];
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Folders that released versions of the package wrote open whole. */
+// Tier: quick
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";

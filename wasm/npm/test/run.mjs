@@ -9,10 +9,9 @@ import { availableParallelism } from "node:os";
 import process from "node:process";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
+import { hasTests } from "./matrix.mjs";
 
-// Only a matrix has long tests. Other files would run their short ones again.
-const hasTests = (file) => process.env.KVORUM_TESTS !== "long" || /\/matrix\.mjs"/.test(readFileSync(file, "utf8"));
-const files = [...new Set(process.argv.slice(2))].filter(hasTests);
+const files = [...new Set(process.argv.slice(2))].filter((file) => hasTests(readFileSync(file, "utf8")));
 if (files.length === 0) throw new Error("no file with tests is named: node run.mjs FILE...");
 
 // One more than there are cores, for each file also waits: for a frame, a disk or a node.

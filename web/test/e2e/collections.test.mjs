@@ -1,4 +1,5 @@
 /** A live node whose database 0 holds a collection. */
+// Tier: quick
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

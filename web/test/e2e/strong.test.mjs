@@ -1,4 +1,5 @@
 /** A cluster whose keys a majority decides, in a real browser. */
+// Tier: quick
 import assert from "node:assert/strict";
 import { describe } from "node:test";
 import { matrix } from "../../../wasm/npm/test/matrix.mjs";

@@ -114,7 +114,7 @@ pub fn recorded(file: &str, more: u64) -> Result<bool, String> {
     }
     let is_clean = soak(0..more, super::profiles(&[]), u64::MAX);
     prepare()?;
-    let mut all_caught = true;
+    let mut missed = 0;
     for &bug in Bug::ALL {
         let seed = seeds.get(bug.name());
         let is_caught = seed.is_some_and(|seed| try_bug(bug, *seed) == Verdict::Caught);
@@ -124,12 +124,13 @@ pub fn recorded(file: &str, more: u64) -> Result<bool, String> {
             }
             None => println!("{bug}: no recorded seed"),
         }
-        all_caught &= is_caught;
+        missed += usize::from(!is_caught);
     }
-    if !all_caught {
+    if missed > 0 {
         println!("seeds move when the core changes: `make sabotage-record` finds new ones");
     }
-    Ok(is_clean && all_caught)
+    println!("{} passed, {missed} failed", Bug::ALL.len() - missed);
+    Ok(is_clean && missed == 0)
 }
 
 /// `soak record`: keeps the seeds that still show their bugs, and searches new ones for the others.
