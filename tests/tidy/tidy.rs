@@ -1,5 +1,8 @@
 //! House rules that a machine can check. Each message says what to do instead.
 
+mod tally;
+mod tiers;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -55,12 +58,55 @@ fn layer_of(file: &Path) -> Option<String> {
     rank(first).map(|_| first.to_string())
 }
 
-/// Lines of a file up to its tests, without comments.
+/// The numbered lines of a file, without comments and without the items under `#[cfg(test)]`.
 fn code_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    text.lines()
-        .take_while(|line| !line.starts_with("#[cfg(test)]"))
-        .enumerate()
-        .map(|(index, line)| (index + 1, line.split("//").next().unwrap_or_default()))
+    // Inside such an item: its indentation. rustfmt ends the item on a line that has the same.
+    let (mut skipped, mut is_block) = (None, false);
+    let lines = text.lines().map(|line| line.split("//").next().unwrap_or_default().trim_end());
+    (1..).zip(lines).filter(move |(_, line)| {
+        let indentation = line.len() - line.trim_start().len();
+        if skipped.is_none() && line.trim_start() == "#[cfg(test)]" {
+            skipped = Some(indentation);
+        }
+        let is_code = skipped.is_none();
+        if skipped == Some(indentation) {
+            // A string in a block may have lines without indentation.
+            let ends =
+                if is_block { line.trim_start().starts_with('}') } else { line.ends_with([';', '}', ',']) };
+            is_block |= line.ends_with('{');
+            if ends {
+                (skipped, is_block) = (None, false);
+            }
+        }
+        is_code
+    })
+}
+
+#[test]
+fn code_behind_test_items_is_read() {
+    let text = "\
+#[cfg(test)]
+mod tests; // A remark.
+first(); // A remark.
+impl Second {
+    #[cfg(test)]
+    #[inline]
+    fn helper(
+        a: u8,
+    ) -> u8 {
+        a.unwrap();
+    }
+}
+#[cfg(test)]
+mod more {
+    #[cfg(test)]
+    const TEXT: &str = \"
+\";
+    fn other() {}
+}
+last();";
+    let read: Vec<_> = code_lines(text).collect();
+    assert_eq!(read, [(3, "first();"), (4, "impl Second {"), (12, "}"), (20, "last();")]);
 }
 
 fn is_test_file(file: &Path) -> bool {
