@@ -7,7 +7,7 @@
 //! | --- | --- | --- | --- | --- | --- | --- |
 //! | 0 | 0 | 2 | 1 | 1 | 1 | commit 4253a3f |
 //! | 1 | 1 | 3 | 1 | 1 | 1 to 4 | commit 8a31f71 |
-//! | 2 | 2 | 4 | 1 | 1 | 1 to 6 | not released yet |
+//! | 2 | 2 | 4 | 1 | 1 | 1 to 6 | commit d03cecc8 |
 //! | n | n | n + 2 | n + 1 | n + 1 | | |
 //!
 //! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/store/record.rs`), and what a
