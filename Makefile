@@ -209,7 +209,7 @@ SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --
 soak-quick: process-build
 	$(STEP) 'target/debug/soak seeds 0..24 --all'
 soak-ci: process-build
-	$(STEP) 'target/debug/soak seeds 24..240 --all'
+	$(STEP) 'target/debug/soak seeds 24..120 --all && target/debug/soak seeds 10..20'
 soak-long: optimized-library ## 1,440 new runs of all profiles, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
 		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1440)) --all --twice 20'

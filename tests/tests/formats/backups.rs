@@ -1,6 +1,4 @@
 //! Backups of released builds are verified and restored.
-//!
-//! Tier: quick
 
 use crate::folders::Folders;
 use kvorum_tests::folders::{Row, ask};
@@ -22,6 +20,7 @@ fn a_backup_of_strings_by_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/three-members"));
 }
 
+// Tier: quick
 #[test]
 fn a_backup_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections"));
@@ -32,13 +31,11 @@ fn a_stream_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections-stream"));
 }
 
-// Tier: ci
 #[test]
 fn a_backup_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections"));
 }
 
-// Tier: ci
 #[test]
 fn a_stream_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections-stream"));

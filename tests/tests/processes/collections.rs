@@ -142,7 +142,6 @@ fn large_answers_keep_their_place_in_a_pipeline_and_too_large_ones_change_nothin
     assert!(client.ask(&["LRANGE", "{a}list", "0", "-1"]).unwrap().items() == vec![Reply::Bulk(value); 3]);
 }
 
-// Tier: quick
 #[test]
 fn large_collections_survive_kills_and_move_to_a_new_member() {
     let mut cluster = Cluster::start(3, &[]);

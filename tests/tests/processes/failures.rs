@@ -130,7 +130,6 @@ fn of_five_nodes_fallbacks_hold_hints_for_a_stalled_one_and_hand_them_over_on_a_
     rounds(5, Fault::Stop);
 }
 
-// Tier: quick
 #[test]
 fn everything_acknowledged_is_there_after_all_three_were_killed_at_once() {
     let mut cluster = Cluster::start(3, &[]);

@@ -58,7 +58,6 @@ fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
     restored
 }
 
-// Tier: quick
 #[test]
 fn keys_of_one_slot_change_in_one_step_through_any_node() {
     let cluster = Cluster::start(4, &[]);

@@ -1,6 +1,4 @@
 //! Keyspaces are made and changed while the cluster serves, and the command line reads and writes keys of each.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};

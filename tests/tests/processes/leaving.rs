@@ -82,7 +82,6 @@ fn three_nodes_become_six_and_three_again_under_load_and_nothing_is_lost() {
     outcome.assert_only_retryable();
 }
 
-// Tier: quick
 #[test]
 fn a_dead_node_is_removed_and_brings_nothing_back() {
     let flags = ["--partitions", "64"];

@@ -1,6 +1,4 @@
 //! Pub/sub: a subscriber gets every message in order, from any node, or it is disconnected.
-//!
-//! Tier: quick
 
 use crate::blocking::{next, send};
 use crate::journals::{client, converse};
@@ -191,7 +189,6 @@ fn a_subscriber_whose_node_has_missed_messages_is_disconnected() {
     assert_eq!(receive(&mut staying, 1), 1);
 }
 
-// Tier: ci
 #[test]
 fn a_cut_disconnects_the_subscribers_on_both_sides() {
     in_own_network("pubsub::a_cut_disconnects_the_subscribers_on_both_sides", |network| {

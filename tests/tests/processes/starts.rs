@@ -1,6 +1,4 @@
 //! Starts: what a node answers before it serves, an interrupted start, and a first node that has lost its disk.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
@@ -9,7 +7,6 @@ use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until;
 
 /// The questions must arrive within the second in which a first start listens for an older cluster.
-// Tier: ci
 #[test]
 fn who_asks_a_new_node_at_once_is_answered_as_soon_as_it_serves_on_a_quiet_machine() {
     let dir = tempfile::tempdir().unwrap();
@@ -49,7 +46,6 @@ fn a_start_can_be_ended_before_it_is_done() {
 }
 
 /// The other members must connect within the second in which a first start listens for them.
-// Tier: ci
 #[test]
 fn a_first_node_without_its_disk_hears_its_old_cluster_and_begins_no_new_one_on_a_quiet_machine() {
     let mut cluster = Cluster::start(3, &[]);

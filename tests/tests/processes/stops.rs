@@ -1,7 +1,5 @@
 //! Requests that a node cannot finish, because it stops or other owners are silent. Clients are told which were done,
 //! which were not, and which are in doubt.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
@@ -26,7 +24,6 @@ fn bulk(address: std::net::SocketAddr, keys: usize) -> serde_json::Value {
 }
 
 /// The requests must arrive before the failure detector declares the paused nodes down.
-// Tier: ci
 #[test]
 fn a_bulk_says_of_each_write_what_is_known_of_it_on_a_quiet_machine() {
     let mut cluster = Cluster::start(3, &["--request-time", "900"]);
@@ -74,7 +71,6 @@ fn clients_of_a_node_that_stops_are_answered_and_then_told() {
 }
 
 /// The write must arrive before the failure detector declares the paused nodes down.
-// Tier: ci
 #[test]
 fn a_write_over_http_that_a_stop_overtakes_is_not_called_undone_on_a_quiet_machine() {
     let mut cluster = Cluster::start(3, &[]);

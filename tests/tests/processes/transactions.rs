@@ -1,6 +1,4 @@
 //! Transactions, scripts and pipelines: what is one step, what shares syncs, and who waits for whom.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::Node;
@@ -179,7 +177,6 @@ fn commands_about_the_node_run_at_exec() {
     );
 }
 
-// Tier: ci
 #[test]
 fn others_are_served_between_slow_scripts() {
     const SCRIPTS: usize = 20;
