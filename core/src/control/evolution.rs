@@ -162,9 +162,7 @@ impl Wishes<'_> {
     }
     /// Whether the settings of a keyspace can change now.
     fn can_furnish(&self, topology: &Topology, wish: &KeyspaceWish) -> bool {
-        // Only operators of servers change keyspaces: the module for WebAssembly need not hold the error texts.
-        cfg!(not(target_arch = "wasm32"))
-            && !wish.is_done(topology)
+        !wish.is_done(topology)
             && (self.extension.is_in_force() || !wish.is_single)
             && wish.obstacle(topology, |id| self.is_down(id)).is_none()
     }

@@ -19,8 +19,8 @@ use super::world::{Event, World};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::{Blocked, Ending, Op, Refusal, Reply, Request, RequestId};
 use crate::node::Input;
-use crate::value::{HAS_COLLECTIONS, Item, Outcome, Response};
-use alloc::{boxed::Box, format, string::String, sync::Arc, vec, vec::Vec};
+use crate::value::{Item, Outcome, Response};
+use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
 use keys::{QUEUE_COUNT, call, element_of, key, list_key, number_in, op, queue_of, word};
@@ -32,9 +32,6 @@ const QUIET_COUNT: usize = 2;
 const WORKER_COUNT: usize = 6;
 /// The longest pause between two turns of these clients.
 const PAUSE_MAX: Micros = Micros::from_millis(50);
-
-/// The clients of the queues, if a run has them. Without collections the array is empty, so that none of their code is linked.
-pub(super) type MaybeWorkers = [Option<Box<Workers>>; HAS_COLLECTIONS as usize];
 
 /// A node, and which of its lives.
 type Life = (NodeIndex, u32);
@@ -117,20 +114,18 @@ impl Options {
 impl World {
     /// Lends the clients of the queues, if there are any, and reports what they find.
     fn with_workers(&mut self, work: impl FnOnce(&mut Workers, &mut World) -> Judged) {
-        let Some(mut workers) = self.workers.first_mut().and_then(Option::take) else { return };
+        let Some(mut workers) = self.workers.take() else { return };
         if let Err((checker, text)) = work(&mut workers, self)
             && !(self.rescue.is_loss_accepted && matches!(checker, Checker::C1 | Checker::C2))
         {
             self.violations.push(Violation { checker, at: self.now, text });
         }
-        if let Some(place) = self.workers.first_mut() {
-            *place = Some(workers);
-        }
+        self.workers = Some(workers);
     }
     /// The load begins.
     pub(super) fn start_workers(&mut self) {
-        if let Some(place) = self.workers.first_mut().filter(|_| self.options.has_queues)
-            && !place.get_or_insert_with(|| Workers::new(self.options.seed).into()).has_next_turn
+        if self.options.has_queues
+            && !self.workers.get_or_insert_with(|| Workers::new(self.options.seed).into()).has_next_turn
         {
             self.let_workers_act();
         }
@@ -141,7 +136,7 @@ impl World {
     }
     /// Takes a reply if it is for a client of the queues, else gives it back.
     pub(super) fn on_worker_reply(&mut self, id: RequestId, reply: Reply) -> Option<Reply> {
-        if !HAS_COLLECTIONS || id.0 < FIRST_ID {
+        if id.0 < FIRST_ID {
             return Some(reply);
         }
         self.with_workers(|workers, world| workers.on_reply(world, id, reply));

@@ -30,7 +30,7 @@ use super::rescue::Rescue;
 use super::script::{Action, DiskMood, Line, NodeIndex, Script};
 use super::swarm::Options;
 use super::verdict::{Checker, Violation};
-use super::workers::MaybeWorkers;
+use super::workers::Workers;
 use crate::base::BTreeMap;
 use crate::base::trace::{Kind, TraceHash, push_record, records, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
@@ -38,6 +38,7 @@ use crate::control::{Destination, Leave, Notice};
 use crate::data::{RequestId, Work};
 use crate::message::PeerMessage;
 use crate::node::{Input, Output};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -104,7 +105,7 @@ pub struct World {
     pub(super) hosts: Vec<Host>,
     pub(super) clients: Vec<Client>,
     pub(super) banks: Banks,
-    pub(super) workers: MaybeWorkers,
+    pub(super) workers: Option<Box<Workers>>,
     pub(super) habits: Habits,
     /// Operations a second, all clients together.
     pub(super) load: u32,
@@ -175,7 +176,7 @@ impl World {
             hosts: hosts.collect(),
             clients: clients.collect(),
             banks: Banks::new(options.seed),
-            workers: MaybeWorkers::default(),
+            workers: None,
             habits: match () {
                 () if is_stubborn => habits.stubborn(),
                 () if is_hasty => habits.hasty(),

@@ -2,8 +2,7 @@
 
 use super::collections::{copy_of, restore};
 use super::{
-    ANSWER_BYTES_MAX, Call, Draft, Effect, HAS_COLLECTIONS, ITEM_BYTES, Kind, Lifetime, Misfit, Outcome,
-    Stop, Update, When,
+    ANSWER_BYTES_MAX, Call, Draft, Effect, ITEM_BYTES, Kind, Lifetime, Misfit, Outcome, Stop, Update, When,
 };
 use crate::base::{DecodeError, Reader, Writer};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
@@ -87,7 +86,7 @@ impl Command {
             Command::SetAll { pairs, .. } => {
                 pairs.iter().skip(1).step_by(2).map(Bytes::len).max().unwrap_or(0)
             }
-            Command::Call(call, _) if HAS_COLLECTIONS => call.value_bytes(),
+            Command::Call(call, _) => call.value_bytes(),
             _ => 0,
         }
     }
@@ -134,8 +133,7 @@ impl Command {
             Command::Count { keys, deletes } => count(draft, keys, *deletes),
             Command::SetAll { pairs, only_if_absent } => set_all(draft, pairs, *only_if_absent),
             Command::Copy { keys, replaces, moves } => copy(draft, keys, *replaces, *moves),
-            Command::Call(call, _) if HAS_COLLECTIONS => call.run(draft),
-            Command::Call(..) => Err(Stop::Unreadable),
+            Command::Call(call, _) => call.run(draft),
             Command::Script(script) => interpreter
                 .map_or(Err(Stop::NotInMemory), |interpreter| run_script(draft, script, interpreter)),
         };
@@ -151,9 +149,7 @@ impl Command {
             }
             Command::Call(call, _) => {
                 w.u8(6);
-                return if HAS_COLLECTIONS {
-                    call.encode(w)
-                };
+                return call.encode(w);
             }
             Command::GetAll(keys) => ([1, 0], keys),
             Command::Count { keys, deletes } => ([2, u8::from(*deletes)], keys),
@@ -175,7 +171,7 @@ impl Command {
         if kind == 0 {
             return Ok(Command::Update(r.owned()?, Update::decode(r)?));
         }
-        if kind == 6 && HAS_COLLECTIONS {
+        if kind == 6 {
             return Ok(Command::of(Arc::new(Call::decode(r)?)));
         }
         let (flags, words) = (r.u8()?, decode_words(r)?);
@@ -209,7 +205,7 @@ fn decode_words(r: &mut Reader<'_>) -> Result<Vec<Bytes>, DecodeError> {
 fn run_update(draft: &mut Draft<'_>, key: &[u8], update: &Update) -> Result<Outcome, Stop> {
     let entry = if update.depends_on_value() { draft.find(key)? } else { draft.find_to_replace(key)? };
     let kind = entry.live.as_ref().map_or(Kind::String, |held| held.kind);
-    if HAS_COLLECTIONS && kind != Kind::String && update.needs_string() {
+    if kind != Kind::String && update.needs_string() {
         return Ok(Outcome::Misfit(Misfit::WrongType));
     }
     let now_ms = if matches!(update.lifetime(), Some(Lifetime::For(_))) { draft.agreed_ms()? } else { 0 };
@@ -279,7 +275,7 @@ fn copy(
     if source == target {
         return Ok(Outcome::Done { existed });
     }
-    if HAS_COLLECTIONS && !moves && held.kind != Kind::String {
+    if !moves && held.kind != Kind::String {
         let held = copy_of(draft, source)?.ok_or(Stop::Unreadable)?;
         return restore(draft, target, held).map(|()| Outcome::Done { existed });
     }

@@ -6,7 +6,7 @@
 use super::layout::{
     End, Held, Kind, Totals, Version, element_record, end_in, end_record, hash_of, key_record,
 };
-use super::{ANSWER_BYTES_MAX, Entries, Gaps, HAS_COLLECTIONS, MESSAGE_BYTES_MAX, Span, WriteSet};
+use super::{ANSWER_BYTES_MAX, Entries, Gaps, MESSAGE_BYTES_MAX, Span, WriteSet};
 use crate::base::{BTreeMap, Random, Reader, Writer};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -227,7 +227,7 @@ impl<'a> Draft<'a> {
         let later = core::mem::replace(&mut self.latest, self.earlier.pop().unwrap_or_default());
         if keeps {
             self.latest.append(later);
-        } else if HAS_COLLECTIONS {
+        } else {
             self.gaps = Gaps::default();
         }
     }
@@ -322,9 +322,7 @@ impl<'a> Draft<'a> {
             .zip(record.as_ref())
             .map(|(held, record)| Stored::of(&record_key, record, held))
             .unwrap_or_default();
-        if let Some(elements) =
-            elements.filter(|old| HAS_COLLECTIONS && kept.is_none_or(|kept| kept.id != old.id))
-        {
+        if let Some(elements) = elements.filter(|old| kept.is_none_or(|kept| kept.id != old.id)) {
             self.drop_elements(elements)?;
         }
         let (old, set) = (stored.unwrap_or_default(), &mut self.latest);
@@ -471,7 +469,7 @@ impl<'a> Draft<'a> {
     }
     fn sweep_key(&mut self, end: End, key: &[u8], size: &[u8]) -> Result<(), Stop> {
         match Reader::new(size).varint().unwrap_or(0) {
-            0 if HAS_COLLECTIONS => {
+            0 => {
                 let entry = self.entry(key)?;
                 self.remove_expired(end, key, entry.stored.unwrap_or_default(), entry.elements)
             }
@@ -485,7 +483,7 @@ impl<'a> Draft<'a> {
         stored: Stored,
         elements: Option<Elements>,
     ) -> Result<(), Stop> {
-        match elements.filter(|_| HAS_COLLECTIONS) {
+        match elements {
             Some(elements) => self.drop_elements(elements)?,
             None => self.latest.freed_bytes += stored.bytes,
         }

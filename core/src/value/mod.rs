@@ -17,7 +17,7 @@ mod transaction;
 mod update;
 mod write_set;
 
-pub use collections::{Call, Definition, Effect, HAS_COLLECTIONS, Item, Response, Shape, Waiting};
+pub use collections::{Call, Definition, Effect, Item, Response, Shape, Waiting};
 pub use command::{Command, Interpreter, Script};
 pub use content::{Content, Request};
 pub use decimal::Decimal;

@@ -57,7 +57,7 @@ impl Transaction {
     }
     /// Whether it may read elements, which are known only once their keys are.
     pub fn has_calls(&self) -> bool {
-        super::HAS_COLLECTIONS && self.commands.iter().any(|command| matches!(command, Command::Call(..)))
+        self.commands.iter().any(|command| matches!(command, Command::Call(..)))
     }
     /// Whether it may change anything.
     #[inline]

@@ -1,6 +1,6 @@
 //! The changes of records that commands have made: what becomes a step.
 
-use super::{HAS_COLLECTIONS, Span, Totals};
+use super::{Span, Totals};
 use crate::base::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -51,7 +51,7 @@ impl WriteSet {
     #[inline]
     pub(super) fn get(&self, record_key: &[u8]) -> Option<Option<Bytes>> {
         let is_removed = || self.removed.iter().any(|span| span.contains(record_key));
-        self.changes.get(record_key).cloned().or_else(|| (HAS_COLLECTIONS && is_removed()).then_some(None))
+        self.changes.get(record_key).cloned().or_else(|| is_removed().then_some(None))
     }
     /// Its changes of single records in a span that is not reversed.
     pub(super) fn within(&self, span: &Span) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> {
@@ -66,7 +66,7 @@ impl WriteSet {
         if self.bytes == 0 {
             (self.removed, self.changes, self.bytes) = (later.removed, later.changes, later.bytes);
         } else {
-            later.removed.into_iter().filter(|_| HAS_COLLECTIONS).for_each(|span| self.remove(span));
+            later.removed.into_iter().for_each(|span| self.remove(span));
             later.changes.into_iter().for_each(|(record_key, record)| self.insert(record_key, record));
         }
         (self.totals, self.adds) = (later.totals, self.adds || later.adds);

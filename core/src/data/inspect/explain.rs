@@ -19,9 +19,6 @@ pub fn explain(
     wall_ms: u64,
 ) -> String {
     let mut json = String::new();
-    if cfg!(target_arch = "wasm32") {
-        return json; // Only servers are asked this: the module for WebAssembly need not hold the words.
-    }
     let slot = slot_of(key).0;
     let walk = view.topology.walk(partition);
     let owners = view.partition(partition).map_or(&[][..], |state| &state.owners);

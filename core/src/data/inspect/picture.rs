@@ -6,7 +6,7 @@ use crate::data::store::key::{self, Bound, cell_of_hint, place_of};
 use crate::data::store::{cell_of, read_cell};
 use crate::lsm::{self, BlockCache, ReadAnswer, ReadPlace};
 use crate::storage::Storage;
-use crate::value::{HAS_COLLECTIONS, Held, Kind};
+use crate::value::{Held, Kind};
 use crate::version::Cell;
 use alloc::format;
 use alloc::string::String;
@@ -202,8 +202,7 @@ pub fn copies(
     let mut collection = None;
     let mut look = |key: &[u8]| -> Result<Option<Cell>, lsm::Error> {
         let found = cx.store.read_now(key, storage, cache)?;
-        if HAS_COLLECTIONS
-            && let Some(held) = found.as_ref().and_then(|bytes| Held::of_record(bytes).ok())
+        if let Some(held) = found.as_ref().and_then(|bytes| Held::of_record(bytes).ok())
             && let Some(shape) = held.shape()
         {
             collection = Some((held.kind, shape.length));

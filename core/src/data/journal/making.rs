@@ -10,8 +10,8 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
 use crate::message::{Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Draft, Entries, HAS_COLLECTIONS, Interpreter, MESSAGE_BYTES_MAX, Records,
-    Span, Stop, Time, Totals, Verdict, Version, WriteSet,
+    ANSWER_BYTES_MAX, Answers, Draft, Entries, Interpreter, MESSAGE_BYTES_MAX, Records, Span, Stop, Time,
+    Totals, Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -58,7 +58,7 @@ impl Records for Source<'_> {
         })
     }
     fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
-        let tables = self.tables.as_deref_mut().filter(|_| HAS_COLLECTIONS).ok_or(Stop::NotInMemory)?;
+        let tables = self.tables.as_deref_mut().ok_or(Stop::NotInMemory)?;
         self.cx.store.scan_elements(&mut self.cx.out, (self.id, tables), span, reverse, limit)
     }
 }

@@ -54,7 +54,7 @@ use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, Rando
 use crate::message::{DataMessage, HAS_REGISTERS, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
-use crate::value::{Command, HAS_COLLECTIONS, Stop, Transaction};
+use crate::value::{Command, Stop, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{collections::VecDeque, vec::Vec};
 use asking::{Asked, Line};
@@ -189,7 +189,7 @@ impl Journals {
         }
         let key = op.key().map_or(&[][..], |key| key);
         let id = JournalId { partition: cx.view().partition_of(keyspace, key), keyspace };
-        if HAS_COLLECTIONS && let Op::Wait(wait) = op {
+        if let Op::Wait(wait) = op {
             return self.waiters.park(cx, id, client.id, *wait);
         }
         if matches!(op, Op::Command(_) | Op::Together(_))
@@ -251,10 +251,10 @@ impl Journals {
                 return self.on_fetch(cx, asker, from, cursor, bytes_max);
             }
             Word::Page(page) => return self.on_fetched(cx, asker, *page),
-            Word::Watch { hash, kind } if HAS_COLLECTIONS => {
+            Word::Watch { hash, kind } => {
                 return self.waiters.on_watch(cx, asker, hash, kind);
             }
-            Word::Wake { hash, kind, count } if HAS_COLLECTIONS => {
+            Word::Wake { hash, kind, count } => {
                 return self.waiters.on_wake(cx, (asker.id, hash, kind), count);
             }
             Word::Inherit { after } => return self.on_inherit(cx, asker, since, after),
@@ -349,15 +349,11 @@ impl Journals {
         self.begin_sweeps(cx);
         self.begin_imports(cx);
         self.heirs.forget_old(cx);
-        if HAS_COLLECTIONS {
-            self.waiters.tick(cx);
-        }
+        self.waiters.tick(cx);
     }
     /// The time of a blocked client is over.
     pub fn end_waits(&mut self, cx: &mut Context) {
-        if HAS_COLLECTIONS {
-            self.waiters.on_timer(cx);
-        }
+        self.waiters.on_timer(cx);
     }
 
     /// Has the records of a transaction read that memory does not know: its keys, and once a key is known the elements that a command
@@ -378,9 +374,7 @@ impl Journals {
         for command in &transaction.commands {
             for (at, key) in command.keys().enumerate() {
                 let record = read(cx, cx.store.engine_key_of(id, key));
-                if let (Command::Call(call, _), Some(record), 0, true) =
-                    (command, record, at, HAS_COLLECTIONS)
-                {
+                if let (Command::Call(call, _), Some(record), 0) = (command, record, at) {
                     call.wanted(&record)
                         .iter()
                         .for_each(|element| drop(read(cx, cx.store.record_key(id, element))));

@@ -12,7 +12,7 @@ use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timers::Timer;
 use crate::message::JournalWord as Word;
-use crate::value::{HAS_COLLECTIONS, Held, Kind, key_in};
+use crate::value::{Held, Kind, key_in};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -128,7 +128,7 @@ impl Waiters {
         id: JournalId,
         changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
     ) {
-        if !HAS_COLLECTIONS || (self.queues.is_empty() && self.watchers.is_empty()) {
+        if self.queues.is_empty() && self.watchers.is_empty() {
             return;
         }
         for (record_key, record) in changes {

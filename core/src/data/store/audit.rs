@@ -12,7 +12,7 @@ use crate::base::BTreeMap;
 use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
 use crate::lsm::{self, BlockCache, Db, Lookup, ScanRange};
 use crate::storage::Storage;
-use crate::value::{HAS_COLLECTIONS, key_in};
+use crate::value::key_in;
 use crate::version::Hlc;
 use bytes::Bytes;
 
@@ -40,9 +40,7 @@ impl Audit {
         self.cells.extend(other.cells);
         self.hints.extend(other.hints);
         self.roots.extend(other.roots);
-        if HAS_COLLECTIONS {
-            self.journals.extend(other.journals);
-        }
+        self.journals.extend(other.journals);
         self.repaired.join(&other.repaired);
     }
     /// Opens the engine in `storage` and reads it all.
@@ -102,13 +100,11 @@ impl Audit {
                         .cells
                         .insert((id.partition, id.keyspace, record_key.slice_ref(key)), record.clone());
                 }
-                if HAS_COLLECTIONS {
-                    audit
-                        .journals
-                        .entry((id.partition, id.keyspace))
-                        .or_default()
-                        .insert(record_key, record.clone());
-                }
+                audit
+                    .journals
+                    .entry((id.partition, id.keyspace))
+                    .or_default()
+                    .insert(record_key, record.clone());
             })?;
         }
         Ok(audit)

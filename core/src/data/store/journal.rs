@@ -19,7 +19,7 @@ use crate::base::{
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, Step, StepId, Summary};
 use crate::storage::Storage;
-use crate::value::{HAS_COLLECTIONS, Held, Totals, element_in, end_record, key_in};
+use crate::value::{Held, Totals, element_in, end_record, key_in};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
@@ -260,7 +260,7 @@ pub(super) fn verify(
         sum = sum.wrapping_add(checksum_seeded(record, checksum(record_key)));
         visit(engine_key.slice_ref(record_key), record);
         let Some((hash, key)) = key_in(record_key) else {
-            let element = element_in(record_key).filter(|_| HAS_COLLECTIONS);
+            let element = element_in(record_key);
             balance = balance.wrapping_sub(element.map_or(checksum(record_key), |(id, _)| weight_of(id)));
             return Ok(());
         };

@@ -8,9 +8,7 @@ use crate::base::{Bug, Micros, PartitionId, Writer};
 use crate::data::io::{Outbox, Tables};
 use crate::lsm::{self, Purpose, ScanPage, ScanRange};
 use crate::message::{Ballot, Head, Step, StepId};
-use crate::value::{
-    Entries, Gaps, HAS_COLLECTIONS, Span, Stop, WriteSet, after, element_in, hash_of, key_record,
-};
+use crate::value::{Entries, Gaps, Span, Stop, WriteSet, after, element_in, hash_of, key_record};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -392,7 +390,7 @@ impl Store {
         changes: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
     ) {
         let key = &mut self.journals.scratch;
-        for span in removed.iter().filter(|_| HAS_COLLECTIONS) {
+        for span in removed.iter() {
             push_record_key(key, id, copy, &[]);
             let Span { from, to } = span.behind(key);
             self.batch.delete_range(&from, &to);
@@ -401,7 +399,7 @@ impl Store {
         for (record_key, record) in changes {
             push_record_key(key, id, copy, record_key);
             self.reads.on_written(key);
-            if HAS_COLLECTIONS && record.is_some() && element_in(record_key).is_some() {
+            if record.is_some() && element_in(record_key).is_some() {
                 self.journals.gaps.on_put(key);
             }
             match record {

@@ -5,7 +5,7 @@ use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader,
 use crate::message::Ballot;
 use crate::message::data::{read_refused, refused};
 use crate::message::space::{read_members, write_members};
-use crate::value::{HAS_COLLECTIONS, Kind, Transaction};
+use crate::value::{Kind, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -202,7 +202,7 @@ impl Word {
                 let (from, next) = (r.varint_u32()?, r.varint()?.checked_sub(1).map(|next| next as u32));
                 Word::Keys { from, next, looked_at: r.varint_u32()?, entries: read_pairs(r)? }
             }
-            tag @ (23 | 24) if HAS_COLLECTIONS => {
+            tag @ (23 | 24) => {
                 let (hash, kind) = (r.varint()?, Kind::of(r.u8()?).ok_or(r.error("the type of a value"))?);
                 if tag == 23 {
                     Word::Watch { hash, kind }

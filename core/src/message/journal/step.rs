@@ -12,7 +12,7 @@
 
 use crate::base::{DecodeError, Reader, Writer};
 use crate::message::Ballot;
-use crate::value::{HAS_COLLECTIONS, Span, Totals, WriteSet};
+use crate::value::{Span, Totals, WriteSet};
 use crate::version::{Actor, Hlc};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -153,7 +153,7 @@ impl Step {
         let mut removed = Vec::new();
         for _ in 0..r.count(2)? {
             let span = Span::new(r.bytes()?, r.bytes()?);
-            if !HAS_COLLECTIONS || span.is_empty() {
+            if span.is_empty() {
                 return Err(r.error("a span of records"));
             }
             removed.push(span);

@@ -106,7 +106,7 @@ mod tests {
         world.run_until(end + LAST_ANSWERS);
         world.judge();
         assert_eq!(world.violations(), []);
-        let workers = world.workers[0].as_ref().unwrap();
+        let workers = world.workers.as_ref().unwrap();
         let places = vec![Places::default(); workers.jobs.count()];
         let waits: Vec<_> = workers.jobs.waits_beside(&places, Micros::from_secs(4)).collect();
         assert!(waits.len() > 100, "{} jobs were waited for", waits.len());

@@ -72,7 +72,7 @@ impl Held {
     /// `None` for a string.
     #[inline]
     pub fn shape(&self) -> Option<Shape> {
-        let is_collection = super::HAS_COLLECTIONS && self.kind != Kind::String;
+        let is_collection = self.kind != Kind::String;
         is_collection.then(|| Shape::decode(&self.bytes).ok()).flatten().map(|(shape, _)| shape)
     }
 }

@@ -27,9 +27,6 @@ pub use response::{Item, Response};
 
 pub(super) use whole::{copy_of, restore};
 
-/// Whether this build has the types. The module for WebAssembly has no way to send their commands, and need not hold their code.
-pub const HAS_COLLECTIONS: bool = cfg!(not(target_arch = "wasm32"));
-
 const TABLES: [&[Definition]; 8] = [
     hash::COMMANDS,
     list::COMMANDS,
