@@ -5,7 +5,7 @@ use super::client::{Op, Reply, Request, RequestId};
 use super::kept::{KeptDone, KeptWrite};
 use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex};
 use crate::lsm;
-use crate::message::{DataMessage, StrongMessage};
+use crate::message::DataMessage;
 use crate::ring::{ClusterView, Report};
 use crate::storage::{Space, Storage};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
@@ -112,9 +112,6 @@ pub fn wanted_by_input(input: &Input) -> Option<Wanted<'_>> {
     match message {
         DataMessage::Write(write) => Some((write.keyspace, &write.key, true)),
         DataMessage::Read(read) => Some((read.keyspace, &read.key, false)),
-        DataMessage::Strong(StrongMessage::Vote(vote)) => Some((vote.keyspace, &vote.key, true)),
-        DataMessage::Strong(StrongMessage::Change(change)) => Some((change.keyspace, &change.key, true)),
-        DataMessage::Strong(StrongMessage::Look(look)) => Some((look.keyspace, &look.key, false)),
         _ => None,
     }
 }

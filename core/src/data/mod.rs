@@ -12,7 +12,7 @@
 //! - `blocked` leads a client's blocking command through its requests;
 //! - `inspect` shows a shard to the outside, and `gate` admits requests;
 //! - `available` and `journal` coordinate the requests for keys of their keyspaces, and `scan` lists and counts keys. `registers`
-//!   serves strong keys until all members know journals;
+//!   merges the strong keys of format 1 until a journal has imported them;
 //! - `replica` answers the reads and merges the writes of other nodes;
 //! - `repair` delivers hints, transfers partitions and runs anti-entropy;
 //! - `gc` removes tombstones and expired values;

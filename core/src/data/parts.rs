@@ -1,28 +1,29 @@
 //! The parts of a shard that wait for something, and which of them gets a request, a message or a result.
 
 use super::available::Available;
-use super::client::{Client, Op};
+use super::client::{Client, Op, Refusal};
 use super::context::{Context, Envelope, Part};
 use super::gc::Gc;
 use super::journal::Journals;
 use super::pending::PartId;
-use super::registers::{NEEDS_JOURNALS, Registers};
 use super::repair::Repair;
 use super::replica::Replica;
 use super::scan::Scans;
 use crate::base::{MemberId, Order, PartitionId};
-use crate::message::{DataMessage, HAS_REGISTERS, OpId, RefusedWhy, WriteAnswer};
+use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
 use crate::ring::ClusterView;
 use alloc::vec::Vec;
 
 /// Most operations in flight, and most reads that wait for the disk. Beyond it clients are told to try again.
 pub const IN_FLIGHT_MAX: usize = 100_000;
 
+const NEEDS_JOURNALS: Refusal =
+    Refusal::TryAgain("strong keys are served once a majority of the members runs this version");
+
 #[derive(Debug, Clone)]
 pub struct Parts {
     pub available: Available,
     pub journals: Journals,
-    pub registers: Registers,
     pub scans: Scans,
     pub replica: Replica,
     pub repair: Repair,
@@ -31,13 +32,10 @@ pub struct Parts {
 
 impl Parts {
     pub fn new(cx: &Context) -> Parts {
-        let (available, journals, registers, scans) =
-            (Available::new(), Journals::new(cx), Registers::new(cx), Scans::new());
         Parts {
-            available,
-            journals,
-            registers,
-            scans,
+            available: Available::new(),
+            journals: Journals::new(cx),
+            scans: Scans::new(),
             replica: Replica::new(),
             repair: Repair::new(),
             gc: Gc::new(cx),
@@ -47,8 +45,7 @@ impl Parts {
     pub fn get(&mut self, id: PartId) -> &mut dyn Part {
         match id {
             PartId::Available => &mut self.available,
-            PartId::Registers if HAS_REGISTERS => &mut self.registers,
-            PartId::Journal | PartId::Following | PartId::Registers => &mut self.journals,
+            PartId::Journal | PartId::Following => &mut self.journals,
             PartId::Scan => &mut self.scans,
             PartId::Replica => &mut self.replica,
             PartId::Handoff | PartId::Transfer | PartId::AntiEntropy => self.repair.part(id),
@@ -57,11 +54,7 @@ impl Parts {
     }
     #[inline]
     pub fn op_count(&self) -> usize {
-        self.available.op_count()
-            + self.journals.op_count()
-            + self.registers.op_count()
-            + self.scans.op_count()
-            + self.repair.op_count()
+        self.available.op_count() + self.journals.op_count() + self.scans.op_count() + self.repair.op_count()
     }
     #[inline]
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
@@ -71,7 +64,6 @@ impl Parts {
             _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
                 match cx.view().extension.is_in_force() {
                     true => self.journals.on_request(cx, client, op),
-                    false if HAS_REGISTERS => self.registers.on_request(cx, client, op),
                     false => cx.refuse(client.id, NEEDS_JOURNALS),
                 }
             }
@@ -85,7 +77,7 @@ impl Parts {
             return;
         }
         let head = Envelope { from, partition, op: message.op() };
-        if matches!(message, Write(_) | Forward(_) | Strong(_) | Journal(_)) {
+        if matches!(message, Write(_) | Forward(_) | Journal(_)) {
             cx.tell_pressure(head);
         }
         match message {
@@ -99,8 +91,6 @@ impl Parts {
             Forward(put) => self.available.on_forward(cx, head, put),
             ForwardAnswer { op, answer } => self.available.on_forward_answer(cx, from, op, answer),
             Journal(message) => self.journals.on_message(cx, head, message),
-            Strong(message) if HAS_REGISTERS => self.registers.on_message(cx, head, message),
-            Strong(_) => {}
             Scan(_) | ScanPage { .. } | Count { .. } | CountAnswer { .. } => {
                 self.scans.on_message(cx, head, message)
             }
@@ -123,25 +113,15 @@ impl Parts {
         if old.is_none_or(|old| old.topology.epoch != cx.epoch()) {
             self.gc.advance_trusted_time(cx);
             self.repair.on_topology(cx, old);
-            self.registers.forget_promises(cx);
         }
         self.repair.on_view(cx, old);
         self.journals.on_view(cx);
-        if HAS_REGISTERS {
-            if cx.view().extension.is_in_force() {
-                self.registers.freeze(cx);
-            }
-            self.registers.revise_proposing(cx);
-        }
         let Some(old) = old else { return };
         // Requests follow the view, oldest first. Other operations time out and begin again.
-        let mut ops: Vec<OpId> = self.available.op_ids().chain(self.registers.op_ids()).collect();
+        let mut ops: Vec<OpId> = self.available.op_ids().collect();
         ops.order();
         for op in ops {
             self.available.revise(cx, op, old);
-            if HAS_REGISTERS {
-                self.registers.revise_ask(cx, op);
-            }
         }
     }
     /// Regular work.
@@ -153,8 +133,5 @@ impl Parts {
         self.repair.tick(cx, &mut self.journals);
         self.gc.tick(cx);
         self.journals.tick(cx);
-        if HAS_REGISTERS {
-            self.registers.tick(cx);
-        }
     }
 }

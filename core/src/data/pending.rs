@@ -19,7 +19,6 @@ const SEEN_COUNT_MAX: usize = 4_096;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PartId {
     Available,
-    Registers,
     Journal,
     /// Catch-up and the sweep of journals.
     Following,
@@ -47,9 +46,7 @@ impl Token {
     /// Of the read that it waits for.
     pub fn priority(self) -> Priority {
         match self.part {
-            PartId::Available | PartId::Registers | PartId::Journal | PartId::Replica | PartId::Scan => {
-                Priority::Foreground
-            }
+            PartId::Available | PartId::Journal | PartId::Replica | PartId::Scan => Priority::Foreground,
             _ => Priority::Background,
         }
     }

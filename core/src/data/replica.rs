@@ -32,8 +32,8 @@ pub struct Replica {
 /// Merges a cell, or the record of a strong key, into what is stored under an engine key.
 pub fn merge(cx: &mut Context, key: &Bytes, held: ReadResult, copy: Bytes, origin: Origin) -> Option<Ack> {
     match held {
-        Ok(held) if crate::message::HAS_REGISTERS && copy.first() == Some(&RECORD_MARK) && !is_hint(key) => {
-            registers::merge_record(cx, key, held, &copy, origin)
+        Ok(held) if copy.first() == Some(&RECORD_MARK) && !is_hint(key) => {
+            registers::merge(cx, key, held, &copy, origin)
         }
         held => available::merge(cx, key, held, copy, origin),
     }

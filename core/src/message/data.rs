@@ -7,7 +7,6 @@ mod codec;
 
 pub(super) use codec::{read_refused, refused};
 
-use super::StrongMessage;
 use super::journal::JournalMessage;
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
 use crate::version::{Expiry, Hlc, Stamp, VersionVector};
@@ -400,8 +399,6 @@ pub enum DataMessage {
     SumsTold { op: OpId, sums: Option<Vec<u128>> },
     /// The speaker's flushes or compactions are so far behind (`lsm/pressure.rs`). It goes with its answers to writes.
     Pressure { steps: u8 },
-    /// About a key of a strong keyspace.
-    Strong(StrongMessage),
     /// About the journal of a strong keyspace's partition.
     Journal(JournalMessage),
 }
@@ -436,7 +433,6 @@ impl DataMessage {
             DataMessage::SumsAsked { .. } => 35,
             DataMessage::SumsTold { .. } => 36,
             DataMessage::Pressure { .. } => 49,
-            DataMessage::Strong(message) => message.kind(),
             DataMessage::Journal(message) => message.kind(),
         }
     }
@@ -466,7 +462,6 @@ impl DataMessage {
             | DataMessage::RoundDone { op, .. }
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,
-            DataMessage::Strong(message) => message.op(),
             DataMessage::Journal(message) => message.op,
             DataMessage::TreeDigest { .. }
             | DataMessage::TreeRoots { .. }
@@ -489,7 +484,6 @@ impl DataMessage {
                 cells.iter().map(|cell| 16 + cell.key.len() + cell.cell.len()).sum::<usize>() + 64
             }
             DataMessage::PullRest(_, held) => 64 + held.len() * size_of::<TreeSums>(),
-            DataMessage::Strong(message) => message.weight(),
             DataMessage::Journal(message) => message.weight(),
             _ => 64,
         }

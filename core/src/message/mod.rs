@@ -8,7 +8,6 @@ mod data;
 mod frame;
 mod journal;
 mod space;
-mod strong;
 mod vote;
 
 pub use control::{
@@ -25,7 +24,6 @@ pub use journal::{
     Ask, Decline, Head, JournalMessage, Page as JournalPage, Step, StepId, StepParts, Summary, Votes,
     Word as JournalWord,
 };
-pub use strong::{Change, ChangeAnswer, Look, Looked, StrongMessage, Vote};
 pub use vote::{Answer, Ballot, Proposal, Question};
 
 use crate::base::{DecodeError, PartitionId, Reader, Writer, trace::split};
@@ -124,6 +122,3 @@ impl PeerMessage {
         Ok(message)
     }
 }
-
-/// Whether this build can meet strong keys of format 1. The module for WebAssembly cannot, and need not hold their code.
-pub const HAS_REGISTERS: bool = cfg!(not(target_arch = "wasm32"));

@@ -1,6 +1,6 @@
 //! What messages say about full disks since protocol 4, and what an older peer is told in its place.
 
-use super::{ChangeAnswer, DataMessage, ForwardAnswer, RefusedWhy, StrongMessage, Vote, WriteAnswer};
+use super::{DataMessage, ForwardAnswer, RefusedWhy, WriteAnswer};
 use crate::base::{DecodeError, MemberId, Reader, Writer};
 use alloc::vec::Vec;
 
@@ -19,11 +19,6 @@ impl DataMessage {
                     answer: ForwardAnswer::Refused(DiskFull) | ForwardAnswer::PartlyStored { .. },
                     ..
                 }
-                | DataMessage::Strong(
-                    StrongMessage::Vote(Vote { adds: Some(_), .. })
-                        | StrongMessage::Voted { answer: Err(DiskFull), .. }
-                        | StrongMessage::Changed { answer: ChangeAnswer::DiskFull { .. }, .. }
-                )
         )
     }
     /// The same message without that; `None` if it says nothing about space.
@@ -35,12 +30,6 @@ impl DataMessage {
             DataMessage::ForwardAnswer { answer: ForwardAnswer::Refused(refused), .. } => *refused = why,
             DataMessage::ForwardAnswer { answer, .. } => {
                 *answer = ForwardAnswer::InDoubt { acks: 0, needed: 1 }
-            }
-            DataMessage::Strong(StrongMessage::Vote(vote)) => vote.adds = None,
-            DataMessage::Strong(StrongMessage::Voted { answer, .. }) => *answer = Err(why),
-            DataMessage::Strong(StrongMessage::Changed { answer, .. }) => {
-                let is_refused = matches!(answer, ChangeAnswer::DiskFull { may_be_done: false, .. });
-                *answer = if is_refused { ChangeAnswer::NoQuorum(0) } else { ChangeAnswer::InDoubt };
             }
             _ => {}
         }

@@ -19,7 +19,7 @@ mod write_set;
 
 pub use collections::{Call, Definition, Effect, Item, Response, Shape, Waiting};
 pub use command::{Command, Interpreter, Script};
-pub use content::{Content, Request};
+pub use content::Content;
 pub use decimal::Decimal;
 pub use draft::{Draft, NoRecords, Records, Stop, Time};
 pub use layout::{

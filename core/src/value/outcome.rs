@@ -1,6 +1,6 @@
 //! What became of an update: recorded with the value that it left, and told to the client.
 
-use super::{Held, ITEM_BYTES, Kind, Response, Version};
+use super::{Held, ITEM_BYTES, Response, Version};
 use crate::base::{DecodeError, Reader, Writer};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -127,25 +127,6 @@ impl Outcome {
             16 => Outcome::Response(Response(r.owned()?)),
             _ => return Err(r.error("a known outcome")),
         })
-    }
-}
-
-impl Held {
-    /// Appends its bytes.
-    pub(super) fn encode(&self, w: &mut Writer<'_>) {
-        w.u8((self.kind as u8) << 1 | u8::from(self.ends_ms.is_some()));
-        if let Some(ends_ms) = self.ends_ms {
-            w.varint(ends_ms);
-        }
-        self.version.encode(w);
-        w.bytes(&self.bytes);
-    }
-    /// Reads what [`Held::encode`] wrote.
-    pub(super) fn decode(r: &mut Reader<'_>) -> Result<Held, DecodeError> {
-        let flags = r.u8()?;
-        let kind = Kind::of(flags >> 1).ok_or(r.error("the type of a value"))?;
-        let ends_ms = if flags & 1 == 1 { Some(r.varint()?) } else { None };
-        Ok(Held { kind, ends_ms, version: Version::decode(r)?, bytes: r.owned()? })
     }
 }
 

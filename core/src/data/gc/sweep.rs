@@ -129,10 +129,6 @@ impl Sweep {
         };
         let written = match (held.collected(free_through(cx, &place, &held)), held) {
             (_, held) if is_imported(cx, &place) => cx.store.remove(cx.now(), cell_key, &held).map(|_| ()),
-            // The import may meet an owner that still has the value before it.
-            (_, Stored::Record(_)) if cx.has_journals(place.keyspace) => {
-                return retry(cx, cell_key, RETRY_AFTER_MS);
-            }
             (Collected::Whole, Stored::Cell(cell)) if cx.has_bug(Bug::SeenForgottenEarly) => {
                 let mut left = cell.clone();
                 left.forget_replaced();

@@ -7,9 +7,7 @@ use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range,
 use crate::data::store::{JournalId, PageRead, Record};
 use crate::lsm::{Scan, ScanPage};
 use crate::message::{Head, JournalPage as Page, StepId};
-use crate::register::{Acceptor, Proposal};
 use crate::ring::{ClusterView, Keyspace, Mode};
-use crate::value::Content;
 use crate::version::{Cell, Collected, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -162,10 +160,10 @@ impl BackupCopies {
         for bytes in &self.owned {
             last = core::cmp::max_by_key(last, Record::decode(bytes)?, Record::accepted);
         }
-        let content = last.content()?;
-        Ok(last.accepted().zip(content.live(now_ms)).map(|((ballot, step), held)| {
-            let value = Content::holding(Some(held.clone())).to_bytes();
-            Record(Acceptor::new(ballot, Some(Proposal { ballot, step, value }))).to_bytes()
-        }))
+        let live = last.held()?.filter(|held| held.lives_at(now_ms));
+        Ok(last
+            .accepted()
+            .zip(live)
+            .map(|((ballot, step), held)| Record::holding(ballot, step, Some(held)).to_bytes()))
     }
 }

@@ -1,5 +1,5 @@
-//! The first steps of a journal take in the registers of format 1, which are frozen once the topology says that all members know
-//! journals. For each key the register of the highest ballot among a majority of the owners counts, with its end and its version.
+//! The first steps of a journal take in the registers of format 1, which no node of this version changes.
+//! For each key the register of the highest ballot among a majority of the owners counts, with its end and its version.
 //!
 //! The summary has the place at which the import goes on, so any proposer can continue it. Requests wait until it has ended. Then each
 //! owner deletes its registers (`gc/sweep.rs`).
@@ -86,7 +86,7 @@ impl Journals {
     }
     /// Has the next partitions imported of which this node holds registers.
     pub(super) fn begin_imports(&mut self, cx: &mut Context) {
-        if !crate::message::HAS_REGISTERS || !cx.view().extension.is_in_force() {
+        if !cx.view().extension.is_in_force() {
             return;
         }
         let (now, mut left) = (cx.now().mono, Vec::new());

@@ -51,7 +51,7 @@ use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
 use super::timers::Timer;
 use super::wording::{is_of_slot, transaction_of};
 use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, Random};
-use crate::message::{DataMessage, HAS_REGISTERS, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
+use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
 use crate::value::{Command, Stop, Transaction};
@@ -272,9 +272,7 @@ impl Journals {
                 let head = cx.store.head(asker.id);
                 say(cx, asker, Word::Head(head));
             }
-            (Word::ListRegisters { from }, Ok(())) if HAS_REGISTERS => {
-                self.on_list_registers(cx, asker, from)
-            }
+            (Word::ListRegisters { from }, Ok(())) => self.on_list_registers(cx, asker, from),
             (word @ (Word::Read(_) | Word::List { .. }), judged) => self.on_query(cx, asker, word, judged),
             (_, Err(why)) => say(cx, asker, Word::Refused(why)),
             (_, Ok(())) => {}
@@ -417,9 +415,7 @@ impl Part for Journals {
             (AfterPage::List(asker, from, generation), page) => {
                 self.list_keys(cx, asker, (from, generation), page)
             }
-            (AfterPage::Registers(asker, from), Ok(page)) if HAS_REGISTERS => {
-                importing::send_registers(cx, asker, from, page)
-            }
+            (AfterPage::Registers(asker, from), Ok(page)) => importing::send_registers(cx, asker, from, page),
             (AfterPage::Registers(..), _) => {}
             (AfterPage::Sweep(id), _) => self.sweep_soon(cx, id),
         }

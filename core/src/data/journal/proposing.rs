@@ -22,9 +22,7 @@ use crate::data::context::{Context, refusal_of};
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
 use crate::lsm;
-use crate::message::{
-    Ask, Ballot, Decline, HAS_REGISTERS, JournalWord as Word, OpId, RefusedWhy, Step, StepId, Votes,
-};
+use crate::message::{Ask, Ballot, Decline, JournalWord as Word, OpId, RefusedWhy, Step, StepId, Votes};
 use crate::quorum::Electorate;
 use crate::value::{Command, Lifetime, MESSAGE_BYTES_MAX, Transaction};
 use crate::version::{Actor, Hlc};
@@ -344,9 +342,9 @@ impl Journals {
         match proposer.lead.as_ref().map(|lead| &lead.phase) {
             None => self.prepare(cx, id, Members::new()),
             Some(Phase::Preparing(..)) => self.recover(cx, id),
-            Some(Phase::Listing(_)) if HAS_REGISTERS => self.import(cx, id),
+            Some(Phase::Listing(_)) => self.import(cx, id),
             Some(Phase::Ready) => self.make_step(cx, id, is_nudged, tools),
-            Some(Phase::Listing(_) | Phase::Voting(_)) => {}
+            Some(Phase::Voting(_)) => {}
         }
     }
     /// Answers the requests that an applied step has carried out already.

@@ -13,9 +13,8 @@ use super::record::Record;
 use super::stored::Stored;
 use crate::base::{DecodeError, PartitionId, Reader, Writer, checksum};
 use crate::message::Ballot;
-use crate::register::{Acceptor, Proposal};
 use crate::ring::{Keyspace, Mode};
-use crate::value::{Content, Held, KEY_MARK, Kind, element_in, key_in};
+use crate::value::{Held, KEY_MARK, Kind, element_in, key_in};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -117,12 +116,8 @@ impl JournalBackup {
             return Ok(None);
         }
         if held.kind == Kind::String {
-            // As a register, so that builds without journals can restore it.
-            let (value, ballot) =
-                (Content::holding(Some(held)).to_bytes(), Ballot { round: 1, member: 0, nonce: 0 });
-            return Ok(Some(
-                Record(Acceptor::new(ballot, Some(Proposal { ballot, step: 0, value }))).to_bytes(),
-            ));
+            let ballot = Ballot { round: 1, member: 0, nonce: 0 };
+            return Ok(Some(Record::holding(ballot, 0, Some(held)).to_bytes()));
         }
         let shape = held.shape().ok_or(wrong("a collection"))?;
         if shape.id > 0 {

@@ -1,7 +1,7 @@
 //! Queues what must wait for the log: answers, votes and reports that may go out only when a write is on the disk.
 
 use super::Store;
-use crate::base::{BTreeMap, Micros, checksum};
+use crate::base::Micros;
 use crate::data::pending::Token;
 use crate::lsm::Ticket;
 use alloc::collections::VecDeque;
@@ -50,26 +50,6 @@ impl Waiters {
     }
 }
 
-/// Records of strong keys whose latest change may not be durable, by the hash of their engine key. Keys with the same hash
-/// only wait for each other.
-#[derive(Debug, Clone, Default)]
-pub struct Unsynced {
-    tickets: BTreeMap<u64, Ticket>,
-    trimmed: Ticket,
-}
-
-impl Unsynced {
-    pub fn add(&mut self, cell_key: &[u8], ticket: Ticket) {
-        self.tickets.insert(checksum(cell_key), ticket);
-    }
-    /// Forgets what is synced by now.
-    pub fn trim(&mut self, synced: Ticket) {
-        if core::mem::replace(&mut self.trimmed, synced) < synced {
-            self.tickets.retain(|_, ticket| *ticket > synced);
-        }
-    }
-}
-
 impl Store {
     #[inline]
     pub(super) fn durable(&self, until: Until) -> Ticket {
@@ -79,10 +59,6 @@ impl Store {
     #[inline]
     pub fn is_durable(&self, until: Until) -> bool {
         self.last <= self.durable(until)
-    }
-    /// Whether the latest change of a strong key's record is.
-    pub fn is_record_durable(&self, cell_key: &[u8], until: Until) -> bool {
-        self.unsynced.tickets.get(&checksum(cell_key)).is_none_or(|ticket| *ticket <= self.durable(until))
     }
     /// Queues `token` until [`Store::is_durable`] would be true for what is written now. It fails at `deadline`.
     #[inline]

@@ -31,11 +31,9 @@ impl Store {
     }
     pub fn on_log(&mut self, done: lsm::LogDone) {
         self.db.on_log(done);
-        self.unsynced.trim(self.db.synced());
     }
     pub fn on_log_sync(&mut self, done: lsm::LogSyncDone) {
         self.db.on_log_sync(done);
-        self.unsynced.trim(self.db.synced());
     }
     pub fn on_job(&mut self, done: lsm::JobDone) {
         self.db.on_job(done);
@@ -55,7 +53,6 @@ impl Store {
     }
     /// Regular work: flushes removals that nothing follows, so that compaction finds them, and looks after the disk's space.
     pub fn tick(&mut self, out: &mut Outbox, now: Micros) {
-        self.unsynced.trim(self.db.synced());
         self.flush_removals(now);
         self.tend_space(out, now);
     }

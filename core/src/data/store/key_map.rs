@@ -24,9 +24,6 @@ impl<V> KeyMap<V> {
     pub fn get(&self, key: &[u8]) -> Option<&V> {
         Some(&self.entries.find(checksum_seeded(key, self.seed), |entry| entry.0 == key)?.1)
     }
-    pub fn get_mut(&mut self, key: &[u8]) -> Option<&mut V> {
-        Some(&mut self.entries.find_mut(checksum_seeded(key, self.seed), |entry| entry.0 == key)?.1)
-    }
     /// The value of `key`; `make` gives one if there is none.
     pub fn get_or_insert(&mut self, key: &Bytes, make: impl FnOnce() -> V) -> &mut V {
         let hash = |key: &[u8]| checksum_seeded(key, self.seed);

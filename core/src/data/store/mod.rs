@@ -58,7 +58,6 @@ pub use durable::Until;
 pub use groups::{group_of, partitions_of};
 pub use journal::{ByJournal, State};
 pub use key::JournalId;
-pub use key_map::KeyMap;
 #[cfg(feature = "std")]
 pub use loader::Loader;
 pub use page::{HashPage, HashRange, PageRange, PageResult, Paging};
@@ -81,7 +80,7 @@ use crate::version::{Cell, Clock, Hlc};
 use actors::Actors;
 use bytes::Bytes;
 use checkpoint::Checkpoints;
-use durable::{Unsynced, Waiters};
+use durable::Waiters;
 use hints::{DeliveredStamps, HintLedger};
 use key::{Place, SystemKey, place_in, place_of_hint, system_key};
 use page::Scans;
@@ -140,7 +139,6 @@ pub struct Store {
     reads: Reads,
     scans: Scans,
     waiters: Waiters,
-    unsynced: Unsynced,
     prefetched: Prefetched,
     disk: Disk,
     sabotage: Sabotage,
@@ -214,7 +212,6 @@ impl Store {
             reads: Reads::new(hash_seed),
             scans: Scans::default(),
             waiters: Waiters::default(),
-            unsynced: Unsynced::default(),
             prefetched: Prefetched::default(),
             disk: Disk::default(),
             sabotage,
@@ -445,7 +442,6 @@ impl Store {
         self.batch.put(cell_key, &bytes, weight.is_dead());
         let ticket = self.write_cell(now, cell_key, &change, transfer_time(Some(&bytes)), purpose)?;
         self.hidden_bytes += hidden as u64;
-        self.unsynced.add(cell_key, ticket);
         Ok(ticket)
     }
     /// Removes what nothing needs any more.

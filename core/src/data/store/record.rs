@@ -1,11 +1,10 @@
-//! What an owner holds of a key of a strong keyspace: what it has promised, and the content that it accepted last.
+//! A strong key as format 1 and backups have it: what an owner of its register has promised, and the content that it accepted last.
 //!
 //! ```text
 //!  ├ 2 ┼ flags ┼ [promised] ┼ [accepted ┼ step ┼ content…] ┤    flags: bit 0 promised more than accepted, bit 1 accepted
 //! ```
 //!
-//! It lies under the engine key of a cell. Its first byte is that of a cell of format 1: a build that knows none refuses it by
-//! name.
+//! It lies under the engine key of a cell. On disk: never change.
 
 use crate::base::MemberId;
 use crate::base::{DecodeError, Reader, Writer, checksum_seeded};
@@ -25,21 +24,21 @@ impl Record {
     pub fn blank() -> Record {
         Record(Acceptor::new(Ballot::default(), None))
     }
+    /// Of a key whose owner has accepted this value, or its deletion.
+    pub fn holding(ballot: Ballot, step: u32, held: Option<Held>) -> Record {
+        Record(Acceptor::new(ballot, Some(Proposal { ballot, step, value: Content(held).to_bytes() })))
+    }
     /// Under which ballot and step it accepted what it holds.
     pub fn accepted(&self) -> Option<(Ballot, u32)> {
         self.0.accepted().map(|held| (held.ballot, held.step))
     }
-    /// What it holds; blank if nothing.
-    pub fn content(&self) -> Result<Content, DecodeError> {
-        self.0.accepted().map_or(Ok(Content::default()), |held| Content::decode(&held.value))
-    }
-    /// The bytes of that.
+    /// The bytes of its content.
     pub fn content_bytes(&self) -> usize {
         self.0.accepted().map_or(0, |held| held.value.len())
     }
     /// The value in it, ended or not.
     pub fn held(&self) -> Result<Option<Held>, DecodeError> {
-        self.0.accepted().map_or(Ok(None), |held| Content::decode_held(&held.value))
+        self.0.accepted().map_or(Ok(None), |held| Content::decode(&held.value).map(|content| content.0))
     }
     /// The same without a promise: what owners that agree have in common. `None` if it has accepted nothing.
     pub fn agreed(&self) -> Option<Record> {
@@ -50,11 +49,6 @@ impl Record {
     pub fn stamp(&self) -> Stamp {
         let (ballot, step) = self.accepted().unwrap_or_default();
         Stamp { hlc: Hlc(ballot.round.saturating_add(u64::from(step))), member: MemberId(ballot.member) }
-    }
-    /// The newest time in it.
-    pub fn newest(&self) -> Hlc {
-        let content = self.content().map_or(Hlc(u64::MAX), |content| content.newest());
-        content.max(Hlc(self.0.promised().round))
     }
     /// A hash of what was accepted, bound to `seed`; 0 if nothing was. Across builds: never change.
     pub fn sum(&self, seed: u64) -> u64 {
@@ -97,7 +91,7 @@ impl Record {
         if flags & 2 != 0 {
             let (ballot, step) = (Ballot::decode(&mut r)?, r.varint_u32()?);
             let value = bytes.slice(r.offset()..);
-            Content::check(&value)?;
+            Content::decode(&value)?;
             accepted = Some(Proposal { ballot, step, value });
         } else {
             r.finish()?;
@@ -129,7 +123,6 @@ mod tests {
             }
         }
         assert_eq!((records[0].sum(1), records[1].sum(1)), (0, records[2].sum(1)));
-        assert_eq!((records[0].newest(), records[2].newest()), (Hlc(4), Hlc(7)));
         assert_eq!(records[2].agreed().as_ref(), Some(&records[1]));
     }
 }

@@ -38,7 +38,7 @@ impl Stored {
     #[inline]
     pub fn decode(bytes: &Bytes) -> Result<Stored, DecodeError> {
         match bytes.first() {
-            Some(&RECORD_MARK) if crate::message::HAS_REGISTERS => Record::decode(bytes).map(Stored::Record),
+            Some(&RECORD_MARK) => Record::decode(bytes).map(Stored::Record),
             _ => Cell::decode(bytes).map(Stored::Cell),
         }
     }
@@ -67,18 +67,14 @@ impl Stored {
     pub fn collectable_at(&self) -> Option<Hlc> {
         match self {
             Stored::Cell(cell) => cell.collectable_at(),
-            Stored::Record(record) => {
-                let may_end =
-                    record.held().ok()?.is_none_or(|held| held.ends_ms.is_some_and(|ends| ends >> 48 == 0));
-                may_end.then(|| record.newest())
-            }
+            // Only its import ends a register: that may meet an owner that still has the value before a deletion.
+            Stored::Record(_) => None,
         }
     }
     /// What is left of it once its key is repaired through that time.
     pub fn collected(&self, through: Hlc) -> Collected {
         match self {
             Stored::Cell(cell) => cell.collected(through),
-            Stored::Record(_) if self.collectable_at().is_some_and(|at| at <= through) => Collected::Nothing,
             Stored::Record(_) => Collected::Whole,
         }
     }

@@ -1,9 +1,8 @@
 //! A burst of requests reaches members that are slow. Messages that are sent again must not crowd out the work.
 
-use super::world::{World, is_done};
-use crate::base::{Micros, Order};
+use super::world::World;
+use crate::base::Micros;
 use crate::data::{Expiry, Op, Reply};
-use crate::message::DataMessage;
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
 
@@ -32,33 +31,4 @@ fn slow_replicas_answer_a_burst() {
 #[test]
 fn slow_journals_answer_a_burst() {
     assert_a_burst_is_answered(World::strong(3, 3));
-}
-
-#[test]
-fn slow_registers_answer_a_burst() {
-    let mut world = World::strong(3, 3);
-    world.set_journals(false);
-    assert_a_burst_is_answered(world);
-}
-
-#[test]
-fn few_imports_of_registers_are_under_way_and_stuck_ones_keep_no_others_waiting() {
-    let mut world = World::strong(3, 3);
-    world.set_journals(false);
-    let keys: Vec<_> = (0..40).map(|key| format!("k{key}")).collect();
-    keys.iter().for_each(|key| assert!(is_done(&world.put(0, 0, key))));
-    let count = |mut partitions: Vec<_>| {
-        partitions.order();
-        partitions.dedup();
-        partitions.len()
-    };
-    let filled = count(keys.iter().map(|key| world.place(key).0).collect());
-    let begun = |world: &World| count(world.held_back.iter().map(|sent| sent.partition).collect());
-    world.holds_back = |sent| matches!(sent.message, DataMessage::Journal(_));
-    world.set_journals(true);
-    world.run(1_500);
-    assert_eq!(begun(&world), 8);
-    world.run(10_000);
-    assert!(filled > 16);
-    assert_eq!(begun(&world), filled);
 }

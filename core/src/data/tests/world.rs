@@ -2,14 +2,16 @@
 //! chance. A test says who is away and which messages are lost.
 
 use crate::base::{BTreeMap, KeyspaceId, MemberId, Micros, Now, PartitionId, hash_key};
+use crate::data::store::Record;
 use crate::data::{
     Config, Expiry, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work, WorkDone,
 };
-use crate::lsm::BlockCache;
-use crate::message::DataMessage;
+use crate::lsm::{BlockCache, Purpose};
+use crate::message::{Ballot, DataMessage};
 use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
+use crate::value::{Held, Kind, Version};
 use crate::version::CELL_VALUE_BYTES_MAX;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -146,7 +148,21 @@ impl World {
     pub fn timers(&mut self, member: u16) -> usize {
         self.shard(MemberId(member)).context().timers.len()
     }
-    /// Whether all members know journals.
+    /// Stores the register of a key at these members, as format 1 left it after its `step`th change. That is its version too.
+    pub fn store_register(&mut self, members: &[u16], key: &str, step: u32, value: Option<&'static str>) {
+        let (now, ballot) = (self.clocks(), Ballot { round: self.wall_ms() << 16, member: 0, nonce: 0 });
+        let version = Version { index: step, ..Version::default() };
+        let held =
+            value.map(|value| Held { kind: Kind::String, bytes: value.into(), ends_ms: None, version });
+        for member in members {
+            let cx = self.context(*member);
+            let (_, cell_key) = cx.cell_key(KeyspaceId(0), key.as_bytes());
+            let before = cx.read(&cell_key).ok().flatten().map(|bytes| Record::decode(&bytes).unwrap());
+            let record = Record::holding(ballot, step, held.clone());
+            cx.store.put_record(Purpose::Adding, now, &cell_key, before.as_ref(), &record).unwrap();
+        }
+    }
+    /// Whether the members have switched to journals.
     pub fn set_journals(&mut self, has_journals: bool) {
         self.has_journals = has_journals;
         self.publish();

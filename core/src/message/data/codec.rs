@@ -8,7 +8,6 @@ use super::{
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::journal::JournalMessage;
 use crate::message::space::{TAG_DISK_FULL, read_members, write_members};
-use crate::message::{HAS_REGISTERS, StrongMessage};
 use crate::value::RECORD_MARK;
 use crate::version::{Actor, Dot, Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
@@ -73,7 +72,7 @@ impl DataMessage {
             DataMessage::ShardHintsAsked { .. } | DataMessage::ShardHintsKept { .. } => 4,
             DataMessage::SumsAsked { of: SumsOf::Range(..) | SumsOf::RootsUnless(_), .. } => 4,
             _ if self.tells_of_space() => 4,
-            DataMessage::Strong(_) | DataMessage::PullRest(..) => 3,
+            DataMessage::PullRest(..) => 3,
             DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => 3,
             _ if self.tag() < TAG_OF_PROTOCOL_2 => 1,
             _ => 2,
@@ -318,8 +317,6 @@ impl DataMessage {
                     sums.iter().for_each(|sum| w.u128(*sum));
                 }
             }
-            DataMessage::Strong(message) if HAS_REGISTERS => message.encode(&mut w),
-            DataMessage::Strong(_) => {}
             DataMessage::Journal(message) => message.encode(&mut w),
         }
     }
@@ -539,9 +536,6 @@ impl DataMessage {
                 DataMessage::SumsTold { op, sums }
             }
             JournalMessage::TAG => DataMessage::Journal(JournalMessage::decode(r)?),
-            tag if HAS_REGISTERS && StrongMessage::KINDS.contains(&tag) => {
-                DataMessage::Strong(StrongMessage::decode(tag, r)?)
-            }
             _ => return Err(r.error("a known data message")),
         })
     }
