@@ -28,7 +28,6 @@ pub mod unusable;
 
 pub mod clock;
 pub mod disk;
-mod hex;
 pub mod keepalive;
 pub mod log;
 pub mod stream;

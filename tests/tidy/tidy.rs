@@ -164,7 +164,7 @@ fn layers_import_downward_only_and_through_their_front_door() {
 }
 
 /// The parts of `core/src/data`. Each may import only those before it.
-const DATA_PARTS: &str = "client throttle kept io pending timers store context wording blocked inspect gate available journal registers scan replica repair gc parts shard";
+const DATA_PARTS: &str = "client throttle kept io pending timers store context calls blocked inspect gate available journal registers scan replica repair gc parts shard";
 
 #[test]
 fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle() {
@@ -200,6 +200,45 @@ fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle()
         }
         if part == "shard" && text.lines().count() >= 400 {
             problems.push("shard.rs has 400 lines or more: it only routes, and the parts decide".into());
+        }
+    }
+    fail(&problems);
+}
+
+#[test]
+fn the_servers_commands_import_each_other_without_a_circle() {
+    let folder = Path::new("native-server/src/command");
+    let list = read(&folder.join("mod.rs"));
+    let declared = |line: &'_ str| {
+        Some(line.trim_start_matches("pub ").strip_prefix("mod ")?.trim_end_matches(';').to_owned())
+    };
+    let modules: Vec<String> = list.lines().filter_map(declared).collect();
+    let rank = |name: &str| modules.iter().position(|module| module == name);
+    let mut problems = Vec::new();
+    for file in
+        files().iter().filter(|file| file.extension().is_some_and(|e| e == "rs") && !is_test_file(file))
+    {
+        let Some(inner) = file.strip_prefix(folder).ok().filter(|inner| *inner != Path::new("mod.rs")) else {
+            continue;
+        };
+        let (path, text) = (inner.with_extension("").display().to_string(), read(file));
+        let own = path.split('/').next().unwrap_or_default();
+        // The name for `command` in this file.
+        let command = "super::".repeat(path.split('/').count());
+        for (number, line) in code_lines(&text) {
+            for import in line.replace(&command, "crate::command::").split("crate::command::").skip(1) {
+                // Several modules in braces, or the first word of a path.
+                let names = import
+                    .strip_prefix('{')
+                    .unwrap_or_else(|| import.split([':', ';']).next().unwrap_or_default());
+                let mut targets = names.trim_end_matches(['}', ';']).split(", ");
+                if targets.any(|target| rank(target).is_none() || rank(target) > rank(own)) {
+                    problems.push(format!(
+                        "{}:{number}: `{own}` may import only the modules above it in command/mod.rs, each by its name",
+                        file.display()
+                    ));
+                }
+            }
         }
     }
     fail(&problems);

@@ -10,6 +10,7 @@ mod codec;
 mod format;
 mod glob;
 mod hash;
+mod hex;
 mod random;
 
 mod kept;
@@ -26,6 +27,7 @@ pub use codec::{DecodeError, Reader, Writer, varint_len};
 pub use format::{Format, TooNew};
 pub use glob::glob_matches;
 pub use hash::{checksum, checksum_seeded, hash_key, hash128, hash128_seeded};
+pub use hex::{from_hex, to_hex};
 pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slot};
 pub use kept::{KEPT_SLOT_COUNT, Kept};
 pub use map::{BTreeMap, BTreeSet};

@@ -9,7 +9,7 @@
 
 use super::client::{Op, Refusal, Reply, Wait, Waiter};
 use crate::base::{Bug, Micros, Sabotage};
-use crate::value::{Call, Command, Item, Kind, Outcome, Response, Waiting};
+use crate::value::{Call, Item, Kind, Response, Waiting};
 use alloc::{boxed::Box, collections::VecDeque, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -29,7 +29,7 @@ const KIND_COUNT: u32 = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ending {
     /// With elements, or with an error of the command.
-    Answered(Outcome),
+    Answered(Response),
     /// Nothing came in time.
     TimedOut,
     /// By [`Blocked::unblock`], with nothing taken.
@@ -68,19 +68,11 @@ pub struct Blocked {
     sabotage: Sabotage,
 }
 
-fn op_of(call: Arc<Call>) -> Op {
-    Op::Command(Box::new(Command::of(call)))
-}
-
 impl Blocked {
     /// Begins at `now` on the driver's clock. `client` tells it from all others of its node. `is_one_step`: all its keys can change in one.
     pub fn new(now: Micros, call: Arc<Call>, waiting: Waiting, client: u64, is_one_step: bool) -> Blocked {
-        let keys = &call.keys()[..waiting.key_count];
-        let parts = if is_one_step {
-            vec![keys.to_vec()]
-        } else {
-            keys.iter().map(|key| vec![key.clone()]).collect()
-        };
+        let keys: Vec<Bytes> = call.keys().take(waiting.key_count).cloned().collect();
+        let parts = if is_one_step { vec![keys] } else { keys.into_iter().map(|key| vec![key]).collect() };
         let mut blocked = Blocked {
             call,
             kind: waiting.kind,
@@ -150,13 +142,16 @@ impl Blocked {
             // It could not go on waiting, but the pop decides.
             Reply::Refused(_) if self.is_popping => {}
             Reply::Refused(refusal) => self.end(Ending::Refused(refusal)),
-            Reply::Updated(Outcome::Response(response)) if kind == PEEK => self.on_peeked(at, &response),
-            Reply::Updated(Outcome::Response(response)) if response.is_null() => part.failure = None,
-            Reply::Updated(_) if self.is_over(now) && self.sabotage.is(Bug::TimeoutDropsPop) => {
-                self.end(Ending::TimedOut)
-            }
-            Reply::Updated(outcome) => self.end(Ending::Answered(outcome)),
-            _ => self.end(Ending::Refused(Refusal::Invalid("internal error: unexpected reply from a shard"))),
+            reply => match reply.response() {
+                Some(response) if kind == PEEK => self.on_peeked(at, response),
+                Some(response) if response.is_null() => part.failure = None,
+                Some(_) if self.is_over(now) && self.sabotage.is(Bug::TimeoutDropsPop) => {
+                    self.end(Ending::TimedOut)
+                }
+                Some(response) => self.end(Ending::Answered(response.clone())),
+                None => self
+                    .end(Ending::Refused(Refusal::Invalid("internal error: unexpected reply from a shard"))),
+            },
         }
         self.advance(now);
     }
@@ -197,7 +192,7 @@ impl Blocked {
             } else {
                 self.call.over(&self.parts[at].keys).into()
             };
-            return self.ask(at, POP, op_of(call));
+            return self.ask(at, POP, Op::call(call));
         }
         self.is_waiting = true;
         if self.is_over(now) {
@@ -225,7 +220,7 @@ impl Blocked {
     fn peek(&mut self, at: usize) {
         self.parts[at].is_peeking = true;
         let keys: Vec<&[u8]> = self.parts[at].keys.iter().map(|key| &key[..]).collect();
-        self.ask(at, PEEK, op_of(Arc::new(Call::of(".peek", &keys))));
+        self.ask(at, PEEK, Op::call(Call::of(".peek", &keys)));
     }
     fn wait(&mut self, at: usize, kind: u32, patience: Micros) {
         let (keys, waiter) = (self.parts[at].keys.clone(), Waiter { part: at as u32, ..self.waiter });

@@ -3,11 +3,12 @@
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
-use crate::value::{Command, Kind, Outcome, Update, Version};
+use crate::value::{Call, Command, Held, Kind, Response, Transaction, Version};
 use crate::version::{ExpireWhen, Expiry, Stamp};
-use alloc::{boxed::Box, string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
+use smallvec::SmallVec;
 
 /// A write takes a newer stamp at most this long after it began. Clients wait longer before they give up.
 pub(super) const RESTAMP_WITHIN: Micros = Micros::from_millis(500);
@@ -93,17 +94,9 @@ pub enum Op {
         /// Under which condition.
         when: ExpireWhen,
     },
-    /// Change a key of a strong keyspace by what it holds. Answered by [`Reply::Updated`].
-    Update {
-        /// As in [`Op::Get`].
-        key: Bytes,
-        /// How. In a box, for requests are moved about, and most are smaller.
-        update: Box<Update>,
-    },
-    /// Any other command of a strong keyspace. Answered by [`Reply::Updated`].
-    Command(Box<Command>),
-    /// Several requests to a strong keyspace, as one step. Answered by [`Reply::Together`].
-    Together(Box<Together>),
+    /// Run commands of a strong keyspace as one step. All their keys are of one slot, unless the keyspace has one journal. Answered by
+    /// [`Reply::Ran`] or [`Reply::Changed`].
+    Run(Box<Transaction>),
     /// Wait until a key of a strong keyspace is worth another look. Answered by [`Reply::Woken`], whatever the request's deadline.
     Wait(Box<Wait>),
     /// The live keys of one partition in order of their hash. Answered by [`Reply::Page`].
@@ -151,78 +144,50 @@ pub struct Waiter {
     pub part: u32,
 }
 
-/// Requests that take effect together or not at all. All their keys are of one slot, unless the keyspace has one journal.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Together {
-    /// A key of that slot.
-    pub key: Bytes,
-    /// Nothing is done unless these keys have these versions.
-    pub watched: Vec<(Bytes, Version)>,
-    /// Each is about keys, and none is of this kind.
-    pub ops: Vec<Op>,
-    /// Nothing is done if the replies would have more bytes: see [`Refusal::AnswerTooLarge`].
-    pub answer_bytes_max: u32,
-}
-
-impl Together {
-    #[inline(never)]
-    fn carried_bytes(&self) -> usize {
-        self.ops.iter().map(Op::carried_bytes).sum()
-    }
+/// Refuses a key or a value beyond its limit.
+#[inline]
+pub(super) fn check_size(what: &'static str, bytes: usize, bytes_max: u32) -> Result<(), Refusal> {
+    let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
+    if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
 }
 
 impl Op {
-    /// Calls `visit` with each key that it names.
-    pub fn for_each_key<'a>(&'a self, visit: &mut dyn FnMut(&'a Bytes)) {
-        match self {
-            Op::Command(command) => command.keys().for_each(visit),
-            Op::Together(together) => {
-                together.watched.iter().for_each(|(key, _)| visit(key));
-                together.ops.iter().for_each(|op| op.for_each_key(visit));
-            }
-            op => op.key().into_iter().for_each(visit),
-        }
+    /// Runs one call, whose answer may be of any size.
+    #[inline]
+    pub fn call(call: impl Into<Arc<Call>>) -> Op {
+        Op::Run(Box::new(Transaction::of([Command::Call(call.into())])))
+    }
+    /// Its call, if it runs one and no more.
+    #[inline]
+    pub fn only_call(&self) -> Option<&Arc<Call>> {
+        if let Op::Run(transaction) = self { transaction.only_call() } else { None }
     }
     /// Refuses a key or a value beyond its limit.
     #[inline]
     pub(super) fn check_sizes(&self, key_bytes_max: u32, value_bytes_max: u32) -> Result<(), Refusal> {
-        let within = |what, bytes: usize, bytes_max: u32| {
-            let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
-            if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
+        let key_bytes = match self {
+            Op::Run(transaction) => transaction.keys().map(Bytes::len).max(),
+            op => op.key().map(Bytes::len),
         };
-        let mut key_bytes = self.key().map_or(0, Bytes::len);
-        if matches!(self, Op::Command(_) | Op::Together(_)) {
-            self.for_each_key(&mut |key| key_bytes = key_bytes.max(key.len()));
-        }
-        within("key", key_bytes, key_bytes_max)?;
-        within("value", self.value_bytes(), value_bytes_max)
+        check_size("key", key_bytes.unwrap_or(0), key_bytes_max)?;
+        check_size("value", self.value_bytes(), value_bytes_max)
     }
     /// The largest value that it brings, in bytes.
     #[inline]
     pub fn value_bytes(&self) -> usize {
         match self {
-            Op::Get { .. } => 0,
             Op::Put { value, .. } => value.len(),
-            _ => self.update_bytes(),
+            Op::Run(transaction) => transaction.calls().map(|call| call.value_bytes()).max().unwrap_or(0),
+            _ => 0,
         }
     }
     /// The bytes of all values that it brings.
     #[inline]
     pub fn carried_bytes(&self) -> usize {
-        match self {
-            Op::Command(command) => command.message_bytes() as usize,
-            Op::Together(together) => together.carried_bytes(),
-            _ => self.value_bytes(),
-        }
-    }
-    /// Apart, because a function that calls itself is not inlined.
-    #[inline(never)]
-    fn update_bytes(&self) -> usize {
-        match self {
-            Op::Update { update, .. } => update.values().map(Bytes::len).max().unwrap_or(0),
-            Op::Command(command) => command.value_bytes(),
-            Op::Together(together) => together.ops.iter().map(Op::value_bytes).max().unwrap_or(0),
-            _ => 0,
+        if let Op::Run(transaction) = self {
+            transaction.message_bytes() as usize
+        } else {
+            self.value_bytes()
         }
     }
     /// The key that the request is about, or one of its keys.
@@ -232,10 +197,8 @@ impl Op {
             | Op::Put { key, .. }
             | Op::Delete { key, .. }
             | Op::Expire { key, .. }
-            | Op::Update { key, .. }
             | Op::Explain { key } => Some(key),
-            Op::Command(command) => command.keys().next(),
-            Op::Together(together) => Some(&together.key),
+            Op::Run(transaction) => Some(transaction.key()),
             Op::Wait(wait) => wait.keys.first(),
             Op::Scan { .. } | Op::Count { .. } => None,
         }
@@ -249,10 +212,10 @@ pub enum Reply {
     Read(ReadReply),
     /// To [`Op::Put`], [`Op::Delete`], [`Op::Expire`].
     Written(WriteReply),
-    /// To [`Op::Update`] and [`Op::Command`].
-    Updated(Outcome),
-    /// To [`Op::Together`]: to each of its requests, or `None` if a watched key has changed.
-    Together(Option<Vec<Reply>>),
+    /// To [`Op::Run`]: the answer of each command.
+    Ran(SmallVec<[Response; 1]>),
+    /// To [`Op::Run`]: not done, for a watched key has changed.
+    Changed,
     /// To [`Op::Wait`]: whether a key is known to have got elements.
     Woken(bool),
     /// To [`Op::Scan`].
@@ -263,6 +226,18 @@ pub enum Reply {
     Explained(String),
     /// Not done, or nobody knows.
     Refused(Refusal),
+}
+
+impl Reply {
+    /// The answer, if one command has run.
+    #[inline]
+    pub fn response(&self) -> Option<&Response> {
+        if let Reply::Ran(responses) = self {
+            responses.first().filter(|_| responses.len() == 1)
+        } else {
+            None
+        }
+    }
 }
 
 /// The answer to a read: R owners' cells merged.
@@ -292,6 +267,12 @@ impl ReadReply {
     #[inline]
     pub fn winner(&self, now_ms: u64) -> Option<&crate::version::Sibling> {
         self.cell.as_ref()?.winner(self.judged_at(now_ms))
+    }
+    /// The same as commands see it.
+    pub fn held(&self, now_ms: u64) -> Option<Held> {
+        let winner = self.winner(now_ms)?;
+        let (bytes, version) = (winner.value()?.clone(), Version::of(winner));
+        Some(Held { kind: self.kind, bytes, ends_ms: winner.expires_at_ms(), version })
     }
 }
 

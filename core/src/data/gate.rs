@@ -8,7 +8,7 @@ use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, Folder};
-use crate::value::{Lifetime, Update, When};
+use crate::value::{Available, Call, Effect};
 use crate::version::{APART, Expiry};
 use alloc::vec::Vec;
 
@@ -148,14 +148,16 @@ fn depends_on_time(op: &Op) -> bool {
         Op::Get { .. } | Op::Delete { .. } | Op::Scan { .. } | Op::Count { .. } | Op::Explain { .. } => false,
         Op::Put { expiry, .. } => *expiry != Expiry::Never,
         Op::Expire { .. } => true,
-        Op::Update { update, .. } => !matches!(
-            **update,
-            Update::Read
-                | Update::Set { expiry: Lifetime::Forever, when: When::Always, returns_old: false, .. }
-                | Update::Delete { when: When::Always, returns_old: false }
-        ),
-        // Another node runs it, by a time on which the owners agree.
-        Op::Command(_) | Op::Wait(_) => false,
-        Op::Together(together) => !together.watched.is_empty() || together.ops.iter().any(depends_on_time),
+        Op::Run(transaction) => {
+            !transaction.watched.is_empty() || transaction.calls().any(|call| meets_expiry(call))
+        }
+        Op::Wait(_) => false,
     }
+}
+
+/// The same for a basic command on one key. Any other runs, by a time on which the owners agree.
+fn meets_expiry(call: &Call) -> bool {
+    let replaces =
+        || matches!(call.available(0), Ok(Some(Available::Put(_, Expiry::Never, _) | Available::Delete(_))));
+    call.definition.is_basic && call.keys().len() == 1 && call.effect != Effect::Reads && !replaces()
 }

@@ -8,7 +8,7 @@
 //! - `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
 //! - `store` has the engine and what is derived from its content;
 //! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
-//! - `wording` turns requests into commands of a strong keyspace, and their outcomes into replies;
+//! - `calls` turns requests to a strong keyspace into transactions, and their verdicts into replies;
 //! - `blocked` leads a client's blocking command through its requests;
 //! - `inspect` shows a shard to the outside, and `gate` admits requests;
 //! - `available` and `journal` coordinate the requests for keys of their keyspaces, and `scan` lists and counts keys. `registers`
@@ -27,8 +27,8 @@ mod timers;
 
 mod store;
 
+mod calls;
 mod context;
-mod wording;
 
 mod blocked;
 
@@ -51,9 +51,9 @@ mod shard;
 
 pub use crate::version::{ExpireWhen, Expiry};
 pub use blocked::{Blocked, Ending};
+pub use calls::call_from_script;
 pub use client::{
-    Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Together, Wait, Waiter,
-    WriteReply,
+    Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Wait, Waiter, WriteReply,
 };
 pub use inspect::Inspected;
 #[cfg(feature = "std")]
@@ -71,9 +71,6 @@ pub use store::{Audit, JournalId, read_cell, version_of};
 #[cfg(feature = "std")]
 pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};
 pub use throttle::Throttle;
-pub use wording::call_from_script;
-#[cfg(feature = "std")]
-pub use wording::run_on_draft;
 
 #[cfg(test)]
 mod tests;

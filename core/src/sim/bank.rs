@@ -8,11 +8,9 @@ use super::host::Arrival;
 use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
-use crate::data::{Audit, Op, Reply, Request, RequestId, Together, call_from_script, read_cell, version_of};
+use crate::data::{Audit, Op, Reply, Request, RequestId, call_from_script, read_cell, version_of};
 use crate::node::Input;
-use crate::value::{
-    ANSWER_BYTES_MAX, Command, Draft, Interpreter, Lifetime, Outcome, Script, Update, Version, When,
-};
+use crate::value::{Call, Command, Draft, Interpreter, Item, Response, Script, Transaction, Version};
 use alloc::{boxed::Box, format, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -48,22 +46,18 @@ fn key(bank: usize, account: Option<usize>) -> Bytes {
     format!("{{b{bank}}}{}", account.map_or(9, |account| account)).into()
 }
 
-fn update(key: Bytes, update: Update) -> Op {
-    Op::Update { key, update: update.into() }
-}
-
 /// The commands of a transfer. The first answers with the length of the ledger.
-fn commands_of(bank: usize, number: u32, Transfer { from, to, amount }: Transfer) -> [Op; 3] {
-    let noted = update(key(bank, None), Update::Append(Bytes::copy_from_slice(&number.to_le_bytes())));
+fn calls_of(bank: usize, number: u32, Transfer { from, to, amount }: Transfer) -> [Call; 3] {
+    let amount = format!("{amount}");
     [
-        noted,
-        update(key(bank, Some(from)), Update::Add(-amount)),
-        update(key(bank, Some(to)), Update::Add(amount)),
+        Call::of("append", &[&key(bank, None), &number.to_le_bytes()]),
+        Call::of("decrby", &[&key(bank, Some(from)), amount.as_bytes()]),
+        Call::of("incrby", &[&key(bank, Some(to)), amount.as_bytes()]),
     ]
 }
 
-fn balance_of(value: Option<&Bytes>) -> i64 {
-    value.and_then(|value| core::str::from_utf8(value).ok()?.parse().ok()).unwrap_or(0)
+fn balance_of(value: &[u8]) -> i64 {
+    crate::value::integer(value).unwrap_or(0)
 }
 
 /// The one script of the simulator: a transfer, if the account covers it. It declares only the ledger, and answers with the length of that,
@@ -77,14 +71,13 @@ impl Interpreter for Teller {
         };
         let (bank, transfer) =
             (usize::from(bank), Transfer { from: from.into(), to: to.into(), amount: amount.into() });
-        let mut call = |op| call_from_script(script, draft, op).map_err(|_| Bytes::new());
-        let Reply::Read(read) = call(Op::Get { key: key(bank, Some(transfer.from)), r: None })? else {
-            return Err(Bytes::new());
-        };
+        let mut run =
+            |call| call_from_script(script, draft, call).ok().and_then(Result::ok).ok_or(Bytes::new());
+        let balance = run(Call::of("get", &[&key(bank, Some(transfer.from))]))?;
         let mut answer = Bytes::new();
-        if balance_of(read.winner(0).and_then(|it| it.value())) - transfer.amount >= BALANCE_MIN {
-            for op in commands_of(bank, u32::from_le_bytes([a, b, c, d]), transfer).into_iter().rev() {
-                if let Reply::Updated(Outcome::Number(length)) = call(op)? {
+        if balance_of(balance.as_bytes()) - transfer.amount >= BALANCE_MIN {
+            for call in calls_of(bank, u32::from_le_bytes([a, b, c, d]), transfer).into_iter().rev() {
+                if let Response::Integer(length) = run(call)? {
                     answer = format!("{length}").into();
                 }
             }
@@ -113,31 +106,36 @@ impl Banks {
     fn multi(&mut self, bank: usize, watched: Option<(Version, usize)>) -> (Asked, Op) {
         let ((number, transfer), key) = (self.new_transfer(bank), key(bank, None));
         let (version, length) = watched.unzip();
-        let (watched, ops) =
-            (version.map(|version| (key.clone(), version)), commands_of(bank, number, transfer).into());
-        let together =
-            Together { key, watched: watched.into_iter().collect(), ops, answer_bytes_max: ANSWER_BYTES_MAX };
-        (Asked::Transfer(number, length), Op::Together(Box::new(together)))
+        let mut transaction = Transaction::of(calls_of(bank, number, transfer).map(Command::from));
+        transaction.watched.extend(version.map(|version| (key, version)));
+        (Asked::Transfer(number, length), Op::Run(Box::new(transaction)))
     }
     fn draw(&mut self, bank: usize) -> (Asked, Op) {
         match self.random.below(10) {
             0..3 => {
                 let keys =
                     [None].into_iter().chain((0..ACCOUNT_COUNT).map(Some)).map(|account| key(bank, account));
-                (Asked::Read, Op::Command(Box::new(Command::GetAll(keys.collect()))))
+                let keys: Vec<Bytes> = keys.collect();
+                (
+                    Asked::Read,
+                    Op::call(Call::of("mget", &keys.iter().map(|key| &key[..]).collect::<Vec<_>>())),
+                )
             }
             3..5 => (Asked::Watch, Op::Get { key: key(bank, None), r: None }),
             5 => self.multi(bank, None),
             6 => {
-                let expiry = Lifetime::For(self.random.between(100, 6_000));
-                let set = Update::Set { value: Bytes::new(), expiry, when: When::Always, returns_old: false };
-                (Asked::Nothing, update(key(bank, Some(10 + self.random.below(20) as usize)), set))
+                let span_ms = format!("{}", self.random.between(100, 6_000));
+                let key = key(bank, Some(10 + self.random.below(20) as usize));
+                (Asked::Nothing, Op::call(Call::of("psetex", &[&key, span_ms.as_bytes(), b""])))
             }
             _ => {
                 let (number, Transfer { from, to, amount }) = self.new_transfer(bank);
                 let word = [[bank as u8, from as u8, to as u8, amount as u8], number.to_le_bytes()].concat();
                 let script = Script { keys: vec![key(bank, None)], words: vec![word.into()] };
-                (Asked::Transfer(number, None), Op::Command(Box::new(Command::Script(Box::new(script)))))
+                (
+                    Asked::Transfer(number, None),
+                    Op::Run(Transaction::of([Command::Script(script.into())]).into()),
+                )
             }
         }
     }
@@ -175,12 +173,11 @@ impl World {
         let ledger = &mut self.banks.ledgers[bank];
         let judged = match (asked, reply) {
             (_, Reply::Refused(refusal)) if refusal.is_in_doubt() => Ok(()),
-            (Asked::Read, Reply::Updated(Outcome::All(Some(all)))) => {
-                let mut values = all
-                    .iter()
-                    .map(|outcome| if let Outcome::Value(value) = outcome { value.as_ref() } else { None });
-                let numbers = values.next().flatten().cloned().unwrap_or_default();
-                ledger.on_read(&numbers, Some(&values.map(balance_of).collect::<Vec<_>>()), floor)
+            (Asked::Read, Reply::Ran(all)) => {
+                let items = all.iter().flat_map(Response::items).skip(1);
+                let mut values = items.map(|item| if let Item::Bulk(value) = item { value } else { &[] });
+                let numbers = values.next().unwrap_or_default();
+                ledger.on_read(numbers, Some(&values.map(balance_of).collect::<Vec<_>>()), floor)
             }
             (Asked::Watch, Reply::Read(read)) => {
                 let numbers = read.winner(0).and_then(|it| it.value()).cloned().unwrap_or_default();
@@ -192,12 +189,10 @@ impl World {
             }
             (Asked::Transfer(number, watched), reply) => {
                 let bytes = match reply {
-                    Reply::Together(Some(replies))
-                        if let Some(&Reply::Updated(Outcome::Number(bytes))) = replies.first() =>
-                    {
-                        bytes
+                    Reply::Ran(ref all) if let Some(Response::Integer(bytes)) = all.first() => *bytes,
+                    Reply::Ran(ref all) if let Some(Response::Script(answer)) = all.first() => {
+                        balance_of(answer)
                     }
-                    Reply::Updated(Outcome::Value(answer)) => balance_of(answer.as_ref()),
                     _ => 0,
                 };
                 ledger.on_transfer(number, (bytes as usize / 4).checked_sub(1), watched, floor)
@@ -220,8 +215,9 @@ impl World {
                     read_cell(audit.cells.get(&(partition, KeyspaceId(0), key(bank, account)))?).ok()??;
                 cell.top().value().cloned()
             };
-            let balances: Vec<i64> =
-                (0..ACCOUNT_COUNT).map(|account| balance_of(value(Some(account)).as_ref())).collect();
+            let balances: Vec<i64> = (0..ACCOUNT_COUNT)
+                .map(|account| balance_of(&value(Some(account)).unwrap_or_default()))
+                .collect();
             let ledger = &mut self.banks.ledgers[bank];
             let judged =
                 ledger.on_read(&value(None).unwrap_or_default(), Some(&balances), ledger.known_length());

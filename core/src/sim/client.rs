@@ -7,7 +7,7 @@ use crate::base::BTreeMap;
 use crate::base::{Micros, Random};
 use crate::data::{ExpireWhen, Expiry, Op, ReadReply, Reply, Request};
 use crate::ring::Mode;
-use crate::value::{self, Lifetime, Update, When};
+use crate::value::{Call, Response};
 use crate::version::{Resolve, encode_context};
 use alloc::format;
 use bytes::Bytes;
@@ -235,12 +235,8 @@ impl Plan {
                 w: None,
             },
             Asked::Delete { .. } => Op::Delete { key, context: self.context, w: None },
-            Asked::PutIfAbsent => {
-                let (value, expiry) = (value_of(number, 0), Lifetime::Forever);
-                let update = Update::Set { value, expiry, when: When::Absent, returns_old: false };
-                Op::Update { key, update: update.into() }
-            }
-            Asked::Add => Op::Update { key, update: Update::Add(1).into() },
+            Asked::PutIfAbsent => Op::call(Call::of("setnx", &[&key, &value_of(number, 0)])),
+            Asked::Add => Op::call(Call::of("incr", &[&key])),
             Asked::Expire { ends } => Op::Expire { key, expiry: expiry(ends), when: ExpireWhen::Always },
         };
         Request { keyspace, deadline, since: None, op }
@@ -251,8 +247,8 @@ impl Plan {
 pub(super) fn told_by(reply: &Reply, now_ms: u64, key: u16, history: &History) -> Option<u64> {
     match reply {
         Reply::Read(read) => history.told_of(key, read.winner(now_ms)?.value()?),
-        Reply::Updated(value::Outcome::Number(number)) => u64::try_from(*number).ok(),
-        Reply::Updated(outcome) => Some(u64::from(matches!(outcome, value::Outcome::Done { .. }))),
+        Reply::Ran(all) if let [Response::Integer(number)] = all[..] => u64::try_from(number).ok(),
+        Reply::Ran(_) => Some(0),
         Reply::Written(written) => Some(u64::from(written.existed)),
         _ => None,
     }

@@ -19,7 +19,7 @@ use super::world::{Event, World};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::{Blocked, Ending, Op, Refusal, Reply, Request, RequestId};
 use crate::node::Input;
-use crate::value::{Item, Outcome, Response};
+use crate::value::{Item, Response};
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
@@ -161,11 +161,11 @@ fn unexpected(answer: &dyn core::fmt::Debug) -> Judged {
 
 /// What a client knows of a transaction after its reply. Its commands from `first` on must each have counted so many jobs.
 fn heard_of(reply: &Reply, first: usize, count: usize, now: Micros) -> (Heard, Judged) {
-    let counted = Reply::Updated(Outcome::Number(count as i64));
+    let counted = Response::Integer(count as i64);
     match reply {
         Reply::Refused(refusal) if refusal.is_in_doubt() => (Heard::InDoubt, Ok(())),
         Reply::Refused(_) => (Heard::NotDone, Ok(())),
-        Reply::Together(Some(replies)) if replies.iter().skip(first).all(|reply| *reply == counted) => {
+        Reply::Ran(responses) if responses.iter().skip(first).all(|response| *response == counted) => {
             (Heard::Done(now), Ok(()))
         }
         _ => (Heard::InDoubt, unexpected(reply)),
@@ -175,9 +175,8 @@ fn heard_of(reply: &Reply, first: usize, count: usize, now: Micros) -> (Heard, J
 /// A collection has as many elements as its length says.
 fn judge_count(reply: &Reply) -> Judged {
     match reply {
-        Reply::Together(Some(replies))
-            if let [Reply::Updated(Outcome::Number(length)), Reply::Updated(Outcome::Response(all))] =
-                &replies[..]
+        Reply::Ran(responses)
+            if let [Response::Integer(length), all] = &responses[..]
                 && bulks_of(all).len() as i64 != *length =>
         {
             Err((Checker::C1, format!("a collection of {length} elements has {}", bulks_of(all).len())))
@@ -355,11 +354,11 @@ impl Workers {
         let whole = Interval { began: command.began, ended };
         lists.iter().for_each(|list| self.jobs.on_waited(*list, whole));
         match ending {
-            Ending::Answered(Outcome::Response(response)) if let Some(element) = bulks_of(response).pop() => {
+            Ending::Answered(response) if let Some(element) = bulks_of(response).pop() => {
                 let pop = Interval { began: command.pop_began, ended };
                 return self.on_taken(world, *node, (lists, *taking, pop), &[element]);
             }
-            Ending::Answered(outcome) => return unexpected(outcome),
+            Ending::Answered(response) => return unexpected(response),
             Ending::TimedOut => lists.iter().for_each(|list| self.jobs.on_empty(*list, whole)),
             Ending::Refused(refusal) if refusal.is_in_doubt() => {
                 lists.iter().for_each(|list| self.jobs.on_doubt(*list, *taking, 1));
@@ -417,7 +416,7 @@ impl Workers {
                 self.jobs.on_doubt(list, Taking::Popped, count)
             }
             Reply::Refused(_) => {}
-            Reply::Updated(Outcome::Response(response)) => {
+            _ if let Some(response) = reply.response() => {
                 let elements = bulks_of(response);
                 if elements.len() < count {
                     self.jobs.on_empty(list, pop);

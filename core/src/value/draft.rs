@@ -7,7 +7,7 @@ use super::layout::{
     End, Held, Kind, Totals, Version, element_record, end_in, end_record, hash_of, key_record,
 };
 use super::{ANSWER_BYTES_MAX, Entries, Gaps, MESSAGE_BYTES_MAX, Span, WriteSet};
-use crate::base::{BTreeMap, Random, Reader, Writer};
+use crate::base::{BTreeMap, KeyspaceId, Random, Reader, Writer};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -66,9 +66,9 @@ impl Records for NoRecords {
 pub enum Stop {
     /// It needs the time, and the owners' clocks do not agree.
     NoTime,
-    /// Its changes or its outcomes are more than a step may have.
+    /// Its changes or its answers are more than a step may have.
     TooLarge,
-    /// Its outcomes take about so many bytes, which is more than it allows.
+    /// Its answers take about so many bytes, which is more than it allows.
     AnswerTooLarge(u32),
     /// It adds data, and too many owners have no space for that.
     DiskFull,
@@ -80,6 +80,8 @@ pub enum Stop {
     NeedsStep,
     /// It walks over more elements than a transaction may.
     WalksTooFar,
+    /// It has a command of a later version.
+    UnknownCommand,
 }
 
 /// What time it is, in Unix milliseconds.
@@ -96,6 +98,11 @@ pub struct Time {
 impl Time {
     /// At which no key expires.
     pub const UNKNOWN: Time = Time { own_ms: 0, agreed_ms: None, removes_through_ms: 0 };
+
+    /// On which all agree.
+    pub fn at(now_ms: u64) -> Time {
+        Time { own_ms: now_ms, agreed_ms: Some(now_ms), removes_through_ms: now_ms }
+    }
 }
 
 /// The records of a spread collection.
@@ -149,18 +156,33 @@ pub(super) struct Entry<'k> {
     elements: Option<Elements>,
     /// Its value, unless that has expired.
     pub live: Option<Held>,
+    /// As it is stored; empty if there is none.
+    pub record: Bytes,
 }
 
-impl Entry<'_> {
+impl<'k> Entry<'k> {
+    #[inline]
+    fn unstored(key: &'k [u8], hash: u32, record_key: Bytes, live: Option<Held>) -> Entry<'k> {
+        Entry { key, hash, record_key, stored: None, elements: None, live, record: Bytes::new() }
+    }
+    /// That of its value.
+    pub fn version(&self) -> Version {
+        self.live.as_ref().map(|held| held.version).unwrap_or_default()
+    }
     /// Says which records belong to the key now.
     pub fn set_elements(&mut self, elements: Option<Elements>) {
         self.elements = elements;
     }
 }
 
+/// A key and what it holds, or no key at all.
+type OnlyKey<'k> = Option<(&'k [u8], Option<Held>)>;
+
 /// See the module.
 pub struct Draft<'a> {
     records: &'a mut dyn Records,
+    /// Set by [`Draft::on_one_key`], and used in place of the records.
+    only_key: Option<OnlyKey<'a>>,
     /// The changes before each open [`Draft::begin`], oldest first.
     earlier: Vec<WriteSet>,
     latest: WriteSet,
@@ -182,6 +204,10 @@ pub struct Draft<'a> {
     pub value_bytes_max: u32,
     /// No key may be longer.
     pub key_bytes_max: u32,
+    /// Whose records these are.
+    pub keyspace: KeyspaceId,
+    /// How many owners acknowledge a write.
+    pub votes_needed: u8,
     /// Whether all keys of the keyspace are in these records. Otherwise a script may use only those of one slot.
     pub has_all_keys: bool,
     /// Whether it runs outside a step.
@@ -193,6 +219,7 @@ impl<'a> Draft<'a> {
     pub fn new(records: &'a mut dyn Records, totals: Totals, time: Time) -> Draft<'a> {
         Draft {
             records,
+            only_key: None,
             earlier: Vec::new(),
             latest: WriteSet { totals, ..WriteSet::default() },
             time,
@@ -205,9 +232,16 @@ impl<'a> Draft<'a> {
             version: Version::default(),
             value_bytes_max: u32::MAX,
             key_bytes_max: u32::MAX,
+            keyspace: KeyspaceId(0),
+            votes_needed: 0,
             has_all_keys: false,
             only_reads: false,
         }
+    }
+    /// Lends one for reads of a value that has no record, such as the merged one of an available keyspace. Any other key is
+    /// [`Stop::Unreadable`].
+    pub fn on_one_key<T>(key: OnlyKey<'_>, time: Time, work: impl FnOnce(&mut Draft<'_>) -> T) -> T {
+        work(&mut Draft { only_key: Some(key), ..Draft::new(&mut NoRecords, Totals::default(), time) })
     }
     /// The changes since the last open [`Draft::begin`].
     pub fn latest(&self) -> &WriteSet {
@@ -274,14 +308,18 @@ impl<'a> Draft<'a> {
     /// A key with its value, expired or not.
     #[inline]
     fn entry<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
+        if let Some(only) = &self.only_key {
+            let (_, held) = only.as_ref().filter(|(own, _)| *own == key).ok_or(Stop::Unreadable)?;
+            return Ok(Entry::unstored(key, 0, Bytes::new(), held.clone()));
+        }
         let hash = hash_of(key);
         let record_key = key_record(hash, key);
         let Some(record) = self.record(&record_key)? else {
-            return Ok(Entry { key, hash, record_key, stored: None, elements: None, live: None });
+            return Ok(Entry::unstored(key, hash, record_key, None));
         };
         let held = Held::of_record(&record).map_err(|_| Stop::Unreadable)?;
         let (stored, elements) = Stored::of(&record_key, &record, &held);
-        Ok(Entry { key, hash, record_key, stored: Some(stored), elements, live: Some(held) })
+        Ok(Entry { key, hash, record_key, stored: Some(stored), elements, live: Some(held), record })
     }
     /// A record as it is with the changes.
     #[inline]
@@ -310,12 +348,11 @@ impl<'a> Draft<'a> {
     pub fn insert(&mut self, key: &[u8], held: Held) {
         let (hash, totals) = (hash_of(key), &mut self.latest.totals);
         totals.last_id = totals.last_id.max(held.shape().map_or(0, |shape| shape.id));
-        let entry =
-            Entry { key, hash, record_key: key_record(hash, key), stored: None, elements: None, live: None };
+        let entry = Entry::unstored(key, hash, key_record(hash, key), None);
         let _ = self.store(entry, Some(held)); // Only the removal of elements can fail.
     }
     fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
-        let Entry { key, hash, record_key, stored, elements, live } = entry;
+        let Entry { key, hash, record_key, stored, elements, live, .. } = entry;
         let record = next.as_ref().map(Held::to_record);
         let (new, kept) = next
             .as_ref()

@@ -2,14 +2,14 @@
 //!
 //! ```text
 //!  1 ‖ hash u32 ‖ key              →  3 ‖ 2 × type + has an end ‖ [end] ‖ version ‖ length ‖ value      a key
-//!  2 ‖ id u64 ‖ key of an element  →  the element                          of a large collection: see `collections`
+//!  2 ‖ id u64 ‖ key of an element  →  the element                          of a large collection: see `commands/collection.rs`
 //!  3 ‖ end u64 ‖ hash u32 ‖ key    →  a string's size, or 0                the index of keys that expire
 //! ```
 //!
 //! Numbers in record keys are big-endian. On disk and on the wire: add, never change.
 
 use crate::base::{DecodeError, Reader, Writer, hash_key};
-use crate::version::{Actor, Hlc};
+use crate::version::{Actor, Hlc, Sibling};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -59,7 +59,7 @@ impl Kind {
     }
 }
 
-/// Names the update that made a value what it is. `Version::default()` is that of no value.
+/// Names the write that made a value what it is. `Version::default()` is that of no value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Version {
     /// The memory of the node that asked for it.
@@ -68,6 +68,24 @@ pub struct Version {
     pub stamp: Hlc,
     /// Which of the request's writes, from 0.
     pub index: u32,
+}
+
+impl Version {
+    /// That of a strong value which was read as a sibling.
+    pub fn of(sibling: &Sibling) -> Version {
+        let index = sibling.dot.counter.saturating_sub(1) as u32;
+        Version { actor: sibling.dot.actor, stamp: sibling.stamp.hlc, index }
+    }
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        w.u64(self.actor.0);
+        w.u64(self.stamp.0);
+        w.varint(u64::from(self.index));
+    }
+    /// Reads what [`Version::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Result<Version, DecodeError> {
+        Ok(Version { actor: Actor(r.u64()?), stamp: Hlc(r.u64()?), index: r.varint_u32()? })
+    }
 }
 
 /// A value.

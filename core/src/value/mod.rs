@@ -1,24 +1,25 @@
 //! What the keys of a strong keyspace hold, and the commands that change them.
 //!
-//! A [`Command`] is a plain function over a [`Draft`]: it reads records, and leaves its changes in a write set. A [`Transaction`] is
-//! several commands that take effect together. Read `draft` first, then `command`. `layout` has the records, and `collections` the types beside strings.
+//! A command is a plain function over a [`Draft`]: it reads records, and leaves its changes in a write set. A [`Transaction`] is
+//! several commands that take effect together. Read `draft` first, then `commands`, which has a file for each type. `layout` has the records.
 //!
 //! `value` knows no voters, no ballots and no disks, and it is told what time it is.
 
-mod collections;
 mod command;
+mod commands;
 mod content;
 mod decimal;
 mod draft;
 mod layout;
-mod outcome;
 mod span;
 mod transaction;
-mod update;
 mod write_set;
 
-pub use collections::{Call, Definition, Effect, Item, Response, Shape, Waiting};
 pub use command::{Command, Interpreter, Script};
+pub use commands::{
+    Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, Response, Shape, Split,
+    Waiting, expiry_in, integer, version_text,
+};
 pub use content::Content;
 pub use decimal::Decimal;
 pub use draft::{Draft, NoRecords, Records, Stop, Time};
@@ -26,14 +27,11 @@ pub use layout::{
     BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, Held, KEY_MARK, Kind, Totals, Version,
     element_in, element_record, end_record, hash_of, key_head, key_in, key_record,
 };
-pub use outcome::{Misfit, Outcome};
 pub use span::{Entries, Gaps, Span, after};
 pub use transaction::{Answers, Transaction, Verdict};
-pub use update::{Lifetime, Update, When};
 pub use write_set::WriteSet;
 
 use draft::{Elements, Entry, REMOVED_ONE_BY_ONE};
-use update::integer;
 
 /// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.
 pub const RECORD_MARK: u8 = 2;
@@ -41,7 +39,7 @@ pub const RECORD_MARK: u8 = 2;
 /// Most bytes of a request, or of the changes of a step: the largest value and a little more. The rest of a frame is for what the
 /// estimates leave out.
 pub const MESSAGE_BYTES_MAX: u64 = crate::version::CELL_VALUE_BYTES_MAX as u64 + (256 << 10);
-/// Most bytes of the outcomes of one transaction. They travel in parts.
+/// Most bytes of the answers of one transaction. They travel in parts.
 pub const ANSWER_BYTES_MAX: u32 = 65 << 20;
-/// What an update or an outcome takes beside its values, as a rule at most.
+/// What a command or an answer takes beside its values, as a rule at most.
 const ITEM_BYTES: u64 = 40;

@@ -1,10 +1,11 @@
 //! Commands that take effect together or not at all, and what became of them.
 
 use super::{
-    ANSWER_BYTES_MAX, Command, Draft, ITEM_BYTES, Interpreter, MESSAGE_BYTES_MAX, Outcome, Stop, Version,
+    ANSWER_BYTES_MAX, Call, Command, Draft, ITEM_BYTES, Interpreter, MESSAGE_BYTES_MAX, Response, Stop,
+    Version,
 };
 use crate::base::{DecodeError, MemberId, Reader, Writer};
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
@@ -15,15 +16,15 @@ pub struct Transaction {
     pub watched: Vec<(Bytes, Version)>,
     /// In this order.
     pub commands: SmallVec<[Command; 1]>,
-    /// Nothing is done if the outcomes are larger.
+    /// Nothing is done if the responses are larger.
     pub answer_bytes_max: u32,
 }
 
 /// What became of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// Done, with an outcome for each command.
-    Done(SmallVec<[Outcome; 1]>),
+    /// Done, with a response for each command.
+    Done(SmallVec<[Response; 1]>),
     /// Not done: a watched key has changed.
     Changed,
     /// Not done.
@@ -42,22 +43,39 @@ pub struct Answers {
 }
 
 impl Transaction {
-    /// One command.
+    /// Commands whose answers may be of any size.
     #[inline]
-    pub fn of(command: Command) -> Transaction {
+    pub fn of(commands: impl IntoIterator<Item = Command>) -> Transaction {
         Transaction {
             watched: Vec::new(),
-            answer_bytes_max: if let Command::Call(_, bytes_max) = command {
-                bytes_max
-            } else {
-                ANSWER_BYTES_MAX
-            },
-            commands: SmallVec::from_buf([command]),
+            commands: commands.into_iter().collect(),
+            answer_bytes_max: ANSWER_BYTES_MAX,
         }
     }
-    /// Whether it may read elements, which are known only once their keys are.
-    pub fn has_calls(&self) -> bool {
-        self.commands.iter().any(|command| matches!(command, Command::Call(..)))
+    /// Its calls, without those that scripts make.
+    #[inline]
+    pub fn calls(&self) -> impl Iterator<Item = &Arc<Call>> {
+        self.commands.iter().filter_map(Command::call)
+    }
+    /// Its call, if it is no more than that.
+    #[inline]
+    pub fn only_call(&self) -> Option<&Arc<Call>> {
+        if let ([], [command]) = (&self.watched[..], &self.commands[..]) { command.call() } else { None }
+    }
+    /// The keys that it watches or names.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.watched.iter().map(|(key, _)| key).chain(self.commands.iter().flat_map(Command::keys))
+    }
+    /// The key that decides its partition. It is empty for a script without keys.
+    #[inline]
+    pub fn key(&self) -> &Bytes {
+        static NONE: Bytes = Bytes::new();
+        let watched = || self.watched.first().map(|(key, _)| key);
+        self.commands.iter().find_map(Command::key).or_else(watched).unwrap_or(&NONE)
+    }
+    /// Whether it names elements, which can be read ahead only once their keys are known.
+    pub fn wants_elements(&self) -> bool {
+        self.calls().any(|call| call.wants_elements())
     }
     /// Whether it may change anything.
     #[inline]
@@ -80,16 +98,16 @@ impl Transaction {
     ) -> Result<Verdict, Stop> {
         (draft.walked_count, draft.answer_bytes_max) = (0, self.answer_bytes_max);
         for (key, version) in &self.watched {
-            if draft.find(key)?.live.map(|held| held.version).unwrap_or_default() != *version {
+            if draft.find(key)?.version() != *version {
                 return Ok(Verdict::Changed);
             }
         }
-        let (mut outcomes, mut bytes) = (SmallVec::new(), 0);
+        let (mut responses, mut bytes) = (SmallVec::new(), 0);
         for command in &self.commands {
-            let outcome =
+            let response =
                 command.run(draft, interpreter.as_mut().map(|it| &mut **it as &mut dyn Interpreter))?;
-            bytes += outcome.message_bytes();
-            outcomes.push(outcome);
+            bytes += message_bytes(&response);
+            responses.push(response);
             if bytes > u64::from(ANSWER_BYTES_MAX) || draft.latest().bytes > MESSAGE_BYTES_MAX {
                 return Err(Stop::TooLarge);
             }
@@ -97,7 +115,7 @@ impl Transaction {
         if bytes > u64::from(self.answer_bytes_max) {
             return Err(Stop::AnswerTooLarge(bytes as u32));
         }
-        Ok(Verdict::Done(outcomes))
+        Ok(Verdict::Done(responses))
     }
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
@@ -124,7 +142,7 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 7] = [
+const STOPS: [Stop; 8] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -132,13 +150,18 @@ const STOPS: [Stop; 7] = [
     Stop::NotInMemory,
     Stop::NeedsStep,
     Stop::WalksTooFar,
+    Stop::UnknownCommand,
 ];
 const FIRST_STOP: u8 = 3;
+
+fn message_bytes(response: &Response) -> u64 {
+    ITEM_BYTES + response.byte_count() as u64
+}
 
 impl Verdict {
     /// About how many bytes it takes in a message.
     pub fn message_bytes(&self) -> u64 {
-        if let Verdict::Done(outcomes) = self { outcomes.iter().map(Outcome::message_bytes).sum() } else { 8 }
+        if let Verdict::Done(responses) = self { responses.iter().map(message_bytes).sum() } else { 8 }
     }
 }
 
@@ -153,10 +176,10 @@ impl Answers {
         self.full.iter().for_each(|member| w.u16(member.0));
         for verdict in &self.verdicts {
             match verdict {
-                Verdict::Done(outcomes) => {
+                Verdict::Done(responses) => {
                     w.u8(0);
-                    w.varint(outcomes.len() as u64);
-                    outcomes.iter().for_each(|outcome| outcome.encode(w));
+                    w.varint(responses.len() as u64);
+                    responses.iter().for_each(|response| response.encode(w));
                 }
                 Verdict::Changed => w.u8(1),
                 Verdict::Stopped(Stop::AnswerTooLarge(bytes)) => {
@@ -180,11 +203,11 @@ impl Answers {
         while r.remaining() > 0 {
             answers.verdicts.push(match r.u8()? {
                 0 => {
-                    let mut outcomes = SmallVec::new();
+                    let mut responses = SmallVec::new();
                     for _ in 0..r.count(1)? {
-                        outcomes.push(Outcome::decode(r)?);
+                        responses.push(Response::decode(r)?);
                     }
-                    Verdict::Done(outcomes)
+                    Verdict::Done(responses)
                 }
                 1 => Verdict::Changed,
                 2 => Verdict::Stopped(Stop::AnswerTooLarge(r.u32()?)),

@@ -4,9 +4,9 @@
 //! A node pays for the slow hash until the right password has come once, and compares digests from then on. Until
 //! then it pays once for each wrong password, so clients that repeat an old one do not hold up those with the right one.
 
-use crate::hex::{from_hex, to_hex};
 use crate::unusable::Unusable;
 use encoding_rs::{Encoding, UTF_8};
+use kvorum_core::base::{from_hex, to_hex};
 use ring::{digest, hmac, pbkdf2};
 use std::collections::HashSet;
 use std::fmt;

@@ -12,7 +12,7 @@ use super::DEFAULT;
 use super::password::random;
 use super::rule::Rule;
 use super::user::User;
-use crate::hex::to_hex;
+use kvorum_core::base::to_hex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 

@@ -2,13 +2,12 @@
 //! Asking repairs nothing, unlike a read.
 
 use super::{Admin, percent_decode, percent_encode};
-use crate::hex::{from_hex, to_hex};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use kvorum_core::base::MemberId;
+use kvorum_core::base::{MemberId, from_hex, to_hex};
 use kvorum_core::data::Copies;
 use kvorum_core::node::Places;
 use kvorum_core::ring::View;

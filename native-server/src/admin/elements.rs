@@ -1,5 +1,5 @@
 //! Collections over HTTP: `/elements/{key}` returns one as [`Page`]s, and `/bulk` takes one as [`Part`]s. The core reads and writes them
-//! (`.page` and `.load` in `value/collections`). This file turns JSON into those calls, and their answers into JSON.
+//! (`.page` and `.load` in `value/commands`). This file turns JSON into those calls, and their answers into JSON.
 
 use super::budget::Room;
 use super::keyspaces::Within;
@@ -8,7 +8,6 @@ use super::login::permit_elements;
 use super::words::Elements;
 use super::{Admin, percent_decode, problem};
 use crate::access::{KeyUse, Login};
-use crate::hex::{from_hex, to_hex};
 use crate::reactor::NOT_BEGUN;
 use crate::resp::double_text;
 use axum::Extension;
@@ -17,12 +16,11 @@ use axum::extract::{Query, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::Response;
 use bytes::Bytes;
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::base::{KeyspaceId, from_hex, to_hex};
 use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::ring::Mode;
-use kvorum_core::value::{Call, Command, Item, Kind, Outcome};
+use kvorum_core::value::{Call, Item, Kind};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
 pub const COUNT_DEFAULT: u32 = 1_024;
@@ -83,23 +81,18 @@ pub enum Found {
     Collection(Page),
 }
 
-fn op_of(call: Call) -> Op {
-    Op::Command(Box::new(Command::of(Arc::new(call))))
-}
-
 /// The request for a page.
 pub fn page_op(key: &[u8], cursor: &[u8], count: u32) -> Op {
-    op_of(Call::of(".page", &[key, cursor, count.to_string().as_bytes()]))
+    Op::call(Call::of(".page", &[key, cursor, count.to_string().as_bytes()]))
 }
 
 /// Reads the reply to [`page_op`].
 pub fn found_in(reply: Reply) -> Result<Found, Refusal> {
     let unexpected = Refusal::Invalid("internal error: unexpected reply from a shard");
-    let response = match reply {
-        Reply::Updated(Outcome::Response(response)) => response,
-        Reply::Refused(refusal) => return Err(refusal),
-        _ => return Err(unexpected),
-    };
+    if let Reply::Refused(refusal) = reply {
+        return Err(refusal);
+    }
+    let Some(response) = reply.response() else { return Err(unexpected) };
     let mut items = response.items();
     match items.next() {
         Some(Item::Null) => Ok(Found::Nothing),
@@ -148,7 +141,7 @@ pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
     }
     let words = counts.iter().zip(elements.iter()).flat_map(|(count, words)| count.chain(words));
     let words = std::iter::once(&entry.key[..]).chain(head.map(str::as_bytes)).chain(words);
-    Ok((op_of(Call::new(Call::of(".load", &[]).definition, words)), offset > 0))
+    Ok((Op::call(Call::new(Call::of(".load", &[]).definition, words)), offset > 0))
 }
 
 /// Refuses a keyspace that cannot hold collections. One that is not known is left to the shard, which says why.

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::data::{Expiry, Op, PageEntry, Refusal, Reply, WriteReply};
 use kvorum_core::ring::{Keyspace, Mode};
-use kvorum_core::value::{Held, Item, Kind, Outcome};
+use kvorum_core::value::{Held, Kind, expiry_in};
 use kvorum_core::version::{self, Actor, Cell, Dot, Hlc, Resolve, Sibling, Stamp, encode_context};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -242,10 +242,10 @@ pub async fn put(
     let Some(key) = key(&uri) else { return bad("the key is not percent-encoded") };
     // As `KV.PUT` has it: what is too large for a number of this kind is too large for the other one, too.
     let ttl_ms = query.ttl_ms.map(|ttl_ms| i64::try_from(ttl_ms).unwrap_or(i64::MAX));
-    let expiry = match ttl_ms.map(|ttl_ms| crate::command::ttl(ttl_ms, admin.now_ms())) {
+    let expiry = match ttl_ms.map(|ttl_ms| expiry_in(ttl_ms, admin.now_ms())) {
         None => Expiry::Never,
         Some(Ok(expiry)) => expiry,
-        Some(Err(wrong)) => return bad(&wrong.message),
+        Some(Err(wrong)) => return bad(wrong),
     };
     write(&admin, keyspace, Op::Put { key, value, context: None, expiry, w: None }).await
 }
@@ -388,12 +388,10 @@ fn put_of(entry: &Entry, context: Option<Bytes>) -> Op {
 fn failure_in(admin: &Admin, reply: Reply) -> Option<(&'static str, String)> {
     match reply {
         Reply::Refused(refusal) => Some((refusal.code(), said(admin, &refusal))),
-        Reply::Updated(Outcome::Response(response)) => {
-            let Item::Error(text) = response.items().next()? else { return None };
-            let text = String::from_utf8_lossy(text);
+        reply => {
+            let text = String::from_utf8_lossy(reply.response()?.as_error()?);
             Some(("ERR", format!("not done: {}", text.split_once(' ').map_or(&*text, |(_, why)| why))))
         }
-        _ => None,
     }
 }
 

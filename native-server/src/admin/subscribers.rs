@@ -1,13 +1,13 @@
 //! `/subscribers`: how many clients of this node subscribe to each name. Members ask each other, so that `PUBSUB` counts the whole cluster.
 
 use super::Admin;
-use crate::command::pubsub::Census;
-use crate::hex::{from_hex, to_hex};
+use crate::command::Census;
 use crate::pubsub::Topic;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use bytes::Bytes;
+use kvorum_core::base::{from_hex, to_hex};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 //! An element consists of the words that add it: a value, `[field, value]`, `[score, member]` or `[id, field, value, …]`. A word is a
 //! string, or `{"hex": "…"}` if it is not text.
 
-use crate::hex::{from_hex, to_hex};
+use kvorum_core::base::{from_hex, to_hex};
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;

@@ -2,13 +2,10 @@
 
 use super::keys::Entry;
 use crate::admin::{self, Found, Part, found_in, page_op};
-use crate::hex::from_hex;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, Reader};
-use kvorum_core::data::{BackedUp, Reply, read_cell, run_on_draft};
-use kvorum_core::value::{
-    Draft, Held, Interpreter, Kind, Script, Time, Totals, element_in, hash_of, key_record,
-};
+use kvorum_core::base::{KeyspaceId, Reader, from_hex};
+use kvorum_core::data::{BackedUp, Reply, read_cell};
+use kvorum_core::value::{Draft, Held, Kind, Time, Totals, element_in, hash_of, key_record};
 use std::collections::{BTreeMap, HashMap};
 
 /// Elements of a part.
@@ -101,8 +98,8 @@ impl Collection {
         while let Some(from) = cursor.take() {
             let (mut records, op) = (&records, page_op(&self.key, &from, PART_COUNT_MAX));
             let mut draft = Draft::new(&mut records, Totals::default(), Time::UNKNOWN);
-            let reply = run_on_draft(op, &mut draft, &mut NoScripts).unwrap_or_else(Reply::Refused);
-            let Ok(Found::Collection(page)) = found_in(reply) else {
+            let response = op.only_call().and_then(|call| call.run(&mut draft).ok());
+            let Ok(Found::Collection(page)) = found_in(Reply::Ran(response.into_iter().collect())) else {
                 return Err(format!("the elements of key {} cannot be read", self.key.escape_ascii()));
             };
             cursor = page.cursor.and_then(|cursor| from_hex(cursor.as_bytes()));
@@ -112,16 +109,5 @@ impl Collection {
             writes.extend(part.into_entry(self.key.clone(), self.held.kind, self.held.ends_ms.unwrap_or(0)));
         }
         Ok(writes)
-    }
-}
-
-struct NoScripts;
-
-impl Interpreter for NoScripts {
-    fn run(&mut self, _: &Script, _: &mut Draft<'_>) -> Result<Bytes, Bytes> {
-        Err(Bytes::from_static(b"ERR a restore runs no scripts"))
-    }
-    fn is_turn_over(&self) -> bool {
-        false
     }
 }

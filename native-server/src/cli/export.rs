@@ -125,7 +125,7 @@ fn columns_of(named: &[(&str, &Bytes)], expires_at_ms: u64) -> serde_json::Map<S
     for (name, bytes) in named {
         match std::str::from_utf8(bytes) {
             Ok(text) => map.insert((*name).into(), text.into()),
-            Err(_) => map.insert(format!("{name}_hex"), crate::hex::to_hex(bytes).into()),
+            Err(_) => map.insert(format!("{name}_hex"), kvorum_core::base::to_hex(bytes).into()),
         };
     }
     if expires_at_ms > 0 {

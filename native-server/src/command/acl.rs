@@ -1,11 +1,16 @@
 //! `ACL`: shows the users, and parses changes of them. The cluster decides a change while the client waits.
 
+use super::admin_call::AdminCall;
 use super::arguments::{CommandError, arity_of, err, integer, is, unknown_subcommand};
-use super::description::{self, description_for, description_of};
-use super::{AdminCall, NodeFacts, Plan, Session, Spec, find, rights};
+use super::description::{self, description_of};
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::rights;
+use super::session::Session;
+use super::table::{Spec, find};
 use crate::access::{Change, DEFAULT, Denial, Rule, Secret, User, as_word, random};
-use crate::hex::to_hex;
 use crate::resp::{Args, Replies};
+use kvorum_core::base::to_hex;
 use std::time::UNIX_EPOCH;
 
 /// The categories of Redis, also those whose commands Kvorum lacks: ACL files name them.
@@ -28,7 +33,8 @@ pub fn plan(
 ) -> Result<Plan, CommandError> {
     let access = &node.settings().access;
     let change = |change| Ok(Plan::Wait(Box::new(AdminCall::ChangeUsers(session.info.actor(), change))));
-    let word = description_for(spec, args)
+    let word = spec
+        .description_for(args.get(1))
         .name
         .strip_prefix("acl|")
         .ok_or_else(|| unknown_subcommand(spec, args))?;
@@ -77,7 +83,7 @@ pub fn plan(
                 return Err(err(format!("wrong number of arguments for '{}' command", command.name)));
             }
             match rights::permit(&user, command, args.from(3)) {
-                Err(refusal) if !command.is_for_strangers() => out.bulk(refusal.message.as_bytes()),
+                Err(refusal) if !command.has_flag("no_auth") => out.bulk(refusal.message.as_bytes()),
                 _ => out.ok(),
             }
         }

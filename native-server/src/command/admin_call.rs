@@ -2,12 +2,11 @@
 //! The admin thread does it. Meanwhile no further command of that client is read.
 
 use super::arguments::CommandError;
-use super::login::{self, Hello};
-use super::pubsub::Census;
-use super::{NodeFacts, Session};
 use crate::access::{Actor, Change, Credentials, Login, LoginError};
-use crate::resp::Replies;
+use crate::pubsub::Topic;
+use crate::resp::{Protocol, Replies};
 use bytes::Bytes;
+use kvorum_core::base::glob_matches;
 use std::collections::BTreeMap;
 
 /// Work for the admin thread.
@@ -36,17 +35,51 @@ pub enum AdminCallDone {
     Failed(CommandError),
 }
 
-impl AdminCallDone {
-    /// Answers the command that waited.
-    pub fn answer(self, session: &mut Session, node: &dyn NodeFacts, out: &mut Replies<'_>) {
+/// What a `HELLO` changes once the client is logged in.
+#[derive(Debug)]
+pub struct Hello {
+    pub(super) protocol: Protocol,
+    pub(super) name: Option<String>,
+}
+
+/// What `PUBSUB` asks of every member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Census {
+    /// The names that have subscribers and match a pattern.
+    Names(Topic, Option<Bytes>),
+    /// The number of subscribers of each of these.
+    Subscribers(Topic, Vec<Bytes>),
+    /// The number of patterns.
+    PatternCount,
+}
+
+impl Census {
+    /// What it is about: a topic, and the only names that matter.
+    pub fn subject(&self) -> (Topic, Option<&[Bytes]>) {
         match self {
-            AdminCallDone::Checked(given, outcome, hello) => {
-                login::finish(&given, outcome, hello, session, node, out)
+            Census::Names(topic, _) => (*topic, None),
+            Census::Subscribers(topic, names) => (*topic, Some(names)),
+            Census::PatternCount => (Topic::Pattern, None),
+        }
+    }
+    /// Answers it, given the number of subscribers of each name.
+    pub(super) fn encode(&self, counts: &BTreeMap<Bytes, u64>, out: &mut Replies<'_>) {
+        match self {
+            Census::Names(_, pattern) => {
+                let matches =
+                    |name: &&Bytes| pattern.as_ref().is_none_or(|pattern| glob_matches(pattern, name));
+                let names: Vec<_> = counts.keys().filter(matches).collect();
+                out.array(names.len());
+                names.iter().for_each(|name| out.bulk(name));
             }
-            AdminCallDone::Set => out.ok(),
-            AdminCallDone::Deleted(count) => out.integer(count as i64),
-            AdminCallDone::Counted(census, counts) => census.encode(&counts, out),
-            AdminCallDone::Failed(error) => out.error(error.code, &error.message),
+            Census::Subscribers(_, names) => {
+                out.array(2 * names.len());
+                for name in names {
+                    out.bulk(name);
+                    out.integer(counts.get(name).map_or(0, |count| *count as i64));
+                }
+            }
+            Census::PatternCount => out.integer(counts.len() as i64),
         }
     }
 }

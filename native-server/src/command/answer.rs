@@ -1,72 +1,39 @@
 //! Encodes the replies of shards as Redis clients expect them. An [`Answer`] is chosen when the command is planned and
 //! used when the reply comes. Refusals are encoded here too, with a code that tells "not done" from "outcome unknown".
 
-use super::arguments::integer;
-use super::strong::{WRONG_TYPE, held_in, version_text};
-use super::{bits, collections};
-use crate::hex::to_hex;
-use crate::resp::Replies;
+use crate::resp::{Protocol, Replies, double_text};
 use bytes::Bytes;
-use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Named, ReadReply, Refusal, Reply, version_of};
+use kvorum_core::base::{KeyspaceId, to_hex};
+use kvorum_core::data::{Named, ReadReply, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Kind, Outcome, Version};
+use kvorum_core::value::{Call, Item, Kind, Response, Version};
 use kvorum_core::version::{Cell, Sibling, encode_context};
 use std::sync::{Arc, OnceLock};
+
+/// Takes the place of an answer that does not fit its request.
+pub const UNEXPECTED: Refusal = Refusal::Invalid("internal error: unexpected reply from a shard");
 
 /// How the reply to one request is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// `GET`: the winner's value or nothing. A command on collections: what it has answered.
+    /// What the command has answered.
+    Response,
+    /// What this command answers on the value that was read.
+    Read(Arc<Call>),
+    /// `GET`: the winner's value or nothing.
     Value,
     /// `SET`: OK.
     Ok,
     /// `DEL`: 1 if a live value was there.
     Existed,
-    /// `MGET` that names one key so many times.
-    Values(u32),
-    /// `EXISTS` that names one key so many times: that number if it lives.
-    Lives(u32),
-    /// `TYPE`.
-    Type,
-    /// `STRLEN`.
-    Length,
-    /// `GETRANGE`. In a box, for answers are moved about with every command.
-    Part(Box<Part>),
-    /// `GETBIT` and its kin.
-    Bits(Box<bits::Question>),
-    /// `TTL` and its kin.
-    Ends {
-        /// In milliseconds, else seconds.
-        in_millis: bool,
-        /// As a time, else as a span from now.
-        is_time: bool,
-    },
-    /// `OBJECT ENCODING`.
-    Encoding,
-    /// `MEMORY USAGE`.
-    MemoryUsage,
     /// `KV.GET`.
     Siblings(Box<SiblingsOf>),
     /// `KV.PUT`, `KV.DEL`.
     Written,
     /// `KV.EXPLAIN`.
     Explained,
-    /// `EVAL`: the interpreter has encoded it.
-    Script,
-    /// `RENAME` answers OK, and `RENAMENX` (`true`) whether it is done. Both need their source.
-    Renamed(bool),
     /// `WATCH`: OK, and the version goes here.
     Watched(Arc<OnceLock<Version>>),
-}
-
-/// What `GETRANGE` was asked.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Part {
-    /// The first byte, negative from the end.
-    pub from: i64,
-    /// The last one, the same way.
-    pub to: i64,
 }
 
 /// What `KV.GET` was asked.
@@ -78,8 +45,6 @@ pub struct SiblingsOf {
     pub with_context: bool,
     /// The context is bound to its keyspace, too.
     pub keyspace: KeyspaceId,
-    /// Whether that is strong: then the context is a version.
-    pub is_strong: bool,
 }
 
 /// What answers need to know beside the reply.
@@ -105,8 +70,6 @@ pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'
     out.error(refusal.code(), &refusal_message(refusal, view));
 }
 
-/// Key, version and index add about this much to each copy of a value.
-const KEY_BYTES: u64 = 80;
 /// Memory for a key of a page beside its bytes.
 pub(super) const LISTED_KEY_BYTES: usize = 48;
 
@@ -128,19 +91,8 @@ pub fn reply_bytes(reply: &Reply) -> usize {
 fn rare_reply_bytes(reply: &Reply) -> usize {
     match reply {
         Reply::Read(read) => read.cell.iter().flat_map(Cell::siblings).map(value_bytes).sum(),
-        Reply::Updated(outcome) => outcome_bytes(outcome),
-        Reply::Together(Some(replies)) => replies.iter().map(reply_bytes).sum(),
+        Reply::Ran(responses) => responses.iter().map(Response::byte_count).sum(),
         Reply::Page(page) => page.entries.iter().map(|entry| entry.key.len() + LISTED_KEY_BYTES).sum(),
-        _ => 0,
-    }
-}
-
-fn outcome_bytes(outcome: &Outcome) -> usize {
-    match outcome {
-        Outcome::Value(Some(value)) => value.len(),
-        Outcome::Response(response) => response.byte_count(),
-        Outcome::Found(Some(held)) => held.bytes.len(),
-        Outcome::All(Some(outcomes)) => outcomes.iter().map(outcome_bytes).sum(),
         _ => 0,
     }
 }
@@ -150,46 +102,91 @@ fn value_bytes(sibling: &Sibling) -> usize {
     sibling.value().map_or(0, Bytes::len)
 }
 
-/// The bytes from one place to another, both included; a negative one is counted from the end.
-fn part_of<'a>(value: Option<&'a Bytes>, part: &Part) -> &'a [u8] {
-    let Part { from, to } = *part;
-    let Some(value) = value else { return &[] };
-    let length = value.len() as i64;
-    // As in Redis, which takes this one for empty before it looks where they lie.
-    if from < 0 && to < 0 && from > to {
-        return &[];
+/// An item as a protocol has it: without pairs and tables, and in RESP2 with arrays only. `None` if it is left out.
+#[inline]
+pub fn in_protocol(item: Item<'_>, protocol: Protocol) -> Option<Item<'_>> {
+    Some(match (item, protocol) {
+        (Item::Pair, Protocol::V2) | (Item::Row, Protocol::V3) => return None,
+        (Item::Pair | Item::Row, _) => Item::Array(2),
+        (Item::Map(count) | Item::Pairs(count), Protocol::V2) => Item::Array(2 * count),
+        (Item::Set(count) | Item::Table(count), Protocol::V2) | (Item::Pairs(count), _) => Item::Array(count),
+        (Item::Table(count), _) => Item::Map(count),
+        (Item::Double(bits), Protocol::V2) => Item::DoubleText(bits),
+        _ => item,
+    })
+}
+
+/// Appends the answer of a command.
+pub fn encode(response: &Response, out: &mut Replies<'_>) {
+    if let Response::Script(encoded) = response {
+        return out.raw(encoded);
     }
-    let place = |at: i64| if at < 0 { at.saturating_add(length).max(0) } else { at };
-    let (from, to) = (place(from), place(to).min(length - 1));
-    if from > to { &[] } else { value.get(from as usize..=to as usize).unwrap_or_default() }
+    let protocol = out.protocol();
+    for item in response.items().filter_map(|item| in_protocol(item, protocol)) {
+        match item {
+            Item::Null => out.null(),
+            Item::NullArray => out.null_array(),
+            Item::Ok => out.ok(),
+            Item::Status(text) => out.line(b'+', text),
+            Item::Integer(number) => out.integer(number),
+            Item::Bulk(bytes) => out.value_in(bytes, response.as_bytes()),
+            Item::Double(bits) => out.double(f64::from_bits(bits)),
+            Item::DoubleText(bits) => out.bulk(double_text(f64::from_bits(bits)).as_bytes()),
+            Item::Error(text) => out.line(b'-', text),
+            Item::Array(count) => out.array(count as usize),
+            Item::Set(count) => out.set(count as usize),
+            Item::Map(count) => out.map(count as usize),
+            Item::Pairs(_) | Item::Pair | Item::Table(_) | Item::Row => {} // No protocol has them.
+        }
+    }
+}
+
+/// What a call answers on the value that a read has found.
+pub fn run_on(call: &Call, read: &ReadReply, moment: Moment) -> Response {
+    let response = call.run_on(read.held(moment.now_ms), read.judged_at(moment.now_ms));
+    response.unwrap_or_else(|_| Response::error("ERR not done: the answer would have more than 64 MiB"))
+}
+
+/// Keeps the version that a `WATCH` has found. The first look counts, as in Redis.
+pub fn note_version(version: &OnceLock<Version>, response: &Response) {
+    if let Some(Item::Bulk(text)) = response.items().next() {
+        version.get_or_init(|| Version::parse(text).unwrap_or_default());
+    }
 }
 
 impl Answer {
     /// The bytes of the values in the answer.
     pub fn bytes(&self, reply: &Reply, moment: Moment) -> usize {
-        let Reply::Read(read) = reply else { return reply_bytes(reply) };
-        let found = read.winner(moment.now_ms);
-        match self {
-            Answer::Value => found.map_or(0, value_bytes),
-            Answer::Values(count) => found.map_or(0, value_bytes).saturating_mul(*count as usize),
-            Answer::Part(part) => part_of(found.and_then(Sibling::value), part).len(),
-            Answer::Siblings(_) => reply_bytes(reply),
-            _ => 0,
+        match (self, reply) {
+            (Answer::Value, Reply::Read(read)) => read.winner(moment.now_ms).map_or(0, value_bytes),
+            (Answer::Read(call), Reply::Read(read)) => run_on(call, read, moment).byte_count(),
+            _ => reply_bytes(reply),
         }
     }
     /// Appends the answer.
     #[inline]
     pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         match (self, reply) {
-            (_, Reply::Read(read)) if read.kind != Kind::String => self.encode_collection(read, moment, out),
-            (Answer::Value, Reply::Read(read)) => match read.winner(moment.now_ms).and_then(Sibling::value) {
-                Some(value) => out.value(value),
-                None => out.null(),
-            },
+            (Answer::Value, Reply::Read(read)) if read.kind == Kind::String => {
+                match read.winner(moment.now_ms).and_then(Sibling::value) {
+                    Some(value) => out.value(value),
+                    None => out.null(),
+                }
+            }
             (Answer::Ok, Reply::Written(_)) => out.ok(),
-            (_, Reply::Refused(refusal)) => refuse(refusal, view, out),
-            (_, Reply::Read(read)) => self.encode_read(read, moment, out),
+            _ => self.encode_other(reply, moment, view, out),
+        }
+    }
+    #[inline(never)]
+    fn encode_other(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+        match (self, reply) {
+            (Answer::Response, _) if let Some(response) = reply.response() => encode(response, out),
+            (Answer::Read(call), Reply::Read(read)) => encode(&run_on(call, read, moment), out),
+            (Answer::Value, Reply::Read(_)) => {
+                out.error("WRONGTYPE", "Operation against a key holding the wrong kind of value")
+            }
             (Answer::Existed, Reply::Written(written)) => out.integer(i64::from(written.existed)),
+            (Answer::Siblings(asked), Reply::Read(read)) => asked.encode(read.cell.as_ref(), moment, out),
             (Answer::Written, Reply::Written(written)) => {
                 out.map(3);
                 out.bulk(b"existed");
@@ -199,111 +196,30 @@ impl Answer {
                 out.bulk(b"hinted");
                 out.integer(i64::from(written.hinted));
             }
-            (_, Reply::Updated(outcome)) => self.encode_outcome(outcome, out),
             (Answer::Explained, Reply::Explained(text)) => out.bulk(text.as_bytes()),
-            (_, _) => out.error("ERR", "internal error: unexpected reply from a shard"),
-        }
-    }
-    /// The key of a read holds a collection.
-    #[cold]
-    fn encode_collection(&self, read: &ReadReply, moment: Moment, out: &mut Replies<'_>) {
-        let held = held_in(read, moment.now_ms);
-        let shape = held.as_ref().and_then(|held| held.shape()).unwrap_or_default();
-        match self {
-            Answer::Lives(_) | Answer::Ends { .. } | Answer::Watched(_) => {
-                self.encode_read(read, moment, out)
-            }
-            Answer::Values(count) => {
-                out.array(*count as usize);
-                (0..*count).for_each(|_| out.null());
-            }
-            Answer::Type => out.simple(read.kind.name()),
-            Answer::Encoding => out.bulk(collections::encoding_of(read.kind, shape).as_bytes()),
-            Answer::MemoryUsage => out.integer((shape.bytes + KEY_BYTES) as i64),
-            _ => out.error("WRONGTYPE", WRONG_TYPE),
-        }
-    }
-    fn encode_read(&self, read: &ReadReply, moment: Moment, out: &mut Replies<'_>) {
-        let (cell, found) = (&read.cell, read.winner(moment.now_ms));
-        match self {
-            Answer::Values(count) => {
-                out.array(*count as usize);
-                for _ in 0..*count {
-                    match found.and_then(Sibling::value) {
-                        Some(value) => out.value(value),
-                        None => out.null(),
-                    }
-                }
-            }
-            Answer::Lives(count) => out.integer(found.map_or(0, |_| i64::from(*count))),
-            Answer::Type => out.simple(if found.is_some() { "string" } else { "none" }),
-            Answer::Length => {
-                out.integer(found.and_then(Sibling::value).map_or(0, |value| value.len() as i64));
-            }
-            Answer::Ends { in_millis, is_time } => out.integer(match found {
-                None => -2,
-                Some(sibling) => match sibling.expires_at_ms() {
-                    None => -1,
-                    Some(at) => {
-                        let millis =
-                            if *is_time { at } else { at.saturating_sub(read.judged_at(moment.now_ms)) };
-                        match in_millis {
-                            true => millis as i64,
-                            // Rounded as in Redis, so that a fresh `EX 10` reads 10.
-                            false => (millis.saturating_add(500) / 1_000) as i64,
-                        }
-                    }
-                },
-            }),
-            Answer::Watched(version) => {
-                let seen = cell.as_ref().filter(|_| found.is_some()).map(version_of);
-                let _ = version.set(seen.unwrap_or_default()); // The first look counts.
+            (Answer::Watched(version), _) if let Some(response) = reply.response() => {
+                note_version(version, response);
                 out.ok();
             }
-            Answer::Part(part) => out.bulk(part_of(found.and_then(Sibling::value), part)),
-            Answer::Bits(question) => {
-                out.integer(question.answer(found.and_then(Sibling::value).map(|value| &value[..])));
-            }
-            Answer::Encoding => match found.and_then(Sibling::value) {
-                None => out.null(),
-                Some(value) => {
-                    let is_integer = integer(value).is_ok();
-                    out.bulk(match (is_integer, value.len()) {
-                        (true, _) => b"int",
-                        (false, 0..=44) => b"embstr",
-                        (false, _) => b"raw",
-                    });
-                }
-            },
-            Answer::MemoryUsage => match found.and_then(Sibling::value) {
-                None => out.null(),
-                Some(value) => out.integer((value.len() as u64 + KEY_BYTES) as i64),
-            },
-            Answer::Siblings(asked) => {
-                if asked.with_context {
-                    out.map(2);
-                    out.bulk(b"context");
-                    match cell {
-                        None => out.null(),
-                        Some(_) if asked.is_strong && found.is_none() => out.null(),
-                        Some(cell) if asked.is_strong => {
-                            out.bulk(version_text(version_of(cell)).as_bytes());
-                        }
-                        Some(cell) => {
-                            let context = encode_context(moment.lineage, asked.keyspace, &asked.key, cell);
-                            out.bulk(to_hex(&context).as_bytes());
-                        }
-                    }
-                    out.bulk(b"values");
-                }
-                let live =
-                    cell.as_ref().map(|cell| cell.live(read.judged_at(moment.now_ms))).unwrap_or_default();
-                out.array(live.len());
-                for sibling in live {
-                    out.value(sibling.value().unwrap_or(&Bytes::new()));
-                }
-            }
-            _ => out.error("ERR", "internal error: unexpected reply from a shard"),
+            (_, Reply::Refused(refusal)) => refuse(refusal, view, out),
+            _ => refuse(&UNEXPECTED, view, out),
         }
+    }
+}
+
+impl SiblingsOf {
+    fn encode(&self, cell: Option<&Cell>, moment: Moment, out: &mut Replies<'_>) {
+        if self.with_context {
+            out.map(2);
+            out.bulk(b"context");
+            match cell.map(|cell| encode_context(moment.lineage, self.keyspace, &self.key, cell)) {
+                Some(context) => out.bulk(to_hex(&context).as_bytes()),
+                None => out.null(),
+            }
+            out.bulk(b"values");
+        }
+        let live = cell.map(|cell| cell.live(moment.now_ms)).unwrap_or_default();
+        out.array(live.len());
+        live.iter().for_each(|sibling| out.value(sibling.value().unwrap_or(&Bytes::new())));
     }
 }

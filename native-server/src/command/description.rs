@@ -1,13 +1,15 @@
-//! Parses the table of commands, `described.txt`, for `COMMAND` and for ACL checks: where the keys of each command are,
-//! its categories, its subcommands, and its summary or the reason why it is refused.
+//! Parses `described.txt` for `COMMAND` and for ACL checks: each command's flags, categories and subcommands, and its summary or the reason
+//! why it is refused. The arity and the keys of a command on keys come from its row in the core.
 //!
 //! Cluster clients use this to find the node for a command. Commands that Kvorum refuses are described too, because
 //! otherwise such a client could not send them, and its user would never see the refusal.
 
-use super::arguments::{integer, is};
-use super::table::{Spec, TABLE, specs};
 use crate::resp::Args;
+use kvorum_core::value::{Begin, Definition, End, KeySpec};
 use std::sync::OnceLock;
+
+/// Its head explains the format.
+const TABLE: &str = include_str!("described.txt");
 
 /// A command, or a subcommand as `config|get`.
 #[derive(Debug)]
@@ -28,57 +30,12 @@ pub struct Description {
     pub tips: Vec<&'static str>,
     /// Where its keys are.
     pub specs: Vec<KeySpec>,
+    /// Its row, if the core runs it.
+    pub definition: Option<&'static Definition>,
     /// What a supported command does, and how it differs from Redis. Subcommands have none.
     pub summary: Option<&'static str>,
     /// Why Kvorum refuses the command, or the one that it is a subcommand of.
     pub refusal: Option<&'static str>,
-}
-
-/// Where some of the keys of a command are.
-#[derive(Debug)]
-pub struct KeySpec {
-    /// What is done to them.
-    pub flags: Vec<&'static str>,
-    /// Where they begin.
-    pub begin: Begin,
-    /// Where they end.
-    pub end: End,
-}
-
-/// Where keys begin.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Begin {
-    /// At this argument.
-    Index(i32),
-    /// Behind this word, searched from that argument on; backward from the end if that is negative.
-    Keyword(&'static str, i32),
-    /// Only Redis knows.
-    Unknown,
-}
-
-/// Where keys end, as seen from where they begin.
-#[derive(Debug, PartialEq, Eq)]
-pub enum End {
-    /// At an argument; negative from the end, of which only one part in `limit` are keys.
-    Range {
-        /// The last one.
-        last: i32,
-        /// From one to the next.
-        step: i32,
-        /// 0 and 1 for all.
-        limit: i32,
-    },
-    /// After as many as an argument says.
-    Count {
-        /// Which argument.
-        at: i32,
-        /// The first key.
-        first: i32,
-        /// From one to the next.
-        step: i32,
-    },
-    /// Only Redis knows.
-    Unknown,
 }
 
 /// Commands and subcommands, in the order of the table.
@@ -114,7 +71,8 @@ pub fn all() -> &'static [&'static Description] {
     })
 }
 
-fn words(text: &'static str) -> Vec<&'static str> {
+/// Words between commas, or none for `-`.
+pub fn words(text: &'static str) -> Vec<&'static str> {
     text.split(',').filter(|word| *word != "-").collect()
 }
 
@@ -124,20 +82,50 @@ fn numbers<const COUNT: usize>(text: &str) -> Option<[i32; COUNT]> {
 }
 
 fn read(line: &'static str, refusal: Option<&'static str>) -> Option<Description> {
-    let mut fields = line.split(' ');
-    let mut field = || fields.next();
+    let (name, arity, flags, keys, rest, specs, definition) = match line.split(' ').collect::<Vec<_>>()[..] {
+        [name, flags, group, categories, tips] => {
+            let row = Definition::named(name.as_bytes())?;
+            (
+                name,
+                row.arity,
+                flags,
+                key_range(row.keys),
+                [group, categories, tips],
+                row.keys.to_vec(),
+                Some(row),
+            )
+        }
+        [name, arity, flags, keys, group, categories, tips, specs] => {
+            let specs = specs.split(';').filter(|spec| *spec != "-").map(read_spec).collect::<Option<_>>()?;
+            (name, arity.parse().ok()?, flags, numbers(keys)?, [group, categories, tips], specs, None)
+        }
+        _ => return None,
+    };
+    let (flags, group, categories, tips) = (words(flags), rest[0], words(rest[1]), words(rest[2]));
     Some(Description {
-        name: field()?,
-        arity: field()?.parse().ok()?,
-        flags: words(field()?),
-        keys: numbers(field()?)?,
-        group: field()?,
-        categories: words(field()?),
-        tips: words(field()?),
-        specs: field()?.split(';').filter(|spec| *spec != "-").map(read_spec).collect::<Option<_>>()?,
+        name,
+        arity,
+        flags,
+        keys,
+        group,
+        categories,
+        tips,
+        specs,
+        definition,
         summary: None,
         refusal,
     })
+}
+
+/// The first key, the last one and the step, of the keys that stand at fixed places.
+fn key_range(specs: &[KeySpec]) -> [i32; 3] {
+    let ranges = specs.iter().map_while(|spec| match (spec.begin, spec.end) {
+        (Begin::Index(first), End::Range { last, step, .. }) => {
+            Some([first, if last < 0 { last } else { first + last }, step])
+        }
+        _ => None,
+    });
+    ranges.reduce(|[first, ..], [_, last, step]| [first, last, step]).unwrap_or_default()
 }
 
 fn read_spec(text: &'static str) -> Option<KeySpec> {
@@ -152,7 +140,7 @@ fn read_spec(text: &'static str) -> Option<KeySpec> {
         None if end == "?" => End::Unknown,
         None => numbers(end).map(|[last, step, limit]| End::Range { last, step, limit })?,
     };
-    Some(KeySpec { flags: words(flags), begin, end })
+    Some(KeySpec { flags, begin, end })
 }
 
 /// What is known of the command of that name, in any case; of a subcommand as `config|get`.
@@ -163,8 +151,14 @@ pub fn description_of(name: &[u8]) -> Option<&'static Description> {
 }
 
 /// Why a command of Redis is not supported; `None` for names that Redis does not know either.
-pub fn refusal_of(name: &[u8]) -> Option<&'static str> {
-    commands().find(|command| is(name, command.name))?.refusal
+fn refusal_of(name: &[u8]) -> Option<&'static str> {
+    commands().find(|command| name.eq_ignore_ascii_case(command.name.as_bytes()))?.refusal
+}
+
+/// The message for a command of Redis that Kvorum refuses; `None` if Redis does not know it either.
+pub fn unsupported(name: &[u8]) -> Option<String> {
+    refusal_of(name)
+        .map(|reason| format!("unsupported command '{}': {reason}", String::from_utf8_lossy(name)))
 }
 
 /// What is known of its subcommands.
@@ -180,18 +174,6 @@ pub fn description_in(args: Args<'_>) -> Option<&'static Description> {
     description_of(&full).filter(|_| args.len() > 1).or_else(|| description_of(args.get(0)))
 }
 
-/// The same for a supported command, without a search by name.
-pub fn description_for(spec: &Spec, args: Args<'_>) -> &'static Description {
-    static BY_VERB: OnceLock<Vec<(&Description, Vec<&Description>)>> = OnceLock::new();
-    let describe = |spec: &Spec| {
-        let command = description_of(spec.name.as_bytes()).expect("specs come from the same table");
-        (command, subcommands_of(spec.name).collect())
-    };
-    let (command, subcommands) =
-        &BY_VERB.get_or_init(|| specs().iter().map(describe).collect())[spec.verb as usize];
-    subcommands.iter().find(|known| is(args.get(1), &known.name[spec.name.len() + 1..])).unwrap_or(command)
-}
-
 impl Description {
     /// Whether so many arguments (the name among them) are right.
     pub fn takes(&self, count: usize) -> bool {
@@ -200,55 +182,15 @@ impl Description {
     }
     /// Whether Redis would have no keys in it, whatever its arguments.
     pub fn is_keyless(&self) -> bool {
-        self.specs.iter().all(|spec| spec.flags.contains(&"not_key"))
+        self.specs.iter().all(|spec| spec.has_flag("not_key"))
     }
     /// The indexes of keys among the arguments, with what is done to them; `None` if the arguments do not fit.
     pub fn keys_in(&self, args: Args<'_>) -> Option<Vec<(usize, &KeySpec)>> {
         let mut keys = Vec::new();
-        for spec in self.specs.iter().filter(|spec| !spec.flags.contains(&"not_key")) {
-            let Some(indexes) = spec.indexes_in(args) else { continue };
-            for index in indexes? {
-                keys.push((index, spec));
-            }
+        for spec in self.specs.iter().filter(|spec| !spec.has_flag("not_key")) {
+            keys.extend(spec.indexes(args.len(), |index| args.get(index))?.map(|index| (index, spec)));
         }
         Some(keys)
-    }
-}
-
-impl KeySpec {
-    /// `None` when there are none of these; `Some(None)` when the arguments do not fit.
-    fn indexes_in(&self, args: Args<'_>) -> Option<Option<Vec<usize>>> {
-        let count = args.len() as i32;
-        let first = match self.begin {
-            Begin::Index(index) => index,
-            Begin::Keyword(word, from) => {
-                let is_word = |index: &i32| is(args.get(*index as usize), word);
-                let found = match from {
-                    0.. => (from..count - 1).find(is_word),
-                    _ => (1..=count + from).rev().find(is_word),
-                };
-                found? + 1
-            }
-            Begin::Unknown => return None,
-        };
-        let (first, last, step) = match self.end {
-            End::Range { last: last @ 0.., step, .. } => (first, first + last, step),
-            End::Range { last, step, limit: 0 | 1 } => (first, count + last, step),
-            End::Range { last, step, limit } => (first, first + (count - first) / limit + last, step),
-            End::Count { at, first: behind, step } => {
-                let told = integer(args.get((first + at) as usize)).ok();
-                let Some(told) = told.filter(|told| (0..=i64::from(count)).contains(told)) else {
-                    return Some(None);
-                };
-                let first = first + behind;
-                (first, first + (told as i32 - 1) * step, step)
-            }
-            End::Unknown => return None,
-        };
-        if last >= count {
-            return Some(None);
-        }
-        Some(Some((first..=last).step_by(step.max(1) as usize).map(|index| index as usize).collect()))
     }
 }
 
@@ -273,6 +215,21 @@ mod tests {
                 "{row}"
             );
         }
+    }
+
+    #[test]
+    fn every_command_of_the_core_is_described_as_what_it_does() {
+        for row in Definition::all().filter(|row| !row.name.starts_with('.')) {
+            let command = description_of(row.name.as_bytes()).filter(|it| it.definition == Some(row));
+            let command =
+                command.unwrap_or_else(|| panic!("described.txt needs a short line for {}", row.name));
+            assert!(command.flags.contains(&"write") || row.only_reads(), "{} writes", row.name);
+        }
+        let range = |name: &str| description_of(name.as_bytes()).unwrap().keys;
+        assert_eq!(
+            ["get", "mset", "rename", "blpop", "sunionstore", "zunionstore", "lmpop", "xread"].map(range),
+            [[1, 1, 1], [1, -1, 2], [1, 2, 1], [1, -2, 1], [1, -1, 1], [1, 1, 1], [0; 3], [0; 3]]
+        );
     }
 
     #[test]

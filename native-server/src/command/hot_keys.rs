@@ -3,8 +3,7 @@
 //! Each data thread samples about a hundred commands a second, whatever the load is. Only a command whose first argument is a
 //! key counts, for its [`Summary`] has no other.
 
-use super::description::description_of;
-use super::{Summary, specs};
+use super::slow_log::Summary;
 use kvorum_core::base::{KeyspaceId, Micros, Random};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -100,9 +99,7 @@ impl HotKeys {
     /// Keeps a command that stands for `weight` commands, if its first argument is a key.
     #[inline(never)]
     pub fn add(&self, at: Micros, keyspace: KeyspaceId, summary: &Summary, weight: u32) {
-        let description =
-            summary.verb.and_then(|verb| description_of(specs()[verb as usize].name.as_bytes()));
-        if description.is_some_and(|command| command.keys[0] == 1) && summary.has_arguments() {
+        if summary.command.is_some_and(|id| id.spec().description.keys[0] == 1) && summary.has_arguments() {
             let mut samples = self.samples();
             if samples.len() == SAMPLE_COUNT_MAX {
                 samples.pop_front();

@@ -13,7 +13,9 @@ pub use cluster::new_lineage;
 pub(super) use info::REDIS_VERSION;
 
 use super::arguments::{CommandError, arity_of, err, integer};
-use super::{NodeFacts, Session, Spec, Verb};
+use super::node::NodeFacts;
+use super::session::Session;
+use super::table::{Spec, Verb};
 use crate::resp::{Args, Protocol, Replies};
 use kvorum_core::base::KeyspaceId;
 

@@ -1,17 +1,13 @@
 //! `AUTH` and `HELLO`: a client logs in, and chooses its protocol version.
 
+use super::admin_call::{AdminCall, Hello};
 use super::arguments::{CommandError, err, integer, is, syntax};
 use super::local::{REDIS_VERSION, client_name};
-use super::{AdminCall, NodeFacts, Plan, Session};
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::session::Session;
 use crate::access::{Credentials, DEFAULT, Login, LoginError, Port};
 use crate::resp::{Args, Protocol, Replies};
-
-/// What a `HELLO` changes once the client is logged in.
-#[derive(Debug)]
-pub struct Hello {
-    protocol: Protocol,
-    name: Option<String>,
-}
 
 /// `AUTH`.
 pub fn auth(

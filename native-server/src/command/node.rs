@@ -1,7 +1,8 @@
 //! What commands may ask about their node: its settings, its load, its view of the cluster and its clients. Commands
 //! ask through the trait [`NodeFacts`], so they also work on a node that is still reading its data.
 
-use super::{ClientInfo, Interruption, SlowLog};
+use super::client::{ClientInfo, Interruption};
+use super::slow_log::SlowLog;
 use crate::access::Access;
 use crate::budget::Budget;
 use crate::certificates::Certificates;

@@ -1,9 +1,11 @@
 //! Checks a command against the rights of the user that sends it. Categories and key positions come from `description`.
 
 use super::arguments::{CommandError, is};
-use super::description::{description_for, description_of};
-use super::transaction::Queue;
-use super::{NodeFacts, Session, Spec, Verb, pubsub};
+use super::description::description_of;
+use super::messages::names_in;
+use super::node::NodeFacts;
+use super::session::{Queue, Session};
+use super::table::{CommandId, Spec, Verb};
 use crate::access::{Denied, KeyUse, User};
 use crate::resp::Args;
 
@@ -28,7 +30,7 @@ pub fn check(
     session: &mut Session,
     node: &dyn NodeFacts,
 ) -> Result<(), CommandError> {
-    if spec.is_for_strangers() {
+    if spec.has_flag("no_auth") {
         return Ok(());
     }
     let (access, address) = (&node.settings().access, session.info.addr.ip());
@@ -36,7 +38,7 @@ pub fn check(
         access.log_refusal(format!("client {address} sent a command without logging in and was refused"));
         return Err(not_logged_in());
     };
-    if login.is_provisional && (spec.verb == Verb::Acl || !description_for(spec, args).is_keyless()) {
+    if login.is_provisional && (spec.verb == Verb::Acl || !spec.description_for(args.get(1)).is_keyless()) {
         return Err(no_member());
     }
     let Err((reason, object, error)) = judge(&login.user, spec, args) else { return Ok(()) };
@@ -60,29 +62,29 @@ pub fn permit(user: &User, spec: &Spec, args: Args<'_>) -> Result<(), CommandErr
 
 /// `Err` also has the reason and the object, as `ACL LOG` names them.
 fn judge<'a>(user: &User, spec: &Spec, args: Args<'a>) -> Result<(), (&'static str, &'a [u8], CommandError)> {
-    let command = description_for(spec, args);
+    let command = spec.description_for(args.get(1));
     if !user.may_run(command.name, &command.categories) {
         return Err(("command", command.name.as_bytes(), forbidden(user, command.name)));
     }
     // These show or compare the value, which their descriptions do not say.
-    let also_reads = match spec.verb {
-        Verb::Set => args
+    let also_reads = match spec.id {
+        CommandId::SET => args
             .from(3)
             .iter()
             .any(|option| ["get", "ifeq", "ifne", "ifdeq", "ifdne"].iter().any(|word| is(option, word))),
-        verb => verb == Verb::KvExplain,
+        _ => spec.verb == Verb::KvExplain,
     };
-    // If the keys cannot be found, the arguments are wrong and the command itself says so.
+    // If the keys cannot be found, the arguments are wrong. The command then sees no key, and says so.
     for (index, keys) in command.keys_in(args).unwrap_or_default() {
         let wanted = KeyUse {
-            reads: also_reads || keys.flags.contains(&"access"),
-            writes: keys.flags.iter().any(|flag| matches!(*flag, "insert" | "update" | "delete")),
+            reads: also_reads || keys.has_flag("access"),
+            writes: ["insert", "update", "delete"].iter().any(|flag| keys.has_flag(flag)),
         };
         if !user.may_use(args.get(index), wanted) {
             return Err(("key", args.get(index), forbidden_key()));
         }
     }
-    let names = pubsub::names_in(spec.verb, args);
+    let names = names_in(spec.verb, args);
     if let Some(name) =
         names.and_then(|(topic, mut names)| names.find(|name| !user.may_use_channel(topic, name)))
     {

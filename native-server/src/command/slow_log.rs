@@ -2,7 +2,8 @@
 //! no values and no passwords.
 
 use super::arguments::{CommandError, arity_of, err, integer, unknown_subcommand};
-use super::{ClientInfo, Spec, Verb, specs};
+use super::client::ClientInfo;
+use super::table::{CommandId, Spec, Verb};
 use crate::resp::{Args, Replies};
 use kvorum_core::base::Micros;
 use std::collections::VecDeque;
@@ -15,7 +16,7 @@ const KEPT_BYTES: usize = 55;
 #[derive(Debug, Clone, Copy)]
 pub struct Summary {
     /// Which command; `None` before the first, or if it is unknown.
-    pub verb: Option<Verb>,
+    pub command: Option<CommandId>,
     /// Arguments behind the name.
     argument_count: u32,
     first_bytes: u32,
@@ -25,16 +26,16 @@ pub struct Summary {
 impl Summary {
     /// Of no command.
     pub const NONE: Summary =
-        Summary { verb: None, argument_count: 0, first_bytes: 0, first: [0; KEPT_BYTES] };
+        Summary { command: None, argument_count: 0, first_bytes: 0, first: [0; KEPT_BYTES] };
 
     /// Becomes the summary of this command.
     #[inline]
-    pub fn set(&mut self, verb: Option<Verb>, args: Args<'_>) {
+    pub fn set(&mut self, command: Option<CommandId>, args: Args<'_>) {
         let first = args.get(1);
         let kept = first.len().min(KEPT_BYTES);
         self.first[..kept].copy_from_slice(&first[..kept]);
-        (self.verb, self.argument_count, self.first_bytes) =
-            (verb, args.len() as u32 - 1, first.len() as u32);
+        (self.command, self.argument_count, self.first_bytes) =
+            (command, args.len() as u32 - 1, first.len() as u32);
     }
     /// The first argument, if all of it is kept.
     pub fn first_argument(&self) -> Option<&[u8]> {
@@ -51,13 +52,14 @@ impl Summary {
     /// Whether [`Summary::first_argument`] is this key of the command.
     #[inline]
     pub fn has_key(&self, key: &[u8]) -> bool {
-        key.len() <= KEPT_BYTES && (self.verb == Some(Verb::Get) || self.first_argument() == Some(key))
+        key.len() <= KEPT_BYTES
+            && (self.command == Some(CommandId::GET) || self.first_argument() == Some(key))
     }
     /// The command as Redis abbreviates one.
     pub fn words(&self) -> Vec<Vec<u8>> {
-        let name = self.verb.map_or("", |verb| specs()[verb as usize].name).to_ascii_uppercase();
+        let name = self.command.map_or("", |id| id.spec().name).to_ascii_uppercase();
         let first = match self.first_argument() {
-            _ if self.verb == Some(Verb::Auth) => b"(redacted)".to_vec(),
+            _ if self.command.is_some_and(|id| id.spec().verb == Verb::Auth) => b"(redacted)".to_vec(),
             Some(whole) => whole.to_vec(),
             None => [
                 &self.first,

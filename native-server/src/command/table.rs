@@ -1,129 +1,99 @@
-//! Finds a supported command by its name. The facts about commands are in `described.txt`. This file reads the few that
-//! every request needs at compile time; [`super::description`] reads the rest on first use.
-//!
-//! A new command begins with its line there and its [`Verb`] here. `CONTRIBUTING.md` has the other steps.
+//! Finds a supported command by its name. `CONTRIBUTING.md` says how to add one.
 
-use std::sync::OnceLock;
-
-/// The table of commands. Its head explains the format.
-pub(super) const TABLE: &str = include_str!("described.txt");
+use super::description::{Description, commands, subcommands_of};
+use std::num::NonZeroU8;
+use std::sync::LazyLock;
 
 macro_rules! verbs {
     ($($variant:ident,)*) => {
-        /// A supported command.
+        /// Tells the commands apart whose code is in the server.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        #[repr(u8)]
         #[allow(missing_docs)] // The table describes them.
-        pub enum Verb { $($variant),* }
-        const VERBS: &[Verb] = &[$(Verb::$variant),*];
+        pub enum Verb {
+            /// Any command whose code is in the core.
+            Data,
+            $($variant),*
+        }
+        const VERBS: &[(&str, Verb)] = &[$((stringify!($variant), Verb::$variant)),*];
     };
 }
 
-// In the order of the table; a test compares the names.
+// Each is its command's name without punctuation.
 verbs! {
-    Get, Set, SetEx, PSetEx, SetNx, GetSet, GetDel, GetEx, Incr, Decr, IncrBy, DecrBy, IncrByFloat, Append,
-    SetRange, MSetNx, MGet, MSet, StrLen, GetRange, GetBit, BitCount, BitPos, SubStr, Del, Unlink, Exists,
-    Touch, Type, Expire, PExpire, ExpireAt, PExpireAt, Ttl, PTtl, ExpireTime, PExpireTime, Persist, Rename, RenameNx, Copy, Scan,
-    Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
+    Scan, Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
     EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
-    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, KvGet, KvPut, KvDel, KvCas, KvExplain,
-    SetBit, BitField, BitFieldRo, HSet, HSetNx, HMSet, HGet, HMGet, HGetAll, HKeys, HVals, HDel, HExists, HLen, HStrLen, HIncrBy,
-    HIncrByFloat, HRandField, HScan, HTtl, HPTtl, HExpireTime, HPExpireTime, HPersist, LPush, RPush, LPushX, RPushX, LPop, RPop,
-    LMPop, LLen, LRange, LIndex, LSet, LInsert, LRem, LTrim, LPos, LMove, RPopLPush, BLPop, BRPop, BLMPop, BLMove, BRPopLPush,
-    SAdd, SRem, SCard, SIsMember, SMIsMember, SMembers, SPop, SRandMember, SScan, SMove, SInter, SInterCard, SInterStore, SUnion,
-    SUnionStore, SDiff, SDiffStore, ZAdd, ZIncrBy, ZRem, ZCard, ZScore, ZMScore, ZRank, ZRevRank, ZCount, ZLexCount, ZRange,
-    ZRevRange, ZRangeByScore, ZRevRangeByScore, ZRangeByLex, ZRevRangeByLex, ZRangeStore, ZRemRangeByRank, ZRemRangeByScore,
-    ZRemRangeByLex, ZRandMember, ZScan, ZPopMin, ZPopMax, ZMPop, BZPopMin, BZPopMax, BZMPop, ZInter, ZInterCard, ZInterStore,
-    ZUnion, ZUnionStore, ZDiff, ZDiffStore, XAdd, XLen, XRange, XRevRange, XRead, XTrim, XDel, XSetId,
+    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, KvExplain,
     Publish, SPublish, Subscribe, PSubscribe, SSubscribe, Unsubscribe, PUnsubscribe, SUnsubscribe, PubSub,
 }
 
-/// What the server needs to know about a supported command for every request.
-#[derive(Debug, Clone, Copy)]
+/// The place of a supported command in the table, in one byte.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CommandId(pub(super) NonZeroU8);
+
+impl CommandId {
+    /// `GET`.
+    pub const GET: CommandId = CommandId(NonZeroU8::MIN);
+    /// `SET`.
+    pub const SET: CommandId = CommandId(NonZeroU8::MIN.saturating_add(1));
+
+    /// Its index in [`specs`].
+    #[inline]
+    pub fn index(self) -> usize {
+        usize::from(self.0.get() - 1)
+    }
+    /// Its command.
+    pub fn spec(self) -> &'static Spec {
+        &specs()[self.index()]
+    }
+}
+
+/// A supported command.
+#[derive(Debug)]
 pub struct Spec {
-    /// For `match`, and the index of the command's counters.
+    /// For its counters.
+    pub id: CommandId,
+    /// For `match`.
     pub verb: Verb,
     /// In lower case; clients may write it in any.
     pub name: &'static str,
-    /// Arguments with the name; negative for a minimum.
-    arity: i32,
-    /// Separated by commas.
-    flags: &'static str,
-}
-
-static SPECS: [Spec; VERBS.len()] = read_specs();
-
-/// Gives each verb the next command of the table.
-const fn read_specs() -> [Spec; VERBS.len()] {
-    let mut specs = [Spec { verb: Verb::Get, name: "", arity: 0, flags: "" }; VERBS.len()];
-    let (mut rest, mut count) = (TABLE, 0);
-    while count < VERBS.len() {
-        let line = take_until(&mut rest, b'\n');
-        if !matches!(line.as_bytes(), [b'a'..=b'z', ..]) {
-            continue;
-        }
-        let mut fields = line;
-        let mut subcommand = take_until(&mut fields, b' ');
-        let name = take_until(&mut subcommand, b'|');
-        if !subcommand.is_empty() {
-            continue;
-        }
-        let Ok(arity) = i32::from_str_radix(take_until(&mut fields, b' '), 10) else {
-            panic!("described.txt has a wrong arity, or fewer supported commands than there are verbs");
-        };
-        specs[count] = Spec { verb: VERBS[count], name, arity, flags: take_until(&mut fields, b' ') };
-        count += 1;
-    }
-    specs
-}
-
-/// Returns the text before the first `separator`, or all of it, and leaves what follows. `str::split` is not `const`.
-const fn take_until(text: &mut &'static str, separator: u8) -> &'static str {
-    let (bytes, length) = (text.as_bytes(), text.len());
-    let mut at = 0;
-    while at < length && bytes[at] != separator {
-        at += 1;
-    }
-    let (taken, rest) = text.split_at(at);
-    *text = if at < length { rest.split_at(1).1 } else { rest };
-    taken
-}
-
-/// All supported commands, in the order of the table.
-pub fn specs() -> &'static [Spec] {
-    &SPECS
+    /// What `described.txt` says of it.
+    pub description: &'static Description,
+    subcommands: Vec<&'static Description>,
 }
 
 const INDEX_SIZE: usize = 1_024;
 /// Longest known name.
 const NAME_BYTES_MAX: usize = 16;
 
-/// The command of that name in any case.
-#[inline(always)] // For every command.
-pub fn find(name: &[u8]) -> Option<&'static Spec> {
-    match name {
-        b"GET" | b"get" => Some(&SPECS[Verb::Get as usize]),
-        b"SET" | b"set" => Some(&SPECS[Verb::Set as usize]),
-        _ => look_up(name),
+/// All supported commands, and a hash table of their names.
+static TABLE: LazyLock<(Vec<Spec>, [Option<CommandId>; INDEX_SIZE])> = LazyLock::new(|| {
+    let (mut specs, mut index) = (Vec::new(), [None; INDEX_SIZE]);
+    for description in commands().filter(|command| command.refusal.is_none()) {
+        let number = u8::try_from(specs.len() + 1).ok().and_then(NonZeroU8::new);
+        let (id, name) = (CommandId(number.expect("there are at most 255 commands")), description.name);
+        let own = VERBS.iter().find(|(verb, _)| verb.eq_ignore_ascii_case(&name.replace(['.', '_'], "")));
+        let verb = own.map_or(Verb::Data, |(_, verb)| *verb);
+        specs.push(Spec { id, verb, name, description, subcommands: subcommands_of(name).collect() });
+        let mut place = place_of(name.as_bytes());
+        while index[place].is_some() {
+            place = (place + 1) % INDEX_SIZE;
+        }
+        index[place] = Some(id);
     }
+    (specs, index)
+});
+
+/// All supported commands, in the order of the table.
+pub fn specs() -> &'static [Spec] {
+    &TABLE.0
 }
 
-fn look_up(name: &[u8]) -> Option<&'static Spec> {
-    static INDEX: OnceLock<[u8; INDEX_SIZE]> = OnceLock::new();
-    let index = INDEX.get_or_init(|| {
-        let mut index = [u8::MAX; INDEX_SIZE];
-        for (number, spec) in SPECS.iter().enumerate() {
-            let mut place = place_of(spec.name.as_bytes());
-            while index[place] != u8::MAX {
-                place = (place + 1) % INDEX_SIZE;
-            }
-            index[place] = number as u8;
-        }
-        index
-    });
-    let mut place = place_of(name);
+/// The command of that name in any case.
+#[inline]
+pub fn find(name: &[u8]) -> Option<&'static Spec> {
+    let ((specs, index), mut place) = (&*TABLE, place_of(name));
     loop {
-        let spec = SPECS.get(usize::from(index[place]))?;
+        let spec = &specs[index[place]?.index()];
         if spec.name.as_bytes().eq_ignore_ascii_case(name) {
             return Some(spec);
         }
@@ -141,41 +111,40 @@ fn place_of(name: &[u8]) -> usize {
 impl Spec {
     /// Whether the table gives it this flag.
     pub fn has_flag(&self, flag: &str) -> bool {
-        self.flags.split(',').any(|known| known == flag)
-    }
-    /// Whether a client may send it that has not said the password.
-    pub fn is_for_strangers(&self) -> bool {
-        self.flags.ends_with("no_auth")
+        self.description.flags.contains(&flag)
     }
     /// Whether so many arguments (the name among them) are right.
     #[inline]
     pub fn takes(&self, count: usize) -> bool {
-        let count = count as i32;
-        if self.arity < 0 { count >= -self.arity } else { count == self.arity }
+        self.description.takes(count)
+    }
+    /// The description of the subcommand that its first argument names, or else its own.
+    #[inline]
+    pub fn description_for(&self, first: &[u8]) -> &'static Description {
+        let is_it =
+            |known: &&&Description| first.eq_ignore_ascii_case(&known.name.as_bytes()[self.name.len() + 1..]);
+        self.subcommands.iter().find(is_it).unwrap_or(&self.description)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::description::commands;
     use super::*;
 
     #[test]
-    fn verbs_are_the_supported_commands_of_the_table_in_its_order() {
-        let supported: Vec<_> = commands().filter(|command| command.refusal.is_none()).collect();
-        assert_eq!(supported.len(), specs().len());
-        for (spec, command) in specs().iter().zip(supported) {
-            assert_eq!(format!("{:?}", spec.verb).to_ascii_lowercase(), spec.name.replace(['.', '_'], ""));
-            assert_eq!((spec.name, spec.arity), (command.name, command.arity));
-            assert_eq!(spec.is_for_strangers(), command.flags.contains(&"no_auth"), "{}", spec.name);
+    fn every_supported_command_has_a_row_in_the_core_or_a_verb() {
+        for spec in specs() {
+            assert_eq!(spec.verb == Verb::Data, spec.description.definition.is_some(), "{}", spec.name);
         }
+        assert_eq!(specs().iter().filter(|spec| spec.verb != Verb::Data).count(), VERBS.len());
+        assert_eq!([CommandId::GET, CommandId::SET].map(|id| id.spec().name), ["get", "set"]);
     }
 
     #[test]
     fn every_command_is_found_by_its_name_in_any_case() {
         for spec in specs() {
             let upper = spec.name.to_ascii_uppercase();
-            assert_eq!(find(upper.as_bytes()).map(|found| found.verb), Some(spec.verb));
+            assert_eq!(find(upper.as_bytes()).map(|found| found.id), Some(spec.id));
         }
         assert!(["nosuch", "", "pfadd", "config|get"].iter().all(|name| find(name.as_bytes()).is_none()));
     }

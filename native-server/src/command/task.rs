@@ -1,18 +1,26 @@
 //! Commands that take several requests, such as `MGET`, `SCAN` and `FLUSHDB`. A [`Task`] says what to ask next,
 //! collects the replies in any order, and encodes one answer. It knows no shards and no connection.
 
+mod batch;
+mod blocking;
+mod key_by_key;
+mod order;
+mod rename;
+mod step;
+mod walk;
+
+pub use batch::{Batch, Step};
+pub use blocking::Blocking;
+pub use key_by_key::KeyByKey;
+pub use rename::Rename;
+pub use step::{OneStep, Part, Shape};
+pub use walk::{RandomWalk, ScanWalk, Walk, cursor_of, place_of};
+
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
-use super::blocking::Blocking;
-use super::measured::Measured;
-use super::rename::Rename;
-use super::step::OneStep;
-use super::transaction::Transaction;
-use super::walk::{RandomWalk, ScanWalk, Walk};
 use crate::pubsub::Publication;
 use crate::resp::Replies;
 use bytes::Bytes;
-use kvorum_core::base::glob_matches;
-use kvorum_core::base::{KeyspaceId, PartitionId};
+use kvorum_core::base::{KeyspaceId, PartitionId, glob_matches};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Command, Kind};
@@ -26,9 +34,9 @@ const KEYS_COUNT_MAX: usize = 1_000_000;
 /// Most bytes of keys that `KEYS` lists.
 const KEYS_BYTES_MAX: usize = 48 << 20;
 /// Most bytes of values that `MGET` or `EXEC` answers with.
-pub(super) const GET_BYTES_MAX: usize = 512 << 20;
+const GET_BYTES_MAX: usize = 512 << 20;
 /// Takes the place of a command whose values do not fit into the answer of `EXEC` any more.
-pub(super) const TRANSACTION_TOO_LARGE: Refusal =
+const TRANSACTION_TOO_LARGE: Refusal =
     Refusal::Invalid("the values of the transaction total more than 512 MiB; ask for fewer at once");
 
 /// A command that takes several requests. Pulled: [`Task::pull`] says what to ask, [`Task::on_reply`] takes the
@@ -42,37 +50,16 @@ pub struct Task {
     refusal: Option<Refusal>,
     /// Memory of the keys that `SCAN` or `KEYS` has found.
     listed_bytes: usize,
+    /// Takes its place if it is more than a step can hold.
+    fallback: Option<Box<Task>>,
 }
 
 /// What is done.
 #[derive(Debug)]
 pub enum TaskKind {
-    /// `MGET`.
-    Get {
-        /// In the order of the command, which is that of the answer.
-        keys: Vec<Bytes>,
-        /// How many were asked.
-        asked: usize,
-        /// What was found, by index of the key.
-        values: Vec<Option<Bytes>>,
-        /// The size of all values so far, which is limited.
-        bytes: usize,
-    },
-    /// `MSET`.
-    Set {
-        /// Still to be written.
-        pairs: VecDeque<(Bytes, Bytes)>,
-    },
-    /// `DEL`, `EXISTS` of several keys.
-    Tally {
-        /// Still to be asked.
-        keys: VecDeque<Bytes>,
-        /// Delete them, else look.
-        delete: bool,
-        /// How many were there.
-        count: i64,
-    },
-    /// `GETEX` with an option.
+    /// `MGET`, `MSET`, `DEL` and `EXISTS` of keys that cannot change in one step.
+    KeyByKey(KeyByKey),
+    /// `GETEX` with an option, in an available keyspace.
     GetThenExpire {
         /// Read first and given its new end then: two requests, not one step.
         key: Bytes,
@@ -83,13 +70,11 @@ pub enum TaskKind {
         /// 0 nothing asked, 1 read, 2 expiry asked.
         step: u8,
     },
-    /// `GETDEL` and its kin, if the value may be large.
-    Measured(Box<Measured>),
     /// `BLPOP` and its kin.
     Blocking(Box<Blocking>),
     /// `PUBLISH`. It asks nothing, and whoever would start it sends its message instead.
     Publish(Publication),
-    /// `RENAME`.
+    /// `RENAME` across slots.
     Rename(Box<Rename>),
     /// `SCAN`.
     Scan {
@@ -127,7 +112,7 @@ pub enum TaskKind {
         sum: u64,
     },
     /// `EXEC` of commands that each run by themselves.
-    Transaction(Box<Transaction>),
+    Batch(Box<Batch>),
     /// What is one step of a strong keyspace, and `EVAL`.
     Step(Box<OneStep>),
     /// `FLUSHDB`.
@@ -152,10 +137,6 @@ fn value_of(reply: &Reply, moment: Moment) -> Option<Bytes> {
     Sibling::value(winner).cloned()
 }
 
-fn is_string(reply: &Reply) -> bool {
-    matches!(reply, Reply::Read(read) if read.kind == Kind::String)
-}
-
 fn get(key: Bytes) -> Op {
     Op::Get { key, r: None }
 }
@@ -163,10 +144,18 @@ fn get(key: Bytes) -> Op {
 impl Task {
     /// A task that has asked nothing yet.
     pub fn new(kind: TaskKind) -> Task {
-        Task { keyspace: KeyspaceId(0), kind, outstanding: 0, refusal: None, listed_bytes: 0 }
+        Task { keyspace: KeyspaceId(0), kind, outstanding: 0, refusal: None, listed_bytes: 0, fallback: None }
+    }
+    pub(super) fn boxed(kind: TaskKind) -> Box<Task> {
+        Box::new(Task::new(kind))
     }
     pub(super) fn of_step(step: OneStep) -> Box<Task> {
-        Box::new(Task::new(TaskKind::Step(Box::new(step))))
+        Task::boxed(TaskKind::Step(Box::new(step)))
+    }
+    /// The same, with what is done instead if it is more than a step can hold.
+    pub(super) fn or_else(mut self: Box<Task>, fallback: Box<Task>) -> Box<Task> {
+        self.fallback = Some(fallback);
+        self
     }
     /// Whether it must replace nothing that is written after its client has gone. `FLUSHDB` deletes whatever it finds.
     pub fn respects_newer(&self) -> bool {
@@ -179,19 +168,18 @@ impl Task {
     /// The keyspace of what was pulled last.
     pub fn keyspace(&self) -> KeyspaceId {
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.keyspace().unwrap_or(self.keyspace),
+            TaskKind::Batch(batch) => batch.keyspace().unwrap_or(self.keyspace),
             _ => self.keyspace,
         }
     }
     /// Memory that it holds for its answer, which is about the size of that.
     pub fn answer_bytes(&self) -> usize {
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.answer_bytes(),
+            TaskKind::Batch(batch) => batch.answer_bytes(),
             TaskKind::Step(step) => step.answer_bytes(),
-            TaskKind::Measured(write) => write.answer_bytes(),
             TaskKind::Blocking(blocking) => blocking.answer_bytes(),
             TaskKind::Rename(rename) => rename.value_bytes(),
-            TaskKind::Get { values, bytes, .. } if !values.is_empty() => *bytes,
+            TaskKind::KeyByKey(parts) => parts.answer_bytes(),
             TaskKind::GetThenExpire { value, .. } => value.as_ref().map_or(0, Bytes::len),
             _ => self.listed_bytes,
         }
@@ -199,53 +187,18 @@ impl Task {
     /// The keys of one that has asked nothing yet; `None` if it is about all.
     pub(super) fn keys(&self) -> Option<Vec<&[u8]>> {
         let keys: Vec<&Bytes> = match &self.kind {
-            TaskKind::Get { keys, .. } => keys.iter().collect(),
-            TaskKind::Set { pairs } => pairs.iter().map(|(key, _)| key).collect(),
-            TaskKind::Tally { keys, .. } => keys.iter().collect(),
+            TaskKind::KeyByKey(parts) => parts.call().keys().collect(),
             TaskKind::GetThenExpire { key, .. } => vec![key],
             TaskKind::Rename(rename) => rename.keys(),
             TaskKind::Step(step) => step.keys(),
-            TaskKind::Blocking(blocking) => blocking.call().keys().iter().collect(),
+            TaskKind::Blocking(blocking) => blocking.call().keys().collect(),
             _ => return None,
         };
         Some(keys.into_iter().map(|key| &key[..]).collect())
     }
-    /// One request that does the same, if it is a command for several keys that names only one.
-    pub(super) fn as_one_request(&self) -> Option<(Op, Answer)> {
-        let keys = self.keys().filter(|keys| keys.iter().all(|key| *key == keys[0]))?;
-        let (key, count) = (Bytes::copy_from_slice(keys.first()?), keys.len() as u32);
-        Some(match &self.kind {
-            TaskKind::Get { .. } => (get(key), Answer::Values(count)),
-            TaskKind::Set { pairs } => {
-                let value = pairs.back()?.1.clone();
-                (Op::Put { key, value, context: None, expiry: Expiry::Never, w: None }, Answer::Ok)
-            }
-            TaskKind::Tally { delete: true, .. } => {
-                (Op::Delete { key, context: None, w: None }, Answer::Existed)
-            }
-            TaskKind::Tally { .. } => (get(key), Answer::Lives(count)),
-            _ => return None,
-        })
-    }
-    /// One request that does the same in a journal, if there is one.
-    pub(super) fn as_command(&self) -> Option<(Op, Answer)> {
-        let (command, answer) = match &self.kind {
-            TaskKind::Step(step) => return step.as_request(),
-            TaskKind::Get { keys, .. } => (Command::GetAll(keys.clone()), Answer::Value),
-            TaskKind::Set { pairs } => {
-                let pairs = pairs.iter().flat_map(|(key, value)| [key.clone(), value.clone()]).collect();
-                (Command::SetAll { pairs, only_if_absent: false }, Answer::Ok)
-            }
-            TaskKind::Tally { keys, delete, .. } => {
-                (Command::Count { keys: keys.clone().into(), deletes: *delete }, Answer::Existed)
-            }
-            TaskKind::Rename(rename) => {
-                let keys = Box::new([rename.keys()[0].clone(), rename.keys()[1].clone()]);
-                (Command::Copy { keys, replaces: true, moves: true }, Answer::Renamed(false))
-            }
-            _ => return None,
-        };
-        Some((Op::Command(Box::new(command)), answer))
+    /// Its command, if it is a step of one.
+    pub(super) fn only_command(&self) -> Option<&Command> {
+        if let TaskKind::Step(step) = &self.kind { step.only_command() } else { None }
     }
     /// Its blocking command, if it is one.
     pub fn blocking(&mut self) -> Option<&mut Blocking> {
@@ -258,7 +211,7 @@ impl Task {
     /// Whether it may have messages to send when it is done.
     pub fn may_publish(&self) -> bool {
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.may_publish(),
+            TaskKind::Batch(batch) => batch.may_publish(),
             TaskKind::Step(step) => step.may_publish(),
             kind => matches!(kind, TaskKind::Publish(_)),
         }
@@ -267,22 +220,18 @@ impl Task {
     /// Returns false if messages may be lost, because it is in doubt.
     pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) -> bool {
         match &mut self.kind {
-            TaskKind::Transaction(transaction) => return transaction.publish(send),
+            TaskKind::Batch(batch) => return batch.publish(send),
             TaskKind::Step(step) => step.publish(send),
             _ => {}
         }
         !(self.refusal.as_ref().is_some_and(Refusal::is_in_doubt) && self.may_publish())
     }
-    pub(super) fn is_step(&self) -> bool {
-        matches!(self.kind, TaskKind::Step(_))
-    }
     /// Whether it keeps values that it reads now for its answer.
     fn keeps_values(&self) -> bool {
         match &self.kind {
-            TaskKind::Get { .. }
-            | TaskKind::GetThenExpire { .. }
-            | TaskKind::Measured(_)
-            | TaskKind::Rename(_) => self.refusal.is_none(),
+            _ if self.refusal.is_some() => false,
+            TaskKind::KeyByKey(parts) => parts.keeps_values(),
+            TaskKind::GetThenExpire { .. } | TaskKind::Rename(_) => true,
             _ => false,
         }
     }
@@ -295,7 +244,7 @@ impl Task {
             matching.map(|key| key.len() + LISTED_KEY_BYTES).sum()
         };
         match &self.kind {
-            TaskKind::Transaction(transaction) => transaction.kept_bytes(number, reply, moment),
+            TaskKind::Batch(batch) => batch.kept_bytes(number, reply, moment),
             TaskKind::Scan { pattern, .. } => listed(pattern.as_ref()),
             TaskKind::Keys { pattern, .. } => listed(Some(pattern)),
             _ if self.keeps_values() => Answer::Value.bytes(reply, moment),
@@ -306,7 +255,7 @@ impl Task {
     pub fn wanted_room(&self) -> Option<usize> {
         match &self.kind {
             _ if self.refusal.is_some() => None,
-            TaskKind::Transaction(transaction) => transaction.next_task()?.wanted_room(),
+            TaskKind::Batch(batch) => batch.next_task()?.wanted_room(),
             TaskKind::Step(step) => step.wanted_room(),
             _ => None,
         }
@@ -314,7 +263,7 @@ impl Task {
     /// There is that room now.
     pub fn grant_room(&mut self) {
         match &mut self.kind {
-            TaskKind::Transaction(transaction) => transaction.grant_room(),
+            TaskKind::Batch(batch) => batch.grant_room(),
             TaskKind::Step(step) => step.grant_room(),
             _ => {}
         }
@@ -322,8 +271,8 @@ impl Task {
     /// Whether the next [`Task::pull`] may run a script.
     pub fn is_script_due(&self) -> bool {
         match &self.kind {
-            TaskKind::Transaction(transaction) => {
-                self.can_continue() && transaction.next_task().is_some_and(Task::is_script_due)
+            TaskKind::Batch(batch) => {
+                self.can_continue() && batch.next_task().is_some_and(Task::is_script_due)
             }
             TaskKind::Step(step) => self.can_continue() && step.is_script_due(),
             _ => false,
@@ -333,7 +282,7 @@ impl Task {
     pub fn can_continue(&self) -> bool {
         let may_ask = self.outstanding < WINDOW && self.refusal.is_none();
         match &self.kind {
-            TaskKind::Transaction(transaction) => may_ask && transaction.can_continue(),
+            TaskKind::Batch(batch) => may_ask && batch.can_continue(),
             TaskKind::Step(step) => may_ask && step.can_continue(),
             _ => false,
         }
@@ -346,16 +295,7 @@ impl Task {
             return None;
         }
         let next = match &mut self.kind {
-            TaskKind::Get { keys, asked, .. } => keys.get(*asked).map(|key| {
-                *asked += 1;
-                (*asked as u32 - 1, get(key.clone()))
-            }),
-            TaskKind::Set { pairs } => pairs.pop_front().map(|(key, value)| {
-                (0, Op::Put { key, value, context: None, expiry: Expiry::Never, w: None })
-            }),
-            TaskKind::Tally { keys, delete, .. } => keys
-                .pop_front()
-                .map(|key| (0, if *delete { Op::Delete { key, context: None, w: None } } else { get(key) })),
+            TaskKind::KeyByKey(parts) => parts.pull(),
             TaskKind::GetThenExpire { key, expiry, value, step } => match (*step, &value) {
                 (0, _) => {
                     *step = 1;
@@ -375,14 +315,13 @@ impl Task {
                 *next += 1;
                 (0, Op::Count { partition: PartitionId((*next - 1) as u16) })
             }),
-            TaskKind::Transaction(transaction) => transaction.pull(),
+            TaskKind::Batch(batch) => batch.pull(),
             TaskKind::Step(step) => {
                 step.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?.map(|op| (0, op))
             }
             TaskKind::Blocking(blocking) => blocking.pull(),
             TaskKind::Publish(_) => None,
             TaskKind::Rename(rename) => rename.pull().map(|op| (0, op)),
-            TaskKind::Measured(write) => write.pull().map(|op| (0, op)),
             TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
                 Some((key, tries)) => {
                     let slot = deleting.iter().position(Option::is_none).unwrap_or(deleting.len());
@@ -403,15 +342,15 @@ impl Task {
     /// Takes the reply to what was asked under `number`.
     pub fn on_reply(&mut self, number: u32, reply: Reply, moment: Moment) {
         self.outstanding -= 1;
-        if let TaskKind::Transaction(transaction) = &mut self.kind {
-            return transaction.on_reply(number, reply, moment);
+        if let TaskKind::Batch(batch) = &mut self.kind {
+            return batch.on_reply(number, reply, moment);
         }
         if let Some(blocking) = self.blocking() {
             return blocking.on_reply(number, reply);
         }
         if let TaskKind::Step(step) = &mut self.kind {
             let Err(refusal) = step.on_reply(reply, moment) else { return };
-            return match step.take_fallback(&refusal) {
+            return match self.fallback.take_if(|_| refusal == Refusal::StepTooLarge) {
                 Some(fallback) => *self = Task { keyspace: self.keyspace, ..*fallback },
                 None => self.refuse(refusal),
             };
@@ -431,23 +370,12 @@ impl Task {
             reply => reply,
         };
         match &mut self.kind {
-            TaskKind::Get { values, bytes, .. } => {
-                if let Some(value) = values.get_mut(number as usize) {
-                    *value = value_of(&reply, moment).filter(|_| is_string(&reply));
-                    *bytes += value.as_ref().map_or(0, Bytes::len);
-                }
-                if *bytes > GET_BYTES_MAX {
-                    values.clear();
-                    self.refuse(Refusal::Invalid(
-                        "the values total more than 512 MiB; ask for fewer keys at once",
-                    ));
+            TaskKind::KeyByKey(parts) => {
+                if let Err(refusal) = parts.on_reply(number, &reply, moment) {
+                    self.refuse(refusal);
                 }
             }
-            TaskKind::Set { .. } | TaskKind::Publish(_) => {}
-            TaskKind::Tally { delete: true, count, .. } => {
-                *count += i64::from(matches!(reply, Reply::Written(written) if written.existed));
-            }
-            TaskKind::Tally { count, .. } => *count += i64::from(value_of(&reply, moment).is_some()),
+            TaskKind::Publish(_) => {}
             TaskKind::GetThenExpire { value, .. } => {
                 if number == 0 {
                     *value = value_of(&reply, moment);
@@ -485,13 +413,12 @@ impl Task {
                     *sum += count;
                 }
             }
-            TaskKind::Measured(write) => write.on_reply(reply, moment),
             TaskKind::Rename(rename) => {
                 if let Err(refusal) = rename.on_reply(&reply, moment) {
                     self.refuse(refusal);
                 }
             }
-            TaskKind::Transaction(_) | TaskKind::Step(_) | TaskKind::Blocking(_) => {} // Taken above.
+            TaskKind::Batch(_) | TaskKind::Step(_) | TaskKind::Blocking(_) => {} // Taken above.
             TaskKind::Flush { walk, keys, .. } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
@@ -517,22 +444,12 @@ impl Task {
         }
         match &self.kind {
             TaskKind::Rename(rename) => rename.encode(self.refusal.as_ref(), view, out),
-            TaskKind::Get { values, .. } => {
-                out.array(values.len());
-                for value in values {
-                    match value {
-                        Some(value) => out.value(value),
-                        None => out.null(),
-                    }
-                }
-            }
-            TaskKind::Set { .. } | TaskKind::Flush { .. } => out.ok(),
-            TaskKind::Transaction(transaction) => transaction.encode(view, out),
-            TaskKind::Step(step) => step.encode(view, out),
+            TaskKind::KeyByKey(parts) => parts.encode(out),
+            TaskKind::Flush { .. } => out.ok(),
+            TaskKind::Batch(batch) => batch.encode(view, out),
+            TaskKind::Step(step) => step.encode(out),
             TaskKind::Blocking(blocking) => blocking.encode(view, out),
-            TaskKind::Measured(write) => write.encode(view, out),
             TaskKind::Publish(_) => out.error("ERR", "internal error: the message was not sent"),
-            TaskKind::Tally { count, .. } => out.integer(*count),
             TaskKind::GetThenExpire { value, .. } => match value {
                 Some(value) => out.value(value),
                 None => out.null(),
@@ -561,6 +478,7 @@ mod tests {
     use super::*;
     use crate::resp::Protocol;
     use kvorum_core::data::{Page, PageEntry, WriteReply};
+    use kvorum_core::value::Call;
 
     const MOMENT: Moment = Moment { now_ms: 0, lineage: 0 };
 
@@ -628,9 +546,9 @@ mod tests {
         });
         assert_eq!((said.as_str(), deleted), ("+OK\r\n", 2 * 64 * 20));
 
-        let pairs = (0..3).map(|_| (Bytes::new(), Bytes::new())).collect();
+        let call = Call::of("mset", &[b"a", b"", b"b", b"", b"c", b""]);
         let mut answers = 0;
-        let said = run(Task::new(TaskKind::Set { pairs }), |_| {
+        let said = run(Task::new(TaskKind::KeyByKey(KeyByKey::new(call.into(), false))), |_| {
             answers += 1;
             Reply::Refused(match answers {
                 1 => Refusal::TryAgain("starting"),

@@ -1,232 +1,100 @@
 //! `MULTI`: commands are gathered, and `EXEC` carries them out.
 //!
-//! Each command is judged when it is gathered, so a transaction that is refused has done nothing. It is
-//! planned at `EXEC`, for a time to live counts from then.
+//! Each command is judged when it is gathered, so a transaction that is refused has done nothing. A time to live counts from
+//! `EXEC`.
 //!
 //! If all keys are of one slot of a strong keyspace, all commands are one step, and `WATCH` makes that depend on nothing having changed.
 //! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order.
 
-mod execution;
-mod order;
-
-pub use execution::Transaction;
-
+use super::answer::Answer;
 use super::arguments::{CommandError, err, is};
-use super::plan::plan_one;
-use super::script::local_run;
-use super::step::{KEY_COUNT_MAX, OneStep, Part, Scope, Shape};
-use super::task::Task;
-use super::{Answer, Blocking, NodeFacts, Plan, Session, Spec, TaskKind, Verb, collections, find, rights};
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::scope::{KEY_COUNT_MAX, Scope};
+use super::session::{COMMAND_BYTES, QUEUE_BYTES_MAX, Queue, Queued, Session, Watched};
+use super::table::{Spec, Verb, find};
+use super::task::{Batch, OneStep, Part, Shape, Step, Task, TaskKind};
+use super::{data, route};
 use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
-use execution::Step;
 use kvorum_core::data::Op;
-use kvorum_core::value::Version;
-use std::sync::{Arc, OnceLock};
+use kvorum_core::value::{Call, Command};
+use std::sync::Arc;
 
-/// Most commands of a transaction, and the bytes of their arguments.
-const COMMANDS_MAX: usize = 10_000;
-const BYTES_MAX: usize = 64 << 20;
 /// Most bytes that a client may watch: its keys, each with [`COMMAND_BYTES`].
 const WATCHED_BYTES_MAX: usize = 256 << 10;
-/// Memory for a queued command and for each of its arguments, beside their bytes.
-const COMMAND_BYTES: usize = 128;
-const ARGUMENT_BYTES: usize = 8;
-
-/// Commands behind a `MULTI`.
-#[derive(Debug, Default)]
-pub struct Queue {
-    commands: Vec<Queued>,
-    /// Of their arguments.
-    bytes: usize,
-    /// Memory of those that are not answered.
-    held_bytes: usize,
-    /// Memory of the answers of the others.
-    answer_bytes: usize,
-    /// One of them was refused: nothing will be done.
-    is_broken: bool,
-    /// The rights that they were checked against have changed: nothing will be done.
-    pub(super) is_outdated: bool,
-}
-
-/// A key that a client watches, and its version, once that was read.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Watched {
-    /// The key.
-    pub key: Bytes,
-    /// Set by the answer to `WATCH`.
-    pub version: Arc<OnceLock<Version>>,
-}
-
-#[derive(Debug)]
-enum Queued {
-    /// Answered already.
-    Encoded(Vec<u8>),
-    /// About keys.
-    Command(OwnedArgs),
-    /// About the state of the node, such as `TIME`. It was answered once to check it.
-    Local(OwnedArgs),
-}
-
-impl Queue {
-    /// The queue behind a `MULTI` that was refused. Clients send their commands without waiting for that answer.
-    pub(super) fn refused() -> Queue {
-        Queue { is_broken: true, ..Queue::default() }
-    }
-    /// Memory that its commands hold.
-    pub(super) fn held_bytes(&self) -> usize {
-        self.held_bytes
-    }
-    /// Memory of the answers that some commands have already.
-    pub(super) fn answer_bytes(&self) -> usize {
-        self.answer_bytes
-    }
-}
 
 fn abort(why: &str) -> CommandError {
     let message = format!("Transaction discarded, and nothing was done: {why}");
     CommandError { code: "EXECABORT", message: message.into() }
 }
 
-/// Takes a command behind a `MULTI`. `None` if it is to be carried out at once, as one that ends the transaction.
+/// Whether a command is carried out at once also behind a `MULTI`.
+pub fn is_never_queued(spec: &Spec) -> bool {
+    matches!(spec.verb, Verb::Exec | Verb::Discard | Verb::Multi | Verb::Watch | Verb::Quit | Verb::Reset)
+}
+
+/// Takes any other command behind a `MULTI`.
 #[cold]
-pub fn gather(
+pub fn queue(
+    spec: Option<&'static Spec>,
     args: Args<'_>,
     session: &mut Session,
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
-) -> Option<(Option<Verb>, Plan)> {
-    let spec = find(args.get(0));
-    let verb = spec.map(|spec| spec.verb);
-    if matches!(verb, Some(Verb::Exec | Verb::Discard | Verb::Multi | Verb::Watch | Verb::Quit | Verb::Reset))
-    {
-        return None;
-    }
-    let mut encoded = Vec::new();
-    let refused = match spec {
-        // They change the connection, for the commands behind them as well.
-        Some(spec) if spec.verb == Verb::Select || spec.has_flag("noscript") => {
-            Err(err(format!("'{}' is not allowed in a transaction", spec.name)))
-        }
-        // The only one that would change something while it is checked.
-        Some(spec) if spec.verb == Verb::SlowLog && args.len() == 2 && is(args.get(1), "reset") => {
-            check_rights(spec, args, session, node).map(|()| Queued::Local(OwnedArgs::of(args)))
-        }
-        _ => match plan_queued(args, session, node, now_ms, &mut encoded) {
-            Plan::Answered
-                if encoded.starts_with(b"-") && !fails_when_run(args, &encoded, Scope::of(session, node)) =>
-            {
-                Err(err(""))
-            }
-            Plan::Answered
-                if matches!(verb, Some(Verb::Time | Verb::Info | Verb::SlowLog | Verb::Cluster)) =>
-            {
-                Ok(Queued::Local(OwnedArgs::of(args)))
-            }
-            Plan::Answered => Ok(Queued::Encoded(encoded.clone())),
-            Plan::Ask { .. } | Plan::Run(_) => Ok(Queued::Command(OwnedArgs::of(args))),
-            plan @ (Plan::Pushed | Plan::AnsweredAndClose | Plan::HangUp | Plan::Wait(_)) => {
-                return Some((verb, plan));
-            }
-        },
-    };
+) -> Result<Plan, CommandError> {
+    let judged = judge(spec, args, session, node, now_ms);
     let queue = session.queue.get_or_insert_default();
-    let bytes = args.iter().map(<[u8]>::len).sum::<usize>();
-    queue.bytes += bytes;
-    let is_full = queue.commands.len() >= COMMANDS_MAX || queue.bytes.max(queue.answer_bytes) > BYTES_MAX;
-    match refused {
-        Ok(_) if is_full => {
-            *queue = Queue { bytes: queue.bytes, ..Queue::refused() };
-            out.error("ERR", "a transaction is limited to 10000 commands and 64 MiB");
-        }
-        Ok(command) => {
-            queue.held_bytes += COMMAND_BYTES;
-            match &command {
-                Queued::Encoded(encoded) => queue.answer_bytes += encoded.len(),
-                Queued::Command(_) | Queued::Local(_) => {
-                    queue.held_bytes += bytes + args.len() * ARGUMENT_BYTES
-                }
-            }
-            queue.commands.push(command);
-            out.simple("QUEUED");
-        }
-        Err(error) => {
-            queue.is_broken = true;
-            if error.message.is_empty() { out.raw(&encoded) } else { out.error(error.code, &error.message) }
-        }
+    judged.and_then(|command| queue.push(command, args)).inspect_err(|_| queue.is_broken = true)?;
+    out.simple("QUEUED");
+    Ok(Plan::Answered)
+}
+
+fn judge(
+    spec: Option<&'static Spec>,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Result<Queued, CommandError> {
+    let refused = |spec: &Spec| Err(err(format!("'{}' is not allowed in a transaction", spec.name)));
+    // They change the connection, for the commands behind them as well.
+    if let Some(spec) = spec.filter(|spec| spec.verb == Verb::Select || spec.has_flag("noscript")) {
+        return refused(spec);
     }
-    Some((verb, Plan::Answered))
-}
-
-/// Whether an error is about the arguments of a command on collections. As in Redis, that is its answer, and the others are done.
-fn fails_when_run(args: Args<'_>, error: &[u8], scope: Scope) -> bool {
-    let is_call = |spec: &Spec| collections::definition_of(spec).is_some() && spec.takes(args.len());
-    find(args.get(0)).is_some_and(is_call)
-        && error.starts_with(b"-ERR")
-        && collections::check_keyspace(scope).is_ok()
-}
-
-fn check_rights(
-    spec: &Spec,
-    args: Args<'_>,
-    session: &mut Session,
-    node: &dyn NodeFacts,
-) -> Result<(), CommandError> {
-    if session.is_restricted() { rights::check(spec, args, session, node) } else { Ok(()) }
-}
-
-/// Plans a command of a transaction. If it is answered at once, that goes into `encoded`.
-#[inline(never)] // The planner is inlined into it, and large.
-fn plan_queued(
-    args: Args<'_>,
-    session: &mut Session,
-    node: &dyn NodeFacts,
-    now_ms: u64,
-    encoded: &mut Vec<u8>,
-) -> Plan {
-    let protocol = session.protocol;
-    plan_one(args, session, node, now_ms, &mut Replies::new(encoded, protocol)).1
-}
-
-/// What a queued command is to do now.
-fn step_of(
-    queued: Queued,
-    session: &mut Session,
-    node: &dyn NodeFacts,
-    now_ms: u64,
-) -> Result<Step, CommandError> {
-    let (command, is_local) = match queued {
-        Queued::Encoded(encoded) => return Ok(Step::Encoded(encoded)),
-        Queued::Command(command) => (command, false),
-        Queued::Local(command) => (command, true),
-    };
+    let spec = route::admit(spec, args, session, node)?;
     let mut encoded = Vec::new();
-    let plan = match plan_queued(command.as_args(), session, node, now_ms, &mut encoded) {
-        Plan::Ask { op, answer } => collections::with_room(&op).map_or(Plan::Ask { op, answer }, Plan::Run),
-        Plan::Run(mut task) => {
-            Plan::Run(task.blocking().and_then(Blocking::stop_waiting).map_or(task, collections::step_of))
-        }
-        plan => plan,
-    };
-    match plan {
-        Plan::Ask { op, answer } => Ok(Step::Ask(op, answer)),
-        Plan::Run(mut task) => {
-            if let Some(publication) = task.publication() {
-                return Ok(Step::Publish(publication.clone()));
+    let out = &mut Replies::new(&mut encoded, session.protocol);
+    if let Some(call) = data::call_of(spec, args)? {
+        match data::plan(call.clone(), false, session, node, now_ms) {
+            // As in Redis, that is its answer, and the other commands are done.
+            Err(error) if error.code == "ERR" && !call.definition.is_basic => {
+                out.error(error.code, &error.message)
             }
-            task.set_keyspace(session.keyspace);
-            Ok(task.as_one_request().map_or(Step::Run(task), |(op, answer)| Step::Ask(op, answer)))
+            Err(error) => return Err(error),
+            Ok(Plan::Ask { op: Op::Put { .. } | Op::Delete { .. }, .. }) => return Ok(Queued::Call(call)),
+            Ok(_) if call.definition.is_basic => {
+                return data::check_arguments(&call, session, now_ms).map(|()| Queued::Call(call));
+            }
+            Ok(_) => return Ok(Queued::Call(call)),
         }
-        Plan::Answered if is_local => Ok(Step::Encoded(encoded)),
-        // Its script was flushed since, for example.
-        _ => {
-            let why = String::from_utf8_lossy(&encoded);
-            Err(abort(&format!(
-                "one of its commands is refused now: {}",
-                why.trim_start_matches('-').trim_end()
-            )))
+        return Ok(Queued::Encoded(encoded));
+    }
+    let plan = match spec.verb {
+        // It comes too late: EXEC judges the watch first, and ends it anyway.
+        Verb::Unwatch => return Ok(Queued::Encoded(b"+OK\r\n".to_vec())),
+        // The only one that would change something while it is checked.
+        Verb::SlowLog if args.len() == 2 && is(args.get(1), "reset") => Plan::Answered,
+        _ => route::plan(spec, args, session, node, now_ms, out)?,
+    };
+    match (plan, spec.verb) {
+        (Plan::Answered, Verb::Time | Verb::Info | Verb::SlowLog | Verb::Cluster) => {
+            Ok(Queued::Command(OwnedArgs::of(args)))
         }
+        (Plan::Answered, _) => Ok(Queued::Encoded(encoded)),
+        (Plan::Ask { .. } | Plan::Run(_), _) => Ok(Queued::Command(OwnedArgs::of(args))),
+        _ => refused(spec),
     }
 }
 
@@ -249,8 +117,6 @@ pub fn plan(
         }
         Verb::Watch if session.queue.is_some() => return Err(err("WATCH inside MULTI is not allowed")),
         Verb::Watch => return watch(args, session, node),
-        // A queued UNWATCH comes too late: EXEC judges the watch first, and ends it anyway.
-        _ if session.queue.is_some() => {}
         _ => session.watched = Vec::new(),
     }
     out.ok();
@@ -268,22 +134,81 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
     {
         return Err(err("not done: a client can watch about 1,500 keys, with 256 KiB in all"));
     }
-    let mut reads = Vec::new();
+    let mut asked = Vec::new();
     for key in args.from(1).iter().map(Bytes::copy_from_slice) {
         // The first look counts, as in Redis.
         let at = session.watched.iter().position(|watched| watched.key == key).unwrap_or_else(|| {
-            session.watched.push(Watched { key: key.clone(), version: Arc::default() });
+            session.watched.push(Watched { key, version: Arc::default() });
             session.watched.len() - 1
         });
-        reads.push((Op::Get { key, r: None }, Answer::Watched(session.watched[at].version.clone())));
+        asked.push(session.watched[at].clone());
     }
-    Ok(match <[_; 1]>::try_from(reads) {
-        Ok([(op, answer)]) => Plan::Ask { op, answer },
-        Err(reads) => {
-            let reads = reads.into_iter().map(|(op, answer)| (Some(op), Part::Reply(answer)));
-            Plan::Run(Task::of_step(OneStep::new(reads.collect(), Vec::new(), Shape::Ok)))
+    let call = |watched: &Watched| Call::of(".version", &[&watched.key]);
+    Ok(match &asked[..] {
+        [only] => Plan::Ask { op: Op::call(call(only)), answer: Answer::Watched(only.version.clone()) },
+        _ => {
+            let calls: Vec<Command> = asked.iter().map(|watched| call(watched).into()).collect();
+            Plan::Run(Task::of_step(OneStep::new(calls, Vec::new(), Shape::Watch(asked))))
         }
     })
+}
+
+/// A queued command at `EXEC`.
+enum Due {
+    Call(Arc<Call>),
+    Planned(Step),
+}
+
+impl Due {
+    fn of(
+        queued: Queued,
+        session: &mut Session,
+        node: &dyn NodeFacts,
+        now_ms: u64,
+    ) -> Result<Due, CommandError> {
+        let command = match queued {
+            Queued::Call(call) => return Ok(Due::Call(call)),
+            Queued::Encoded(encoded) => return Ok(Due::Planned(Step::Encoded(encoded))),
+            Queued::Command(command) => command,
+        };
+        let (args, mut encoded) = (command.as_args(), Vec::new());
+        let out = &mut Replies::new(&mut encoded, session.protocol);
+        let spec = route::admit(find(args.get(0)), args, session, node);
+        let plan = spec.and_then(|spec| route::plan(spec, args, session, node, now_ms, out));
+        step_of(plan, encoded, session).map(Due::Planned)
+    }
+    /// `None` if it is about all keys.
+    fn keys(&self) -> Option<Vec<&[u8]>> {
+        match self {
+            Due::Call(call) => Some(call.keys().map(|key| &key[..]).collect()),
+            Due::Planned(step) => step.keys(),
+        }
+    }
+    fn asks(&self) -> bool {
+        !matches!(self, Due::Planned(Step::Encoded(_) | Step::Publish(_)))
+    }
+}
+
+/// What a command does in a batch. `encoded` is its answer if it has one already.
+fn step_of(
+    plan: Result<Plan, CommandError>,
+    encoded: Vec<u8>,
+    session: &Session,
+) -> Result<Step, CommandError> {
+    // Its script was flushed since, for example.
+    let refused = |CommandError { code, message }| {
+        abort(&format!("one of its commands is refused now: {code} {message}"))
+    };
+    let mut task = match plan.map_err(refused)? {
+        Plan::Ask { op, answer } => match data::with_room(&op) {
+            Some(task) => task,
+            None => return Ok(Step::Ask(op, answer)),
+        },
+        Plan::Run(task) => task,
+        _ => return Ok(Step::Encoded(encoded)),
+    };
+    task.set_keyspace(session.keyspace);
+    Ok(task.publication().cloned().map_or(Step::Run(task), Step::Publish))
 }
 
 fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {
@@ -297,73 +222,76 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     if queue.is_outdated {
         return Err(abort("the rights of the user have changed since MULTI"));
     }
-    let (mut steps, mut answer_bytes) = (Vec::with_capacity(queue.commands.len()), 0);
-    for queued in queue.commands {
-        let step = step_of(queued, session, node, now_ms)?;
-        answer_bytes += step.encoded_bytes();
-        if answer_bytes > BYTES_MAX {
+    let (mut commands, mut answer_bytes) = (Vec::new(), 0);
+    for queued in queue.into_commands() {
+        let due = Due::of(queued, session, node, now_ms)?;
+        answer_bytes += if let Due::Planned(step) = &due { step.encoded_bytes() } else { 0 };
+        if answer_bytes > QUEUE_BYTES_MAX {
             return Err(abort("its answers about the node total more than 64 MiB"));
         }
-        steps.push(step);
+        commands.push(due);
     }
-    let (scope, protocol) = (Scope::of(session, node), session.protocol);
-    let by_itself =
-        |steps| Box::new(Task::new(TaskKind::Transaction(Box::new(Transaction::new(steps, protocol)))));
-    let Some(commands) = commands_of_one_step(&steps, &watched, scope) else {
+    let scope = Scope::of(session, node);
+    let Some((calls, parts)) = as_one_step(&commands, &watched, scope) else {
         if !watched.is_empty() {
             return Err(abort("after WATCH all commands must name keys of the watched keys' slot"));
         }
-        let asked = || steps.iter().filter(|step| !matches!(step, Step::Encoded(_) | Step::Publish(_)));
-        if scope == Scope::Keyspace && asked().count() > 1 && asked().any(|step| step.keys().is_none()) {
+        let asking = || commands.iter().filter(|due| due.asks());
+        if scope == Scope::Keyspace && asking().count() > 1 && asking().any(|due| due.keys().is_none()) {
             return Err(abort(
                 "a command about all keys, such as DBSIZE or FLUSHDB, cannot be part of a step: send it by itself",
             ));
         }
-        return Ok(Plan::Run(by_itself(steps)));
+        return batch_of(commands, session, node, now_ms).map(Plan::Run);
     };
-    let has_script = commands.iter().any(|(op, _)| matches!(op, Some(Op::Command(_))));
-    let key = watched
-        .first()
-        .map(|watched| &watched.key)
-        .or_else(|| commands.iter().find_map(|(op, _)| op.as_ref()?.key()))
-        .cloned();
-    let has_several_keys =
-        steps.iter().flat_map(Step::keys).flatten().any(|other| Some(other) != key.as_deref());
-    let local = (scope == Scope::Key && has_script).then(|| local_run(key, session, node, now_ms));
-    let has_call = commands.iter().any(|(op, _)| op.as_ref().and_then(collections::call_in).is_some());
     // Earlier versions did transactions on strings key by key, at any size.
-    let fallback = (watched.is_empty() && has_several_keys && !has_call).then(|| by_itself(steps));
-    Ok(Plan::Run(Task::of_step(OneStep::new(commands, watched, Shape::Exec).run_by(local).or_else(fallback))))
+    let first = calls.iter().find_map(Command::key);
+    let may_split = watched.is_empty()
+        && calls.iter().flat_map(Command::keys).any(|key| Some(key) != first)
+        && calls.iter().filter_map(Command::call).all(|call| call.definition.is_basic);
+    let step = Task::of_step(OneStep::new(calls, watched, Shape::Exec(parts)));
+    Ok(Plan::Run(if may_split { step.or_else(batch_of(commands, session, node, now_ms)?) } else { step }))
 }
 
-/// The requests and answers of commands that can be one step.
-fn commands_of_one_step(
-    steps: &[Step],
-    watched: &[Watched],
-    scope: Scope,
-) -> Option<Vec<(Option<Op>, Part)>> {
+/// Runs each command by itself.
+fn batch_of(
+    commands: Vec<Due>,
+    session: &Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Result<Box<Task>, CommandError> {
+    let step = |due| match due {
+        Due::Call(call) => step_of(data::plan(call, false, session, node, now_ms), Vec::new(), session),
+        Due::Planned(step) => Ok(step),
+    };
+    let steps = commands.into_iter().map(step).collect::<Result<_, _>>()?;
+    Ok(Task::boxed(TaskKind::Batch(Box::new(Batch::new(steps, session.protocol)))))
+}
+
+/// The commands of the step and the parts of its answer, if they can be one step.
+fn as_one_step(commands: &[Due], watched: &[Watched], scope: Scope) -> Option<(Vec<Command>, Vec<Part>)> {
     let mut keys: Vec<&[u8]> = watched.iter().map(|watched| &watched.key[..]).collect();
-    for step in steps {
-        keys.extend(step.keys()?);
+    for due in commands {
+        keys.extend(due.keys()?);
     }
-    let has_place = !keys.is_empty()
-        || (scope == Scope::Keyspace && steps.iter().any(|step| matches!(step, Step::Run(_))));
+    let has_place = !keys.is_empty() || (scope == Scope::Keyspace && commands.iter().any(Due::asks));
     if !has_place
         || (watched.is_empty() && keys.len() > KEY_COUNT_MAX)
         || scope.check(keys.into_iter()).is_err()
     {
         return None;
     }
-    let command = |step: &Step| match step {
-        Step::Encoded(encoded) => Some((None, Part::Encoded(encoded.clone()))),
-        Step::Publish(publication) => Some((None, Part::Publish(publication.clone()))),
-        Step::Ask(op, answer) if !matches!(op, Op::Explain { .. }) => {
-            Some((Some(op.clone()), Part::Reply(answer.clone())))
-        }
-        Step::Run(task) if scope != Scope::Key || task.is_step() => {
-            task.as_command().map(|(op, answer)| (Some(op), Part::Reply(answer)))
-        }
-        _ => None,
-    };
-    steps.iter().map(command).collect()
+    let (mut calls, mut parts) = (Vec::new(), Vec::new());
+    for due in commands {
+        let (call, part) = match due {
+            Due::Call(call) => (Some(Command::Call(call.clone())), Part::Response),
+            Due::Planned(Step::Run(script)) => (Some(script.only_command()?.clone()), Part::Response),
+            Due::Planned(Step::Encoded(encoded)) => (None, Part::Encoded(encoded.clone())),
+            Due::Planned(Step::Publish(publication)) => (None, Part::Publish(publication.clone())),
+            Due::Planned(_) => return None,
+        };
+        calls.extend(call);
+        parts.push(part);
+    }
+    Some((calls, parts))
 }

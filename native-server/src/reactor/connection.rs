@@ -6,7 +6,7 @@
 //!
 //! A command is read only as far as there is room for it. The size of an answer is not known before a shard has replied. So
 //! the reply to a read is dropped if there is no room for it, and the read is repeated later. The reply to a write cannot be
-//! had again, and is always kept: [`Measured`](crate::command::Measured) makes room for it beforehand. A connection waits for
+//! had again, and is always kept: a write that may answer with much data asks for room beforehand. A connection waits for
 //! the budget only if neither its own requests nor its client will make room.
 
 mod allowance;
@@ -537,11 +537,11 @@ impl Connection {
         }
         is_admitted
     }
-    /// A collection was not read, because the answer needs `bytes`. Returns whether it is repeated when there is room for them.
+    /// A strong key was not read, because the answer needs `bytes`. Returns whether it is repeated when there is room for them.
     #[cold]
     pub fn repeat_with_room(&mut self, sequence: u32, bytes: u32) -> bool {
         let Some(limit) = self.pipeline.read_limit(sequence) else { return false };
-        // A little more, for the collection may grow meanwhile.
+        // A little more, for the value may grow meanwhile.
         *limit = bytes.saturating_add(bytes / 8).min(ANSWER_BYTES_MAX);
         let bytes = *limit as usize;
         self.pipeline.end_deferral(sequence);

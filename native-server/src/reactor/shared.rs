@@ -41,7 +41,7 @@ pub enum Stage {
 /// Counts of one data thread; only that thread writes them.
 #[derive(Debug, Default)]
 pub struct ThreadCounters {
-    /// Commands by verb, in the order of the table.
+    /// Commands, in the order of the table.
     pub commands: Vec<AtomicU64>,
     /// Commands that are none.
     pub unknown: AtomicU64,

@@ -38,7 +38,12 @@ impl Family {
             Op::Get { .. } => Family::Get,
             Op::Put { .. } => Family::Set,
             Op::Delete { .. } => Family::Delete,
-            _ => Family::Other,
+            _ => match op.only_call().map(|call| call.definition) {
+                Some(row) if row.is_basic && row.only_reads() => Family::Get,
+                Some(row) if row.name == "set" => Family::Set,
+                Some(row) if matches!(row.name, "del" | "unlink") => Family::Delete,
+                _ => Family::Other,
+            },
         }
     }
 }

@@ -20,7 +20,7 @@ use super::work_list::WorkList;
 use crate::command::{Interruption, Task, reply_bytes};
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::value::Outcome;
+use kvorum_core::value::Response;
 use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
@@ -398,10 +398,8 @@ impl Entry {
 
 /// Whether a reply shows how large the values or elements of its client are.
 fn tells_size(reply: &Reply) -> bool {
-    match reply {
-        Reply::Together(Some(replies)) => matches!(replies[..], [Reply::Updated(Outcome::Response(_))]),
-        _ => matches!(reply, Reply::Read(_)),
-    }
+    matches!(reply, Reply::Read(_))
+        || matches!(reply.response(), Some(Response::Null | Response::Value(_) | Response::Items(_)))
 }
 
 /// What a request counts toward [`TURN_WORK_MAX`], after `request_count` earlier ones of its task.

@@ -13,13 +13,8 @@ pub const UNANSWERED_WRITE: Refusal = Refusal::InDoubt { acks: 0, needed: 1 };
 /// The refusal for a request that was sent and never answered.
 pub fn unanswered(op: &Op) -> Refusal {
     match op {
-        Op::Command(command) if !command.may_write() => UNANSWERED_READ,
-        Op::Put { .. }
-        | Op::Delete { .. }
-        | Op::Expire { .. }
-        | Op::Update { .. }
-        | Op::Command(_)
-        | Op::Together(_) => UNANSWERED_WRITE,
+        Op::Run(transaction) if transaction.may_write() => UNANSWERED_WRITE,
+        Op::Put { .. } | Op::Delete { .. } | Op::Expire { .. } => UNANSWERED_WRITE,
         _ => UNANSWERED_READ,
     }
 }

@@ -444,3 +444,44 @@ fn strong_keys_carry_over_into_journals_in_a_rolling_upgrade_under_a_counting_lo
         client.ask(&["DBSIZE"]).unwrap() == Reply::Integer(listed as i64)
     });
 }
+
+/// The bytes that this network's loopback device has carried, with the headers of their packets.
+fn loopback_bytes() -> u64 {
+    let devices = std::fs::read_to_string("/proc/self/net/dev").unwrap();
+    let counters = devices.lines().find_map(|line| line.trim().strip_prefix("lo:")).unwrap();
+    counters.split_whitespace().next().unwrap().parse().unwrap()
+}
+
+#[test]
+fn a_read_of_a_large_value_sends_its_answer_and_not_the_value() {
+    in_own_network("journals::a_read_of_a_large_value_sends_its_answer_and_not_the_value", |_| {
+        const COUNT: usize = 70;
+        // One of four nodes does not own the key.
+        let (cluster, value) = (Cluster::start(4, &["--partitions", "64"]), "x".repeat(1 << 20));
+        assert_eq!(client(&cluster[0], "1").ask(&["SET", "big", &value, "EX", "9999"]).unwrap(), Reply::ok());
+        for node in &cluster.nodes {
+            let mut client = client(node, "1");
+            for line in [
+                "TTL big",
+                "EXISTS big",
+                "TYPE big",
+                "STRLEN big",
+                "GETRANGE big 5 9",
+                "EXISTS big other",
+                "WATCH big",
+            ] {
+                let words: Vec<&str> = line.split(' ').collect();
+                // The least of all tries, for the nodes also talk by themselves.
+                let moved = (0..10).map(|_| {
+                    let before = loopback_bytes();
+                    assert!(!matches!(client.ask(&words).unwrap(), Reply::Error(_)), "{line}");
+                    loopback_bytes() - before
+                });
+                let moved = moved.min().unwrap();
+                assert!(moved < 2_000, "{line} has moved {moved} bytes");
+            }
+            converse(&mut client, &format!("MULTI => OK\n{}", "STRLEN big => QUEUED\n".repeat(COUNT)));
+            assert_eq!(client.ask(&["EXEC"]).unwrap().items(), vec![Reply::Integer(1 << 20); COUNT]);
+        }
+    });
+}

@@ -1,17 +1,17 @@
 //! The short way of a node that is the only owner of a partition: a transaction whose records are in memory runs as it arrives, and only
 //! its records are written. All else takes the usual way.
 
-use super::asking::{Asked, about, first_key};
+use super::asking::{Asked, about};
 use super::expiring::time_of;
 use super::making::{Source, draft_on, purpose_of};
 use super::proposing::can_propose;
 use super::{AfterSync, Journals, is_alone};
 use crate::base::Bug;
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::data::client::{Refusal, Requester, WriteReply};
+use crate::data::calls::StepFacts;
+use crate::data::client::{Refusal, Requester};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
-use crate::data::wording::Occasion;
 use crate::value::{Verdict, Version};
 use crate::version::{Hlc, Stamp};
 
@@ -62,24 +62,13 @@ impl Journals {
         }
         if cx.trace.on() {
             let (op, verb) = (cx.op_id(), if may_write { Verb::Write } else { Verb::Read });
-            cx.trace_vote(
-                op,
-                Requester::Client(asked.client),
-                verb,
-                id.partition,
-                &first_key(&asked.transaction),
-            );
+            cx.trace_vote(op, Requester::Client(asked.client), verb, id.partition, asked.transaction.key());
             cx.trace_asked(op, cx.me(), false, None);
             cx.trace_answered(op, cx.me(), if may_write { Answered::Ack } else { Answered::Cell });
             cx.trace_ended(op, Ended::Done, 1, 0);
         }
-        let written = WriteReply {
-            existed: false,
-            acks: 1,
-            hinted: 0,
-            stamp: Some(Stamp { hlc: stamp, member: cx.me() }),
-        };
-        self.reply_when_safe(cx, id, asked, verdict, Occasion { time_ms, written });
+        let facts = StepFacts { time_ms, acks: 1, stamp: Some(Stamp { hlc: stamp, member: cx.me() }) };
+        self.reply_when_safe(cx, id, asked, verdict, facts);
         None
     }
     /// Answers a client, once a crash cannot take back what the transaction has seen or written.
@@ -90,11 +79,11 @@ impl Journals {
         id: JournalId,
         asked: Asked,
         verdict: Verdict,
-        occasion: Occasion,
+        facts: StepFacts,
     ) {
-        let Asked { client, deadline, worded, transaction } = asked;
+        let Asked { client, deadline, reply_kind, transaction } = asked;
         let until = cx.until(id.keyspace);
-        match worded.reply_to(verdict, occasion) {
+        match reply_kind.reply_to(verdict, facts) {
             Err(stop) => cx.refuse(client, super::refusal_of(cx, id, stop, &[])),
             Ok(reply) if cx.store.is_applied_safe(id, until) || cx.has_bug(Bug::VoteBeforeSync) => {
                 cx.reply(client, reply)

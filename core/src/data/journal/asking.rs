@@ -9,12 +9,12 @@
 use super::{Asker, Journals, PART, Running, electorate, proposers, refusal_of, send};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Micros};
-use crate::data::client::{Refusal, RequestId, Requester, WriteReply};
+use crate::data::calls::{ReplyKind, StepFacts};
+use crate::data::client::{Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
-use crate::data::wording::{Occasion, Worded};
 use crate::message::{Ask, Decline, JournalWord as Word, OpId, RefusedWhy};
-use crate::value::{Answers, Command, MESSAGE_BYTES_MAX, Transaction};
+use crate::value::{Answers, Effect, MESSAGE_BYTES_MAX, Transaction};
 use crate::version::{Hlc, Stamp};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -44,7 +44,7 @@ const NAMED_FOR: Micros = Micros::from_millis(300);
 pub(super) struct Asked {
     pub client: RequestId,
     pub deadline: Micros,
-    pub worded: Worded,
+    pub reply_kind: ReplyKind,
     pub transaction: Transaction,
 }
 
@@ -69,7 +69,7 @@ struct Request {
     transactions: Arc<[Transaction]>,
     bytes: u64,
     /// The client of each transaction; `None` after it has timed out.
-    clients: Vec<Option<(RequestId, Micros, Worded)>>,
+    clients: Vec<Option<(RequestId, Micros, ReplyKind)>>,
     /// By number: to whom it was handed, when, and whether that is still to be answered.
     attempts: SmallVec<[(MemberId, Micros, bool); 2]>,
     /// A proposer has said that it may be done.
@@ -130,14 +130,19 @@ impl Journals {
         let (mut transactions, mut clients, mut bytes) = (Vec::new(), Vec::new(), 0);
         while let Some(next) = line.waiting.front().map(|asked| asked.transaction.message_bytes())
             && (clients.is_empty() || (clients.len() < TRANSACTIONS_MAX && bytes + next <= REQUEST_BYTES_MAX))
-            && let Some(Asked { client, deadline, worded, transaction }) = line.waiting.pop_front()
+            && let Some(Asked { client, deadline, reply_kind, transaction }) = line.waiting.pop_front()
         {
             if cx.trace.on() {
-                let key = first_key(&transaction);
-                cx.trace_vote(line.op, Requester::Client(client), Verb::Forward, id.partition, &key);
+                cx.trace_vote(
+                    line.op,
+                    Requester::Client(client),
+                    Verb::Forward,
+                    id.partition,
+                    transaction.key(),
+                );
             }
             bytes += next;
-            clients.push(Some((client, deadline, worded)));
+            clients.push(Some((client, deadline, reply_kind)));
             transactions.push(transaction);
         }
         self.waiting_count -= clients.len();
@@ -184,9 +189,9 @@ impl Journals {
             0,
         );
         while request.clients.len() > again {
-            if let Some((client, deadline, worded)) = request.clients.pop().flatten() {
+            if let Some((client, deadline, reply_kind)) = request.clients.pop().flatten() {
                 let transaction = request.transactions[request.clients.len()].clone();
-                line.waiting.push_front(Asked { client, deadline, worded, transaction });
+                line.waiting.push_front(Asked { client, deadline, reply_kind, transaction });
                 self.waiting_count += 1;
             }
         }
@@ -299,10 +304,10 @@ impl Journals {
         let Some(request) = self.end_request(cx, id, verdicts.len(), Ended::Done) else { return };
         let (acks, stamp) =
             (cx.votes_needed(id.partition), Some(Stamp { hlc: request.stamp, member: cx.me() }));
-        let occasion = Occasion { time_ms, written: WriteReply { existed: false, acks, hinted: 0, stamp } };
+        let facts = StepFacts { time_ms, acks, stamp };
         for (client, verdict) in request.clients.into_iter().zip(verdicts) {
-            let Some((client, _, worded)) = client else { continue };
-            match worded.reply_to(verdict, occasion) {
+            let Some((client, _, reply_kind)) = client else { continue };
+            match reply_kind.reply_to(verdict, facts) {
                 Ok(reply) => cx.reply(client, reply),
                 Err(stop) => cx.refuse(client, refusal_of(cx, id, stop, &full)),
             }
@@ -330,7 +335,9 @@ impl Journals {
                 cx.peers.note_full(from, now);
                 request.full.push(from);
                 let has_space = |member| !request.full.contains(&member) && cx.view().is_usable(member);
-                let adds = |transaction: &Transaction| matches!(&transaction.commands[..], [command] if Command::adds_data(command));
+                let adds = |transaction: &Transaction| {
+                    transaction.only_call().is_some_and(|call| call.effect == Effect::Adds)
+                };
                 if is_surely_not
                     && request.transactions.iter().all(adds)
                     && !electorate(cx, id.partition).is_decided(has_space)
@@ -414,11 +421,6 @@ impl Journals {
         }
         self.arm_line(cx, id);
     }
-}
-
-/// The key by which a transaction is shown in a trace.
-pub(super) fn first_key(transaction: &Transaction) -> Bytes {
-    transaction.commands.iter().find_map(|command| command.keys().next()).cloned().unwrap_or_default()
 }
 
 /// A refusal in words that fit the transaction: of one that changes nothing there is no doubt.

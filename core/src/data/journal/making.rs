@@ -76,8 +76,9 @@ pub(super) fn draft_on<'a>(source: &'a mut Source<'_>, totals: Totals, time: Tim
     let seed = config.entropy
         ^ source.cx.now().mono.0.rotate_left(32)
         ^ (counters.gets + counters.puts + counters.steps);
+    let (keyspace, votes_needed) = (source.id.keyspace, source.cx.votes_needed(source.id.partition));
     let mut draft = Draft::new(source, totals, time);
-    draft.seed = seed;
+    (draft.seed, draft.keyspace, draft.votes_needed) = (seed, keyspace, votes_needed);
     (draft.key_bytes_max, draft.value_bytes_max, draft.has_all_keys) = limits;
     draft
 }

@@ -44,17 +44,17 @@ pub use expiring::ended_range;
 pub use inheriting::Inherited;
 pub use making::Tools;
 
+use super::calls::{is_of_slot, transaction_of};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply, RequestId};
 use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
 use super::timers::Timer;
-use super::wording::{is_of_slot, transaction_of};
 use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, Random};
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
-use crate::value::{Command, Stop, Transaction};
+use crate::value::{Stop, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{collections::VecDeque, vec::Vec};
 use asking::{Asked, Line};
@@ -192,13 +192,13 @@ impl Journals {
         if let Op::Wait(wait) = op {
             return self.waiters.park(cx, id, client.id, *wait);
         }
-        if matches!(op, Op::Command(_) | Op::Together(_))
+        if let Op::Run(transaction) = &op
             && !cx.view().extension.is_single(keyspace)
-            && !is_of_slot(&op, key)
+            && !is_of_slot(transaction.keys(), key)
         {
             return cx.refuse(client.id, Refusal::CrossSlot);
         }
-        let (transaction, worded) = match transaction_of(op) {
+        let (transaction, reply_kind) = match transaction_of(op) {
             Ok(asked) => asked,
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
@@ -208,7 +208,7 @@ impl Journals {
             // Its client may have given up and written something newer through another node.
             return cx.refuse(client.id, MAY_BE_OLD);
         }
-        let asked = Asked { client: client.id, deadline: client.deadline, worded, transaction };
+        let asked = Asked { client: client.id, deadline: client.deadline, reply_kind, transaction };
         let Some(asked) = self.run_alone(cx, id, asked, may_write) else { return };
         match within_reach(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),
@@ -372,7 +372,7 @@ impl Journals {
         for command in &transaction.commands {
             for (at, key) in command.keys().enumerate() {
                 let record = read(cx, cx.store.engine_key_of(id, key));
-                if let (Command::Call(call, _), Some(record), 0) = (command, record, at) {
+                if let (Some(call), Some(record), 0) = (command.call(), record, at) {
                     call.wanted(&record)
                         .iter()
                         .for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
@@ -523,6 +523,9 @@ fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Ref
         Stop::WalksTooFar => {
             Refusal::Invalid("a command, transaction or script may walk over 5 million elements")
         }
+        Stop::UnknownCommand => Refusal::TryAgain(
+            "an owner of the key does not know this command; finish the upgrade of the cluster",
+        ),
         Stop::AnswerTooLarge(bytes) => Refusal::AnswerTooLarge(bytes),
         Stop::DiskFull => cx.disk_full(full),
         Stop::Unreadable | Stop::NotInMemory | Stop::NeedsStep => {

@@ -9,7 +9,6 @@
 //! One promise covers all later steps. A proposer that meets a greater ballot does not compete: it gives its requests back, and names
 //! the other one.
 
-use super::asking::first_key;
 use super::expiring::time_of;
 use super::importing::{Registers, import_step};
 use super::making::{Made, Tools, make, purpose_of_vote};
@@ -24,7 +23,7 @@ use crate::data::timers::transfer_time;
 use crate::lsm;
 use crate::message::{Ask, Ballot, Decline, JournalWord as Word, OpId, RefusedWhy, Step, StepId, Votes};
 use crate::quorum::Electorate;
-use crate::value::{Command, Lifetime, MESSAGE_BYTES_MAX, Transaction};
+use crate::value::{Command, MESSAGE_BYTES_MAX, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -118,10 +117,7 @@ impl Waiting {
         self.ask.transactions.iter().any(Transaction::may_write)
     }
     fn needs_time(&self) -> bool {
-        let needs = |command: &Command| match command {
-            Command::Update(_, update) => matches!(update.lifetime(), Some(Lifetime::For(_))),
-            command => matches!(command, Command::Script(_)),
-        };
+        let needs = |command: &Command| command.call().is_none_or(|call| call.needs_time());
         self.ask.transactions.iter().any(|transaction| transaction.commands.iter().any(needs))
     }
     fn decline(&self, cx: &mut Context, why: Decline) {
@@ -216,7 +212,7 @@ impl Journals {
         let waiting = &mut queue[at];
         waiting.missing = waiting.missing.saturating_sub(1);
         if waiting.missing == 0 && core::mem::take(&mut waiting.loads_again) {
-            for transaction in waiting.ask.transactions.clone().iter().filter(|it| it.has_calls()) {
+            for transaction in waiting.ask.transactions.clone().iter().filter(|it| it.wants_elements()) {
                 let count = self.load(cx, id, transaction, AfterRead::Request(id, actor, stamp));
                 self.live.get_mut(id).proposer.queue[at].missing += count;
             }
@@ -547,9 +543,8 @@ impl Journals {
             self.renew_op(cx, id);
             return self.begin_phase(cx, id, Phase::Listing(Vec::new()));
         }
-        let waits_for_clocks = |it: &Waiting| {
-            now < it.came + CLOCKS_WITHIN && it.needs_time() && time_of(cx, id.partition).agreed_ms.is_none()
-        };
+        let lacks_time = time_of(cx, id.partition).agreed_ms.is_none();
+        let waits_for_clocks = |it: &Waiting| now < it.came + CLOCKS_WITHIN && lacks_time && it.needs_time();
         let mut ready: Vec<Waiting> =
             proposer.queue.extract_if(.., |it| it.missing == 0 && !waits_for_clocks(it)).collect();
         if ready.is_empty() && !is_nudged {
@@ -588,7 +583,7 @@ impl Journals {
         self.removed_end_ms = self.removed_end_ms.max(removed_end_ms);
         let op = self.live.get_mut(id).proposer.op;
         for (Waiting { asker, ask, .. }, _) in answered.iter().filter(|_| cx.trace.on()).collect::<Vec<_>>() {
-            let key = ask.transactions.first().map(first_key).unwrap_or_default();
+            let key = ask.transactions.first().map(Transaction::key).cloned().unwrap_or_default();
             cx.trace_vote(op, Requester::Peer(asker.from, asker.op), Verb::Write, id.partition, &key);
         }
         let mut flight = Flight {

@@ -3,7 +3,7 @@
 //!
 //! The reads of a turn share that round. A transaction whose round takes too long, or that meets an expired key, goes into a step.
 
-use super::asking::{Asked, first_key};
+use super::asking::Asked;
 use super::expiring::time_of;
 use super::making::{Source, Tools, draft_on};
 use super::voting::judge;
@@ -13,12 +13,12 @@ use super::{
 };
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order};
+use crate::data::calls::StepFacts;
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
-use crate::data::wording::Occasion;
 use crate::message::{Decline, Head, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::value::{
@@ -166,6 +166,8 @@ impl Journals {
             (Word::Read(transaction), _) if !transaction.may_write() => {
                 self.add_reader(asker.id, Reader::Peer(asker, transaction))
             }
+            // A command of a later version counts as a write. A step refuses it.
+            (Word::Read(_), _) => decline(cx, asker, RefusedWhy::Overloaded),
             (Word::List { from, limit }, _) => self.add_reader(asker.id, Reader::List(asker, from, limit)),
             _ => {}
         }
@@ -186,7 +188,7 @@ impl Journals {
                 Reader::Peer(asker, transaction) => (Requester::Peer(asker.from, asker.op), &**transaction),
                 Reader::List(..) => continue,
             };
-            cx.trace_vote(op, requester, Verb::Read, id.partition, &first_key(transaction));
+            cx.trace_vote(op, requester, Verb::Read, id.partition, transaction.key());
         }
         let (voters, asked, heads) =
             (electorate(cx, id.partition), Members::from_slice(&[me]), SmallVec::new());
@@ -343,7 +345,7 @@ impl Journals {
                 self.pass_on(cx, id, reader)
             }
             (verdict, Reader::Client(asked)) => {
-                self.reply_when_safe(cx, id, asked, verdict, Occasion::at(time_ms))
+                self.reply_when_safe(cx, id, asked, verdict, StepFacts::of_read(time_ms))
             }
             (verdict, Reader::Peer(asker, _)) if verdict.message_bytes() <= MESSAGE_BYTES_MAX => {
                 let bytes = Answers { time_ms, verdicts: alloc::vec![verdict], full: Vec::new() }.to_bytes();
@@ -367,7 +369,7 @@ impl Journals {
             Reader::List(..) => return,
         };
         let missing = self.load(cx, id, transaction, AfterRead::Load(op));
-        let loads_again = is_first && missing > 0 && transaction.has_calls();
+        let loads_again = is_first && missing > 0 && transaction.wants_elements();
         self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_again }));
         self.on_loaded(cx, op);
     }
@@ -427,7 +429,7 @@ impl Journals {
                 Requester::Client(asked.client),
                 Verb::Forward,
                 id.partition,
-                &first_key(&asked.transaction),
+                asked.transaction.key(),
             );
         }
         cx.arm_deadline(PART, op, deadline);
@@ -488,7 +490,7 @@ impl Journals {
                 let Some(Forward { query: Query::Read(asked), .. }) = self.end_forward(op) else { return };
                 cx.trace_answered(op, from, Answered::Ack);
                 cx.trace_ended(op, Ended::Done, cx.votes_needed(id.partition), 0);
-                match asked.worded.reply_to(verdict, Occasion::at(time_ms)) {
+                match asked.reply_kind.reply_to(verdict, StepFacts::of_read(time_ms)) {
                     Ok(reply) => cx.reply(asked.client, reply),
                     Err(stop) => cx.refuse(asked.client, refusal_of(cx, id, stop, &[])),
                 }

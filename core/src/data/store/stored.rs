@@ -139,9 +139,7 @@ pub fn read_collection(bytes: &Bytes) -> Option<(Kind, Shape)> {
 
 /// The version of a value of a strong keyspace that was read as a cell.
 pub fn version_of(cell: &Cell) -> Version {
-    let top = cell.top();
-    let index = top.dot.counter.saturating_sub(1) as u32;
-    Version { actor: top.dot.actor, stamp: top.stamp.hlc, index }
+    Version::of(cell.top())
 }
 
 /// A value of a strong keyspace as a cell: its dot and its stamp are its version.

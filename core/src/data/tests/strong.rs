@@ -1,10 +1,10 @@
 //! Stories of strong keyspaces: locks whose owners do not agree on the time, and reads of a key that changes.
 
 use super::world::{PATIENCE, World};
-use crate::base::{KeyspaceId, Micros};
-use crate::data::{Expiry, JournalId, Op, Refusal, Reply, Together};
+use crate::base::{KeyspaceId, Micros, Reader, Writer};
+use crate::data::{JournalId, Op, Refusal, Reply};
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word};
-use crate::value::{ANSWER_BYTES_MAX, Lifetime, Outcome, Update, When};
+use crate::value::{Call, Command, Response, Transaction};
 use alloc::format;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -12,26 +12,26 @@ use bytes::Bytes;
 /// How long a lock is taken for.
 const LOCK_MS: u64 = 1_000;
 
-/// Asks through a member, to the end. Returns whether anything was done.
-fn change(world: &mut World, at: u16, update: Update) -> bool {
-    let request = world.ask(at, 0, Op::Update { key: Bytes::from_static(b"lock"), update: update.into() });
+fn call(name: &str, words: &[&[u8]]) -> Op {
+    Op::call(Call::of(name, words))
+}
+
+/// Asks through a member, to the end.
+fn run(world: &mut World, at: u16, op: Op) -> Response {
+    let request = world.ask(at, 0, op);
     world.run(10);
-    match world.reply(request) {
-        Some(Reply::Updated(Outcome::Done { .. })) => true,
-        Some(Reply::Updated(Outcome::Unmet { .. })) => false,
-        other => panic!("{other:?}"),
-    }
+    let reply = world.reply(request);
+    reply.and_then(Reply::response).unwrap_or_else(|| panic!("{reply:?}")).clone()
 }
 
-/// As `SET lock token NX PX 1000`.
 fn take(world: &mut World, at: u16, token: &Bytes) -> bool {
-    let expiry = Lifetime::For(LOCK_MS);
-    change(world, at, Update::Set { value: token.clone(), expiry, when: When::Absent, returns_old: false })
+    run(world, at, call("set", &[b"lock", token, b"nx", b"px", format!("{LOCK_MS}").as_bytes()]))
+        == Response::Ok
 }
 
-/// As scripts do that give a lock back: only if it is still theirs.
+/// Gives a lock back only if it is still theirs: by an end that has long passed.
 fn give_back(world: &mut World, at: u16, token: &Bytes) -> bool {
-    change(world, at, Update::Delete { when: When::Equal(token.clone()), returns_old: false })
+    run(world, at, call("set", &[b"lock", b"", b"ifeq", token, b"pxat", b"1"])) == Response::Ok
 }
 
 #[test]
@@ -78,11 +78,7 @@ fn a_key_that_changes_can_be_read_while_an_owner_is_away() {
         let (mut reads, mut least) = (Vec::new(), 0);
         for number in 0..300 {
             let key = || Bytes::from_static(b"hits");
-            world.ask(
-                if number % 2 == 0 { one } else { other },
-                0,
-                Op::Update { key: key(), update: Update::Add(1).into() },
-            );
+            world.ask(if number % 2 == 0 { one } else { other }, 0, call("incr", &[&key()]));
             reads.push(world.ask(one, 0, Op::Get { key: key(), r: None }));
             world.run(1 + number % 3);
         }
@@ -103,11 +99,10 @@ fn a_key_that_changes_can_be_read_while_an_owner_is_away() {
 fn a_key_that_was_written_before_is_decided_in_one_round() {
     let mut world = World::strong(3, 3);
     let count = |world: &mut World, at| {
-        let request =
-            world.ask(at, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(1).into() });
+        let request = world.ask(at, 0, call("incr", &[b"n"]));
         world.run(10);
         match world.reply(request) {
-            Some(Reply::Updated(Outcome::Number(count))) => *count,
+            Some(Reply::Ran(all)) if let [Response::Integer(count)] = all[..] => count,
             other => panic!("{other:?}"),
         }
     };
@@ -126,9 +121,8 @@ fn what_is_said_to_be_not_done_is_not_done_later() {
     let (_, owners) = world.place("n");
     let (owner, other) = (owners[0], 1 - owners[0]);
     world.holds_back = |sent| sent.from != sent.to;
-    let count = |world: &mut World, by| {
-        world.ask(other, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(by).into() })
-    };
+    let count =
+        |world: &mut World, by| world.ask(other, 0, call("incrby", &[b"n", format!("{by}").as_bytes()]));
     let lost = count(&mut world, 1);
     world.run(300);
     let late = count(&mut world, 10);
@@ -151,7 +145,7 @@ fn what_is_said_to_be_not_done_is_not_done_later() {
     world.set_up(owner, true);
     world.run(100);
     assert!(
-        matches!(world.reply(last), Some(Reply::Updated(Outcome::Number(100)))),
+        world.reply(last).and_then(Reply::response) == Some(&Response::Integer(100)),
         "{:?}",
         world.reply(last)
     );
@@ -163,7 +157,7 @@ fn a_read_without_a_majority_is_not_done() {
     let mut world = World::strong(3, 3);
     world.holds_back = |sent| sent.from != sent.to;
     let read = world.ask(0, 0, Op::Get { key: Bytes::from_static(b"k"), r: None });
-    let count = world.ask(0, 0, Op::Update { key: Bytes::from_static(b"n"), update: Update::Add(1).into() });
+    let count = world.ask(0, 0, call("incr", &[b"n"]));
     world.run(1_500);
     assert!(
         matches!(world.reply(read), Some(Reply::Refused(Refusal::NoQuorum { .. }))),
@@ -205,7 +199,7 @@ fn timers_of_a_key_that_never_rests_do_not_pile_up() {
     let proposer = world.place("count").1[0];
     for _ in 0..2_000 {
         for at in (0..5).filter(|at| *at != proposer) {
-            world.ask(at, 0, Op::Update { key: Bytes::from_static(b"count"), update: Update::Add(1).into() });
+            world.ask(at, 0, call("incr", &[b"count"]));
         }
         world.run(1);
     }
@@ -213,7 +207,7 @@ fn timers_of_a_key_that_never_rests_do_not_pile_up() {
 }
 
 fn count_up(world: &mut World, at: u16) -> u64 {
-    world.ask(at, 0, Op::Update { key: Bytes::from_static(b"hits"), update: Update::Add(1).into() })
+    world.ask(at, 0, call("incr", &[b"hits"]))
 }
 
 /// Twenty clients that have just been answered together, and the member that they ask.
@@ -233,7 +227,7 @@ fn clients_of_a_busy_key_that_come_back_one_by_one_share_a_vote() {
     let requests: Vec<u64> = (0..18).map(|_| count_up(&mut world, at)).collect();
     world.run(2);
     for (request, count) in requests.into_iter().zip(22..) {
-        assert_eq!(world.reply(request), Some(&Reply::Updated(Outcome::Number(count))));
+        assert_eq!(world.reply(request).and_then(Reply::response), Some(&Response::Integer(count)));
     }
 }
 
@@ -244,7 +238,7 @@ fn a_client_of_a_busy_key_waits_a_millisecond_for_others_that_do_not_come_back()
         world.run(pause);
         let request = count_up(&mut world, at);
         world.run(if pause == 0 { 3 } else { 2 });
-        assert_eq!(world.reply(request), Some(&Reply::Updated(Outcome::Number(22))));
+        assert_eq!(world.reply(request).and_then(Reply::response), Some(&Response::Integer(22)));
     }
 }
 
@@ -258,52 +252,51 @@ fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
         false
     };
     let (key, value) = (Bytes::from_static(b"k"), Bytes::from(alloc::vec![7; 9 << 20]));
-    let get = Op::Get { key: key.clone(), r: None };
-    let put =
-        Op::Put { key: key.clone(), value: value.clone(), context: None, expiry: Expiry::Never, w: None };
-    let update = Update::Expire {
-        expiry: Lifetime::Forever,
-        when: crate::version::ExpireWhen::Always,
-        returns_value: true,
-    };
-    let get_ex = Op::Update { key: key.clone(), update: update.into() };
+    let (get, set) = (call("get", &[&key]), call("set", &[&key, &value]));
+    let get_ex = call("getex", &[&key, b"persist"]);
     let twice = |op: &Op| {
-        let ops = alloc::vec![op.clone(); 2];
-        Op::Together(
-            Together { key: key.clone(), watched: Vec::new(), ops, answer_bytes_max: ANSWER_BYTES_MAX }
-                .into(),
-        )
+        let command = Command::Call(op.only_call().unwrap().clone());
+        Op::Run(Transaction::of([command.clone(), command]).into())
     };
+    let values = |count| Reply::Ran(alloc::vec![Response::Value(value.clone()); count].into());
     let mut ask = |at, ops: &[Op]| -> Vec<Reply> {
         let requests: Vec<u64> = ops.iter().map(|op| world.ask(at, 0, op.clone())).collect();
         world.run(50);
         requests.iter().map(|request| world.reply(*request).cloned().expect("it is answered")).collect()
     };
-    assert!(matches!(ask(0, core::slice::from_ref(&put))[..], [Reply::Written(_)]));
+    assert_eq!(ask(0, core::slice::from_ref(&set))[0].response(), Some(&Response::Ok));
     for at in 0..3 {
         // The second and the third share a request.
         let answers = ask(at, &[get_ex.clone(), get_ex.clone(), get_ex.clone()]);
-        assert!(answers.iter().all(|answer| *answer == Reply::Updated(Outcome::Value(Some(value.clone())))));
-        let twice_over =
-            |replies: &[Reply]| replies.iter().all(|it| matches!(it, Reply::Read(_) | Reply::Updated(_)));
+        assert!(answers.iter().all(|answer| *answer == values(1)));
+        assert!(ask(at, &[twice(&get_ex)]) == [values(2)] && ask(at, &[twice(&get)]) == [values(2)]);
+        assert_eq!(ask(at, &[twice(&set)]), [Reply::Refused(Refusal::StepTooLarge)]);
+    }
+}
+
+#[test]
+fn a_command_of_a_later_version_is_refused_and_its_transaction_does_nothing() {
+    let mut bytes = Vec::new();
+    Call::of("incr", &[b"n"]).encode(&mut Writer(&mut bytes));
+    bytes[1..5].copy_from_slice(b"next");
+    let later = Call::decode(&mut Reader::new(&bytes)).expect("its message is understood");
+    let mut world = World::strong(3, 3);
+    for at in 0..3 {
+        let both = Transaction::of([Call::of("incr", &[b"n"]).into(), later.clone().into()]);
+        let request = world.ask(at, 0, Op::Run(both.into()));
+        world.run(10);
+        let reply = world.reply(request);
         assert!(
-            matches!(&ask(at, &[twice(&get_ex)])[..], [Reply::Together(Some(replies))] if twice_over(replies))
+            matches!(reply, Some(Reply::Refused(Refusal::TryAgain(why))) if why.contains("upgrade")),
+            "{reply:?}"
         );
-        assert!(
-            matches!(&ask(at, &[twice(&get)])[..], [Reply::Together(Some(replies))] if twice_over(replies))
-        );
-        assert_eq!(ask(at, &[twice(&put)]), [Reply::Refused(Refusal::StepTooLarge)]);
+        assert_eq!(run(&mut world, at, call("incr", &[b"n"])), Response::Integer(i64::from(at) + 1));
     }
 }
 
 fn set_for(world: &mut World, at: u16, key: &'static str, span_ms: u64) -> Reply {
-    let update = Update::Set {
-        value: key.into(),
-        expiry: Lifetime::For(span_ms),
-        when: When::Always,
-        returns_old: false,
-    };
-    let request = world.ask(at, 0, Op::Update { key: key.into(), update: update.into() });
+    let request =
+        world.ask(at, 0, call("psetex", &[key.as_bytes(), format!("{span_ms}").as_bytes(), key.as_bytes()]));
     world.run(400);
     world.reply(request).cloned().expect("it is answered")
 }
@@ -319,7 +312,7 @@ fn without_a_majority_of_clocks_that_agree_no_key_gets_an_end_and_all_else_goes_
         assert!(matches!(world.put(at, 0, "k"), Reply::Written(_)));
     }
     world.set_ahead(1, Micros::from_secs(5));
-    assert!(matches!(set_for(&mut world, 1, "k", 1_000), Reply::Updated(Outcome::Done { .. })));
+    assert_eq!(set_for(&mut world, 1, "k", 1_000).response(), Some(&Response::Ok));
 }
 
 #[test]

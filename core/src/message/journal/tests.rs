@@ -4,7 +4,7 @@ use super::*;
 use crate::base::{Random, Reader, Writer};
 use crate::message::DataMessage;
 use crate::value::{
-    Answers, Call, Command, Kind, Outcome, Script, Span, Stop, Update, Verdict, Version, WriteSet,
+    Answers, Call, Command, Item, Kind, Response, Script, Span, Stop, Verdict, Version, WriteSet,
 };
 use alloc::vec;
 
@@ -14,13 +14,9 @@ fn text(text: &'static str) -> Bytes {
 
 fn transaction() -> Transaction {
     let commands = vec![
-        Command::Update(text("a"), Update::Add(-3)),
-        Command::GetAll(vec![text("a"), text("")]),
-        Command::Count { keys: vec![text("b")], deletes: true },
-        Command::SetAll { pairs: vec![text("a"), text("1")], only_if_absent: true },
-        Command::Copy { keys: Box::new([text("a"), text("b")]), replaces: false, moves: true },
+        Call::of("mget", &[b"a", b""]).into(),
         Command::Script(Box::new(Script { keys: vec![text("a")], words: vec![text("return 1")] })),
-        Command::of(Call::of("rpush", &[b"a", b""]).into()),
+        Call::of("rpush", &[b"a", b""]).into(),
     ];
     Transaction {
         watched: vec![(text("a"), Version::default())],
@@ -135,13 +131,18 @@ fn messages_read_back_and_go_only_to_peers_that_know_them() {
 
 #[test]
 fn answers_read_back() {
-    let outcomes = vec![
-        Outcome::Number(-1),
-        Outcome::All(Some(vec![Outcome::Value(None), Outcome::Value(Some(text("")))])),
+    let items = Response::of(&[Item::Array(2), Item::Null, Item::Status(b"none")]);
+    let responses = vec![
+        Response::Null,
+        Response::Ok,
+        Response::Integer(-1),
+        Response::Value(text("")),
+        items,
+        Response::Script(text(":1")),
     ];
-    let mut verdicts = vec![Verdict::Done(outcomes.into()), Verdict::Changed];
+    let mut verdicts = vec![Verdict::Done(responses.into()), Verdict::Changed];
     verdicts.extend(
-        [Stop::NoTime, Stop::TooLarge, Stop::AnswerTooLarge(70_000), Stop::DiskFull, Stop::Unreadable]
+        [Stop::NoTime, Stop::TooLarge, Stop::AnswerTooLarge(70_000), Stop::DiskFull, Stop::UnknownCommand]
             .map(Verdict::Stopped),
     );
     let answers = Answers { time_ms: 1 << 41, verdicts, full: vec![MemberId(2)] };

@@ -10,7 +10,7 @@ use crate::sim::checkers::{Judged, LIST_COUNT, Places};
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::Checker;
 use crate::sim::world::World;
-use crate::value::{Call, Draft, Outcome, Time, Totals};
+use crate::value::{Call, Draft, Time, Totals};
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -34,8 +34,8 @@ fn journal_of(queue: usize, audits: &Audits) -> Result<Journal, (Checker, String
 
 fn read(mut journal: &Journal, call: &Call) -> Result<Vec<Bytes>, (Checker, String)> {
     match call.run(&mut Draft::new(&mut journal, Totals::default(), Time::UNKNOWN)) {
-        Ok(Outcome::Response(response)) => Ok(super::bulks_of(&response)),
-        other => Err((Checker::C7, format!("{:?} cannot be read: {other:?}", call.keys()))),
+        Ok(response) => Ok(super::bulks_of(&response)),
+        other => Err((Checker::C7, format!("{:?} cannot be read: {other:?}", call.key()))),
     }
 }
 

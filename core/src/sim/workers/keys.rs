@@ -4,10 +4,10 @@
 //! finished, and two scratch keys.
 
 use crate::base::Random;
-use crate::data::{ExpireWhen, Op, Together};
+use crate::data::Op;
 use crate::sim::checkers::{LIST_COUNT, Taking};
-use crate::value::{ANSWER_BYTES_MAX, Call, Command, Lifetime, Update};
-use alloc::{boxed::Box, format, string::ToString, sync::Arc, vec, vec::Vec};
+use crate::value::{Call, Command, Transaction};
+use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
 
 pub const QUEUE_COUNT: usize = LIST_COUNT / 2;
@@ -43,34 +43,33 @@ pub fn call(name: &str, key: Bytes, rest: impl IntoIterator<Item = Bytes>) -> Ca
 }
 
 pub fn op(name: &str, key: Bytes, rest: impl IntoIterator<Item = Bytes>) -> Op {
-    Op::Command(Box::new(Command::of(Arc::new(call(name, key, rest)))))
+    Op::call(call(name, key, rest))
 }
 
-fn together(queue: usize, ops: Vec<Op>) -> Op {
-    let (key, watched) = (key(queue, ""), Vec::new());
-    Op::Together(Box::new(Together { key, watched, ops, answer_bytes_max: ANSWER_BYTES_MAX }))
+fn together(calls: Vec<Call>) -> Op {
+    Op::Run(Box::new(Transaction::of(calls.into_iter().map(Command::from))))
 }
 
 /// Pushes jobs. Each command but the first answers with their number.
 pub fn push(list: usize, elements: &[Bytes]) -> Op {
     let (queue, all) = (queue_of(list), || elements.iter().cloned());
     let score = |element: &Bytes| word(number_in(element).unwrap_or(0) % 50);
-    let ops = vec![
-        op("rpush", list_key(list), all()),
-        op("hset", key(queue, "jobs"), all().flat_map(|element| [element, word(list)])),
-        op("zadd", key(queue, "due"), all().flat_map(|element| [score(&element), element])),
+    let calls = vec![
+        call("rpush", list_key(list), all()),
+        call("hset", key(queue, "jobs"), all().flat_map(|element| [element, word(list)])),
+        call("zadd", key(queue, "due"), all().flat_map(|element| [score(&element), element])),
     ];
-    together(queue, ops)
+    together(calls)
 }
 
 /// Removes the traces of jobs that were taken, or of one that was moved. Each command answers with their number.
 pub fn finish(queue: usize, elements: &[Bytes], taking: Taking) -> Op {
     let all = || elements.iter().cloned();
-    let mut ops = vec![op("hdel", key(queue, "jobs"), all()), op("zrem", key(queue, "due"), all())];
+    let mut calls = vec![call("hdel", key(queue, "jobs"), all()), call("zrem", key(queue, "due"), all())];
     if taking == Taking::Moved {
-        ops.push(op("lrem", key(queue, "running"), [word(0)].into_iter().chain(all())));
+        calls.push(call("lrem", key(queue, "running"), [word(0)].into_iter().chain(all())));
     }
-    together(queue, ops)
+    together(calls)
 }
 
 /// The length of a list or a sorted set, and its elements.
@@ -78,7 +77,7 @@ pub fn count(queue: usize, random: &mut Random) -> Op {
     let name = ["scratch0", "scratch1", "due", "ready"][random.below(4) as usize];
     let is_sorted = name == "due" || (name != "ready" && random.chance(1, 2));
     let [length, range] = if is_sorted { ["zcard", "zrange"] } else { ["llen", "lrange"] };
-    together(queue, vec![op(length, key(queue, name), []), op(range, key(queue, name), [word(0), word(-1)])])
+    together(vec![call(length, key(queue, name), []), call(range, key(queue, name), [word(0), word(-1)])])
 }
 
 /// Fills, cuts, ends, copies or renames a scratch key. The audit of the disks finds elements that this leaves without their key.
@@ -93,14 +92,9 @@ pub fn scratch(queue: usize, random: &mut Random) -> Op {
         2 => op("zadd", key, members.flat_map(|member| [member.clone(), member])),
         3 => op("ltrim", key, [word(-(first as i64)), word(-1)]),
         4 => op("zpopmin", key, [word(first)]),
-        5 => Op::Command(Box::new(Command::Count { keys: vec![key], deletes: true })),
-        6..8 => {
-            let expiry = Lifetime::For(random.between(100, 2_000));
-            let update = Update::Expire { expiry, when: ExpireWhen::Always, returns_value: false };
-            Op::Update { key, update: update.into() }
-        }
-        choice => {
-            Op::Command(Box::new(Command::Copy { keys: keys.into(), replaces: true, moves: choice == 8 }))
-        }
+        5 => op("del", key, []),
+        6..8 => op("pexpire", key, [word(random.between(100, 2_000))]),
+        8 => op("rename", key, [keys[1].clone()]),
+        _ => op("copy", key, [keys[1].clone(), word("replace")]),
     }
 }

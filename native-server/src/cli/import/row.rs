@@ -2,8 +2,8 @@
 
 use crate::admin::Entry;
 use crate::cli::export::{EXPIRES_COLUMN, TEXT_MARK, TEXT_SUFFIX};
-use crate::hex::from_hex;
 use bytes::Bytes;
+use kvorum_core::base::from_hex;
 use kvorum_core::value::Kind;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};

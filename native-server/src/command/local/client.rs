@@ -2,7 +2,10 @@
 
 use super::Next;
 use crate::command::arguments::{CommandError, arity_of, err, integer, is, syntax, unknown_subcommand};
-use crate::command::{ClientInfo, Interruption, NodeFacts, ReplyMode, Session, Spec};
+use crate::command::client::{ClientInfo, Interruption};
+use crate::command::node::NodeFacts;
+use crate::command::session::{ReplyMode, Session};
+use crate::command::table::Spec;
 use crate::resp::{Args, Replies};
 use std::sync::Arc;
 

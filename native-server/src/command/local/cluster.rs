@@ -3,7 +3,9 @@
 //! are made here too.
 
 use crate::command::arguments::{CommandError, arity_of, err, unknown_subcommand};
-use crate::command::{NodeFacts, Session, Spec};
+use crate::command::node::NodeFacts;
+use crate::command::session::Session;
+use crate::command::table::Spec;
 use crate::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
 use kvorum_core::ring::{Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};

@@ -1,8 +1,10 @@
 //! `CONFIG`: the settings that Redis clients and tools look for, and those that can change while the node runs.
 
 use crate::command::arguments::{CommandError, arity_of, err, is, unknown_subcommand};
+use crate::command::node::NodeFacts;
 use crate::command::rights::no_member;
-use crate::command::{NodeFacts, Session, Spec};
+use crate::command::session::Session;
+use crate::command::table::Spec;
 use crate::resp::{Args, Replies};
 use crate::tuning::{ENCODING_COUNT, Tunables};
 use kvorum_core::ring::Keyspace;

@@ -1,13 +1,14 @@
 //! `COMMAND` and its subcommands, which describe all commands to clients, also those that Kvorum refuses. Cluster
 //! clients find the keys of a command this way.
 
-use crate::command::Spec;
 use crate::command::arguments::{CommandError, arity_of, err, is, syntax, unknown_subcommand};
 use crate::command::description::{
-    Begin, Description, End, KeySpec, commands, description_in, description_of, subcommands_of,
+    Description, commands, description_in, description_of, subcommands_of, words,
 };
+use crate::command::table::Spec;
 use crate::resp::{Args, Replies};
 use kvorum_core::base::glob_matches;
+use kvorum_core::value::{Begin, End, KeySpec};
 
 /// The mark of what is known and not done.
 const REFUSED: &str = "refused";
@@ -86,7 +87,7 @@ fn keys(args: Args<'_>, with_flags: bool, out: &mut Replies<'_>) -> Result<(), C
         }
         out.bulk(args.get(index));
         if with_flags {
-            simple_set("", &spec.flags, out);
+            simple_set("", &words(spec.flags), out);
         }
     }
     Ok(())
@@ -126,7 +127,7 @@ fn describe(known: &Description, out: &mut Replies<'_>) {
 fn describe_keys(spec: &KeySpec, out: &mut Replies<'_>) {
     out.map(3);
     out.bulk(b"flags");
-    simple_set("", &spec.flags, out);
+    simple_set("", &words(spec.flags), out);
     let mut part = |name: &str, kind: &str, fields: &[(&str, i32)], word: Option<&str>| {
         out.bulk(name.as_bytes());
         out.map(2);

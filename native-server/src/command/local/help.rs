@@ -1,6 +1,6 @@
 //! The texts of `HELP`, as in `CLIENT HELP`.
 
-use crate::command::Verb;
+use crate::command::table::Verb;
 
 /// What `HELP` says behind a command's head, as Redis lays it out: a subcommand, then what it does, indented. Only what is
 /// there is named.

@@ -1,7 +1,7 @@
 //! `INFO`: the state of the node, in the sections and under the names that Redis uses, so that existing tools can read
 //! it.
 
-use crate::command::NodeFacts;
+use crate::command::node::NodeFacts;
 use crate::command::process::{cpu_seconds, resident_bytes};
 use crate::pubsub::Topic;
 use crate::resp::Args;

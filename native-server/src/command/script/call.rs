@@ -1,17 +1,19 @@
 //! The interpreter that the server lends to its shards: runs a call of a script, and carries out the commands of that on a draft.
 
-use super::super::arguments::{CommandError, err, is};
-use super::super::plan::plan_for_script;
-use super::super::{Moment, Spec, Verb, find, pubsub, rights};
 use super::limits::{LATE, MEMORY_MAX, TIME_MAX};
 use super::value::Value;
 use super::{Script, lua};
 use crate::access::User;
+use crate::command::arguments::{CommandError, err, is};
+use crate::command::description::unsupported;
+use crate::command::messages::{begin_answer, publication_of};
+use crate::command::rights::permit;
+use crate::command::table::{Spec, Verb, find};
 use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
-use kvorum_core::data::{Refusal, Reply, call_from_script};
-use kvorum_core::value::{self, Draft, Interpreter};
+use kvorum_core::data::{Refusal, call_from_script};
+use kvorum_core::value::{self, Call, Command, Draft, Interpreter, Item, Response};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -32,7 +34,8 @@ const IS_RESTRICTED: u8 = 4;
 
 /// What a call of a script says beside its keys. On the wire: add, never change.
 #[derive(Debug)]
-pub(super) struct Call<'a> {
+pub struct Invocation<'a> {
+    /// Which script.
     pub script: &'a Script,
     /// It was declared read-only.
     pub is_read_only: bool,
@@ -42,7 +45,7 @@ pub(super) struct Call<'a> {
     pub user: Option<&'a str>,
 }
 
-impl Call<'_> {
+impl Invocation<'_> {
     /// The call as the core carries it.
     pub fn with(self, keys: Vec<Bytes>, arguments: Args<'_>) -> value::Script {
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
@@ -55,6 +58,12 @@ impl Call<'_> {
             .chain(arguments.iter().map(Bytes::copy_from_slice));
         value::Script { keys, words: words.collect() }
     }
+}
+
+/// Whether a command is a script that names `PUBLISH` or `SPUBLISH`, in its text or in an argument.
+pub fn may_publish(command: &Command) -> bool {
+    let names_it = |word: &Bytes| word.windows(7).any(|part| is(part, "publish"));
+    matches!(command, Command::Script(script) if script.words.iter().any(names_it))
 }
 
 /// Lua, for one turn of a data thread.
@@ -99,7 +108,7 @@ impl<'a> Lua<'a> {
             published_bytes: 0,
         };
         let (answer, is_stopped) =
-            lua::run(&script, &call.keys, arguments, &mut |words, protocol| commands.answer(words, protocol));
+            lua::run(&script, &call.keys, arguments, &mut |words| commands.answer(words));
         if commands.has_used_other_key { stopped(UNDECLARED.into()) } else { Some((answer, is_stopped)) }
     }
 }
@@ -115,7 +124,7 @@ impl Interpreter for Lua<'_> {
             call.words.first().and_then(|head| head.first()).is_some_and(|flags| flags & SPEAKS_RESP3 != 0);
         let mut bytes = Vec::new();
         if !is_stopped {
-            pubsub::begin_answer(&publications, &mut bytes);
+            begin_answer(&publications, &mut bytes);
         }
         answer.encode(&mut Replies::new(&mut bytes, if is_resp3 { Protocol::V3 } else { Protocol::V2 }));
         // What is beyond the limit of CPU time was a pause of the process.
@@ -139,67 +148,77 @@ struct Commands<'a, 'd> {
     published_bytes: usize,
 }
 
-fn publishes(spec: &Spec) -> bool {
-    matches!(spec.verb, Verb::Publish | Verb::SPublish)
+/// Whatever the script makes of this error, its transaction does nothing.
+fn stopped<T>(_: T) -> CommandError {
+    err("the script was stopped")
 }
 
 impl Commands<'_, '_> {
-    fn answer(&mut self, words: &[Vec<u8>], protocol: Protocol) -> Value {
-        let args = OwnedArgs::of_words(words.iter().map(Vec::as_slice));
-        let (args, spec) = (args.as_args(), find(args.as_args().get(0)));
-        let answer = self.check(spec, args).and_then(|()| match spec {
-            Some(spec) if publishes(spec) && spec.takes(args.len()) => self.publish(spec, args),
-            _ => self.run(args, protocol),
-        });
-        answer.unwrap_or_else(|error| Value::Error(format!("{} {}", error.code, error.message).into()))
+    /// Carries out a `redis.call`. It has at least one word.
+    fn answer(&mut self, words: Vec<Bytes>) -> Response {
+        self.run(words).unwrap_or_else(|error| Response::error(&format!("{} {}", error.code, error.message)))
     }
-    fn check(&self, spec: Option<&Spec>, args: Args<'_>) -> Result<(), CommandError> {
-        match (spec, &self.user) {
-            (Some(spec), _) if self.is_read_only && (spec.has_flag("write") || publishes(spec)) => {
-                Err(err("Write commands are not allowed from read-only scripts."))
+    fn run(&mut self, mut words: Vec<Bytes>) -> Result<Response, CommandError> {
+        let unknown =
+            || unsupported(&words[0]).unwrap_or_else(|| "Unknown Redis command called from script".into());
+        let spec = find(&words[0]).ok_or_else(|| err(unknown()))?;
+        let (publishes, args) = (matches!(spec.verb, Verb::Publish | Verb::SPublish), || {
+            OwnedArgs::of_words(words.iter().map(|word| &word[..]))
+        });
+        if self.is_read_only && (publishes || spec.has_flag("write")) {
+            return Err(err("Write commands are not allowed from read-only scripts."));
+        }
+        if let Some(user) = &self.user {
+            permit(user, spec, args().as_args())?;
+        }
+        if !spec.takes(words.len()) {
+            return Err(err("Wrong number of args calling Redis command from script"));
+        }
+        if let Some(row) = spec.description_for(words.get(1).map_or(&[], |word| word)).definition {
+            words.remove(0);
+            return self.call(Call::with(row, words));
+        }
+        match (spec.verb, &words[1..]) {
+            _ if publishes => self.publish(spec, args().as_args()),
+            (Verb::Time, _) => {
+                let now_ms = self.draft.agreed_ms().map_err(stopped)?;
+                let [seconds, micros] =
+                    [now_ms / 1_000, now_ms % 1_000 * 1_000].map(|number| number.to_string());
+                Ok(Response::of(&[
+                    Item::Array(2),
+                    Item::Bulk(seconds.as_bytes()),
+                    Item::Bulk(micros.as_bytes()),
+                ]))
             }
-            (Some(spec), Some(user)) => rights::permit(user, spec, args),
-            _ => Ok(()),
+            (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
+            (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),
+            _ => Err(err(format!(
+                "This Redis command is not allowed from script: '{}' does not name its keys",
+                spec.name
+            ))),
         }
     }
-    fn publish(&mut self, spec: &Spec, args: Args<'_>) -> Result<Value, CommandError> {
-        let publication = pubsub::publication_of(spec, args)?;
+    fn call(&mut self, call: Call) -> Result<Response, CommandError> {
+        match call_from_script(self.call, self.draft, call).map_err(stopped)? {
+            Ok(response) if response.byte_count() > MEMORY_MAX => {
+                Err(err("the values total more than 64 MiB: not enough memory"))
+            }
+            Ok(response) => Ok(response),
+            Err(Refusal::CrossSlot) => {
+                self.has_used_other_key = true;
+                Ok(Response::error(UNDECLARED))
+            }
+            Err(refusal) => Err(CommandError { code: refusal.code(), message: refusal.to_string().into() }),
+        }
+    }
+    fn publish(&mut self, spec: &Spec, args: Args<'_>) -> Result<Response, CommandError> {
+        let publication = publication_of(spec, args)?;
         if self.published_bytes + publication.byte_count() > PUBLISHED_BYTES_MAX {
             return Err(err("not done: the messages of a script total at most 32 MiB"));
         }
         self.published_bytes += publication.byte_count();
         let count = self.channels.receiver_count(&publication);
         self.publications.push(publication);
-        Ok(Value::Integer(count as i64))
-    }
-    fn run(&mut self, args: Args<'_>, protocol: Protocol) -> Result<Value, CommandError> {
-        // Whatever the script makes of this error, its transaction does nothing.
-        let stopped = |_| err("the script was stopped");
-        match (args.get(0), args.len()) {
-            (name, 1) if is(name, "time") => {
-                let (now_ms, text) = (self.draft.agreed_ms().map_err(stopped)?, |number: u64| {
-                    Value::Bulk(number.to_string().into_bytes())
-                });
-                return Ok(Value::Array(vec![text(now_ms / 1_000), text(now_ms % 1_000 * 1_000)]));
-            }
-            (name, 1) if is(name, "ping") => return Ok(Value::Status(b"PONG".to_vec())),
-            (name, 2) if is(name, "ping") || is(name, "echo") => {
-                return Ok(Value::Bulk(args.get(1).to_vec()));
-            }
-            _ => {}
-        }
-        let moment = Moment { now_ms: self.draft.now_ms(), lineage: 0 };
-        let (op, answer) = plan_for_script(args, moment.now_ms)?;
-        let reply = call_from_script(self.call, self.draft, op).map_err(stopped)?;
-        if reply == Reply::Refused(Refusal::CrossSlot) {
-            self.has_used_other_key = true;
-            return Ok(Value::Error(UNDECLARED.into()));
-        }
-        if answer.bytes(&reply, moment) > MEMORY_MAX {
-            return Err(err("the values total more than 64 MiB: not enough memory"));
-        }
-        let mut bytes = Vec::new();
-        answer.encode(&reply, moment, None, &mut Replies::new(&mut bytes, protocol));
-        Ok(Value::parse(&bytes))
+        Ok(Response::Integer(count as i64))
     }
 }

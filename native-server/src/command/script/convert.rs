@@ -2,7 +2,9 @@
 
 use super::limits::is_late;
 use super::value::Value;
+use crate::command::answer::in_protocol;
 use crate::resp::{Protocol, double_text};
+use kvorum_core::value::{Item, Response};
 use mlua::{Lua, LuaString, Table, Value as LuaValue};
 
 /// Deepest nesting of what a script returns.
@@ -22,35 +24,43 @@ pub fn word_of(value: &LuaValue) -> Option<Vec<u8>> {
 }
 
 /// The answer of a command, for a script that has chosen `protocol`.
-pub fn to_lua(lua: &Lua, answer: &Value, protocol: Protocol) -> mlua::Result<LuaValue> {
+pub fn to_lua(lua: &Lua, response: &Response, protocol: Protocol) -> mlua::Result<LuaValue> {
+    next_value(lua, &mut response.items().filter_map(|item| in_protocol(item, protocol)), protocol)
+}
+
+/// Takes an item, with its parts if it is an aggregate.
+fn next_value<'a>(
+    lua: &Lua,
+    items: &mut impl Iterator<Item = Item<'a>>,
+    protocol: Protocol,
+) -> mlua::Result<LuaValue> {
     let text = |bytes: &[u8]| lua.create_string(bytes).map(LuaValue::String);
     let field = |name: &str, value: LuaValue| lua.create_table_from([(name, value)]).map(LuaValue::Table);
-    match answer {
-        Value::Integer(number) => Ok(LuaValue::Number(*number as f64)),
-        Value::Bulk(bytes) => text(bytes),
-        Value::Status(status) => field("ok", text(status)?),
-        Value::Error(error) => field("err", text(error)?),
-        Value::Array(items) => {
+    let (item, mut next) = (items.next(), || next_value(lua, items, protocol));
+    match item {
+        Some(Item::Integer(number)) => Ok(LuaValue::Number(number as f64)),
+        Some(Item::Bulk(bytes)) => text(bytes),
+        Some(Item::Ok) => field("ok", text(b"OK")?),
+        Some(Item::Status(status)) => field("ok", text(status)?),
+        Some(Item::Error(error)) => field("err", text(error)?),
+        Some(Item::Double(bits)) => field("double", LuaValue::Number(f64::from_bits(bits))),
+        Some(Item::DoubleText(bits)) => text(double_text(f64::from_bits(bits)).as_bytes()),
+        Some(Item::Array(count)) => {
             let table = lua.create_table()?;
-            for (index, item) in items.iter().enumerate() {
-                table.raw_set(index + 1, to_lua(lua, item, protocol)?)?;
-            }
+            (1..=count).try_for_each(|index| table.raw_set(index, next()?))?;
             Ok(LuaValue::Table(table))
         }
-        Value::Map(items) => {
+        Some(Item::Map(count)) => {
             let table = lua.create_table()?;
-            for [name, value] in items.as_chunks().0 {
-                table.raw_set(to_lua(lua, name, protocol)?, to_lua(lua, value, protocol)?)?;
-            }
+            (0..count).try_for_each(|_| table.raw_set(next()?, next()?))?;
             field("map", LuaValue::Table(table))
         }
-        Value::Set(items) => {
+        Some(Item::Set(count)) => {
             let table = lua.create_table()?;
-            items.iter().try_for_each(|item| table.raw_set(to_lua(lua, item, protocol)?, true))?;
+            (0..count).try_for_each(|_| table.raw_set(next()?, true))?;
             field("set", LuaValue::Table(table))
         }
-        Value::Double(text) => field("double", LuaValue::Number(text.parse().unwrap_or(f64::NAN))),
-        // Null. No command answers with one of the other types.
+        // Null. No protocol has the other items.
         _ if protocol == Protocol::V3 => Ok(LuaValue::Nil),
         _ => Ok(LuaValue::Boolean(false)),
     }

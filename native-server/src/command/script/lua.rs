@@ -10,6 +10,7 @@ use super::limits::{LATE, MEMORY_MAX, is_late, limited, within_limits};
 use super::value::Value;
 use crate::resp::Protocol;
 use bytes::Bytes;
+use kvorum_core::value::Response;
 use mlua::{Function, HookTriggers, Lua, LuaOptions, StdLib, Table, Value as LuaValue, VmState};
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -20,8 +21,8 @@ const LOOK_EVERY: u32 = 200;
 const COMPILED_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
 
-/// Carries out a command of a script, and answers in that protocol.
-pub type Commands<'a> = dyn FnMut(&[Vec<u8>], Protocol) -> Value + 'a;
+/// Carries out a command of a script.
+pub type Commands<'a> = dyn FnMut(Vec<Bytes>) -> Response + 'a;
 
 /// A state, and the scripts that it has compiled, by name.
 struct Machine {
@@ -144,10 +145,10 @@ impl Machine {
         let (is_done, value, version): (bool, LuaValue, u8) = self.lua.scope(|scope| {
             let call = scope.create_function_mut(|lua, (words, version): (List, u8)| {
                 let answer = match words_of(&words)? {
-                    Some(words) => call(&words, protocol_of(version)),
-                    None => Value::Error(
-                        b"ERR Lua redis lib command arguments must be strings or integers".to_vec(),
-                    ),
+                    Some(words) => call(words),
+                    None => {
+                        Response::error("ERR Lua redis lib command arguments must be strings or integers")
+                    }
                 };
                 to_lua(lua, &answer, protocol_of(version))
             })?;
@@ -162,14 +163,14 @@ fn protocol_of(version: u8) -> Protocol {
 }
 
 /// The arguments of `redis.call`; `None` if there are none, or one is neither a string nor a number.
-fn words_of(arguments: &List) -> mlua::Result<Option<Vec<Vec<u8>>>> {
+fn words_of(arguments: &List) -> mlua::Result<Option<Vec<Bytes>>> {
     let (mut words, mut bytes) = (Vec::new(), 0);
     for argument in arguments.iter() {
         let Some(word) = word_of(&argument?) else { return Ok(None) };
         // One long text may be given many times.
         bytes += word.len();
         within_limits(bytes)?;
-        words.push(word);
+        words.push(word.into());
     }
     Ok(Some(words).filter(|words| !words.is_empty()))
 }

@@ -76,7 +76,7 @@ struct Known {
 
 /// The name of a text.
 pub fn name_of(text: &[u8]) -> String {
-    crate::hex::to_hex(&Sha1::digest(text))
+    kvorum_core::base::to_hex(&Sha1::digest(text))
 }
 
 impl Scripts {

@@ -1,4 +1,4 @@
-//! What commands answer to a script, and a script to its client.
+//! What a script answers to its client.
 
 use crate::resp::{Protocol, Replies};
 
@@ -62,35 +62,4 @@ impl Value {
             }
         }
     }
-    /// Reads what a command has answered.
-    pub fn parse(mut bytes: &[u8]) -> Value {
-        read(&mut bytes)
-            .unwrap_or_else(|| Value::Error(b"ERR internal: an answer that cannot be read".to_vec()))
-    }
-}
-
-fn read(rest: &mut &[u8]) -> Option<Value> {
-    let end = rest.windows(2).position(|two| two == b"\r\n")?;
-    let (line, behind) = (&rest[..end], &rest[end + 2..]);
-    *rest = behind;
-    let (kind, text) = line.split_first()?;
-    let number = || std::str::from_utf8(text).ok()?.parse::<i64>().ok();
-    Some(match kind {
-        b'+' => Value::Status(text.to_vec()),
-        b'-' => Value::Error(text.to_vec()),
-        b':' => Value::Integer(number()?),
-        b'_' => Value::Nothing,
-        b'$' | b'*' if number()? < 0 => Value::Nothing,
-        b'$' => {
-            let length = usize::try_from(number()?).ok()?;
-            let bytes = behind.get(..length)?.to_vec();
-            *rest = behind.get(length + 2..)?;
-            Value::Bulk(bytes)
-        }
-        b'*' => Value::Array((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
-        b',' => Value::Double(String::from_utf8_lossy(text).into_owned()),
-        b'~' => Value::Set((0..number()?).map(|_| read(rest)).collect::<Option<_>>()?),
-        b'%' => Value::Map((0..2 * number()?).map(|_| read(rest)).collect::<Option<_>>()?),
-        _ => return None,
-    })
 }

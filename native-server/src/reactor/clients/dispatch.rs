@@ -3,8 +3,7 @@
 
 use super::{Connections, repeated_puts};
 use crate::command::{
-    AdminCall, Answer, Measured, Plan, Session, Task, TaskKind, Verb, collections, find, is_strong, plan,
-    plan_plain,
+    AdminCall, Answer, Plan, Session, Task, Verb, find, is_strong, plan, plan_plain, with_room,
 };
 use crate::reactor::connection::{Blocked, Connection, Deferred, Effect, Pending, Timing, take_silence};
 use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
@@ -19,6 +18,7 @@ use crate::resp::{Args, Limits, Replies, Step};
 use bytes::Bytes;
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::Op;
+use kvorum_core::value;
 use std::io::ErrorKind;
 
 /// Bytes read from one client in one turn; the rest waits for the next.
@@ -150,15 +150,15 @@ impl Dispatcher {
                 }
             }
         }
-        connection.session.info.note_command(connection.latest.verb, cx.now.wall);
+        connection.session.info.note_command(connection.latest.command, cx.now.wall);
         at
     }
 
     fn command(&mut self, cx: &mut Context<'_>, connection: &mut Connection, args: Args<'_>) {
         self.command_count += 1;
-        if let Some((verb, op, answer)) = plan_plain(args, &connection.session) {
-            bump(&cx.counters.commands[verb as usize], 1);
-            connection.latest.set(Some(verb), args);
+        if let Some((command, op, answer)) = plan_plain(args, &connection.session) {
+            bump(&cx.counters.commands[command.index()], 1);
+            connection.latest.set(Some(command), args);
             return self.ask_or_defer(cx, connection, op, answer);
         }
         // What was published before the command comes before its answer.
@@ -169,15 +169,15 @@ impl Dispatcher {
             }
         }
         let (stats, now_ms) = (&cx.shared.stats, cx.now.wall.as_millis());
-        let (verb, what) = connection
+        let (command, what) = connection
             .pipeline
             .plan(&mut connection.session, stats, |session, out| plan(args, session, cx, now_ms, out));
-        bump(verb.map_or(&cx.counters.unknown, |verb| &cx.counters.commands[verb as usize]), 1);
-        connection.latest.set(verb, args);
+        bump(command.map_or(&cx.counters.unknown, |command| &cx.counters.commands[command.index()]), 1);
+        connection.latest.set(command, args);
         connection.pipeline.set_gathered(connection.session.queued_answer_bytes());
         match what {
             Plan::Answered | Plan::Pushed => {
-                self.answered.extend(verb.map(|_| connection.timing(cx.now, None)))
+                self.answered.extend(command.map(|_| connection.timing(cx.now, None)))
             }
             Plan::Wait(admin_call) => begin_admin_call(cx, connection, *admin_call),
             Plan::AnsweredAndClose => connection.close(),
@@ -185,15 +185,8 @@ impl Dispatcher {
                 connection.abort();
                 cx.notices.hung_up_on_http(cx.now.mono, connection.session.info.addr);
             }
-            // Large writes take turns already, and hold room for their own value.
-            Plan::Ask { op, answer }
-                if connection.read_size.may_be_large() && Measured::is_for(&op) && large_bytes(&op) == 0 =>
-            {
-                let task = Task::new(TaskKind::Measured(Measured::new(op, answer).into()));
-                run_or_defer(cx, connection, task.into());
-            }
-            Plan::Ask { op, .. } if connection.read_size.may_be_large() && takes_element(&op) => {
-                collections::with_room(&op).into_iter().for_each(|task| run_or_defer(cx, connection, task));
+            Plan::Ask { op, .. } if connection.read_size.may_be_large() && needs_room(&op) => {
+                with_room(&op).into_iter().for_each(|task| run_or_defer(cx, connection, task));
             }
             Plan::Ask { op, answer } => self.ask_or_defer(cx, connection, op, answer),
             Plan::Run(task) => {
@@ -247,7 +240,7 @@ impl Dispatcher {
             Op::Get { key, r } if r.is_some() || !connection.latest.has_key(key) => {
                 Some(Box::new(Op::Get { key: Bytes::copy_from_slice(key), r: *r }))
             }
-            Op::Command(_) if effect == Effect::Read => Some(Box::new(op.clone())),
+            Op::Run(_) if effect == Effect::Read => Some(Box::new(op.clone())),
             _ => None,
         };
         let pending = Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read };
@@ -318,16 +311,21 @@ fn combine_or_defer(cx: &mut Context<'_>, connection: &mut Connection, op: Op, a
     connection.pipeline.push_combined(pending, earlier);
 }
 
-/// Whether a change need not wait for earlier writes of its key, so that they share a vote and a sync. A shard keeps the changes of
-/// a strong key in order. Those that answer with the value wait anyway, because one message carries all outcomes of a vote.
+/// Whether a change need not wait for earlier writes of its key, so that they share a step and a sync. A shard keeps the changes of
+/// a strong key in order. Those that answer with the value wait anyway, because one message carries all answers of a step.
 #[inline(never)]
 fn is_kept_in_order(op: &Op, session: &Session, cx: &Context<'_>) -> bool {
-    is_strong(session, cx) && !Measured::is_for(op)
+    is_strong(session, cx) && op.only_call().is_none_or(|call| call.effect != value::Effect::Exchanges)
 }
 
-/// Whether a request answers with an element that it removes. It cannot be repeated if there is no room for that.
-fn takes_element(op: &Op) -> bool {
-    collections::call_in(op).is_some_and(|call| call.definition.effect == kvorum_core::value::Effect::Takes)
+/// Whether a request answers with data that it removes or replaces. It cannot be repeated if there is no room for that.
+fn needs_room(op: &Op) -> bool {
+    op.only_call().is_some_and(|call| match call.effect {
+        value::Effect::Takes => true,
+        // Large writes take turns already, and hold room for their own value.
+        value::Effect::Exchanges => large_bytes(op) == 0,
+        _ => false,
+    })
 }
 
 /// Starts a task, unless it has to wait for earlier commands.

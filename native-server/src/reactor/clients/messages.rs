@@ -1,7 +1,7 @@
 //! Moves the messages of a subscriber from its inbox to its connection, as far as the clients' budget has room.
 
 use super::dispatch::Dispatcher;
-use crate::command::pubsub::encode_delivery;
+use crate::command::encode_delivery;
 use crate::pubsub::Loss;
 use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;

@@ -13,7 +13,6 @@ use crate::stream::Stream;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::data::Op;
-use kvorum_core::value::Command;
 use std::collections::VecDeque;
 
 /// Commands in flight of a new client, whose answers may be of any size. The window grows as they turn out small.
@@ -118,10 +117,8 @@ impl Effect {
         match op {
             Op::Get { .. } | Op::Explain { .. } => Effect::Read,
             Op::Put { .. } => Effect::Write,
-            Op::Command(command) if !command.may_write() => Effect::Read,
-            Op::Delete { .. } | Op::Expire { .. } | Op::Update { .. } | Op::Command(_) | Op::Together(_) => {
-                Effect::Change
-            }
+            Op::Run(transaction) if !transaction.may_write() => Effect::Read,
+            Op::Delete { .. } | Op::Expire { .. } | Op::Run(_) => Effect::Change,
             Op::Scan { .. } | Op::Count { .. } | Op::Wait(_) => Effect::None,
         }
     }
@@ -268,12 +265,11 @@ impl Pipeline {
             _ => None,
         }
     }
-    /// The most bytes that the command of that sequence may answer with, if it reads a collection.
+    /// The most bytes that the command of that sequence may answer with, if it is a call that reads.
     pub fn read_limit(&mut self, sequence: u32) -> Option<&mut u32> {
         let index = self.index_of(sequence);
         let Pending::Request { read: Some(read), .. } = self.ring.get_mut(index)? else { return None };
-        let Op::Command(command) = &mut **read else { return None };
-        if let Command::Call(_, bytes_max) = &mut **command { Some(bytes_max) } else { None }
+        if let Op::Run(transaction) = &mut **read { Some(&mut transaction.answer_bytes_max) } else { None }
     }
     /// Defers a read in flight, whose answer needs `bytes`.
     pub fn defer(&mut self, sequence: u32, bytes: usize) {

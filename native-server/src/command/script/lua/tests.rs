@@ -3,16 +3,22 @@
 use super::super::scripts::Scripts;
 use super::*;
 use crate::resp::Replies;
+use kvorum_core::value::Item;
 
 /// Runs a text on the key `k` and the argument `7`. Commands answer with their words.
 fn eval(text: &str) -> Value {
     let script = Scripts::default().load(text.as_bytes(), false).unwrap();
     let (keys, arguments) = ([Bytes::from_static(b"k")], [Bytes::from_static(b"7")]);
-    run(&script, &keys, &arguments, &mut |words, _| match &words[0][..] {
-        b"fail" => Value::Error(b"CODE no".to_vec()),
-        b"ok" => Value::Status(b"OK".to_vec()),
-        b"nil" => Value::Nothing,
-        _ => Value::Array(words.iter().cloned().map(Value::Bulk).collect()),
+    run(&script, &keys, &arguments, &mut |words| match &words[0][..] {
+        b"fail" => Response::error("CODE no"),
+        b"ok" => Response::Ok,
+        b"nil" => Response::Null,
+        _ => {
+            let items = [Item::Array(words.len() as u32)]
+                .into_iter()
+                .chain(words.iter().map(|word| Item::Bulk(word)));
+            Response::of(&items.collect::<Vec<_>>())
+        }
     })
     .0
 }

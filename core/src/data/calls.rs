@@ -1,0 +1,108 @@
+//! Turns the requests to a strong keyspace into transactions, and their verdicts into replies. A put, a get or a deletion is a call like any
+//! other there.
+
+use super::client::{Op, ReadReply, Refusal, Reply, WriteReply, check_size};
+use super::store::cell_of;
+use crate::ring::slot_of;
+use crate::value::{Call, Command, Draft, Held, Response, Script, Stop, Transaction, Verdict};
+use crate::version::{ExpireWhen, Expiry, Stamp};
+use alloc::string::ToString;
+use bytes::Bytes;
+
+/// Which [`Reply`] a request gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReplyKind {
+    Read,
+    Written,
+    Ran,
+}
+
+/// What replies say about the step or the read in which a transaction ran.
+#[derive(Debug, Clone, Copy)]
+pub struct StepFacts {
+    pub time_ms: u64,
+    pub acks: u8,
+    pub stamp: Option<Stamp>,
+}
+
+impl StepFacts {
+    /// Of a read outside a step.
+    pub fn of_read(time_ms: u64) -> StepFacts {
+        StepFacts { time_ms, acks: 0, stamp: None }
+    }
+}
+
+/// The transaction that a request asks for.
+#[inline]
+pub fn transaction_of(op: Op) -> Result<(Transaction, ReplyKind), Refusal> {
+    let (call, kind) = match op {
+        Op::Run(transaction) => return Ok((*transaction, ReplyKind::Ran)),
+        Op::Get { key, .. } => (Call::get(key), ReplyKind::Read),
+        Op::Put { key, context: None, value, expiry, .. } => {
+            (Call::put(key, value, expiry), ReplyKind::Written)
+        }
+        Op::Delete { key, context: None, .. } => (Call::of("del", &[&key]), ReplyKind::Written),
+        Op::Put { .. } | Op::Delete { .. } => {
+            return Err(Refusal::Invalid("a strong keyspace has versions, not contexts: use KV.CAS"));
+        }
+        Op::Expire { key, expiry: Expiry::At(at_ms), when: ExpireWhen::Always } => {
+            let at_ms = at_ms.min(i64::MAX as u64).to_string();
+            (Call::of("pexpireat", &[&key, at_ms.as_bytes()]), ReplyKind::Written)
+        }
+        Op::Expire { key, expiry: Expiry::Never, when: ExpireWhen::Always } => {
+            (Call::of("persist", &[&key]), ReplyKind::Written)
+        }
+        _ => return Err(Refusal::Invalid("it cannot be part of a step")),
+    };
+    Ok((Transaction::of([call.into()]), kind))
+}
+
+/// Whether all these keys are of the slot of `first`.
+pub fn is_of_slot<'k>(mut keys: impl Iterator<Item = &'k Bytes>, first: &[u8]) -> bool {
+    let mut slot = None;
+    keys.all(|key| key == first || slot_of(key) == *slot.get_or_insert_with(|| slot_of(first)))
+}
+
+impl ReplyKind {
+    /// The reply for a transaction. `Err`: why it did nothing.
+    #[inline]
+    pub fn reply_to(self, verdict: Verdict, facts: StepFacts) -> Result<Reply, Stop> {
+        let StepFacts { time_ms, acks, stamp } = facts;
+        let responses = match verdict {
+            Verdict::Done(responses) => responses,
+            Verdict::Changed => return Ok(Reply::Changed),
+            Verdict::Stopped(stop) => return Err(stop),
+        };
+        match (self, &responses[..]) {
+            (ReplyKind::Ran, _) => Ok(Reply::Ran(responses)),
+            (ReplyKind::Read, [Response::Null]) => Ok(Reply::Read(ReadReply::of_string(None, time_ms))),
+            (ReplyKind::Read, [Response::Value(record)]) => {
+                let held = Held::of_record(record).map_err(|_| Stop::Unreadable)?;
+                Ok(Reply::Read(ReadReply { cell: Some(cell_of(&held)), time_ms, kind: held.kind }))
+            }
+            (ReplyKind::Written, [Response::Integer(count)]) => {
+                Ok(Reply::Written(WriteReply { existed: *count > 0, acks, hinted: 0, stamp }))
+            }
+            _ => Err(Stop::Unreadable),
+        }
+    }
+}
+
+/// Carries out a call of a running script. With [`Refusal::CrossSlot`] it has named a key that the script may not use. With a [`Stop`] its
+/// transaction does nothing, whatever the script goes on to do.
+pub fn call_from_script(
+    script: &Script,
+    draft: &mut Draft<'_>,
+    call: Call,
+) -> Result<Result<Response, Refusal>, Stop> {
+    let key_bytes = call.keys().map(Bytes::len).max().unwrap_or(0);
+    let checked = check_size("key", key_bytes, draft.key_bytes_max)
+        .and_then(|()| check_size("value", call.value_bytes(), draft.value_bytes_max));
+    let is_declared =
+        script.keys.first().map_or(call.key().is_none(), |first| is_of_slot(call.keys(), first));
+    match checked {
+        Ok(()) if draft.has_all_keys || is_declared => Command::from(call).run(draft, None).map(Ok),
+        Ok(()) => Ok(call.wrong_argument(draft.keyspace, draft.now_ms()).ok_or(Refusal::CrossSlot)),
+        Err(refusal) => Ok(Err(refusal)),
+    }
+}

@@ -1,0 +1,240 @@
+//! Strings as bits, the highest bit of the first byte in front, and numbers at any bit. A change writes the whole string.
+
+use super::available::read;
+use super::definition::Definition;
+use super::definition::Effect::{Adds, Reads};
+use super::key_spec::{EXCHANGE, KeySpec, READ};
+use super::response::Item;
+use super::run::{Args, Done, Fail, Run, SYNTAX, integer};
+use super::string::{is_reversed, part_of};
+use alloc::vec::Vec;
+
+const BAD_OFFSET: Fail = Fail::error("ERR bit offset is not an integer or out of range");
+const BIT: Type = Type { is_signed: false, width: 1 };
+const FIELDS: KeySpec = KeySpec { flags: "RW,access,update,variable_flags", ..EXCHANGE };
+
+pub(super) const COMMANDS: &[Definition] = &[
+    Definition::new("setbit", 4, &[EXCHANGE], Adds, set_bit),
+    Definition::new("bitfield", -2, &[FIELDS], Adds, |run| fields(run, false)),
+    Definition::new("bitfield_ro", -2, &[READ], Reads, |run| fields(run, true)).available(read),
+    Definition::new("getbit", 3, &[READ], Reads, get_bit).available(read).basic(),
+    Definition::new("bitcount", -2, &[READ], Reads, count).available(read).basic(),
+    Definition::new("bitpos", -3, &[READ], Reads, find).available(read).basic(),
+];
+
+#[derive(Debug, Clone, Copy)]
+struct Type {
+    is_signed: bool,
+    width: u32,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Overflow {
+    Wrap,
+    Saturate,
+    Fail,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Change {
+    Set(i64),
+    Add(i64),
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Field {
+    of: Type,
+    offset: u64,
+    change: Option<(Change, Overflow)>,
+}
+
+impl Type {
+    fn parse(text: &[u8]) -> Done<Type> {
+        let (is_signed, width) = (text.first() == Some(&b'i'), integer(text.get(1..).unwrap_or_default()));
+        let width = width
+            .filter(|width| matches!(text[0], b'i' | b'u') && (1..64 + i64::from(is_signed)).contains(width));
+        width.map(|width| Type { is_signed, width: width as u32 }).ok_or(Fail::error(
+            "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
+        ))
+    }
+    /// The number that the lowest bits are.
+    fn wrapped(self, bits: u64) -> i64 {
+        let unused = 64 - self.width;
+        if self.is_signed { (bits << unused) as i64 >> unused } else { (bits << unused >> unused) as i64 }
+    }
+    fn fitted(self, number: i128, overflow: Overflow) -> Option<i64> {
+        let greatest = (1i128 << (self.width - u32::from(self.is_signed))) - 1;
+        let nearest = number.clamp(if self.is_signed { -greatest - 1 } else { 0 }, greatest);
+        match overflow {
+            Overflow::Wrap => Some(self.wrapped(number as u64)),
+            Overflow::Saturate => Some(nearest as i64),
+            Overflow::Fail => (nearest == number).then_some(number as i64),
+        }
+    }
+}
+
+impl Field {
+    fn bits(&self) -> core::ops::Range<u64> {
+        self.offset..self.offset + u64::from(self.of.width)
+    }
+    fn read(&self, bytes: &[u8]) -> i64 {
+        self.of.wrapped(self.bits().fold(0, |bits, at| bits << 1 | u64::from(bit_at(bytes, at))))
+    }
+    /// Carries it out on a string that is long enough. `None` if it overflows and is to fail.
+    fn apply(&self, bytes: &mut [u8]) -> Option<i64> {
+        let old = self.read(bytes);
+        let Some((change, overflow)) = self.change else { return Some(old) };
+        let number = match change {
+            Change::Set(number) if self.of.is_signed => i128::from(number),
+            Change::Set(number) => i128::from(number as u64),
+            Change::Add(by) => i128::from(old) + i128::from(by),
+        };
+        let new = self.of.fitted(number, overflow)?;
+        for (shift, at) in self.bits().rev().enumerate() {
+            let (byte, mask) = (&mut bytes[(at / 8) as usize], 0x80 >> (at % 8));
+            *byte = if new >> shift & 1 == 1 { *byte | mask } else { *byte & !mask };
+        }
+        Some(if matches!(change, Change::Set(_)) { old } else { new })
+    }
+}
+
+/// Reads an offset in bits, or with `#` in fields of that width.
+fn offset_of(text: &[u8], width: Option<u32>) -> Done<u64> {
+    let offset = match (text, width) {
+        ([b'#', index @ ..], Some(width)) => integer(index).and_then(|index| index.checked_mul(width.into())),
+        _ => integer(text),
+    };
+    offset.and_then(|offset| u32::try_from(offset).ok()).map(u64::from).ok_or(BAD_OFFSET)
+}
+
+/// Carries fields out on the string of the first argument.
+fn apply(run: &mut Run<'_, '_>, fields: &[Field]) -> Done<Vec<Option<i64>>> {
+    let entry = run.open_string(0)?;
+    let old = entry.live.as_ref().map(|held| held.bytes.clone()).unwrap_or_default();
+    let written = fields.iter().filter(|field| field.change.is_some());
+    let Some(end) = written.map(|field| field.bits().end.div_ceil(8)).max() else {
+        return Ok(fields.iter().map(|field| Some(field.read(&old))).collect());
+    };
+    run.check_length(end)?;
+    let mut bytes = old.to_vec();
+    bytes.resize(bytes.len().max(end as usize), 0);
+    let numbers = fields.iter().map(|field| field.apply(&mut bytes)).collect();
+    if bytes != old {
+        run.save_string(entry, bytes)?;
+    }
+    Ok(numbers)
+}
+
+fn set_bit(run: &mut Run<'_, '_>) -> Done {
+    let offset = offset_of(run.args.get(1), None)?;
+    let bit = integer(run.args.get(2)).filter(|bit| matches!(bit, 0 | 1));
+    let change = Change::Set(bit.ok_or(Fail::error("ERR bit is not an integer or out of range"))?);
+    let old = apply(run, &[Field { of: BIT, offset, change: Some((change, Overflow::Wrap)) }])?;
+    run.out.push(Item::Integer(old[0].unwrap_or(0)))
+}
+
+fn parse(args: Args<'_>) -> Done<Vec<Field>> {
+    let (mut fields, mut overflow, mut at) = (Vec::new(), Overflow::Wrap, 1);
+    while at < args.len() {
+        if args.is_option(at, "overflow") {
+            let known = [("wrap", Overflow::Wrap), ("sat", Overflow::Saturate), ("fail", Overflow::Fail)];
+            let found = known.into_iter().find(|(word, _)| args.is(at + 1, word));
+            (overflow, at) = (found.ok_or(Fail::error("ERR Invalid OVERFLOW type specified"))?.1, at + 2);
+            continue;
+        }
+        let change: Option<fn(i64) -> Change> = match () {
+            () if args.is(at, "get") && at + 2 < args.len() => None,
+            () if args.is(at, "set") && at + 3 < args.len() => Some(Change::Set),
+            () if args.is(at, "incrby") && at + 3 < args.len() => Some(Change::Add),
+            () => return Err(SYNTAX),
+        };
+        let of = Type::parse(args.get(at + 1))?;
+        let offset = offset_of(args.get(at + 2), Some(of.width))?;
+        let change =
+            change.map(|change| args.integer(at + 3).map(|number| (change(number), overflow))).transpose()?;
+        at += 3 + usize::from(change.is_some());
+        fields.push(Field { of, offset, change });
+    }
+    Ok(fields)
+}
+
+fn fields(run: &mut Run<'_, '_>, only_reads: bool) -> Done {
+    let fields = parse(run.args)?;
+    if only_reads && fields.iter().any(|field| field.change.is_some()) {
+        return Err(Fail::error("ERR BITFIELD_RO only supports the GET subcommand"));
+    }
+    let numbers = apply(run, &fields)?;
+    run.out.begin(Item::Array, numbers.len() as u64)?;
+    numbers.into_iter().try_for_each(|number| run.out.push(number.map_or(Item::Null, Item::Integer)))
+}
+
+fn bit_at(bytes: &[u8], at: u64) -> bool {
+    bytes.get((at / 8) as usize).is_some_and(|byte| byte >> (7 - at % 8) & 1 == 1)
+}
+
+fn get_bit(run: &mut Run<'_, '_>) -> Done {
+    let (offset, value) = (offset_of(run.args.get(1), None)?, run.string(0)?);
+    run.out.count(bit_at(&value.unwrap_or_default(), offset).into())
+}
+
+/// From one place to another, both included; a negative one counts from the end.
+#[derive(Debug, Clone, Copy)]
+struct Range {
+    from: i64,
+    /// `None`: to the end. Then a value of ones is followed by zeros.
+    to: Option<i64>,
+    /// The bits of a place: 1 or 8.
+    unit: u64,
+}
+
+impl Range {
+    /// Reads the arguments from `at` on.
+    fn parse(args: Args<'_>, at: usize) -> Done<Range> {
+        let unit = match args.len() - at {
+            0..=2 => 8,
+            3 if args.choice(at + 2, ["byte", "bit"])? => 1,
+            3 => 8,
+            _ => return Err(SYNTAX),
+        };
+        let place = |at| (at < args.len()).then(|| args.integer(at)).transpose();
+        Ok(Range { from: place(at)?.unwrap_or(0), to: place(at + 1)?, unit })
+    }
+    /// The first bit that it means in a value, and the one behind the last.
+    fn bits(self, value: &[u8]) -> (u64, u64) {
+        let (from, to) = part_of(self.from, self.to.unwrap_or(-1), value.len() as u64 * 8 / self.unit);
+        (from * self.unit, to * self.unit)
+    }
+}
+
+fn count(run: &mut Run<'_, '_>) -> Done {
+    if run.args.len() == 2 {
+        return Err(SYNTAX);
+    }
+    let (range, value) = (Range::parse(run.args, 1)?, run.string(0)?.unwrap_or_default());
+    let (from, to) = range.bits(&value);
+    if from == to || is_reversed(range.from, range.to.unwrap_or(-1)) {
+        return run.out.count(0);
+    }
+    let (first, last) = ((from / 8) as usize, ((to - 1) / 8) as usize);
+    let whole: u64 = value[first..=last].iter().map(|byte| u64::from(byte.count_ones())).sum();
+    let before = value[first] & !(0xff >> (from % 8));
+    let behind = value[last] & (0xff_u16 >> ((to - 1) % 8 + 1)) as u8;
+    run.out.count(whole - u64::from(before.count_ones()) - u64::from(behind.count_ones()))
+}
+
+fn find(run: &mut Run<'_, '_>) -> Done {
+    let is_set = match run.args.integer(1)? {
+        bit @ (0 | 1) => bit == 1,
+        _ => return Err(Fail::error("ERR The bit argument must be 1 or 0.")),
+    };
+    let range = Range::parse(run.args, 2)?;
+    let Some(value) = run.string(0)? else { return run.out.push(Item::Integer(-i64::from(is_set))) };
+    let ((from, to), other) = (range.bits(&value), if is_set { 0 } else { 0xff });
+    let mut at = from;
+    while at < to && bit_at(&value, at) != is_set {
+        // Bytes without such a bit are passed over as a whole.
+        at += if at % 8 == 0 && value[(at / 8) as usize] == other { 8 } else { 1 };
+    }
+    let is_found = at < to || (!is_set && range.to.is_none() && from < to);
+    run.out.push(Item::Integer(if is_found { at as i64 } else { -1 }))
+}

@@ -1,0 +1,247 @@
+//! A command with its arguments.
+
+use super::available::Available;
+use super::collection::Shape;
+use super::definition::{Definition, Effect, Split, Timeout, Wants};
+use super::key_spec::End;
+use super::response::{Builder, Response};
+use super::run::{Args, Fail, Run};
+use super::{list, named, stream, string};
+use crate::base::{DecodeError, KeyspaceId, Reader, Writer};
+use crate::value::{Draft, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
+use crate::version::Expiry;
+use alloc::{borrow::Cow, string::ToString, vec::Vec};
+use bytes::Bytes;
+use smallvec::{SmallVec, smallvec};
+
+/// Most elements of one call that are read ahead of it.
+const WANTED_COUNT_MAX: usize = 1_024;
+
+type Words = SmallVec<[Bytes; 3]>;
+
+/// What a call waits for if it finds nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Waiting {
+    /// A key of this type.
+    pub kind: Kind,
+    /// How long; `None` for ever.
+    pub timeout_ms: Option<u64>,
+    /// So many of its first keys.
+    pub key_count: usize,
+}
+
+impl Waiting {
+    /// The same with no time to wait.
+    pub fn at_once(self) -> Waiting {
+        Waiting { timeout_ms: Some(0), ..self }
+    }
+}
+
+/// A command with its arguments.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Call {
+    /// Which command.
+    pub definition: &'static Definition,
+    /// What it does with these arguments.
+    pub effect: Effect,
+    /// The arguments behind the name.
+    words: Words,
+    /// Which of them are keys. None if they do not fit: the function then says why.
+    key_indexes: SmallVec<[u32; 4]>,
+    message_bytes: u64,
+}
+
+impl Call {
+    /// Takes the arguments behind the name, which may be anything.
+    #[inline]
+    pub fn with(definition: &'static Definition, words: impl Into<Words>) -> Call {
+        let words = words.into();
+        let args = Args { name: definition.name, words: &words };
+        let mut key_indexes = SmallVec::new();
+        for spec in definition.keys {
+            let Some(indexes) = spec.indexes(args.len() + 1, |index| args.get(index - 1)) else {
+                key_indexes.clear();
+                break;
+            };
+            indexes.for_each(|index| key_indexes.push(index as u32 - 1));
+        }
+        let effect = definition.effect_of.map_or(definition.effect, |effect_of| effect_of(args));
+        let message_bytes = words.iter().map(|word| 4 + word.len() as u64).sum();
+        Call { definition, effect, words, key_indexes, message_bytes }
+    }
+    /// The same with copies of the arguments.
+    pub fn new<'a>(definition: &'static Definition, words: impl Iterator<Item = &'a [u8]> + Clone) -> Call {
+        let mut all = Vec::with_capacity(words.clone().map(<[u8]>::len).sum());
+        words.clone().for_each(|word| all.extend_from_slice(word));
+        let mut all = Bytes::from(all);
+        Call::with(definition, words.map(|word| all.split_to(word.len())).collect::<Words>())
+    }
+    /// The same for a command that is known to exist.
+    pub fn of(name: &str, words: &[&[u8]]) -> Call {
+        let definition = Definition::named(name.as_bytes()).expect("the name is that of a command");
+        Call::new(definition, words.iter().copied())
+    }
+    /// Reads a key of any type. Answers with its record, or with nothing.
+    #[inline]
+    pub fn get(key: Bytes) -> Call {
+        Call::with(&string::GET, smallvec![key] as Words)
+    }
+    /// Sets a key. Answers whether it was there.
+    #[inline]
+    pub fn put(key: Bytes, value: Bytes, expiry: Expiry) -> Call {
+        let mut words: Words = smallvec![key, value];
+        match expiry {
+            Expiry::Never => {}
+            Expiry::Keep => words.push("keepttl".into()),
+            Expiry::At(at_ms) => {
+                words.extend(["pxat".into(), at_ms.clamp(1, i64::MAX as u64).to_string().into()])
+            }
+        }
+        Call::with(&string::PUT, words)
+    }
+    #[inline]
+    fn args(&self) -> Args<'_> {
+        Args { name: self.definition.name, words: &self.words }
+    }
+    /// The keys that it names.
+    #[inline]
+    pub fn keys(&self) -> impl ExactSizeIterator<Item = &Bytes> + Clone {
+        self.key_indexes.iter().map(|index| &self.words[*index as usize])
+    }
+    /// The first of them.
+    #[inline]
+    pub fn key(&self) -> Option<&Bytes> {
+        self.keys().next()
+    }
+    /// About how many bytes it takes in a message.
+    pub fn message_bytes(&self) -> u64 {
+        self.message_bytes
+    }
+    /// The bytes of its longest argument.
+    pub fn value_bytes(&self) -> usize {
+        self.words.iter().map(Bytes::len).max().unwrap_or(0)
+    }
+    /// Whether its answer may hold any number of elements that it has removed.
+    pub fn takes_many(&self) -> bool {
+        self.effect == Effect::Takes && self.words.len() > 1
+    }
+
+    /// Carries it out. One that can wait does not: it answers with nothing.
+    #[inline]
+    pub fn run(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
+        if self.key_indexes.is_empty() {
+            // No right and no slot was checked for it, so it may see no key.
+            return self.run_function(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
+        }
+        self.run_function(draft)
+    }
+    #[inline]
+    fn run_function(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
+        let (args, out) = (self.args(), Builder::new(draft.answer_bytes_max));
+        let mut run = Run { draft, args, out };
+        let done = match self.definition.takes(args.len() + 1) {
+            true => (self.definition.function)(&mut run),
+            false => Err(args.wrong_arity()),
+        };
+        match done {
+            Ok(()) => Ok(run.out.finish()),
+            Err(Fail::Error(text)) => Ok(Response::error(&text)),
+            Err(Fail::Stop(stop)) => Err(stop),
+        }
+    }
+    /// Carries out a read of one key that holds this at `now_ms`.
+    pub fn run_on(&self, held: Option<Held>, now_ms: u64) -> Result<Response, Stop> {
+        Draft::on_one_key(self.key().map(|key| (&key[..], held)), Time::at(now_ms), |draft| self.run(draft))
+    }
+    /// The error that it answers with before it looks at a key, if there is one.
+    pub fn wrong_argument(&self, keyspace: KeyspaceId, now_ms: u64) -> Option<Response> {
+        let run = |draft: &mut Draft<'_>| {
+            draft.keyspace = keyspace;
+            self.run(draft)
+        };
+        Draft::on_one_key(None, Time::at(now_ms), run).ok().filter(|response| response.as_error().is_some())
+    }
+    /// Whether it needs a time on which the owners agree, whatever its keys hold.
+    pub fn needs_time(&self) -> bool {
+        Draft::on_one_key(None, Time::UNKNOWN, |draft| self.run(draft)) == Err(Stop::NoTime)
+    }
+    /// What it asks of an available keyspace about its first key; `None` if it needs a strong one. `Err`: an argument is wrong.
+    pub fn available(&self, now_ms: u64) -> Result<Option<Available>, Cow<'static, str>> {
+        let translated = self.definition.translation.map_or(Ok(None), |it| it(self.args(), now_ms));
+        translated.or_else(|fail| if let Fail::Error(text) = fail { Err(text) } else { Ok(None) })
+    }
+    /// Of a command that [splits](Definition::split): the same for one of its keys.
+    pub fn part(&self, number: usize) -> Option<Call> {
+        let index = *self.key_indexes.get(number)? as usize;
+        let count = if self.definition.split == Some(Split::Pairs) { 2 } else { 1 };
+        Some(Call::with(self.definition, self.words.get(index..index + count)?))
+    }
+
+    /// What it waits for; `None` for a command that answers at once, as each with a wrong argument does.
+    pub fn waiting(&self) -> Option<Waiting> {
+        let ((kind, timeout), args) = (self.definition.waits?, self.args());
+        let on_nothing = self.run(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
+        let timeout_ms = match timeout {
+            _ if !on_nothing.is_ok_and(|response| response.is_null()) => return None,
+            Timeout::Never => Some(0),
+            Timeout::First => args.timeout_ms(0).ok()?,
+            Timeout::Last => args.timeout_ms(args.len() - 1).ok()?,
+            Timeout::Block => stream::Reading::parse(args).ok()?.timeout_ms?,
+        };
+        // A second kind of key is the target of a move.
+        let key_count = self.key_indexes.len().checked_sub(self.definition.keys.len() - 1)?;
+        Some(Waiting { kind, timeout_ms, key_count })
+    }
+    /// A pop over several keys as one over these.
+    pub fn over(&self, keys: &[Bytes]) -> Call {
+        let first = self.key_indexes.first().map_or(0, |index| *index as usize);
+        let mut words: Words = self.words[..first].into();
+        if let (End::Count { .. }, Some(count)) = (self.definition.keys[0].end, words.last_mut()) {
+            *count = keys.len().to_string().into();
+        }
+        words.extend(keys.iter().chain(&self.words[first + self.key_indexes.len()..]).cloned());
+        Call::with(self.definition, words)
+    }
+    /// An `XREAD` with these last ids of its streams in place of each `$`.
+    pub fn after_ids(&self, last_ids: &[Bytes]) -> Call {
+        let mut words = self.words.clone();
+        let first = self.key_indexes.last().map_or(0, |index| *index as usize + 1);
+        for (word, last) in words[first..].iter_mut().zip(last_ids).filter(|(word, _)| **word == "$") {
+            word.clone_from(last);
+        }
+        Call::with(self.definition, words)
+    }
+    /// Whether it names elements, which can be read ahead once its first key is known.
+    pub fn wants_elements(&self) -> bool {
+        !matches!(self.definition.wants, Wants::Unknown)
+    }
+    /// The record keys of the elements that it is known to read, given the record of its first key.
+    pub fn wanted(&self, record: &Bytes) -> Vec<Bytes> {
+        let (wants, args) = (self.definition.wants, self.args());
+        let held = self.wants_elements().then(|| Held::of_record(record).ok()).flatten();
+        let Some(Shape { id: id @ 1.., marks, .. }) = held.as_ref().and_then(Held::shape) else {
+            return Vec::new();
+        };
+        let of_name = |at| element_record(id, &named::key_of(args.get(at)));
+        match wants {
+            Wants::Names(step) => {
+                (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).map(of_name).collect()
+            }
+            Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).map(of_name).collect(),
+            _ => list::ends(marks).map(|key| element_record(id, &key)).into(),
+        }
+    }
+
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
+        w.bytes(self.definition.name.as_bytes());
+        w.varint(self.words.len() as u64);
+        self.words.iter().for_each(|word| w.bytes(word));
+    }
+    /// Reads what [`Call::encode`] wrote. A command that this version does not know stops its transaction when it runs.
+    pub fn decode(r: &mut Reader<'_>) -> Result<Call, DecodeError> {
+        let definition = Definition::named(r.bytes()?).unwrap_or(&Definition::UNKNOWN);
+        let words = (0..r.count(1)?).map(|_| r.owned()).collect::<Result<Words, _>>()?;
+        Ok(Call::with(definition, words))
+    }
+}

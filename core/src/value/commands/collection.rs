@@ -1,0 +1,340 @@
+//! What all types have in common: an ordered map of elements under one key.
+//!
+//! ```text
+//!  value of the key:  ├ length ┼ marks ┼ 6 marks ┼ records ┼ bytes ┼ id ┼ [key ┼ element]… ┤      varints; on disk: add, never change
+//! ```
+//!
+//! A small collection has the id 0, and its elements follow in the order in which they were added. A larger one is *spread*: each
+//! element is a record under its id, so a change costs what it touches and `RENAME` moves no element. An id is never given twice.
+
+use super::run::{Done, WRONG_TYPE};
+use crate::base::{DecodeError, Reader, Writer};
+use crate::value::{
+    Draft, ELEMENT_PREFIX_BYTES, Elements, Entries, Entry, Held, Kind, REMOVED_ONE_BY_ONE, Span, Stop,
+    element_record,
+};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// A collection is spread when it has more records, or more bytes. It stays so.
+const INLINE_COUNT_MAX: u64 = 128;
+const INLINE_BYTES_MAX: u64 = 2 << 10;
+/// Most elements of one scan.
+const PAGE_COUNT_MAX: u32 = 512;
+
+/// What a collection's key says of it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Shape {
+    /// As clients count its elements.
+    pub length: u64,
+    /// Numbers that its type keeps.
+    pub(super) marks: [u64; 6],
+    /// In its map.
+    pub record_count: u64,
+    /// About the size of those records.
+    pub bytes: u64,
+    /// 0 if they lie in the key's record.
+    pub id: u64,
+}
+
+impl Shape {
+    /// Also returns the elements that follow it.
+    pub(super) fn decode(value: &Bytes) -> Result<(Shape, Bytes), DecodeError> {
+        let r = &mut Reader::new(value);
+        let mut shape = Shape { length: r.varint()?, ..Shape::default() };
+        let count = usize::from(r.u8()?);
+        for mark in shape.marks.get_mut(..count).ok_or(r.error("the marks of a collection"))? {
+            *mark = r.varint()?;
+        }
+        (shape.record_count, shape.bytes, shape.id) = (r.varint()?, r.varint()?, r.varint()?);
+        Ok((shape, if r.remaining() == 0 { Bytes::new() } else { value.slice(r.offset()..) }))
+    }
+    pub(super) fn encode(&self, inline: &[u8]) -> Bytes {
+        let mut bytes = Vec::with_capacity(48 + inline.len());
+        let (w, count) =
+            (&mut Writer(&mut bytes), self.marks.iter().rposition(|it| *it != 0).map_or(0, |at| at + 1));
+        w.varint(self.length);
+        w.u8(count as u8);
+        self.marks[..count]
+            .iter()
+            .chain(&[self.record_count, self.bytes, self.id])
+            .for_each(|it| w.varint(*it));
+        w.raw(inline);
+        bytes.into()
+    }
+    /// Its records, if it is spread.
+    pub(in crate::value) fn elements(&self) -> Option<Elements> {
+        (self.id > 0).then_some(Elements { id: self.id, count: self.record_count, bytes: self.bytes })
+    }
+}
+
+impl Held {
+    /// `None` for a string.
+    #[inline]
+    pub fn shape(&self) -> Option<Shape> {
+        let is_collection = self.kind != Kind::String;
+        is_collection.then(|| Shape::decode(&self.bytes).ok()).flatten().map(|(shape, _)| shape)
+    }
+}
+
+/// Keys and elements as a key's record has them, each with the offset at which it ends.
+pub(super) fn unpack(bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8], usize)> {
+    let mut r = Reader::new(bytes);
+    core::iter::from_fn(move || Some((r.bytes().ok()?, r.bytes().ok()?, r.offset())))
+}
+
+/// Every key of an element. None begins with seventeen such bytes.
+pub(super) fn everything() -> Span {
+    Span { from: Bytes::new(), to: Bytes::from_static(&[0xff; 17]) }
+}
+
+/// A collection that a command has opened. Whoever changes it has to [`Collection::save`] it.
+#[derive(Debug)]
+pub(super) struct Collection<'k> {
+    entry: Entry<'k>,
+    kind: Kind,
+    pub shape: Shape,
+    inline: Bytes,
+    pub ends_ms: Option<u64>,
+    pub is_changed: bool,
+    adds: bool,
+}
+
+impl<'k> Collection<'k> {
+    #[inline]
+    pub fn open(draft: &mut Draft<'_>, key: &'k [u8], kind: Kind) -> Done<Collection<'k>> {
+        let collection = Collection::of(draft.find(key)?, kind)?;
+        if collection.kind == kind { Ok(collection) } else { Err(WRONG_TYPE) }
+    }
+    /// What a key holds; an empty one of that kind if nothing.
+    pub fn of(entry: Entry<'k>, kind: Kind) -> Done<Collection<'k>> {
+        let (kind, ends_ms, (shape, inline)) = match &entry.live {
+            None => (kind, None, Default::default()),
+            Some(Held { kind: Kind::String, .. }) => return Err(WRONG_TYPE),
+            Some(held) => {
+                (held.kind, held.ends_ms, Shape::decode(&held.bytes).map_err(|_| Stop::Unreadable)?)
+            }
+        };
+        Ok(Collection { entry, kind, shape, inline, ends_ms, is_changed: false, adds: false })
+    }
+    /// An empty one in place of whatever the key holds.
+    pub fn replacing(draft: &mut Draft<'_>, key: &'k [u8], kind: Kind) -> Done<Collection<'k>> {
+        let entry = draft.find_to_replace(key)?;
+        draft.write(entry, None)?;
+        Collection::of(draft.find_to_replace(key)?, kind)
+    }
+    /// What was put since it was opened does not count as new data.
+    pub fn forget_added(&mut self) {
+        self.adds = false;
+    }
+    pub fn kind(&self) -> Kind {
+        self.kind
+    }
+    /// Whether its key was there when it was opened.
+    pub fn exists(&self) -> bool {
+        self.entry.live.is_some()
+    }
+    #[inline]
+    pub fn length(&self) -> u64 {
+        self.shape.length
+    }
+    pub fn is_inline(&self) -> bool {
+        self.shape.id == 0
+    }
+    #[inline]
+    pub fn get(&self, draft: &mut Draft<'_>, key: &[u8]) -> Done<Option<Bytes>> {
+        if self.is_inline() {
+            return Ok(unpack(&self.inline).find(|it| it.0 == key).map(|it| self.inline.slice_ref(it.1)));
+        }
+        Ok(draft.record(&element_record(self.shape.id, key))?)
+    }
+    /// Stores an element in place of one of `old_bytes`, or of none. The caller counts the length.
+    pub fn put(
+        &mut self,
+        draft: &mut Draft<'_>,
+        key: &[u8],
+        element: &[u8],
+        old_bytes: Option<usize>,
+    ) -> Done {
+        self.count_out(key, old_bytes);
+        self.shape.record_count += 1;
+        self.shape.bytes += (ELEMENT_PREFIX_BYTES + key.len() + element.len()) as u64;
+        self.adds = true;
+        let inline_bytes =
+            self.shape.bytes.saturating_sub(self.shape.record_count * ELEMENT_PREFIX_BYTES as u64);
+        if self.is_inline() && (self.shape.record_count > INLINE_COUNT_MAX || inline_bytes > INLINE_BYTES_MAX)
+        {
+            self.shape.id = draft.new_id();
+            for (key, element, _) in unpack(&core::mem::take(&mut self.inline)) {
+                draft.change_element(
+                    element_record(self.shape.id, key),
+                    Some(Bytes::copy_from_slice(element)),
+                    0,
+                )?;
+            }
+        }
+        if self.is_inline() {
+            self.splice(key, old_bytes.is_some(), Some(element));
+            return Ok(());
+        }
+        let (record_key, freed) =
+            (element_record(self.shape.id, key), old_bytes.unwrap_or(0).saturating_sub(element.len()));
+        Ok(draft.change_element(record_key, Some(Bytes::copy_from_slice(element)), freed)?)
+    }
+    /// Removes an element of `old_bytes`. The caller counts the length.
+    pub fn remove(&mut self, draft: &mut Draft<'_>, key: &[u8], old_bytes: usize) -> Done {
+        self.count_out(key, Some(old_bytes));
+        if self.is_inline() {
+            self.splice(key, true, None);
+            return Ok(());
+        }
+        let record_key = element_record(self.shape.id, key);
+        let freed = record_key.len() + old_bytes;
+        Ok(draft.change_element(record_key, None, freed)?)
+    }
+    fn count_out(&mut self, key: &[u8], old_bytes: Option<usize>) {
+        self.is_changed = true;
+        if let Some(old_bytes) = old_bytes {
+            self.shape.record_count = self.shape.record_count.saturating_sub(1);
+            self.shape.bytes =
+                self.shape.bytes.saturating_sub((ELEMENT_PREFIX_BYTES + key.len() + old_bytes) as u64);
+        }
+    }
+    fn splice(&mut self, key: &[u8], is_there: bool, element: Option<&[u8]>) {
+        let (mut from, mut to) = (0, self.inline.len());
+        if is_there {
+            for (other, _, end) in unpack(&self.inline) {
+                to = end;
+                if other == key {
+                    break;
+                }
+                from = end;
+            }
+        } else {
+            from = to;
+        }
+        let mut bytes =
+            Vec::with_capacity(self.inline.len() + element.map_or(0, |it| key.len() + it.len() + 4));
+        let w = &mut Writer(&mut bytes);
+        w.raw(&self.inline[..from]);
+        if let Some(element) = element {
+            w.bytes(key);
+            w.bytes(element);
+        }
+        w.raw(&self.inline[to..]);
+        self.inline = bytes.into();
+    }
+    /// Removes the `count` elements that a span has, and takes them off the length. Many go at once, without being read.
+    pub fn remove_span(&mut self, draft: &mut Draft<'_>, span: Span, count: u64) -> Done {
+        if count == 0 {
+            return Ok(());
+        }
+        self.shape.length = self.shape.length.saturating_sub(count);
+        if count <= REMOVED_ONE_BY_ONE {
+            let mut walk = self.walk(span, false, count);
+            while let Some((key, element)) = walk.next(draft)? {
+                self.remove(draft, &key, element.len())?;
+            }
+            return Ok(());
+        }
+        let bytes = (u128::from(self.shape.bytes) * u128::from(count)
+            / u128::from(self.shape.record_count.max(count))) as u64;
+        draft.remove_elements(span.behind(&element_record(self.shape.id, &[])), bytes);
+        (self.shape.record_count, self.shape.bytes) =
+            (self.shape.record_count.saturating_sub(count), self.shape.bytes - bytes);
+        self.is_changed = true;
+        Ok(())
+    }
+    /// Removes all elements.
+    pub fn clear(&mut self) {
+        (self.shape.length, self.is_changed) = (0, true);
+    }
+    /// At most `count` elements of a span, in order.
+    pub fn walk(&self, span: Span, reverse: bool, count: u64) -> Walk {
+        let mut walk = self.walk_unordered(span, count);
+        if self.is_inline() {
+            walk.page.sort_unstable_by(
+                |one, other| if reverse { one.0.cmp(&other.0) } else { other.0.cmp(&one.0) },
+            );
+        }
+        Walk { reverse, ..walk }
+    }
+    /// The same, but those of a small collection come in the order in which they were added.
+    pub fn walk_unordered(&self, span: Span, count: u64) -> Walk {
+        let (mut page, mut rest) = (Vec::new(), Span::default());
+        if self.is_inline() {
+            let found = unpack(&self.inline).filter(|it| span.contains(it.0));
+            page.extend(found.map(|it| (self.inline.slice_ref(it.0), self.inline.slice_ref(it.1))));
+            page.reverse();
+        } else {
+            rest = span.behind(&element_record(self.shape.id, &[]));
+        }
+        Walk {
+            rest,
+            reverse: false,
+            page,
+            limit: if count == u64::MAX { 8 } else { count.min(128) as u32 },
+            left: count,
+        }
+    }
+    /// The key of the element at an index among the `count` of a span. It walks from the nearer end.
+    pub fn key_at(&self, draft: &mut Draft<'_>, span: Span, count: u64, index: u64) -> Done<Bytes> {
+        let reverse = index > count / 2;
+        let passed = if reverse { count.saturating_sub(index + 1) } else { index };
+        let mut walk = self.walk(span, reverse, passed + 1);
+        walk.skip(draft, passed)?;
+        Ok(walk.next(draft)?.ok_or(Stop::Unreadable)?.0)
+    }
+    /// Writes its key, if anything has changed. The key goes with the last element, but for that of a stream.
+    pub fn save(mut self, draft: &mut Draft<'_>) -> Done {
+        if !self.is_changed {
+            return Ok(());
+        }
+        // A key that has expired may still have its elements, and those have to go with this write.
+        if !self.is_inline() && self.exists() {
+            self.entry.set_elements(self.shape.elements());
+        }
+        let stays = self.shape.length > 0 || self.kind == Kind::Stream;
+        let next = stays.then(|| (self.kind, self.shape.encode(&self.inline), self.ends_ms));
+        draft.note_added(self.adds && stays);
+        Ok(draft.write(self.entry, next)?)
+    }
+}
+
+/// Goes through elements page by page. What it has passed may be changed meanwhile.
+#[derive(Debug)]
+pub(super) struct Walk {
+    /// Of record keys.
+    rest: Span,
+    reverse: bool,
+    /// The next element is the last one.
+    page: Entries,
+    limit: u32,
+    left: u64,
+}
+
+impl Walk {
+    /// The next key with its element.
+    #[inline]
+    pub fn next(&mut self, draft: &mut Draft<'_>) -> Done<Option<(Bytes, Bytes)>> {
+        if self.left == 0 {
+            return Ok(None);
+        }
+        while self.page.is_empty() && !self.rest.is_empty() {
+            self.page = draft.scan(&mut self.rest, self.reverse, self.limit)?;
+            self.page.reverse();
+            self.page.iter_mut().for_each(|(key, _)| bytes::Buf::advance(key, ELEMENT_PREFIX_BYTES));
+            self.limit = (self.limit * 4).min(PAGE_COUNT_MAX);
+        }
+        self.left -= 1;
+        Ok(self.page.pop())
+    }
+    /// Passes so many elements. Returns how many there were.
+    pub fn skip(&mut self, draft: &mut Draft<'_>, count: u64) -> Done<u64> {
+        let mut passed = 0;
+        while passed < count && self.next(draft)?.is_some() {
+            passed += 1;
+        }
+        Ok(passed)
+    }
+}

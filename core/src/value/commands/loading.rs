@@ -1,0 +1,125 @@
+//! `.load`: writes one part of a collection that is imported. The first part replaces the key, and the others add to it. A part that
+//! comes twice changes nothing the second time, so an import may repeat one whose outcome is unknown.
+
+use super::call::Call;
+use super::collection::Collection;
+use super::definition::Definition;
+use super::definition::Effect::Adds;
+use super::key_spec::OVERWRITE;
+use super::response::Item;
+use super::run::{Done, Fail, Run, SYNTAX, integer};
+use super::score::Score;
+use crate::value::{Draft, Kind};
+use alloc::{format, string::String, vec::Vec};
+
+/// The arguments before the elements.
+const HEAD_COUNT: usize = 5;
+
+pub(super) const COMMANDS: &[Definition] = &[Definition::new(".load", -6, &[OVERWRITE], Adds, load)];
+
+/// Takes a key, the name of a type, the number of elements in the parts before, the end or 0, the last id of a stream or nothing, and the
+/// elements. Each element is the number of its words, and those words as `.page` returns them.
+fn load(run: &mut Run<'_, '_>) -> Done {
+    // A wrong element is found only after the key was replaced.
+    run.draft.begin();
+    let done = load_part(run);
+    run.draft.end(done.is_ok());
+    done.and_then(|()| run.out.push(Item::Ok))
+}
+
+fn load_part(run: &mut Run<'_, '_>) -> Done {
+    let (args, draft) = (run.args, &mut *run.draft);
+    let (key, last_id) = (args.get(0), args.get(4));
+    let kind = Kind::named(args.get(1)).filter(|kind| *kind != Kind::String).ok_or(SYNTAX)?;
+    let offset = args.at_least(2, 0, Fail::error("ERR the offset is out of range"))?;
+    let ends_ms = Some(args.at_least(3, 0, Fail::error("ERR invalid expire time"))?).filter(|end| *end > 0);
+    let words: Vec<&[u8]> = args.from(HEAD_COUNT).collect();
+    let elements = elements_in(&words, kind)?;
+    if kind != Kind::Stream && (elements.is_empty() || !last_id.is_empty()) {
+        return Err(Fail::error("ERR only a stream can be empty or have a last id"));
+    }
+    if offset == 0 {
+        let entry = draft.find_to_replace(key)?;
+        draft.write(entry, None)?;
+    } else if !is_due(draft, key, (kind, ends_ms), offset, elements.len() as u64)? {
+        return Ok(());
+    }
+    let command = ["", "rpush", "sadd", "zadd", "hset", "xadd"][kind as usize];
+    if kind == Kind::Stream {
+        let mut stream = Collection::open(draft, key, kind)?;
+        stream.is_changed = true; // An empty one has a key, too.
+        stream.save(draft)?;
+        elements.iter().try_for_each(|entry| call(draft, command, key, entry))?;
+        if !last_id.is_empty() {
+            call(draft, "xsetid", key, &[last_id])?;
+        }
+    } else {
+        call(draft, command, key, &elements.concat())?;
+    }
+    let mut collection = Collection::open(draft, key, kind)?;
+    (collection.is_changed, collection.ends_ms) = (collection.ends_ms != ends_ms, ends_ms);
+    collection.save(draft)
+}
+
+/// Splits the words into elements. None of them can be taken for an option of the command that adds it.
+fn elements_in<'w, 'a>(mut words: &'w [&'a [u8]], kind: Kind) -> Done<Vec<&'w [&'a [u8]]>> {
+    let is_number = |text: &[u8]| !text.is_empty() && text.iter().all(u8::is_ascii_digit);
+    let mut elements = Vec::new();
+    while let [count, rest @ ..] = words {
+        let count = integer(count).and_then(|count| usize::try_from(count).ok());
+        let (element, rest) = count.and_then(|count| rest.split_at_checked(count)).ok_or(SYNTAX)?;
+        let (fits, wanted) = match kind {
+            Kind::Hash => (element.len() == 2, "a field and a value"),
+            Kind::SortedSet => {
+                (matches!(element, [score, _] if Score::parse(score).is_some()), "a score and a member")
+            }
+            Kind::Stream => (
+                count.is_some_and(|count| count >= 3 && count % 2 == 1)
+                    && element[0].split(|byte| *byte == b'-').map(is_number).eq([true, true]),
+                "an id, and fields with their values",
+            ),
+            _ => (element.len() == 1, "one value"),
+        };
+        if !fits {
+            let (number, name) = (elements.len() + 1, kind.name());
+            return Err(Fail::Error(format!("ERR element {number} of this {name} is not {wanted}").into()));
+        }
+        elements.push(element);
+        words = rest;
+    }
+    Ok(elements)
+}
+
+/// Whether a later part of `count` elements is still to be added. Fails if the parts before it are not there.
+fn is_due(
+    draft: &mut Draft<'_>,
+    key: &[u8],
+    (kind, ends_ms): (Kind, Option<u64>),
+    offset: u64,
+    count: u64,
+) -> Done<bool> {
+    let collection = Collection::open(draft, key, kind)?;
+    let (length, has_order) = (collection.length(), matches!(kind, Kind::List | Kind::Stream));
+    if !collection.exists() && ends_ms.is_some_and(|ends_ms| ends_ms <= draft.now_ms()) {
+        return Ok(false);
+    }
+    // The other types take an element twice without harm. Their length says nothing: an export may meet a member again whose score has grown.
+    if collection.exists() && (!has_order || length == offset) {
+        return Ok(true);
+    }
+    if length >= offset + count {
+        return Ok(false);
+    }
+    let name = kind.name();
+    Err(Fail::Error(
+        format!("ERR this part continues a {name} of {offset} elements, but the key has {length}: begin again with its first part")
+            .into(),
+    ))
+}
+
+fn call(draft: &mut Draft<'_>, name: &str, key: &[u8], words: &[&[u8]]) -> Done {
+    let response = Call::of(name, &[&[key], words].concat()).run(draft)?;
+    response
+        .as_error()
+        .map_or(Ok(()), |text| Err(Fail::Error(String::from_utf8_lossy(text).into_owned().into())))
+}

@@ -1,0 +1,59 @@
+//! All commands on keys. Source: those of Redis 7.4, with their answers and the order of their errors.
+//!
+//! A command is a row ([`Definition`]) and a function, both in the file of its type. A [`Call`] is a command with its arguments, and its
+//! answer is a [`Response`]. A single command, a `MULTI` and a script all make calls.
+//!
+//! Every collection is an ordered map of elements (`collection`), which lies in its key's record while it is small.
+
+mod definition;
+mod key_spec;
+
+mod available;
+mod call;
+mod response;
+mod run;
+
+mod collection;
+mod lifetime;
+mod named;
+mod score;
+
+mod bits;
+mod hash;
+mod keys;
+mod kv;
+mod list;
+mod set;
+mod sorted_set;
+mod stream;
+mod string;
+
+mod loading;
+mod whole;
+
+pub use available::{Available, KvOptions};
+pub use call::{Call, Waiting};
+pub use collection::Shape;
+pub use definition::{Definition, Effect, Split};
+pub use key_spec::{Begin, End, KeySpec};
+pub use kv::version_text;
+pub use lifetime::expiry_in;
+pub use response::{Item, Response};
+pub use run::integer;
+
+const TABLES: [&[Definition]; 11] = [
+    string::COMMANDS,
+    hash::COMMANDS,
+    list::COMMANDS,
+    set::COMMANDS,
+    sorted_set::COMMANDS,
+    stream::COMMANDS,
+    keys::COMMANDS,
+    bits::COMMANDS,
+    kv::COMMANDS,
+    whole::COMMANDS,
+    loading::COMMANDS,
+];
+
+#[cfg(test)]
+mod tests;

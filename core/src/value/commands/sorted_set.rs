@@ -1,0 +1,300 @@
+//! Sorted sets: each member has two records, one by its name as `named` stores it, and one in the order of the scores.
+//!
+//! ```text
+//!  0 ‖ hash ‖ member    →  score
+//!  1 ‖ score ‖ member   →  nothing
+//! ```
+//!
+//! Differs from Redis: a rank is found by a walk from the nearer end. Members of one score that share their first 1,024 bytes are in the order of
+//! their hashes. `ranges` has the commands on ranges, and `combining` those on several sets.
+
+mod combining;
+mod ranges;
+
+use super::collection::Collection;
+use super::definition::Effect::{Adds, Reads, Removes, Takes};
+use super::definition::{Definition, Timeout, Wants};
+use super::key_spec::{DELETE, EXCHANGE, INSPECT, OVERWRITE, READ, TAKE, UPDATE};
+use super::named::{self, Key};
+use super::response::Item;
+use super::run::{Done, Fail, NOT_A_FLOAT, NOT_POSITIVE, Run, SYNTAX, length};
+use super::score::Score;
+use super::set::Operation::{Difference, Intersection, Union};
+use crate::value::{Draft, Kind, Span, after};
+use alloc::vec::Vec;
+use bytes::Bytes;
+use combining::{Output, combine};
+use core::ops::Range;
+use ranges::By;
+use smallvec::SmallVec;
+
+const KIND: Kind = Kind::SortedSet;
+/// Its marks: no score is below the first or above the second. They spare a node that has just started the walk over popped members.
+const LEAST: usize = 0;
+const GREATEST: usize = 1;
+const HEAD_BYTES: usize = 9;
+
+pub(super) const COMMANDS: &[Definition] = &[
+    Definition::new("zadd", -4, &[UPDATE], Adds, |run| add(run, false)).wants(Wants::Names(2)),
+    Definition::new("zincrby", 4, &[EXCHANGE], Adds, |run| add(run, true)).wants(Wants::Names(2)),
+    Definition::new("zrem", -3, &[DELETE], Removes, remove).wants(Wants::Names(1)),
+    Definition::new("zcard", 2, &[INSPECT], Reads, |run| length(run, KIND)),
+    Definition::new("zscore", 3, &[READ], Reads, |run| scores(run, false)).wants(Wants::Names(1)),
+    Definition::new("zmscore", -3, &[READ], Reads, |run| scores(run, true)).wants(Wants::Names(1)),
+    Definition::new("zrank", -3, &[READ], Reads, |run| rank(run, false)),
+    Definition::new("zrevrank", -3, &[READ], Reads, |run| rank(run, true)),
+    Definition::new("zrandmember", -2, &[READ], Reads, |run| named::random(run, KIND, Some("withscores"))),
+    Definition::new("zscan", -3, &[READ], Reads, |run| named::scan(run, KIND)),
+    Definition::new("zpopmin", -2, &[TAKE], Takes, |run| pop(run, false)),
+    Definition::new("zpopmax", -2, &[TAKE], Takes, |run| pop(run, true)),
+    Definition::new("zmpop", -4, &[TAKE.counted()], Takes, |run| pop_many(run, 0))
+        .waits(KIND, Timeout::Never),
+    Definition::new("bzpopmin", -3, &[TAKE.all_but(1)], Takes, |run| pop_first(run, false))
+        .waits(KIND, Timeout::Last),
+    Definition::new("bzpopmax", -3, &[TAKE.all_but(1)], Takes, |run| pop_first(run, true))
+        .waits(KIND, Timeout::Last),
+    Definition::new("bzmpop", -5, &[TAKE.at(2).counted()], Takes, |run| pop_many(run, 1))
+        .waits(KIND, Timeout::First),
+    Definition::new("zrange", -4, &[READ], Reads, |run| ranges::read(run, None)),
+    Definition::new("zrevrange", -4, &[READ], Reads, |run| ranges::read(run, Some((By::Rank, true)))),
+    Definition::new("zrangebyscore", -4, &[READ], Reads, |run| ranges::read(run, Some((By::Score, false)))),
+    Definition::new("zrevrangebyscore", -4, &[READ], Reads, |run| ranges::read(run, Some((By::Score, true)))),
+    Definition::new("zrangebylex", -4, &[READ], Reads, |run| ranges::read(run, Some((By::Member, false)))),
+    Definition::new("zrevrangebylex", -4, &[READ], Reads, |run| ranges::read(run, Some((By::Member, true)))),
+    Definition::new("zrangestore", -5, &[OVERWRITE, READ.at(2)], Adds, ranges::store),
+    Definition::new("zcount", 4, &[READ], Reads, |run| ranges::count(run, By::Score)),
+    Definition::new("zlexcount", 4, &[READ], Reads, |run| ranges::count(run, By::Member)),
+    Definition::new("zremrangebyrank", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Rank)),
+    Definition::new("zremrangebyscore", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Score)),
+    Definition::new("zremrangebylex", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Member)),
+    Definition::new("zunion", -3, &[READ.counted()], Reads, |run| combine(run, Union, Output::Answer)),
+    Definition::new("zinter", -3, &[READ.counted()], Reads, |run| combine(run, Intersection, Output::Answer)),
+    Definition::new("zdiff", -3, &[READ.counted()], Reads, |run| combine(run, Difference, Output::Answer)),
+    Definition::new("zintercard", -3, &[READ.counted()], Reads, |run| {
+        combine(run, Intersection, Output::Count)
+    }),
+    Definition::new("zunionstore", -4, &[OVERWRITE, READ.at(2).counted()], Adds, |run| {
+        combine(run, Union, Output::Stored)
+    }),
+    Definition::new("zinterstore", -4, &[OVERWRITE, READ.at(2).counted()], Adds, |run| {
+        combine(run, Intersection, Output::Stored)
+    }),
+    Definition::new("zdiffstore", -4, &[OVERWRITE, READ.at(2).counted()], Adds, |run| {
+        combine(run, Difference, Output::Stored)
+    }),
+];
+
+/// The first key of a score.
+fn head_of(score: Score) -> [u8; HEAD_BYTES] {
+    let mut head = [1; HEAD_BYTES];
+    head[1..].copy_from_slice(&score.0.to_be_bytes());
+    head
+}
+
+fn key_of(score: Score, member: &[u8]) -> Key {
+    named::key_behind(&head_of(score), member)
+}
+
+/// The score and the member of an element in the order of scores.
+pub(super) fn member_in(element: (Bytes, Bytes)) -> Done<(Score, Bytes)> {
+    let score = Score::decode(element.0.get(1..).unwrap_or_default());
+    Ok((score, named::split(element, HEAD_BYTES)?.0))
+}
+
+/// The keys of the scores from one through another.
+fn span_of(least: Score, greatest: Score) -> Span {
+    Span::new(&head_of(least), &head_of(Score(greatest.0.saturating_add(1))))
+}
+
+struct SortedSet<'k>(Collection<'k>);
+
+impl<'k> SortedSet<'k> {
+    fn open(run: &mut Run<'k, '_>, at: usize) -> Done<SortedSet<'k>> {
+        run.open(at, KIND).map(SortedSet)
+    }
+    fn span(&self) -> Span {
+        span_of(Score(self.0.shape.marks[LEAST]), Score(self.0.shape.marks[GREATEST]))
+    }
+    fn score_of(&self, draft: &mut Draft<'_>, member: &[u8]) -> Done<Option<Score>> {
+        Ok(self.0.value_of(draft, member)?.map(|value| Score::decode(&value)))
+    }
+    /// Gives a member a score in place of the `old` one.
+    fn set(&mut self, draft: &mut Draft<'_>, member: &[u8], score: Score, old: Option<Score>) -> Done {
+        let (element, shape) = (named::element_of(member, &[]), &mut self.0.shape);
+        let [least, greatest, ..] = if shape.length == 0 { [score.0; 6] } else { shape.marks };
+        (shape.marks[LEAST], shape.marks[GREATEST]) = (least.min(score.0), greatest.max(score.0));
+        if let Some(old) = old {
+            self.0.remove(draft, &key_of(old, member), element.len())?;
+        }
+        // Only its size counts.
+        let old_value = old.map(|_| Bytes::from_static(&[0; 8]));
+        self.0.set(draft, member, &score.0.to_be_bytes(), old_value.as_ref())?;
+        self.0.put(draft, &key_of(score, member), &element, None)
+    }
+    fn remove(&mut self, draft: &mut Draft<'_>, member: &[u8], score: Score) -> Done {
+        self.0.unset(draft, member, &score.0.to_be_bytes())?;
+        self.0.remove(draft, &key_of(score, member), named::element_of(member, &[]).len())
+    }
+    /// Pops so many members into the answer, each behind `head` if there is one, and saves the set.
+    fn pop_into(mut self, run: &mut Run<'_, '_>, is_max: bool, count: u64, head: Option<Item<'_>>) -> Done {
+        let (mut walk, takes_all) = (self.0.walk(self.span(), is_max, count), count >= self.0.length());
+        while let Some((score, member)) = walk.next(run.draft)?.map(member_in).transpose()? {
+            head.map(|head| run.out.push(head)).transpose()?;
+            run.out.bulk(&member)?;
+            run.out.score(score)?;
+            self.0.shape.marks[if is_max { GREATEST } else { LEAST }] = score.0;
+            if takes_all && count > 1 { self.0.clear() } else { self.remove(run.draft, &member, score)? }
+        }
+        self.0.save(run.draft)
+    }
+    /// Replaces whatever the key of the first argument holds, and answers with the number of members.
+    fn store(run: &mut Run<'_, '_>, members: Vec<(Score, Bytes)>) -> Done {
+        let mut target = SortedSet(Collection::replacing(run.draft, run.args.get(0), KIND)?);
+        members.iter().try_for_each(|(score, member)| target.set(run.draft, member, *score, None))?;
+        run.save(target.0, members.len() as u64)
+    }
+}
+
+/// `ZADD` and `ZINCRBY`.
+fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
+    let (args, mut first, mut flags) = (run.args, 1, [false, false, false, false, false, increments]);
+    while let Some(flag) = ["nx", "xx", "gt", "lt", "ch", "incr"].iter().position(|word| args.is(first, word))
+    {
+        (flags[flag], first) = (true, first + 1);
+    }
+    let ([only_new, only_known, only_greater, only_less, counts_changed, increments], rest) =
+        (flags, args.from(first).len());
+    match () {
+        () if rest == 0 || rest % 2 == 1 => Err(SYNTAX),
+        () if only_new && only_known => {
+            Err(Fail::error("ERR XX and NX options at the same time are not compatible"))
+        }
+        () if u8::from(only_new) + u8::from(only_greater) + u8::from(only_less) > 1 => {
+            Err(Fail::error("ERR GT, LT, and/or NX options at the same time are not compatible"))
+        }
+        () if increments && rest > 2 => {
+            Err(Fail::error("ERR INCR option supports a single increment-element pair"))
+        }
+        () => Ok(()),
+    }?;
+    let pair = |at| Ok((Score::parse(args.get(at)).ok_or(NOT_A_FLOAT)?, args.get(at + 1)));
+    let pairs = (first..args.len()).step_by(2).map(pair).collect::<Done<SmallVec<[_; 2]>>>()?;
+    let (mut set, mut count, mut last) = (SortedSet::open(run, 0)?, 0, None);
+    for (mut score, member) in pairs {
+        let old = set.score_of(run.draft, member)?;
+        if if old.is_some() { only_new } else { only_known } {
+            continue;
+        }
+        if let Some(old) = old.filter(|_| increments) {
+            score = old.plus(score).ok_or(Fail::error("ERR resulting score is not a number (NaN)"))?;
+        }
+        if old.is_some_and(|old| (only_greater && score <= old) || (only_less && score >= old)) {
+            continue;
+        }
+        last = Some(score);
+        if old != last {
+            set.set(run.draft, member, score, old)?;
+            count += u64::from(old.is_none() || counts_changed);
+        }
+    }
+    set.0.save(run.draft)?;
+    if increments { run.out.push(item_of(last)) } else { run.out.count(count) }
+}
+
+fn item_of(score: Option<Score>) -> Item<'static> {
+    score.map_or(Item::Null, |score| Item::Double(score.bits()))
+}
+
+fn remove(run: &mut Run<'_, '_>) -> Done {
+    let (mut set, mut count) = (SortedSet::open(run, 0)?, 0);
+    for member in run.args.from(1) {
+        if let Some(score) = set.score_of(run.draft, member)? {
+            set.remove(run.draft, member, score)?;
+            count += 1;
+        }
+    }
+    run.save(set.0, count)
+}
+
+fn scores(run: &mut Run<'_, '_>, are_many: bool) -> Done {
+    let (set, mut members) = (SortedSet::open(run, 0)?, run.args.from(1));
+    if are_many {
+        run.out.begin(Item::Array, members.len() as u64)?;
+    }
+    members.try_for_each(|member| run.out.push(item_of(set.score_of(run.draft, member)?)))
+}
+
+fn rank(run: &mut Run<'_, '_>, reverse: bool) -> Done {
+    let has_score = match run.args.len() {
+        2 => false,
+        3 if run.args.is(2, "withscore") => true,
+        3 => return Err(SYNTAX),
+        _ => return Err(run.args.wrong_arity()),
+    };
+    let (set, member) = (SortedSet::open(run, 0)?, run.args.get(1));
+    let Some(score) = set.score_of(run.draft, member)? else {
+        return run.out.push(if has_score { Item::NullArray } else { Item::Null });
+    };
+    let (key, Span { from, to }) = (key_of(score, member), set.span());
+    let sides = [Span { from, to: Bytes::copy_from_slice(&key) }, Span { from: after(&key), to }];
+    // Both sides are counted in turns, until the smaller one ends.
+    let (mut walks, mut counts) = (sides.map(|span| set.0.walk(span, false, u64::MAX)), [0; 2]);
+    let mut side = 0;
+    while walks[side].next(run.draft)?.is_some() {
+        counts[side] += 1;
+        side = 1 - side;
+    }
+    let rank =
+        if (side == 1) == reverse { counts[side] } else { set.0.length().saturating_sub(counts[side] + 1) };
+    if !has_score {
+        return run.out.count(rank);
+    }
+    run.out.push(Item::Array(2))?;
+    run.out.count(rank)?;
+    run.out.score(score)
+}
+
+fn pop(run: &mut Run<'_, '_>, is_max: bool) -> Done {
+    let count = match run.args.len() {
+        1 => None,
+        2 => Some(run.args.at_least(1, 0, NOT_POSITIVE)?),
+        _ => return Err(SYNTAX),
+    };
+    let set = SortedSet::open(run, 0)?;
+    let popped = count.unwrap_or(1).min(set.0.length());
+    match count {
+        Some(_) => run.out.begin(Item::Pairs, popped)?,
+        None => run.out.begin(Item::Array, 2 * popped)?,
+    }
+    set.pop_into(run, is_max, popped, count.map(|_| Item::Pair))
+}
+
+/// The first of these keys that is there. The answer, an array of that size, begins with it, or says that there is none.
+fn first_of<'a>(run: &mut Run<'a, '_>, keys: Range<usize>, size: u32) -> Done<Option<SortedSet<'a>>> {
+    for at in keys {
+        let set = SortedSet::open(run, at)?;
+        if set.0.exists() {
+            run.out.push(Item::Array(size))?;
+            return run.out.bulk(run.args.get(at)).map(|()| Some(set));
+        }
+    }
+    run.out.push(Item::NullArray).map(|()| None)
+}
+
+fn pop_first(run: &mut Run<'_, '_>, is_max: bool) -> Done {
+    let last = run.args.len().saturating_sub(1);
+    run.args.timeout_ms(last)?;
+    first_of(run, 0..last, 3)?.map_or(Ok(()), |set| set.pop_into(run, is_max, 1, None))
+}
+
+/// `ZMPOP` and `BZMPOP`, whose number of keys is the argument `at`.
+fn pop_many(run: &mut Run<'_, '_>, at: usize) -> Done {
+    let (keys, is_max, count) = run.args.pop_of_many(at, ["min", "max"])?;
+    if at > 0 {
+        run.args.timeout_ms(0)?;
+    }
+    let Some(set) = first_of(run, keys, 2)? else { return Ok(()) };
+    let count = count.min(set.0.length());
+    run.out.begin(Item::Array, count)?;
+    set.pop_into(run, is_max, count, Some(Item::Array(2)))
+}

@@ -1,0 +1,166 @@
+//! What other connections can see of a client, with `CLIENT LIST`, and do to it.
+
+use super::table::CommandId;
+use crate::access::Actor;
+use crate::pubsub::Address;
+use crate::resp::Protocol;
+use kvorum_core::base::{KeyspaceId, Micros};
+use std::net::SocketAddr;
+use std::num::NonZeroU8;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+/// Why a blocking command ends before its time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Interruption {
+    /// `CLIENT UNBLOCK`: as if its time were over.
+    Timeout,
+    /// `CLIENT UNBLOCK … ERROR`.
+    Error,
+    /// Its client has hung up or lost its rights, or the node stops. The connection closes without an answer.
+    Close,
+}
+
+/// What other connections may know of a client.
+#[derive(Debug)]
+pub struct ClientInfo {
+    /// Counts connections of the node from 1.
+    pub id: u64,
+    /// Its address.
+    pub addr: SocketAddr,
+    /// The address it reached.
+    pub laddr: SocketAddr,
+    /// Where its connection is.
+    pub address: Address,
+    /// When it came.
+    pub since: Instant,
+    /// What it said of itself.
+    names: Mutex<Names>,
+    /// The [`CommandId`] of its latest command; 0 if that is unknown.
+    last_command: AtomicU8,
+    /// When that came, on the wall clock.
+    last_at_us: AtomicU64,
+    /// Its command waits for elements.
+    is_blocked: AtomicBool,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Names {
+    name: String,
+    user: String,
+    library: String,
+    library_version: String,
+    resp: u8,
+    keyspace: u8,
+    /// By topic.
+    subscription_counts: [usize; 3],
+}
+
+impl ClientInfo {
+    /// A client that has just come.
+    pub fn new(address: Address, addr: SocketAddr, laddr: SocketAddr) -> ClientInfo {
+        let names = Mutex::new(Names { resp: 2, ..Names::default() });
+        ClientInfo {
+            id: address.id,
+            addr,
+            laddr,
+            address,
+            since: Instant::now(),
+            names,
+            last_command: 0.into(),
+            last_at_us: 0.into(),
+            is_blocked: false.into(),
+        }
+    }
+    /// Notes its latest command, and the time on the wall clock.
+    #[inline]
+    pub fn note_command(&self, command: Option<CommandId>, at: Micros) {
+        self.last_command.store(command.map_or(0, |id| id.0.get()), Ordering::Relaxed);
+        self.last_at_us.store(at.0, Ordering::Relaxed);
+    }
+    /// Whether its command waits for elements.
+    pub fn is_blocked(&self) -> bool {
+        self.is_blocked.load(Ordering::Relaxed)
+    }
+    pub(super) fn set_blocked(&self, is_blocked: bool) {
+        self.is_blocked.store(is_blocked, Ordering::Relaxed);
+    }
+    /// The user that it is logged in as.
+    pub fn user(&self) -> String {
+        self.with(|names| names.user.clone())
+    }
+    /// Who it is, for the log.
+    pub fn actor(&self) -> Actor {
+        Actor { user: self.user(), address: self.addr.ip() }
+    }
+    fn with<T>(&self, use_names: impl FnOnce(&mut Names) -> T) -> T {
+        use_names(&mut self.names.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+    /// Whether it subscribes to anything.
+    pub fn is_subscriber(&self) -> bool {
+        self.with(|names| names.subscription_counts != [0; 3])
+    }
+    /// The name it gave itself.
+    pub fn name(&self) -> String {
+        self.with(|names| names.name.clone())
+    }
+    /// Takes a name.
+    pub fn set_name(&self, name: String) {
+        self.with(|names| names.name = name);
+    }
+    /// Takes the name of its library.
+    pub fn set_library(&self, library: String) {
+        self.with(|names| names.library = library);
+    }
+    /// Whether its library has said that it is this one.
+    pub fn is_of_library(&self, name: &str) -> bool {
+        self.with(|names| names.library.starts_with(name))
+    }
+    /// Takes the version of its library.
+    pub fn set_library_version(&self, version: String) {
+        self.with(|names| names.library_version = version);
+    }
+    /// Takes the protocol version it speaks.
+    pub fn set_protocol(&self, protocol: Protocol) {
+        self.with(|names| names.resp = if protocol == Protocol::V3 { 3 } else { 2 });
+    }
+    pub(super) fn set_user(&self, user: &str) {
+        self.with(|names| names.user = user.into());
+    }
+    pub(super) fn set_subscription_counts(&self, counts: [usize; 3]) {
+        self.with(|names| names.subscription_counts = counts);
+    }
+    /// Takes the keyspace that it has chosen.
+    pub fn set_keyspace(&self, keyspace: KeyspaceId) {
+        self.with(|names| names.keyspace = keyspace.0);
+    }
+    /// As `CLIENT LIST` shows it.
+    pub fn line(&self, now_us: u64) -> String {
+        let age = self.since.elapsed().as_secs();
+        let idle = (now_us.saturating_sub(self.last_at_us.load(Ordering::Relaxed)) / 1_000_000).min(age);
+        let command = NonZeroU8::new(self.last_command.load(Ordering::Relaxed))
+            .map_or("NULL", |id| CommandId(id).spec().name);
+        let Names {
+            name,
+            user,
+            library,
+            library_version,
+            resp,
+            keyspace,
+            subscription_counts: [sub, psub, ssub],
+        } = self.with(|names| names.clone());
+        let flags = match (sub + psub + ssub > 0, self.is_blocked()) {
+            (true, true) => "Pb",
+            (true, false) => "P",
+            (false, true) => "b",
+            (false, false) => "N",
+        };
+        format!(
+            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub={sub} psub={psub} ssub={ssub} multi=-1 \
+             watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
+             user={user} redir=-1 resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
+            self.id, self.addr, self.laddr,
+        )
+    }
+}

@@ -1,0 +1,150 @@
+//! Plans the commands on keys. The core knows what each does (`value/commands`); this file chooses how it is asked.
+//!
+//! In a strong keyspace a command for one key is a request of the pipeline. One for several keys, or one that takes many elements, is a step
+//! of its own, for which room is made first. In an available keyspace a command is what its row says: a read, or one of three writes.
+
+use super::answer::{Answer, SiblingsOf};
+use super::arguments::{CommandError, err};
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::scope::{KEY_COUNT_MAX, Scope, needs_strong};
+use super::session::Session;
+use super::table::Spec;
+use super::task::{Blocking, KeyByKey, OneStep, Rename, Task, TaskKind};
+use crate::resp::Args;
+use bytes::Bytes;
+use kvorum_core::data::Op;
+use kvorum_core::value::{Available, Call, Command, Effect, Response, Split, Transaction};
+use std::sync::Arc;
+
+/// A read whose answer is larger is repeated when there is room for it.
+const READ_ANSWER_BYTES: u32 = 64 << 10;
+
+/// The call that a command is, if the core runs it.
+#[inline]
+pub fn call_of(spec: &Spec, args: Args<'_>) -> Result<Option<Arc<Call>>, CommandError> {
+    match spec.description_for(args.get(1)).definition {
+        Some(row) if row.takes(args.len()) => Ok(Some(Arc::new(Call::new(row, args.from(1).iter())))),
+        Some(row) => Err(err(format!("wrong number of arguments for '{}' command", row.name))),
+        None => Ok(None),
+    }
+}
+
+/// Refuses a call whose arguments are wrong whatever its keys hold.
+pub fn check_arguments(call: &Call, session: &Session, now_ms: u64) -> Result<(), CommandError> {
+    let wrong = call.wrong_argument(session.keyspace, now_ms);
+    wrong
+        .as_ref()
+        .and_then(Response::as_error)
+        .map_or(Ok(()), |text| Err(error_of(&String::from_utf8_lossy(text))))
+}
+
+/// The core's error about an argument.
+fn error_of(text: &str) -> CommandError {
+    err(text.strip_prefix("ERR ").unwrap_or(text).to_owned())
+}
+
+/// Decides how a call is asked. Without `may_wait` a blocking command answers at once.
+#[inline]
+pub fn plan(
+    call: Arc<Call>,
+    may_wait: bool,
+    session: &Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Result<Plan, CommandError> {
+    let (scope, waiting) = (Scope::of(session, node), call.waiting());
+    let (key, key_count) = (call.key().cloned(), call.keys().len());
+    match key {
+        Some(key) if call.definition.name == "get" => {
+            Ok(Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Value })
+        }
+        _ if scope == Scope::Nothing => available(call, key.unwrap_or_default(), session, now_ms),
+        None => check_arguments(&call, session, now_ms).and(Err(err("syntax error"))),
+        _ if key_count == 1 && waiting.is_none() && !call.takes_many() => {
+            let is_read = call.effect == Effect::Reads;
+            let mut transaction = Box::new(Transaction::of([Command::Call(call)]));
+            if is_read {
+                transaction.answer_bytes_max = READ_ANSWER_BYTES;
+            }
+            Ok(Plan::Ask { op: Op::Run(transaction), answer: Answer::Response })
+        }
+        _ => {
+            let checked = scope.check(call.keys().map(|key| &key[..]));
+            if call.definition.is_basic && (checked.is_err() || call.definition.split.is_some()) {
+                check_arguments(&call, session, now_ms)?;
+            }
+            let (is_one_step, parts) = (checked.is_ok(), in_parts(&call, true));
+            let waiting = waiting.map(|it| if may_wait { it } else { it.at_once() });
+            Ok(Plan::Run(match (waiting, parts) {
+                (Some(waiting), _) if waiting.timeout_ms != Some(0) || !is_one_step => {
+                    // Only a pop can go through its keys one at a time.
+                    if call.effect != Effect::Takes || waiting.key_count < key_count {
+                        checked?;
+                    }
+                    let blocking = Blocking::new(call, waiting, is_one_step, session, node)?;
+                    Task::boxed(TaskKind::Blocking(Box::new(blocking)))
+                }
+                (_, Some(parts)) if is_one_step && key_count <= KEY_COUNT_MAX => step_of(call).or_else(parts),
+                (_, Some(parts)) => parts,
+                _ => checked.map(|()| step_of(call))?,
+            }))
+        }
+    }
+}
+
+/// What runs a call whose keys cannot change in one step, if anything does.
+fn in_parts(call: &Arc<Call>, is_strong: bool) -> Option<Box<Task>> {
+    Some(Task::boxed(match call.definition.split? {
+        Split::Move => {
+            let mut keys = call.keys().cloned();
+            TaskKind::Rename(Box::new(Rename::new(keys.next()?, keys.next()?)))
+        }
+        _ => TaskKind::KeyByKey(KeyByKey::new(call.clone(), is_strong)),
+    }))
+}
+
+fn available(call: Arc<Call>, key: Bytes, session: &Session, now_ms: u64) -> Result<Plan, CommandError> {
+    let asked = call.available(now_ms).map_err(|text| error_of(&text))?.ok_or_else(needs_strong)?;
+    // `MGET` shares the bytes of its values only that way.
+    if call.keys().len() > 1 || call.definition.split == Some(Split::Values) {
+        check_arguments(&call, session, now_ms)?;
+        return in_parts(&call, false).map(Plan::Run).ok_or_else(needs_strong);
+    }
+    let (op, answer) = match asked {
+        Available::Read => (Op::Get { key, r: None }, Answer::Read(call)),
+        Available::Siblings(options) => {
+            let asked = SiblingsOf {
+                key: key.clone(),
+                with_context: options.with_context,
+                keyspace: session.keyspace,
+            };
+            (Op::Get { key, r: options.votes }, Answer::Siblings(Box::new(asked)))
+        }
+        Available::Put(value, expiry, options) => {
+            let answer = if options.is_some() { Answer::Written } else { Answer::Ok };
+            let options = options.unwrap_or_default();
+            (Op::Put { key, value, context: options.context, expiry, w: options.votes }, answer)
+        }
+        Available::Delete(options) => {
+            let answer = if options.is_some() { Answer::Written } else { Answer::Existed };
+            let options = options.unwrap_or_default();
+            (Op::Delete { key, context: options.context, w: options.votes }, answer)
+        }
+        Available::Expire(expiry, when) => (Op::Expire { key, expiry, when }, Answer::Existed),
+        Available::ReadThenExpire(expiry) => {
+            return Ok(Plan::Run(Task::boxed(TaskKind::GetThenExpire { key, expiry, value: None, step: 0 })));
+        }
+    };
+    Ok(Plan::Ask { op, answer })
+}
+
+fn step_of(call: Arc<Call>) -> Box<Task> {
+    Task::of_step(OneStep::of(Command::Call(call)))
+}
+
+/// The same request as a step of its own, if its answer may hold data of any size.
+pub fn with_room(op: &Op) -> Option<Box<Task>> {
+    let call = op.only_call().filter(|call| !matches!(call.effect, Effect::Adds | Effect::Removes))?;
+    Some(step_of(call.clone()))
+}

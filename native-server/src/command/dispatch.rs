@@ -1,0 +1,74 @@
+//! Where the data thread comes in with a command, and with the end of an admin call.
+
+use super::admin_call::AdminCallDone;
+use super::answer::Answer;
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::session::Session;
+use super::table::{CommandId, Verb, find};
+use super::{login, route, transaction};
+use crate::resp::{Args, Replies};
+use bytes::Bytes;
+use kvorum_core::data::{Expiry, Op};
+
+/// Decides what is to be done about a command. What can be answered from what this thread knows is appended to `out`.
+#[inline]
+pub fn plan(
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    out: &mut Replies<'_>,
+) -> (Option<CommandId>, Plan) {
+    let spec = find(args.get(0));
+    let planned = match spec {
+        None if route::is_http(args.get(0)) => Ok(Plan::HangUp),
+        _ if session.queue.is_some() && !spec.is_some_and(transaction::is_never_queued) => {
+            transaction::queue(spec, args, session, node, now_ms, out)
+        }
+        _ => route::admit(spec, args, session, node).and_then(|spec| match spec.verb {
+            Verb::Multi | Verb::Exec | Verb::Discard | Verb::Watch | Verb::Unwatch => {
+                transaction::plan(spec.verb, args, session, node, now_ms, out)
+            }
+            _ => route::plan(spec, args, session, node, now_ms, out),
+        }),
+    };
+    let plan = planned.unwrap_or_else(|error| {
+        out.error(error.code, &error.message);
+        Plan::Answered
+    });
+    (spec.map(|spec| spec.id), plan)
+}
+
+/// The request for `GET key` and `SET key value`, which are most of all commands; `None` if [`plan`] has to be asked. Inlined, this builds
+/// the request where it is needed, while a [`Plan`] is copied on its way out of several functions.
+#[inline(always)]
+pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, Answer)> {
+    if session.queue.is_some() || session.is_restricted() || session.subscriptions().is_some() {
+        return None;
+    }
+    let word = |at| Bytes::copy_from_slice(args.get(at));
+    match (args.get(0), args.len()) {
+        (b"GET" | b"get", 2) => Some((CommandId::GET, Op::Get { key: word(1), r: None }, Answer::Value)),
+        (b"SET" | b"set", 3) => {
+            let op = Op::Put { key: word(1), value: word(2), context: None, expiry: Expiry::Never, w: None };
+            Some((CommandId::SET, op, Answer::Ok))
+        }
+        _ => None,
+    }
+}
+
+impl AdminCallDone {
+    /// Answers the command that waited.
+    pub fn answer(self, session: &mut Session, node: &dyn NodeFacts, out: &mut Replies<'_>) {
+        match self {
+            AdminCallDone::Checked(given, outcome, hello) => {
+                login::finish(&given, outcome, hello, session, node, out)
+            }
+            AdminCallDone::Set => out.ok(),
+            AdminCallDone::Deleted(count) => out.integer(count as i64),
+            AdminCallDone::Counted(census, counts) => census.encode(&counts, out),
+            AdminCallDone::Failed(error) => out.error(error.code, &error.message),
+        }
+    }
+}

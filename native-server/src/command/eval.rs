@@ -1,0 +1,90 @@
+//! Plans `EVAL` and its kin: a script is a command of a strong keyspace, which the proposer of its journal runs once.
+
+use super::arguments::{CommandError, err, integer, is, syntax, unknown_subcommand};
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::scope::Scope;
+use super::script::{Invocation, LocalRun, Scripts, check};
+use super::session::Session;
+use super::table::{Spec, Verb};
+use super::task::{OneStep, Task};
+use crate::resp::{Args, Replies};
+use bytes::Bytes;
+use kvorum_core::value::Command;
+
+/// `EVAL`, `EVALSHA` and `SCRIPT`.
+pub fn plan(
+    spec: &'static Spec,
+    args: Args<'_>,
+    session: &Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    out: &mut Replies<'_>,
+) -> Result<Plan, CommandError> {
+    let scripts = Scripts::of_process();
+    if spec.verb == Verb::Script {
+        scripts_command(spec, args, scripts, out)?;
+        return Ok(Plan::Answered);
+    }
+    let count = integer(args.get(2))?;
+    let keys = usize::try_from(count).map_err(|_| err("Number of keys can't be negative"))?;
+    if keys > args.len() - 3 {
+        return Err(err("Number of keys can't be greater than number of args"));
+    }
+    let (only_reads, scope) = (matches!(spec.verb, Verb::EvalRo | Verb::EvalShaRo), Scope::of(session, node));
+    if !(only_reads && keys == 1) {
+        scope.check(args.from(3).iter().take(keys))?;
+    }
+    let script = match spec.verb {
+        Verb::Eval | Verb::EvalRo => scripts.load(args.get(1), false)?,
+        _ => scripts.get(args.get(1)).ok_or(CommandError {
+            code: "NOSCRIPT",
+            message: "No matching script. Please use EVAL.".into(),
+        })?,
+    };
+    let user = session.login().filter(|_| session.is_restricted()).map(|login| login.user.name.as_str());
+    let call = Invocation {
+        script: &script,
+        is_read_only: only_reads || script.is_read_only()?,
+        protocol: session.protocol,
+        user,
+    };
+    let call =
+        call.with(args.from(3).iter().take(keys).map(Bytes::copy_from_slice).collect(), args.from(3 + keys));
+    let has_journal = scope == Scope::Keyspace || (scope == Scope::Slot && keys > 0);
+    let local = (!has_journal).then(|| {
+        let user = session.login().map(|login| login.user.clone());
+        LocalRun::new(call.keys.first().cloned(), user, node.settings().channels.clone(), now_ms)
+    });
+    Ok(Plan::Run(Task::of_step(OneStep::of(Command::Script(Box::new(call))).run_by(local))))
+}
+
+fn scripts_command(
+    spec: &Spec,
+    args: Args<'_>,
+    scripts: &Scripts,
+    out: &mut Replies<'_>,
+) -> Result<(), CommandError> {
+    match args.get(1) {
+        word if is(word, "load") && args.len() == 3 => {
+            let script = scripts.load(args.get(2), false)?;
+            script.is_read_only()?;
+            check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
+            out.bulk(scripts.load(args.get(2), true)?.name.as_bytes());
+        }
+        word if is(word, "exists") && args.len() > 2 => {
+            out.array(args.len() - 2);
+            args.from(2).iter().for_each(|name| out.integer(i64::from(scripts.get(name).is_some())));
+        }
+        word if is(word, "flush") => {
+            let option = args.get(2);
+            if args.len() > 3 || (args.len() == 3 && !is(option, "async") && !is(option, "sync")) {
+                return Err(syntax());
+            }
+            scripts.clear();
+            out.ok();
+        }
+        _ => return Err(unknown_subcommand(spec, args)),
+    }
+    Ok(())
+}

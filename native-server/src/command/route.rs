@@ -1,0 +1,121 @@
+//! Checks that a client may send a command, and hands it to the module that plans it.
+
+use super::answer::Answer;
+use super::arguments::{CommandError, err, is, quoted_beginning, unknown_subcommand};
+use super::description::unsupported;
+use super::node::NodeFacts;
+use super::plan::Plan;
+use super::session::Session;
+use super::table::{Spec, Verb};
+use super::{acl, data, eval, keyspace, local, login, pubsub, rights};
+use crate::resp::{Args, Replies};
+use bytes::Bytes;
+use kvorum_core::data::Op;
+
+/// Refuses a command that is unknown, that has the wrong number of arguments, or that this client may not send now.
+#[inline]
+pub fn admit(
+    spec: Option<&'static Spec>,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+) -> Result<&'static Spec, CommandError> {
+    let spec = spec.ok_or_else(|| unknown(args, session))?;
+    if session.is_restricted() {
+        rights::check(spec, args, session, node)?;
+    }
+    if !spec.takes(args.len()) {
+        return Err(err(format!("wrong number of arguments for '{}' command", spec.name)));
+    }
+    if session.only_listens() {
+        pubsub::check_subscribed(spec, args)?;
+    }
+    Ok(spec)
+}
+
+/// Whether this begins a line of an HTTP request that could carry commands. A web page can have a browser send one to this
+/// port, and its body would run as inline commands; as in Redis, either word ends the connection before it comes to that.
+pub fn is_http(word: &[u8]) -> bool {
+    is(word, "post") || is(word, "host:")
+}
+
+#[cold]
+fn unknown(args: Args<'_>, session: &Session) -> CommandError {
+    if session.login().is_none() {
+        return rights::not_logged_in();
+    }
+    let name = String::from_utf8_lossy(&args.get(0)[..args.get(0).len().min(128)]);
+    err(unsupported(args.get(0)).unwrap_or_else(|| {
+        format!("unknown command '{name}', with args beginning with: {}", quoted_beginning(args.from(1)))
+    }))
+}
+
+/// Plans a command that was admitted, other than `MULTI` and its kin.
+#[inline]
+pub fn plan(
+    spec: &'static Spec,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    out: &mut Replies<'_>,
+) -> Result<Plan, CommandError> {
+    match data::call_of(spec, args)? {
+        Some(call) => data::plan(call, true, session, node, now_ms),
+        None => plan_own(spec, args, session, node, now_ms, out),
+    }
+}
+
+/// A command whose code is in the server.
+fn plan_own(
+    spec: &'static Spec,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    out: &mut Replies<'_>,
+) -> Result<Plan, CommandError> {
+    match spec.verb {
+        Verb::Cluster
+        | Verb::Client
+        | Verb::Config
+        | Verb::Command
+        | Verb::Object
+        | Verb::Memory
+        | Verb::SlowLog
+        | Verb::Acl
+        | Verb::PubSub
+        | Verb::Script
+            if is(args.get(1), "help") =>
+        {
+            local::help(spec, args, out).map(Plan::from)
+        }
+        Verb::KvExplain => Ok(Plan::Ask {
+            op: Op::Explain { key: Bytes::copy_from_slice(args.get(1)) },
+            answer: Answer::Explained,
+        }),
+        Verb::Object | Verb::Memory => Err(unknown_subcommand(spec, args)),
+        Verb::Scan | Verb::Keys | Verb::RandomKey | Verb::DbSize | Verb::FlushDb | Verb::FlushAll => {
+            keyspace::plan(spec, args, session, node)
+        }
+        Verb::Cluster if is(args.get(1), "countkeysinslot") && args.len() == 3 => {
+            keyspace::count_in_slot(args, node)
+        }
+        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
+            eval::plan(spec, args, session, node, now_ms, out)
+        }
+        Verb::Publish
+        | Verb::SPublish
+        | Verb::Subscribe
+        | Verb::PSubscribe
+        | Verb::SSubscribe
+        | Verb::Unsubscribe
+        | Verb::PUnsubscribe
+        | Verb::SUnsubscribe
+        | Verb::PubSub => pubsub::plan(spec, args, session, node, out),
+        Verb::Auth => login::auth(args, session, node, out),
+        Verb::Hello => login::hello(args, session, node, out),
+        Verb::Acl => acl::plan(spec, args, session, node, out),
+        _ => local::run(spec, args, session, node, out).map(Plan::from),
+    }
+}

@@ -1,0 +1,106 @@
+//! A command whose keys cannot change in one step, as one request for each key.
+
+use super::GET_BYTES_MAX;
+use crate::command::answer::{Moment, run_on};
+use crate::resp::Replies;
+use bytes::Bytes;
+use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::value::{Available, Call, Kind, Response, Split};
+use kvorum_core::version::Sibling;
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// The requests of such a command, and what their replies add up to.
+#[derive(Debug)]
+pub struct KeyByKey {
+    call: Arc<Call>,
+    is_strong: bool,
+    /// The numbers of the keys that are still to be asked, the next one last. `None` until it begins: most are only the fallback of a step.
+    left: Option<Vec<u32>>,
+    /// By the number of the key.
+    values: Vec<Option<Bytes>>,
+    value_bytes: usize,
+    sum: i64,
+}
+
+impl KeyByKey {
+    /// One that has asked nothing yet.
+    pub fn new(call: Arc<Call>, is_strong: bool) -> KeyByKey {
+        KeyByKey { call, is_strong, left: None, values: Vec::new(), value_bytes: 0, sum: 0 }
+    }
+    pub(super) fn call(&self) -> &Call {
+        &self.call
+    }
+    pub(super) fn keeps_values(&self) -> bool {
+        self.call.definition.split == Some(Split::Values)
+    }
+    pub(super) fn answer_bytes(&self) -> usize {
+        if self.values.is_empty() { 0 } else { self.value_bytes }
+    }
+    fn begin(&mut self) -> Vec<u32> {
+        let (keys, mut seen): (Vec<&Bytes>, _) = (self.call.keys().collect(), HashSet::new());
+        if self.keeps_values() {
+            self.values = vec![None; keys.len()];
+        }
+        // Only the last value of a key is written, because shards may finish two puts in either order.
+        let is_asked = |number: &u32| {
+            self.call.definition.split != Some(Split::Pairs) || seen.insert(keys[*number as usize])
+        };
+        (0..keys.len() as u32).rev().filter(is_asked).collect()
+    }
+    pub(super) fn pull(&mut self) -> Option<(u32, Op)> {
+        if self.left.is_none() {
+            self.left = Some(self.begin());
+        }
+        let number = self.left.as_mut()?.pop()?;
+        let part = self.call.part(number as usize)?;
+        let key = part.key()?.clone();
+        let op = match part.available(0) {
+            Ok(Some(Available::Put(value, expiry, _))) => {
+                Op::Put { key, value, context: None, expiry, w: None }
+            }
+            Ok(Some(Available::Delete(_))) => Op::Delete { key, context: None, w: None },
+            _ if self.is_strong && !self.keeps_values() => Op::call(part),
+            _ => Op::Get { key, r: None },
+        };
+        Some((number, op))
+    }
+    /// Takes a reply that is no refusal. `Err`: the answer is too large.
+    pub(super) fn on_reply(&mut self, number: u32, reply: &Reply, moment: Moment) -> Result<(), Refusal> {
+        let count_in = |response: &Response| if let Response::Integer(count) = response { *count } else { 0 };
+        match reply {
+            Reply::Read(read) if self.keeps_values() => {
+                let value =
+                    read.winner(moment.now_ms).and_then(Sibling::value).filter(|_| read.kind == Kind::String);
+                self.value_bytes += value.map_or(0, Bytes::len);
+                self.values.get_mut(number as usize).into_iter().for_each(|place| *place = value.cloned());
+            }
+            Reply::Read(read) => {
+                self.sum +=
+                    self.call.part(number as usize).map_or(0, |part| count_in(&run_on(&part, read, moment)));
+            }
+            Reply::Written(written) => self.sum += i64::from(written.existed),
+            _ => self.sum += reply.response().map_or(0, count_in),
+        }
+        if self.value_bytes > GET_BYTES_MAX {
+            self.values.clear();
+            return Err(Refusal::Invalid("the values total more than 512 MiB; ask for fewer keys at once"));
+        }
+        Ok(())
+    }
+    pub(super) fn encode(&self, out: &mut Replies<'_>) {
+        match self.call.definition.split {
+            Some(Split::Values) => {
+                out.array(self.values.len());
+                for value in &self.values {
+                    match value {
+                        Some(value) => out.value(value),
+                        None => out.null(),
+                    }
+                }
+            }
+            Some(Split::Sum) => out.integer(self.sum),
+            _ => out.ok(),
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Commands that take effect as one step of a strong keyspace: a command for several keys of one slot, a script, or a `MULTI`.
+//!
+//! The proposer does nothing if the answer is larger than the room that the client has been given. Then the step is asked again once
+//! there is room.
+
+use crate::command::answer::{Moment, UNEXPECTED, encode, note_version};
+use crate::command::messages::{encoded_count, take_publications};
+use crate::command::script::{LocalRun, may_publish};
+use crate::command::session::Watched;
+use crate::pubsub::Publication;
+use crate::resp::Replies;
+use bytes::Bytes;
+use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::value::{ANSWER_BYTES_MAX, Command, Response, Transaction};
+use std::ops::ControlFlow;
+
+/// The room that every step has for its answer, and what each of its commands adds.
+const ANSWER_BYTES: u32 = 64 << 10;
+const COMMAND_ANSWER_BYTES: u32 = 128;
+
+/// The answer to one command of a `MULTI`.
+#[derive(Debug)]
+pub enum Part {
+    /// It is known already.
+    Encoded(Vec<u8>),
+    /// It is the next response.
+    Response,
+    /// The number of receivers of a message, which goes out when the step is done.
+    Publish(Publication),
+}
+
+/// How the responses make one answer.
+#[derive(Debug)]
+pub enum Shape {
+    /// The only response is the answer.
+    Bare,
+    /// An array of these, or nothing if a watched key has changed.
+    Exec(Vec<Part>),
+    /// `OK`. They are the versions of these keys.
+    Watch(Vec<Watched>),
+}
+
+/// A step, from its request to its answer.
+#[derive(Debug)]
+pub struct OneStep {
+    transaction: Transaction,
+    /// Until it is first asked: a `WATCH` before it in a pipeline has no answer yet when this is planned.
+    watched: Vec<Watched>,
+    shape: Shape,
+    /// Set if this node runs it by itself.
+    local: Option<LocalRun>,
+    state: State,
+    /// Room that was given for the answer.
+    room_bytes: usize,
+}
+
+#[derive(Debug)]
+enum State {
+    Due,
+    Asked,
+    /// Its answer needs so much room.
+    Waits(u32),
+    Done(Vec<Response>),
+    /// A watched key has changed.
+    Changed,
+}
+
+impl OneStep {
+    /// One that has asked nothing yet.
+    pub fn new(commands: impl IntoIterator<Item = Command>, watched: Vec<Watched>, shape: Shape) -> OneStep {
+        let mut transaction = Transaction::of(commands);
+        transaction.answer_bytes_max =
+            ANSWER_BYTES + COMMAND_ANSWER_BYTES * transaction.commands.len() as u32;
+        OneStep { transaction, watched, shape, local: None, state: State::Due, room_bytes: 0 }
+    }
+    /// One command.
+    pub fn of(command: Command) -> OneStep {
+        OneStep::new([command], Vec::new(), Shape::Bare)
+    }
+    /// The same, run by this node.
+    pub fn run_by(self, local: Option<LocalRun>) -> OneStep {
+        OneStep { local, ..self }
+    }
+    /// The keys that it names.
+    pub fn keys(&self) -> Vec<&Bytes> {
+        self.transaction.keys().collect()
+    }
+    /// Its command, if it is one.
+    pub fn only_command(&self) -> Option<&Command> {
+        self.transaction.commands.first().filter(|_| matches!(self.shape, Shape::Bare))
+    }
+    fn parts(&self) -> &[Part] {
+        if let Shape::Exec(parts) = &self.shape { parts } else { &[] }
+    }
+    /// Memory that it holds for its answer.
+    pub fn answer_bytes(&self) -> usize {
+        let encoded = |part: &Part| if let Part::Encoded(bytes) = part { bytes.len() } else { 0 };
+        self.parts().iter().map(encoded).sum::<usize>()
+            + match &self.state {
+                State::Done(responses) => responses.iter().map(Response::byte_count).sum(),
+                State::Changed => 0,
+                _ => self.room_bytes,
+            }
+    }
+    /// The room that its answer still needs.
+    pub fn wanted_room(&self) -> Option<usize> {
+        if let State::Waits(bytes) = self.state {
+            Some((bytes as usize).saturating_sub(self.room_bytes))
+        } else {
+            None
+        }
+    }
+    /// There is that room now.
+    pub fn grant_room(&mut self) {
+        if let State::Waits(bytes) = self.state {
+            (self.transaction.answer_bytes_max, self.room_bytes, self.state) =
+                (bytes, bytes as usize, State::Due);
+        }
+    }
+    /// Whether the next [`OneStep::pull`] may run a script on this thread.
+    pub fn is_script_due(&self) -> bool {
+        self.local.is_some() && matches!(self.state, State::Due)
+    }
+    /// Whether it has more to do without a reply.
+    pub fn can_continue(&self) -> bool {
+        matches!(self.state, State::Due | State::Waits(_))
+    }
+    /// What to ask next. `Err`: it has ended with that.
+    pub fn pull(&mut self) -> Result<Option<Op>, Refusal> {
+        if !matches!(self.state, State::Due) {
+            return Ok(None);
+        }
+        self.state = State::Asked;
+        let versions =
+            self.watched.drain(..).map(|it| (it.key, it.version.get().copied().unwrap_or_default()));
+        self.transaction.watched.extend(versions);
+        match self.local.as_mut().map(|local| local.pull(&self.transaction)) {
+            None => Ok(Some(Op::Run(Box::new(self.transaction.clone())))),
+            Some(ControlFlow::Continue(op)) => Ok(Some(op)),
+            Some(ControlFlow::Break(reply)) => self.end(reply).map(|()| None),
+        }
+    }
+    /// Takes a reply. `Err`: it has ended with that.
+    pub fn on_reply(&mut self, reply: Reply, moment: Moment) -> Result<(), Refusal> {
+        let end = match &mut self.local {
+            Some(local) => local.on_reply(reply, moment),
+            None => Some(reply),
+        };
+        self.state = State::Due;
+        end.map_or(Ok(()), |reply| self.end(reply))
+    }
+    fn end(&mut self, reply: Reply) -> Result<(), Refusal> {
+        self.state = match reply {
+            Reply::Ran(responses) => State::Done(responses.into_vec()),
+            Reply::Changed => State::Changed,
+            // A little more, for the answer may grow meanwhile.
+            Reply::Refused(Refusal::AnswerTooLarge(bytes)) => {
+                State::Waits(bytes.saturating_add(bytes / 8).min(ANSWER_BYTES_MAX))
+            }
+            Reply::Refused(refusal) => {
+                self.state = State::Asked;
+                return Err(refusal);
+            }
+            _ => return Err(UNEXPECTED),
+        };
+        Ok(())
+    }
+    /// Whether it may have messages to send when it is done.
+    pub fn may_publish(&self) -> bool {
+        self.parts().iter().any(|part| matches!(part, Part::Publish(_)))
+            || self.transaction.commands.iter().any(may_publish)
+    }
+    /// Sends its messages in order, if it is done.
+    pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) {
+        let State::Done(responses) = &mut self.state else { return };
+        let parts =
+            if let Shape::Exec(parts) = &mut self.shape { &mut parts[..] } else { &mut [Part::Response] };
+        let mut responses = responses.iter_mut();
+        for part in parts {
+            match part {
+                Part::Encoded(_) => {}
+                Part::Publish(publication) => *part = Part::Encoded(encoded_count(send(publication.clone()))),
+                Part::Response => {
+                    if let Some(Response::Script(answer)) = responses.next() {
+                        take_publications(answer).into_iter().for_each(|publication| _ = send(publication));
+                    }
+                }
+            }
+        }
+    }
+    /// Appends the answer.
+    pub fn encode(&self, out: &mut Replies<'_>) {
+        let State::Done(responses) = &self.state else { return out.null_array() };
+        let mut responses = responses.iter();
+        match &self.shape {
+            Shape::Bare => responses.for_each(|response| encode(response, out)),
+            Shape::Exec(parts) => {
+                out.array(parts.len());
+                for part in parts {
+                    match part {
+                        Part::Encoded(bytes) => out.raw(bytes),
+                        Part::Response => encode(responses.next().unwrap_or(&Response::Null), out),
+                        Part::Publish(_) => out.error("ERR", "internal error: the message was not sent"),
+                    }
+                }
+            }
+            Shape::Watch(keys) => {
+                keys.iter().zip(responses).for_each(|(key, response)| note_version(&key.version, response));
+                out.ok();
+            }
+        }
+    }
+}
