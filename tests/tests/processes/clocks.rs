@@ -35,7 +35,7 @@ fn shift(node: &Node, hours: i64) {
 }
 
 /// Deletes a key and waits until garbage collection has removed it: so it has had its chance with all other keys too.
-fn wait_for_collection(node: &Node) {
+fn wait_for_gc(node: &Node) {
     let before = node.metric("kvorum_collected_cells_total");
     assert_eq!(node.client().ask(&["SET", "short", "lived"]).unwrap(), Reply::ok());
     assert_eq!(node.client().ask(&["DEL", "short"]).unwrap(), Reply::Integer(1));
@@ -62,7 +62,7 @@ fn a_clock_that_is_hours_ahead_erases_nothing_and_takes_no_writes_with_an_expiry
     until_true(PATIENCE, "it takes plain writes", || {
         cluster[2].client().ask(&["SET", "plain", "v"]).unwrap() == Reply::ok()
     });
-    wait_for_collection(&cluster[2]);
+    wait_for_gc(&cluster[2]);
     for database in 0..2 {
         until_all(&cluster[2], database, KEYS, &["GET"], &Reply::bulk("v"));
     }
@@ -84,15 +84,15 @@ fn a_node_alone_removes_nothing_by_a_clock_that_jumps_not_even_over_a_restart() 
     until_true(PATIENCE, "it takes writes", || {
         node.client().ask(&["SET", "plain", "v"]).unwrap() == Reply::ok()
     });
-    wait_for_collection(node);
+    wait_for_gc(node);
     node.kill();
     node.spawn(&["--bootstrap"]);
     node.wait_ready();
-    wait_for_collection(node);
+    wait_for_gc(node);
     shift(node, 0);
     for database in 0..2 {
         until_all(node, database, KEYS, &["GET"], &Reply::bulk("v"));
     }
     // The stamps of that time are still ahead, and do not hold up removal.
-    wait_for_collection(node);
+    wait_for_gc(node);
 }

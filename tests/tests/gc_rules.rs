@@ -1,4 +1,4 @@
-//! The rules by which members remove what is dead (`docs/internals/collection.md`), tried in every order of events: two
+//! The rules by which members remove what is dead (`docs/internals/gc.md`), tried in every order of events: two
 //! owners, a node that stands in for them, two writes, and an owner that is removed between two rounds. The functions of the
 //! core merge, refuse and remove the cells. Each rule is left out once, and that must show.
 
