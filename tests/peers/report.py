@@ -42,8 +42,9 @@ def environment():
     for name in ("fjall", "redb"):
         locked = re.search(rf'name = "{name}"\nversion = "(.+)"', lock)
         versions.append(f"{name} {locked.group(1)}")
+    kernel = re.match(r"[\d.]*", platform.release())[0]
     commit = first_line("git", "-C", HERE, "rev-parse", "--short=12", "HEAD")
-    return (f"{time.strftime('%Y-%m-%d', time.gmtime())}, commit {commit}; {len(peers.CORES)} cores of {cpu}, {memory} GiB, Linux {platform.release()}; "
+    return (f"{time.strftime('%Y-%m-%d', time.gmtime())}, commit {commit}; {len(peers.CORES)} cores of {cpu}, {memory} GiB, Linux {kernel}; "
             f"{', '.join(versions)}; load average {os.getloadavg()[2]:.1f} over the last 15 minutes, the bench itself included.")
 
 
@@ -71,7 +72,7 @@ def main(path):
     old = open(path).read()
     out = [
         "# Benchmark results", "",
-        "The full tables behind [the summary](../../docs/bench.md), which also has the method. `make bench` writes this file.", "",
+        "The full tables behind [the summary](../../docs/bench.md), with [the method](server-peers/README.md). `make bench` writes this file.", "",
         re.search(TARGETS, old)[0],
         "## Servers", "",
         environment(), "",

@@ -19,6 +19,18 @@ SLOW_DISK = ("disk of 500 µs: GETs / Kvrocks", "disk of 500 µs: SETs / Kvrocks
 # A ratio moves by about a tenth from run to run, so less is no difference.
 EVEN_MIN, EVEN_MAX = 0.9, 1.1
 
+# Rows of the targets: their words here, their group, and their words in RESULTS.md.
+ONE_NODE = [
+    ("in memory: `GET`", "memory", "in memory: GETs at pipeline 1 / Valkey"),
+    ("in memory: `SET`", "memory", "in memory: SETs at pipeline 1 / Valkey"),
+    ("in memory: `GET`, pipeline 16", "memory", "in memory: GETs at pipeline 16 / Valkey"),
+    ("in memory: `SET`, pipeline 16", "memory", "in memory: SETs at pipeline 16 / Valkey"),
+    ("strong: `GET`, pipeline 16", "strong", "strong: GETs at pipeline 16 / Valkey"),
+    ("strong: `SET`, pipeline 16", "strong", "strong: SETs at pipeline 16 / Valkey"),
+    ("strong: `INCR` of one key, pipeline 16", "strong", "strong: INCRs at pipeline 16 / Valkey"),
+    ("from a disk of 500 µs: `GET`", "slow", SLOW_DISK[0]),
+    ("from a disk of 500 µs: `SET`", "slow", SLOW_DISK[1]),
+]
 # Matches of peers.py, with the words for their two sides.
 PEERS = {
     "one-interval": "one node, `interval` | Redis, AOF everysec",
@@ -110,8 +122,39 @@ def store(results: str) -> str:
     return f"- **The npm package's `Store`** is the fastest of the embedded stores that were compared {', and '.join(parts)}."
 
 
-def targets(results: str) -> str:
-    return find(r"(?s)<!-- Written by targets.py. -->(.*)<!-- End of the targets. -->", results)[1].strip()
+def one_node(results: str) -> list[str]:
+    figures = {row["row"]: row for row in table_after("## Targets", results)}
+    abouts = {row["group"]: row for row in table_after("| group | date |", results)}
+    lines = ["| load | Kvorum | against | ratio (lowest and highest round) | commit |", "| --- | --: | --- | --: | --- |"]
+    machines = []
+    for load, group, row in ONE_NODE:
+        if target_cells(results, "measured", row):
+            figure, about = figures[row], abouts[group]
+            lines.append(f"| {load} | {figure['Kvorum']} | {about['peer']} | {figure['measured']} | {about['commit'][:7]} |")
+            machines.append(about["machine"])
+    return [*lines, "", f"Measured on {', or on '.join(dict.fromkeys(machines))}."]
+
+
+def collections(results: str) -> str:
+    rows = [row for row in table_after("## Targets", results) if row["row"].startswith("collections: `") and row["Kvorum"]]
+    valkey, kvrocks = (
+        spread([number(row["measured"]) for row in rows if row["row"].endswith(peer)]) for peer in ("Valkey", "Kvrocks")
+    )
+    return (
+        f"Pipelined commands on hashes, lists, sets and sorted sets reach {valkey} of Valkey, and {kvrocks} of Kvrocks "
+        "([each command, and where it was measured](../tests/peers/RESULTS.md#targets))."
+    )
+
+
+def servers_measured(results: str) -> str:
+    """When and where the matches of peers.py ran, and which of them ran again later."""
+    date, commit, machine, peers = find(r"^(\d{4}-\d\d-\d\d), commit (\w+); (.*?); (.*?);", results).groups()
+    later: dict[str, list[str]] = {}
+    for match, sides in PEERS.items():
+        if again := re.search(rf"at commit (\w+); .*peers.py run {match}`", results):
+            later.setdefault(again[1], []).append(f"*{sides.split(' |')[0]}*")
+    others = "".join(f"\nAt commit {other}: {' and '.join(rows)}." for other, rows in later.items())
+    return f"Measured on {date} at commit {commit[:7]}, on {machine}; {peers}.{others}"
 
 
 def target_cells(results: str, column: str, *rows: str) -> list[float]:
@@ -129,6 +172,8 @@ def against_valkey_and_kvrocks(results: str) -> list[str]:
             f"In memory and pipelined, one node serves {ratio[0]:.2f} times the reads of Valkey and {ratio[1]:.2f} times its "
             "writes in the same CPU time."
         )
+        if ratio[1] > 1:
+            lines.append("That lead in writes comes from Valkey's log rewrites, which count toward its time.")
     if ratio := target_cells(results, "measured", *SLOW_DISK):
         lines.append(
             f"From a disk of 500 µs it serves {ratio[0]:.2f} times the reads of Kvrocks and {ratio[1]:.2f} times its writes."
@@ -144,21 +189,22 @@ def limit(results: str) -> str:
             f". With 10 million keys in 128 MiB and a disk of 500 µs, a shard serves {gets} GETs or {sets} SETs a second to 50 "
             f"clients; from memory, one core serves {resident} GETs"
         )
-    return f"- **Data that outgrows `--memory` is slower** {figures}: [figures](docs/bench.md#targets)."
+    return f"- **Data that outgrows `--memory` is slower** {figures}: [figures](docs/bench.md)."
 
 
 def for_bench_page(results: str) -> list[str]:
-    lines = ["## Targets", "", targets(results), "", "## Who wins where", ""]
-    lines += ["| Kvorum | against | writes | reads |", "| --- | --- | --- | --- |"]
+    lines = ["## One node beside Valkey and Kvrocks", "", *one_node(results), "", collections(results), ""]
+    lines += ["## Beside Redis and etcd", "", "| Kvorum | against | writes | reads |", "| --- | --- | --- | --- |"]
     for match, sides in PEERS.items():
         # With ALL=1 the match for INCR has rows of SET and GET too, which its words do not cover.
         writes, reads = (("INCR",), ()) if "INCR" in sides else (WRITES, READS)
         lines.append(f"| {sides} | {verdict(ratios(results, match, writes))} | {verdict(ratios(results, match, reads))} |")
-    lines += ["", space(results), engine(results), store(results), "", "## What options cost", ""]
+    lines += ["", servers_measured(results), "", space(results), engine(results), store(results), ""]
+    lines += ["## What options cost", "", "From the run beside Redis and etcd.", ""]
     lines += ["| Kvorum with this, against Kvorum without it | writes | reads |", "| --- | --- | --- |"]
     for match, option in OPTIONS.items():
         lines.append(f"| {option} | {spread(ratios(results, match, WRITES))} | {spread(ratios(results, match, READS))} |")
-    return [*lines, "", "Measured on " + find(r"^\d{4}-\d\d-\d\d, commit .*", results)[0]]
+    return lines
 
 
 def for_readme(results: str) -> list[str]:

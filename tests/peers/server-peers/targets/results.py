@@ -14,6 +14,8 @@ from pathlib import Path
 from figure import Figure, Figures, Row
 from setting import CORES, RESULTS, ROOT, peer_program
 
+ABOUT = ("date", "commit", "machine", "peer")
+
 
 @dataclass(frozen=True)
 class Group:
@@ -45,12 +47,15 @@ def circumstances(group: Group) -> dict[str, str]:
     gib = int(first_match(r"MemTotal:\s*(\d+)", Path("/proc/meminfo").read_text())) >> 20
     peer = ""
     if group.peer:
-        version = first_match(r"(\d+\.\d+\.\d+)", output_of(peer_program(group.peer), "--version"))
-        peer = f"{group.peer.removesuffix('-server').capitalize()} {version}"
+        program = Path(peer_program(group.peer))
+        # Valkey's package links `redis-server` to its own.
+        name = "valkey" if "valkey" in program.resolve().name else group.peer.removesuffix("-server")
+        peer = name.capitalize() + " " + first_match(r"(\d+\.\d+\.\d+)", output_of(str(program), "--version"))
+    kernel = first_match(r"([\d.]+)", platform.release())
     return {
         "date": time.strftime("%Y-%m-%d", time.gmtime()),
         "commit": output_of("git", "-C", str(ROOT), "rev-parse", "--short=12", "HEAD") or "unknown",
-        "machine": f"{len(CORES)} cores of {cpu}, {gib} GiB, Linux {platform.release()}",
+        "machine": f"{len(CORES)} cores of {cpu}, {gib} GiB, Linux {kernel}",
         "peer": peer,
     }
 
@@ -65,25 +70,18 @@ def measure_and_keep(group: Group) -> None:
 def table(groups: Sequence[Group], written: str = "") -> str:
     """Markdown of the last results of these groups. One without results keeps its rows of the table that was `written` before."""
     old_lines = {line.split(" | ")[0][2:]: line for line in written.splitlines() if line.startswith("| ")}
-    old_about = re.search(r"Measured on (?P<date>.*), commit (?P<commit>.*); (?P<machine>.*); (?P<peer>.*)\.", written)
     lines = ["| row | measured | wanted | met | Kvorum | divided by |", "| --- | --: | --: | --- | --: | --: |"]
-    abouts = []
+    abouts = [f"| group | {' | '.join(ABOUT)} |", "| --- " * (1 + len(ABOUT)) + "|"]
     for group in groups:
         figures = {}
         if group.file.exists():
             kept = json.loads(group.file.read_text())
             figures = {words: Figure(**figure) for words, figure in kept["figures"].items()}
-            abouts.append(kept["about"])
-        elif old_about and all(row.words in old_lines for row in group.rows):
+            abouts.append(f"| {group.name} | {' | '.join(kept['about'][field] for field in ABOUT)} |")
+        elif group.name in old_lines and all(row.words in old_lines for row in group.rows):
             lines += [old_lines[row.words] for row in group.rows]
-            abouts.append(old_about.groupdict())
+            abouts.append(old_lines[group.name])
             continue
         if figures or not group.is_on_request:
             lines += [f"| {' | '.join(row.cells(figures.get(row.words)))} |" for row in group.rows]
-    if abouts:
-        date, commit, machine, peer = (
-            " and ".join(dict.fromkeys(part for about in abouts for part in about[field].split(" and ") if part))
-            for field in ("date", "commit", "machine", "peer")
-        )
-        lines += ["", f"Measured on {date}, commit {commit}; {machine}{peer and '; '}{peer}."]
-    return "\n".join(lines)
+    return "\n".join([*lines, "", *abouts])

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measures Kvorum against its targets: beyond memory, in memory, strong, collections, and across zones.
-docs/bench.md has the method.
+../README.md has the method.
 
   targets.py run [GROUP ...]  measures these groups, by default all but kvrocks-fill, and keeps their figures
   targets.py table            prints the last figures of all groups, with what is wanted
-  targets.py write            puts that table into RESULTS.md, docs/bench.md and the README; groups that
-                              were not measured in this checkout keep their rows
+  targets.py write            puts that table into RESULTS.md, and its summary into docs/bench.md and the README;
+                              groups that were not measured in this checkout keep their rows
 
 Groups: fill, start, evicted, slow, hot, memory, strong, import, backup, zones, kvrocks-fill, and collections. The last stands for
 collections-kvrocks, -valkey, -sizes, -list, -wake and -idle, which also run alone.
