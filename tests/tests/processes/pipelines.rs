@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
 
-/// A node that gets no CPU for so long loses track of which write is the older one: `docs/promises.md`.
+/// A node that gets no CPU for so long loses track of which write is the older one: `docs/internals/put.md`.
 const HELD_UP: Duration = Duration::from_millis(100);
 
 #[test]
