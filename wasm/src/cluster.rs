@@ -9,7 +9,7 @@ use crate::Fault;
 use crate::answer;
 use bytes::Bytes;
 use js_sys::Float64Array;
-use kvorum_core::base::{BTreeSet, Micros};
+use kvorum_core::base::{Micros, VecSet};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
     Action, GuestAsk, GuestNumber, LAST_ANSWERS, NodeIndex, Options, Rest, Script, Verdict, World,
@@ -324,7 +324,7 @@ impl Cluster {
     }
     /// Ends all cuts between two sides; those that were asked for and have not begun as well.
     pub fn heal(&mut self, one: &[u8], other: &[u8]) -> Result<(), Fault> {
-        let wanted: BTreeSet<_> = between(one, other).collect();
+        let wanted: VecSet<_> = between(one, other).collect();
         let mut cuts = self.cuts().into_iter().filter(|link| wanted.contains(link));
         cuts.try_for_each(|(from, to)| self.act(Action::Join(from, to)))
     }
@@ -404,9 +404,9 @@ impl Cluster {
             None => Err(Fault::invalid("the context is none that a get of this cluster has returned")),
         }
     }
-    fn cuts(&self) -> BTreeSet<(NodeIndex, NodeIndex)> {
+    fn cuts(&self) -> VecSet<(NodeIndex, NodeIndex)> {
         let now = self.world.picture().cuts.into_iter();
-        let mut cuts: BTreeSet<_> =
+        let mut cuts: VecSet<_> =
             now.map(|(from, to)| (NodeIndex(from as u8), NodeIndex(to as u8))).collect();
         let to_come = self.world.script().lines.iter().filter(|line| line.at > self.world.now());
         cuts.extend(to_come.filter_map(|line| match line.action {

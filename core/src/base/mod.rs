@@ -23,6 +23,7 @@ pub mod sabotage;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use alloc::collections::{BTreeMap, BTreeSet};
 pub use codec::{DecodeError, Reader, Writer, varint_len};
 pub use format::{Format, TooNew};
 pub use glob::glob_matches;
@@ -30,7 +31,7 @@ pub use hash::{checksum, checksum_seeded, hash_key, hash128, hash128_seeded};
 pub use hex::{from_hex, to_hex};
 pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slot};
 pub use kept::{KEPT_SLOT_COUNT, Kept};
-pub use map::{BTreeMap, BTreeSet};
+pub use map::{VecMap, VecSet};
 pub use order::Order;
 pub use random::Random;
 pub use sabotage::{Bug, Sabotage};

@@ -5,7 +5,7 @@
 //! folder. Each is let in only if nobody with the old store answers at the member's address, which is asked first.
 
 use super::evolution::MEMBER_COUNT_MAX;
-use crate::base::BTreeMap;
+use crate::base::VecMap;
 use crate::base::{MemberId, Micros, Random};
 use crate::message::JoinRequest;
 use crate::ring::{Member, Topology};
@@ -24,7 +24,7 @@ pub(super) const TEXT_BYTES_MAX: usize = 256;
 #[derive(Debug, Clone)]
 pub(super) struct Admission {
     random: Random,
-    pending: BTreeMap<String, Pending>,
+    pending: VecMap<String, Pending>,
 }
 
 #[derive(Debug, Clone)]
@@ -61,7 +61,7 @@ pub(super) enum Answer {
 
 impl Admission {
     pub fn new(random: Random) -> Admission {
-        Admission { random, pending: BTreeMap::new() }
+        Admission { random, pending: VecMap::new() }
     }
     /// Somebody asks, perhaps again.
     pub fn on_join(

@@ -5,7 +5,7 @@
 //! wrong. Shards get the readings relative to the monotonic clock, so that they notice a jump of their own clock at once.
 
 use super::Notice;
-use crate::base::{BTreeMap, BTreeSet, MemberId, Micros, Now};
+use crate::base::{MemberId, Micros, Now, VecMap, VecSet};
 use crate::ring::wall_offset_ms;
 use crate::version::SKEW_MS_MAX;
 use alloc::vec::Vec;
@@ -24,13 +24,13 @@ const STEP_MS: u64 = 400;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Clocks {
     /// Milliseconds by which a member's clock is ahead of this node's; negative if it is behind.
-    ahead_ms: BTreeMap<MemberId, i64>,
+    ahead_ms: VecMap<MemberId, i64>,
     /// The same against this node's monotonic clock.
-    offsets_ms: BTreeMap<MemberId, i64>,
+    offsets_ms: VecMap<MemberId, i64>,
     /// This node's own offset when it was last looked at.
     own_offset_ms: Option<i64>,
     /// Of whom the operator was told.
-    told: BTreeSet<MemberId>,
+    told: VecSet<MemberId>,
 }
 
 impl Clocks {

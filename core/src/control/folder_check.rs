@@ -9,7 +9,7 @@
 use super::keeper::{Keeper, SLOT_STARTS};
 use super::outbox::Outbox;
 use super::starts::{Noted, Starts};
-use crate::base::{BTreeMap, Bug, MemberId, Micros, Random, Sabotage};
+use crate::base::{Bug, MemberId, Micros, Random, Sabotage, VecMap};
 use crate::message::{StartMark, Word};
 use crate::ring::{Extension, Folder, Topology};
 use alloc::vec::Vec;
@@ -41,7 +41,7 @@ pub(super) struct FolderCheck {
     waits_until: Option<Micros>,
     /// Until when the start of a sole member waits for its switch to protocol 4.
     switch_until: Option<Micros>,
-    peers: BTreeMap<MemberId, Peer>,
+    peers: VecMap<MemberId, Peer>,
     /// The newest own mark that is durable.
     durable: Option<StartMark>,
     /// The own mark on its way to the disk, with its version in the keeper.
@@ -84,7 +84,7 @@ impl FolderCheck {
             is_in_force: false,
             waits_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             switch_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
-            peers: BTreeMap::new(),
+            peers: VecMap::new(),
             durable: None,
             writing: None,
             has_written: false,

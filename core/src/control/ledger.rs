@@ -6,7 +6,7 @@
 //! restart. Two distinct live reporters take a member Down; in a cluster of two the one other member is enough. A
 //! greater incarnation of the target removes all reports about it, and only the target itself names a greater one.
 
-use crate::base::BTreeMap;
+use crate::base::VecMap;
 use crate::base::{Bug, Epoch, MemberId, Micros, Sabotage};
 use crate::message::{News, SUSPICION_COUNT_MAX, Suspicion};
 use crate::ring::{Liveness, Topology};
@@ -22,7 +22,7 @@ pub const REPORTERS_NEEDED: usize = 2;
 pub(super) struct Ledger {
     sabotage: Sabotage,
     me: MemberId,
-    entries: BTreeMap<MemberId, Entry>,
+    entries: VecMap<MemberId, Entry>,
     /// Where the next turn of [`Ledger::news`] begins.
     cursor: MemberId,
 }
@@ -35,7 +35,7 @@ struct Entry {
     /// When it last answered this node, in this node's time.
     heard: Option<Micros>,
     /// All about `incarnation`.
-    reports: BTreeMap<MemberId, Report>,
+    reports: VecMap<MemberId, Report>,
     /// Since when it is Down, in this node's time.
     down_since: Option<Micros>,
     /// Whose reports took it Down; empty while it is not. They outlive the window: operators ask later.
@@ -69,7 +69,7 @@ pub struct Suspected {
 
 impl Ledger {
     pub fn new(sabotage: Sabotage) -> Ledger {
-        Ledger { sabotage, me: MemberId(u16::MAX), entries: BTreeMap::new(), cursor: MemberId(0) }
+        Ledger { sabotage, me: MemberId(u16::MAX), entries: VecMap::new(), cursor: MemberId(0) }
     }
     /// Follows the topology: members come and go, and one with another store is a blank sheet, but for its numbers,
     /// which only grow.
@@ -242,7 +242,7 @@ impl Entry {
             incarnation: 0,
             epoch: Epoch(0),
             heard: None,
-            reports: BTreeMap::new(),
+            reports: VecMap::new(),
             down_since: None,
             down_by: Vec::new(),
         }

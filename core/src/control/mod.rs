@@ -76,7 +76,7 @@ pub use loss::Loss;
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use users::UsersWish;
 
-use crate::base::BTreeMap;
+use crate::base::VecMap;
 use crate::base::trace::Kind;
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, Order, Random, Reader, checksum};
 use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Word};
@@ -130,7 +130,7 @@ pub struct Control {
     ledger: Ledger,
     prober: Prober,
     /// Members whose link is broken, and since when.
-    broken: BTreeMap<MemberId, Micros>,
+    broken: VecMap<MemberId, Micros>,
     voter: Voter,
     proposer: Proposer<Bytes>,
     admission: Admission,
@@ -214,7 +214,7 @@ impl Control {
             arrivals: Default::default(),
             ledger: Ledger::new(config.sabotage),
             prober,
-            broken: BTreeMap::new(),
+            broken: VecMap::new(),
             voter: Voter::new(config.sabotage),
             proposer,
             admission: Admission::new(random.fork("admission")),

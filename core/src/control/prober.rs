@@ -5,7 +5,7 @@
 
 use super::ledger::Ledger;
 use super::outbox::Outbox;
-use crate::base::BTreeMap;
+use crate::base::VecMap;
 use crate::base::{MemberId, Micros, Random};
 use crate::message::Word;
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ pub(super) struct Prober {
     /// The members still to be probed in this cycle.
     order: Vec<MemberId>,
     next_round: Micros,
-    probes: BTreeMap<MemberId, Probe>,
+    probes: VecMap<MemberId, Probe>,
     errands: Vec<Errand>,
     /// 0 is well. Grows when this node stands still, is suspected, or gets no word from its helpers either.
     health: u8,
@@ -68,7 +68,7 @@ impl Prober {
             random,
             order: Vec::new(),
             next_round,
-            probes: BTreeMap::new(),
+            probes: VecMap::new(),
             errands: Vec::new(),
             health: 0,
         }

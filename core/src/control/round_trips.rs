@@ -1,12 +1,12 @@
 //! Measures how far away the other members are, by their answers to probes. Shards ask near owners first.
 
-use crate::base::{BTreeMap, MemberId, Micros};
+use crate::base::{MemberId, Micros, VecMap};
 
 /// Shorter round trips count as none: they say more about load than about distance.
 const NEAR: Micros = Micros::from_millis(2);
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct RoundTrips(BTreeMap<MemberId, Trips>);
+pub(super) struct RoundTrips(VecMap<MemberId, Trips>);
 
 #[derive(Debug, Clone, Copy)]
 struct Trips {

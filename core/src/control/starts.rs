@@ -10,7 +10,7 @@
 //!
 //! This file only keeps the record; `folder_check` sends and receives the marks.
 
-use crate::base::{BTreeMap, DecodeError, Reader, Writer};
+use crate::base::{DecodeError, Reader, VecMap, Writer};
 use crate::message::StartMark;
 use alloc::{vec, vec::Vec};
 use bytes::Bytes;
@@ -30,7 +30,7 @@ pub(super) struct Starts {
     /// Oldest first, with consecutive numbers.
     own: Vec<StartMark>,
     /// By store.
-    others: BTreeMap<u64, StartMark>,
+    others: VecMap<u64, StartMark>,
 }
 
 /// What a mark of another member was to this record.

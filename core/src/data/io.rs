@@ -3,7 +3,7 @@
 
 use super::client::{Op, Reply, Request, RequestId};
 use super::kept::{KeptDone, KeptWrite};
-use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex};
+use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
 use crate::lsm;
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, Report};
@@ -334,7 +334,7 @@ pub struct Counters {
     pub keys: u64,
     /// Gauge: the same by keyspace, with those that have an end.
     #[serde(skip)]
-    pub keyspaces: BTreeMap<KeyspaceId, KeyCount>,
+    pub keyspaces: VecMap<KeyspaceId, KeyCount>,
     /// Keys that expired since the start.
     pub expirations: u64,
     /// Gauge: keys whose values have all expired.

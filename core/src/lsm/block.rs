@@ -225,7 +225,7 @@ impl Block {
             u16::from_le_bytes([at[0], at[1]]) as usize
         }
     }
-    #[cfg_attr(not(target_arch = "wasm32"), inline(always))] // A search then decodes keys only.
+    #[inline(always)] // A search then decodes keys only.
     pub(super) fn entry(&self, index: usize) -> BlockEntry<'_> {
         let start = self.entries as usize + self.offset(index);
         let end = self.entries as usize + self.offset(index + 1);

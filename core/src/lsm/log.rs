@@ -13,7 +13,7 @@
 //! and never reported done before. Any other failure of a write or sync is final.
 
 use super::{error::final_failure, frame, record};
-use crate::base::{BTreeSet, Order};
+use crate::base::{Order, VecSet};
 use crate::storage::{FileId, FileKind, Storage, StorageError, StorageErrorKind};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -209,7 +209,7 @@ pub(super) struct Log {
     /// during a try that fails too is left in doubt for nothing.
     shortage: Option<StorageError>,
     /// Written and not synced; the names of new segments likewise.
-    unsynced: BTreeSet<u64>,
+    unsynced: VecSet<u64>,
     is_dir_unsynced: bool,
     sync_flight: Option<(Vec<u64>, bool)>,
     /// The greatest number a segment ever had: one made ahead with a smaller number comes too late.
@@ -254,7 +254,7 @@ impl Log {
             is_retry_synced: false,
             is_stalled: false,
             shortage: None,
-            unsynced: BTreeSet::new(),
+            unsynced: VecSet::new(),
             is_dir_unsynced: false,
             sync_flight: None,
             newest: 0,

@@ -20,7 +20,7 @@ use super::{
     v0,
     version::{Edit, Version},
 };
-use crate::base::BTreeMap;
+use crate::base::VecMap;
 use crate::base::{Format, Reader, Writer, checksum};
 use crate::storage::{FileId, FileKind, Storage, StorageError, StorageErrorKind};
 use alloc::vec::Vec;
@@ -47,8 +47,8 @@ pub(super) struct State {
     pub(super) log_first: u64,
     pub(super) number_next: u64,
     pub(super) run_next: u64,
-    pub(super) sealed: BTreeMap<u64, u64>,
-    pub(super) made: BTreeMap<u64, u64>,
+    pub(super) sealed: VecMap<u64, u64>,
+    pub(super) made: VecMap<u64, u64>,
     pub(super) version: Version,
 }
 

@@ -21,7 +21,7 @@ use super::{
     record::Record,
     rewrite::{self, Kept, Segment},
 };
-use crate::base::BTreeSet;
+use crate::base::VecSet;
 use crate::base::{Bug, Format, Reader};
 use crate::storage::{FileId, FileKind, Storage};
 use alloc::{sync::Arc, vec::Vec};
@@ -60,7 +60,7 @@ pub(super) fn format(storage: &dyn Storage) -> Result<Option<Format>, Error> {
 }
 
 pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(Recovered, Recovery), Error> {
-    let mut files: BTreeSet<FileId> = storage.list()?.into_iter().collect();
+    let mut files: VecSet<FileId> = storage.list()?.into_iter().collect();
     // No engine gave a file such a number.
     files.retain(|file| file.number <= NUMBER_MAX);
     let current = manifest::read_current(storage)?;
@@ -118,7 +118,7 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
     active.store_annotations(last);
 
     // From here on the storage is changed. First what no manifest names, to make room for the new one.
-    let named: BTreeSet<FileId> = state.version.tables().map(|table| table.file()).collect();
+    let named: VecSet<FileId> = state.version.tables().map(|table| table.file()).collect();
     for file in &files {
         let is_gone = match file.kind {
             FileKind::Table => !named.contains(file),
@@ -241,7 +241,7 @@ fn seal_in_place(state: &mut State, segments: &[Segment], logs: impl Iterator<It
 /// Makes room for a new manifest. Older manifests and segments go once the current manifest and its name are durable.
 fn remove_superfluous(
     storage: &mut dyn Storage,
-    files: &BTreeSet<FileId>,
+    files: &VecSet<FileId>,
     manifest: u64,
     log_first: u64,
 ) -> Result<(), Error> {

@@ -4,7 +4,7 @@
 //! A member is named by its place among the members, sorted by number. What only a node itself knows (its memtable, its
 //! hints) comes from that node: a simulated world asks all of them, a live page asks each.
 
-use crate::base::BTreeSet;
+use crate::base::VecSet;
 use crate::base::{MemberId, Micros, PartitionId};
 use crate::control;
 use crate::data::{Copies, HintCount, ShardPicture, readable};
@@ -357,12 +357,12 @@ impl NodeSummary {
 /// Whom a member suspects, by its own probes or from hearing, and whose reports it has heard.
 pub fn suspicions(seen: &control::Snapshot, places: &Places) -> Vec<Suspicion> {
     let me = seen.me.and_then(|me| places.at(me));
-    let mut found = BTreeSet::new();
+    let mut found = VecSet::new();
     for member in &seen.members {
         let Some(of) = places.at(member.id) else { continue };
         let reporters =
             member.suspected_by.iter().map(|line| line.reporter).chain(member.down_by.iter().copied());
-        let reporters: BTreeSet<u32> = reporters.filter_map(|id| places.at(id)).collect();
+        let reporters: VecSet<u32> = reporters.filter_map(|id| places.at(id)).collect();
         if let Some(me) = me
             && !reporters.is_empty()
             && !reporters.contains(&me)
@@ -382,7 +382,7 @@ pub fn node_picture(
     name: &str,
     shards: Vec<ShardPicture>,
     hints: &[HintCount],
-    differing: &BTreeSet<PartitionId>,
+    differing: &VecSet<PartitionId>,
 ) -> NodePicture {
     let held = view.topology.partitions.iter().enumerate().filter(|(_, state)| {
         state.owners.contains(&view.me) || state.next.contains(&view.me) || state.releasing.contains(&view.me)
@@ -440,7 +440,7 @@ pub fn key_picture_in(
             cell.context().covers_all(merged.context()) && cell.siblings().len() == merged.siblings().len()
         })
     };
-    let fallbacks: BTreeSet<u32> =
+    let fallbacks: VecSet<u32> =
         copies.iter().filter(|copy| copy.1.is_some()).map(|(node, ..)| *node).collect();
     let actors = merged.as_ref().map_or_else(Vec::new, actors);
     let named = |actor: Actor| actor_name(&actors, places, actor);
@@ -487,7 +487,7 @@ pub fn key_picture_in(
 pub fn actors(cell: &Cell) -> Vec<Actor> {
     let seen = cell.context().iter().map(|dot| dot.actor);
     let own = cell.siblings().iter().map(|sibling| sibling.dot.actor);
-    seen.chain(own).collect::<BTreeSet<_>>().into_iter().collect()
+    seen.chain(own).collect::<VecSet<_>>().into_iter().collect()
 }
 
 /// The member's name, and which of its memories if there are several among `actors`: "n0", "n0.2".
@@ -514,11 +514,11 @@ fn value_text(value: &[u8]) -> String {
 
 /// The owners stand at the key's own partition. Behind it, each partition's primary is met in turn until all the
 /// fallbacks in use have been: one met before is passed by. Without any in use, the first that could be.
-fn walk(view: &View, places: &Places, partition: PartitionId, in_use: &BTreeSet<u32>) -> Vec<WalkStep> {
+fn walk(view: &View, places: &Places, partition: PartitionId, in_use: &VecSet<u32>) -> Vec<WalkStep> {
     let topology = &view.topology;
     let Some(state) = topology.partition(partition) else { return Vec::new() };
     let mut steps = Vec::new();
-    let mut taken: BTreeSet<u32> = BTreeSet::new();
+    let mut taken: VecSet<u32> = VecSet::new();
     for (index, owner) in state.owners.iter().enumerate() {
         let Some(node) = places.at(*owner) else { continue };
         let place = Some(index as u32 + 1);
@@ -527,7 +527,7 @@ fn walk(view: &View, places: &Places, partition: PartitionId, in_use: &BTreeSet<
     }
     let count = topology.partitions.len();
     let mut has_spare = false;
-    let is_done = |taken: &BTreeSet<u32>, has_spare| match in_use.is_empty() {
+    let is_done = |taken: &VecSet<u32>, has_spare| match in_use.is_empty() {
         true => has_spare || taken.len() == topology.members.len(),
         false => in_use.iter().all(|node| taken.contains(node)),
     };

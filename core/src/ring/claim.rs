@@ -216,7 +216,7 @@ impl<'a> Table<'a> {
                 let mut order = self.order.clone();
                 if was_full {
                     let own = u64::from(self.members[taker].0) + 1;
-                    order.order_by_key(|partition| (rank(*partition, own), *partition));
+                    order.sort_by_key(|partition| (rank(*partition, own), *partition));
                 }
                 for partition in order {
                     if self.load[taker] >= self.share[taker] {

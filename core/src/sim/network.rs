@@ -1,8 +1,8 @@
 //! The simulated network: decides for each message when it arrives, how often, or that it is lost.
 
 use super::script::{NetworkRates, NodeIndex};
-use crate::base::{BTreeMap, BTreeSet};
 use crate::base::{Micros, Random};
+use crate::base::{VecMap, VecSet};
 use smallvec::SmallVec;
 
 /// Fastest a message arrives.
@@ -30,13 +30,13 @@ pub(super) enum Fate {
 pub(super) struct Network {
     random: Random,
     rates: NetworkRates,
-    cuts: BTreeSet<(NodeIndex, NodeIndex)>,
+    cuts: VecSet<(NodeIndex, NodeIndex)>,
     /// How much longer messages of a node take, both ways.
-    slow: BTreeMap<NodeIndex, Micros>,
+    slow: VecMap<NodeIndex, Micros>,
     /// How many of a thousand messages of a node are lost, both ways.
-    lossy: BTreeMap<NodeIndex, u16>,
+    lossy: VecMap<NodeIndex, u16>,
     /// When the last message of a link arrives, so that the next does not overtake it unless reordering is on.
-    last: BTreeMap<(NodeIndex, NodeIndex), Micros>,
+    last: VecMap<(NodeIndex, NodeIndex), Micros>,
 }
 
 impl Network {
@@ -44,10 +44,10 @@ impl Network {
         Network {
             random: Random::named(seed, "network"),
             rates: NetworkRates::default(),
-            cuts: BTreeSet::new(),
-            slow: BTreeMap::new(),
-            lossy: BTreeMap::new(),
-            last: BTreeMap::new(),
+            cuts: VecSet::new(),
+            slow: VecMap::new(),
+            lossy: VecMap::new(),
+            last: VecMap::new(),
         }
     }
     pub fn set_rates(&mut self, rates: NetworkRates) {

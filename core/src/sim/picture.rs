@@ -3,8 +3,8 @@
 use super::host::{Arrival, Host};
 use super::script::NodeIndex;
 use super::world::{Event, World};
-use crate::base::{BTreeMap, BTreeSet, Order};
 use crate::base::{MemberId, Micros, PartitionId, trace::join};
+use crate::base::{Order, VecMap, VecSet};
 use crate::data::Copies;
 use crate::node::{
     ClusterPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places, RequestCounts,
@@ -51,7 +51,7 @@ impl World {
         picture.events = self.events;
         picture.digest = format!("{:032x}", self.trace_hash());
         picture.cuts = self.network.cuts().map(|(from, to)| (u32::from(from.0), u32::from(to.0))).collect();
-        let mut found = BTreeSet::new();
+        let mut found = VecSet::new();
         for host in &self.hosts {
             let Some(node) = host.node.as_ref().filter(|_| !host.is_paused) else { continue };
             found.extend(suspicions(&node.control().snapshot(), &places));
@@ -199,14 +199,14 @@ impl World {
         })
     }
     /// Partitions of which two owners that run hold different cells.
-    pub(super) fn differing(&self) -> BTreeSet<PartitionId> {
-        let mut roots: BTreeMap<PartitionId, u128> = BTreeMap::new();
-        let mut differing = BTreeSet::new();
+    pub(super) fn differing(&self) -> VecSet<PartitionId> {
+        let mut roots: VecMap<PartitionId, u128> = VecMap::new();
+        let mut differing = VecSet::new();
         for host in &self.hosts {
             let Some((node, view)) = host.node.as_ref().and_then(|node| Some((node, node.view()?))) else {
                 continue;
             };
-            let held: BTreeMap<PartitionId, u128> =
+            let held: VecMap<PartitionId, u128> =
                 node.shards().iter().flat_map(|shard| shard.held()).collect();
             for number in 0..view.topology.partition_count() {
                 let partition = PartitionId(number);

@@ -1,7 +1,7 @@
 //! The queue of coming events, in order of time.
 
-use crate::base::BTreeMap;
 use crate::base::Micros;
+use crate::base::VecMap;
 use alloc::collections::BinaryHeap;
 use alloc::{format, string::String, vec::Vec};
 use core::cmp::Reverse;
@@ -54,7 +54,7 @@ impl<E> Queue<E> {
 impl<E> Queue<E> {
     /// How many events wait, and of which name most.
     pub fn busiest(&self, name: impl Fn(&E) -> String) -> String {
-        let mut counts: BTreeMap<String, u32> = BTreeMap::new();
+        let mut counts: VecMap<String, u32> = VecMap::new();
         for (_, event) in self.iter() {
             *counts.entry(name(event)).or_default() += 1;
         }

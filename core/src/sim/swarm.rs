@@ -161,7 +161,7 @@ pub struct Options {
     /// Nodes get zones in the midst of it.
     #[serde(skip)]
     pub zones: bool,
-    /// Clients of a strong keyspace also use job queues, in a build that has collections.
+    /// Clients of a strong keyspace also use job queues.
     #[serde(skip)]
     pub has_queues: bool,
     /// Bytes of a memtable: small ones make flushes and compactions happen in a short run.

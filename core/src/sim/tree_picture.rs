@@ -2,7 +2,7 @@
 
 use super::script::NodeIndex;
 use super::world::World;
-use crate::base::{BTreeSet, PartitionId};
+use crate::base::{PartitionId, VecSet};
 use crate::message::TreeSums;
 use crate::node::{Node, TreePicture};
 use crate::ring::partition_of_key;
@@ -15,7 +15,7 @@ impl World {
         &self,
         index: NodeIndex,
         key: Option<&[u8]>,
-        differing: &BTreeSet<PartitionId>,
+        differing: &VecSet<PartitionId>,
     ) -> Option<TreePicture> {
         let node = self.hosts.get(usize::from(index.0))?.node.as_ref()?;
         let view = node.view()?;

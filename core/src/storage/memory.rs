@@ -13,7 +13,7 @@
 
 use super::{FileId, Space, Storage, StorageError, StorageErrorKind};
 use crate::base::Random;
-use crate::base::{BTreeMap, Order};
+use crate::base::{Order, VecMap};
 use alloc::{sync::Arc, vec::Vec};
 use core::cell::Cell;
 
@@ -63,12 +63,12 @@ pub struct Faults {
 #[derive(Debug, Clone, Default)]
 pub struct MemoryDisk {
     /// The directory as running programs see it.
-    names: BTreeMap<FileId, u64>,
+    names: VecMap<FileId, u64>,
     /// The directory as a power cut would leave it at worst.
-    durable_names: BTreeMap<FileId, u64>,
+    durable_names: VecMap<FileId, u64>,
     /// Changes of `names` that `durable_names` lacks, in order.
     name_changes: Vec<NameChange>,
-    inodes: BTreeMap<u64, Arc<Inode>>,
+    inodes: VecMap<u64, Arc<Inode>>,
     inode_next: u64,
     bytes_used: u64,
     /// What another program has taken of the capacity.
@@ -306,7 +306,7 @@ impl MemoryDisk {
 }
 
 impl NameChange {
-    fn apply(&self, names: &mut BTreeMap<FileId, u64>) {
+    fn apply(&self, names: &mut VecMap<FileId, u64>) {
         match self {
             NameChange::Create(file, inode) => {
                 names.insert(*file, *inode);

@@ -2,7 +2,7 @@
 //! data can be opened by the code of a start, and nothing happens to it.
 
 use super::{FileId, MemoryDisk, Storage, StorageError, StorageErrorKind};
-use crate::base::BTreeSet;
+use crate::base::VecSet;
 use alloc::vec::Vec;
 
 /// Bytes that are copied at once.
@@ -15,13 +15,13 @@ pub struct Shadow<S> {
     /// Files that are new or have changed.
     above: MemoryDisk,
     /// Files of `below` that are gone or lie in `above`.
-    hidden: BTreeSet<FileId>,
+    hidden: VecSet<FileId>,
 }
 
 impl<S: Storage> Shadow<S> {
     /// What is in `below`, unchanged so far.
     pub fn of(below: S) -> Shadow<S> {
-        Shadow { below, above: MemoryDisk::default(), hidden: BTreeSet::default() }
+        Shadow { below, above: MemoryDisk::default(), hidden: VecSet::default() }
     }
     /// Takes a file into memory, where it can change.
     fn lift(&mut self, file: FileId) -> Result<(), StorageError> {

@@ -4,9 +4,9 @@
 
 use super::Admin;
 use super::status::Local;
-use kvorum_core::base::PartitionId;
+use kvorum_core::base::{PartitionId, VecSet};
 use kvorum_core::ring::View;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -26,12 +26,12 @@ struct Last {
     at: Option<Instant>,
     /// By member's name.
     roots: BTreeMap<String, Roots>,
-    found: BTreeSet<PartitionId>,
+    found: VecSet<PartitionId>,
 }
 
 impl Differing {
     /// Partitions that differ, and did so when last compared: what is being written differs for a moment always.
-    pub async fn now(&self, admin: &Admin, view: &View) -> BTreeSet<PartitionId> {
+    pub async fn now(&self, admin: &Admin, view: &View) -> VecSet<PartitionId> {
         let mut last = self.0.lock().await;
         if last.at.is_some_and(|at| at.elapsed() < FRESH_TIME) {
             return last.found.clone();
@@ -54,7 +54,7 @@ fn differing(
     me: &str,
     before: &BTreeMap<String, Roots>,
     now: &BTreeMap<String, Roots>,
-) -> BTreeSet<PartitionId> {
+) -> VecSet<PartitionId> {
     let stays = |name: &str, partition: &u16| {
         let root = now.get(name)?.get(partition)?;
         (before.get(name)?.get(partition)? == root).then_some(root)
@@ -80,7 +80,7 @@ mod tests {
         let before = all(["a", "b", "c"], ["a", "x", "y"]);
         // Partition 1 stays different; 2 is being written.
         let now = all(["a", "b", "d"], ["a", "x", "c"]);
-        assert_eq!(differing("me", &before, &now), BTreeSet::from([PartitionId(1)]));
+        assert_eq!(differing("me", &before, &now), VecSet::from([PartitionId(1)]));
         assert!(differing("me", &BTreeMap::new(), &now).is_empty());
         assert!(differing("nobody", &before, &now).is_empty());
     }

@@ -1,7 +1,7 @@
 //! What a shard knows of its peers: how near and how fast each is, so that the best one is asked first, and whose disk is full.
 
 use super::Context;
-use crate::base::{BTreeMap, MemberId, Micros, Order, PartitionId};
+use crate::base::{MemberId, Micros, Order, PartitionId, VecMap};
 use crate::data::client::Refusal;
 use alloc::{format, string::String, vec::Vec};
 
@@ -10,7 +10,7 @@ use alloc::{format, string::String, vec::Vec};
 /// Only ever decides an order and a delay, never whether somebody counts as failed.
 #[derive(Debug, Clone, Default)]
 pub struct Peers {
-    known: BTreeMap<MemberId, Peer>,
+    known: VecMap<MemberId, Peer>,
     /// Members that have refused a write for lack of space, and until when that counts.
     full: Vec<(MemberId, Micros)>,
 }

@@ -3,7 +3,7 @@
 //! A replica that is slower than the quorum does not throttle the clients of other nodes. It falls behind, and is repaired.
 
 use super::{Context, Envelope};
-use crate::base::{BTreeMap, BTreeSet, MemberId, Micros, Order};
+use crate::base::{MemberId, Micros, Order, VecMap, VecSet};
 use crate::data::store::group_of;
 use crate::lsm::Pressure;
 use crate::message::DataMessage;
@@ -20,9 +20,9 @@ pub struct Pressures {
     /// Peers are told until then.
     tell_until: Micros,
     /// Members and their groups of partitions that were told since the last tick.
-    told: BTreeSet<(MemberId, u8)>,
+    told: VecSet<(MemberId, u8)>,
     /// What peers have told, by member and group, and until when it counts.
-    heard: BTreeMap<(MemberId, u8), (Pressure, Micros)>,
+    heard: VecMap<(MemberId, u8), (Pressure, Micros)>,
     /// The highest one that a quorum of a write may not get around.
     of_quorums: Pressure,
 }
@@ -63,7 +63,7 @@ impl Context {
     fn judge_pressures(&mut self) {
         self.pressures.of_quorums = Pressure::NONE;
         let Some(view) = self.view.as_ref().filter(|_| !self.pressures.heard.is_empty()) else { return };
-        let mut by_member = BTreeMap::new();
+        let mut by_member = VecMap::new();
         for ((member, _), (pressure, _)) in self.pressures.heard.iter() {
             let highest = by_member.entry(*member).or_insert(Pressure::NONE);
             *highest = *pressure.max(highest);

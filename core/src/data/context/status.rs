@@ -1,7 +1,7 @@
 //! What `repair` publishes for the other parts: of which partitions this node's data is not to be trusted yet.
 
 use super::Context;
-use crate::base::{BTreeSet, PartitionId};
+use crate::base::{PartitionId, VecSet};
 use crate::data::store::group_of;
 use crate::version::Hlc;
 
@@ -10,7 +10,7 @@ pub struct PartitionStatus {
     /// A bit for each group of which hints for this node may still be elsewhere.
     pub behind_groups: u16,
     /// Partitions that are being transferred here.
-    pub filling: BTreeSet<PartitionId>,
+    pub filling: VecSet<PartitionId>,
     /// A bit for each group of which an owner has said how far it is repaired.
     pub heard_groups: u16,
     /// The topology says that this store's data is void. It takes no writes until the data is deleted.

@@ -6,7 +6,7 @@
 //! once, by the walk or by the sweep, whichever comes to the key first. Journals count their own keys: the walk reads their
 //! records only so that damage is found.
 
-use crate::base::{BTreeMap, BTreeSet, KeyspaceId};
+use crate::base::{BTreeSet, KeyspaceId, VecMap};
 use crate::data::context::{Context, Part};
 use crate::data::io::KeyCount;
 use crate::data::pending::{PartId, Token};
@@ -39,7 +39,7 @@ pub struct Census {
 #[derive(Debug, Clone, Default)]
 struct Tally {
     expired: u64,
-    expiring: BTreeMap<KeyspaceId, KeyCount>,
+    expiring: VecMap<KeyspaceId, KeyCount>,
     old_entries: u64,
 }
 

@@ -26,7 +26,7 @@
 //! owners of journals catch up with each other too, for trees do not cover those. Afterwards the other owners have all of that
 //! member's writes, and it can be marked away (`control/away.rs`).
 
-use crate::base::{BTreeMap, Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex};
+use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex, VecMap};
 use crate::data::context::{Context, Envelope};
 use crate::data::io::ToControl;
 use crate::data::journal::Journals;
@@ -67,7 +67,7 @@ impl Purpose {
 #[derive(Debug, Clone)]
 pub struct Rounds {
     /// Those that this node leads, by group.
-    led: BTreeMap<u8, Round>,
+    led: VecMap<u8, Round>,
     /// When this node may begin the next one, by group.
     next: [Micros; ShardIndex::COUNT_MAX as usize],
     /// The number of the view's comparison, and a bit for each group whose repair round has ended since.
@@ -87,7 +87,7 @@ struct Round {
     /// Members that have not finished the step.
     awaited: Members,
     /// Which incarnation of each member does the steps.
-    incarnations: BTreeMap<MemberId, u64>,
+    incarnations: VecMap<MemberId, u64>,
 }
 
 impl Round {
@@ -105,7 +105,7 @@ impl Round {
             began: cx.now().mono,
             asked: cx.now().mono,
             awaited: cx.view().topology.members.iter().filter(is_awaited).map(|member| member.id).collect(),
-            incarnations: BTreeMap::new(),
+            incarnations: VecMap::new(),
         }
     }
     /// Asks those who have not done the present step.
@@ -125,7 +125,7 @@ impl Round {
 impl Rounds {
     pub fn new() -> Rounds {
         Rounds {
-            led: BTreeMap::new(),
+            led: VecMap::new(),
             next: Default::default(),
             compared: (0, 0),
             syncs: Continuations::new(PartId::Gc),

@@ -50,7 +50,7 @@ use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
 use super::timers::Timer;
-use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, Random};
+use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random, VecMap};
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
@@ -146,7 +146,7 @@ pub struct Journals {
     /// Picks the next peer to compare with.
     turn: usize,
     /// Of the last repair round, by group.
-    targets: BTreeMap<u8, comparing::Targets>,
+    targets: VecMap<u8, comparing::Targets>,
     /// In the ballots and requests of this start.
     nonce: u64,
     /// The latest end of a key that a step of this shard has removed as expired, in Unix milliseconds.
@@ -169,7 +169,7 @@ impl Journals {
             heirs: Heirs::default(),
             waiters: Waiters::default(),
             turn: 0,
-            targets: BTreeMap::new(),
+            targets: VecMap::new(),
             nonce: Random::named(cx.config().entropy, "journals").next_u64(),
             removed_end_ms: 0,
         }

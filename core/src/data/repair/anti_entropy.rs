@@ -11,7 +11,7 @@
 
 use crate::base::trace::Kind;
 use crate::base::{
-    BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId, checksum_seeded, hash128,
+    Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId, VecMap, checksum_seeded, hash128,
 };
 use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
@@ -39,7 +39,7 @@ pub struct AntiEntropy {
     /// Picks the next peer.
     turn: u64,
     /// For each group at most one of the timer, and one of a round. That one stays when it has ended.
-    descents: BTreeMap<OpId, Descent>,
+    descents: VecMap<OpId, Descent>,
     /// Questions and cells in flight, each with its descent.
     ops: Ops<(OpId, Awaited)>,
     pages: Continuations<AfterScan>,
@@ -91,12 +91,7 @@ struct Leaves {
 
 impl AntiEntropy {
     pub fn new() -> AntiEntropy {
-        AntiEntropy {
-            turn: 0,
-            descents: BTreeMap::new(),
-            ops: Ops::default(),
-            pages: Continuations::new(PART),
-        }
+        AntiEntropy { turn: 0, descents: VecMap::new(), ops: Ops::default(), pages: Continuations::new(PART) }
     }
     pub fn op_count(&self) -> usize {
         self.ops.len()

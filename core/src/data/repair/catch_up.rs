@@ -8,7 +8,7 @@
 //! still have been in flight at the first answer. After a time the node's answers count again in any case: a slow repair must not
 //! exclude it for good.
 
-use crate::base::{BTreeMap, Bug, MemberId, Micros, Now, PartitionId, ShardIndex};
+use crate::base::{Bug, MemberId, Micros, Now, PartitionId, ShardIndex, VecMap};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::group_of;
 use crate::message::{DataMessage, OpId};
@@ -51,7 +51,7 @@ pub struct CatchUp {
     op: OpId,
     since: Micros,
     /// By the first of the groups, and by member.
-    awaited: BTreeMap<(u8, MemberId), Awaited>,
+    awaited: VecMap<(u8, MemberId), Awaited>,
 }
 
 impl CatchUp {
@@ -71,7 +71,7 @@ impl CatchUp {
         }
     }
     fn begin(&mut self, cx: &mut Context) {
-        *self = CatchUp { op: cx.op_id(), since: cx.now().mono, awaited: BTreeMap::new() };
+        *self = CatchUp { op: cx.op_id(), since: cx.now().mono, awaited: VecMap::new() };
         let view = cx.view();
         for member in view
             .topology

@@ -14,7 +14,7 @@
 
 use super::catch_up::HINTS_TIMEOUT;
 use crate::base::trace::Kind;
-use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, checksum};
+use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, VecMap, checksum};
 use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
@@ -30,7 +30,7 @@ const DELIVERY_TIMEOUT: Micros = Micros::from_millis(1_000);
 
 #[derive(Debug, Clone)]
 pub struct Handoff {
-    targets: BTreeMap<MemberId, Progress>,
+    targets: VecMap<MemberId, Progress>,
     deliveries: Ops<Delivery>,
     reads: Continuations<AfterRead>,
     /// The target whose hints a page holds.
@@ -72,7 +72,7 @@ impl Handoff {
     pub fn new() -> Handoff {
         let (reads, pages) = (Continuations::new(PartId::Handoff), Continuations::new(PartId::Handoff));
         Handoff {
-            targets: BTreeMap::new(),
+            targets: VecMap::new(),
             deliveries: Ops::default(),
             reads,
             pages,

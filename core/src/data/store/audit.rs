@@ -8,7 +8,7 @@ use super::repaired::Repaired;
 use super::stored::Stored;
 use super::tree_change::CellChange;
 use super::trees::Trees;
-use crate::base::BTreeMap;
+use crate::base::{BTreeMap, VecMap};
 use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
 use crate::lsm::{self, BlockCache, Db, Lookup, ScanRange};
 use crate::storage::Storage;
@@ -24,7 +24,7 @@ pub struct Audit {
     /// Hints by target and the cell that they are about; an empty one is a note.
     pub hints: BTreeMap<(MemberId, PartitionId, KeyspaceId, Bytes), Bytes>,
     /// The sum over each partition's trees, as its cells make them.
-    pub roots: BTreeMap<PartitionId, u128>,
+    pub roots: VecMap<PartitionId, u128>,
     /// All records of each journal.
     pub journals: BTreeMap<(PartitionId, KeyspaceId), BTreeMap<Bytes, Bytes>>,
     repaired: Repaired,

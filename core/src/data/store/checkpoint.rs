@@ -16,7 +16,7 @@ use super::key::{SystemKey, checkpoint_range, system_key, tree_key};
 use super::tree::Tree;
 use super::tree_change::{TreeChange, TreeId};
 use super::trees::Trees;
-use crate::base::{BTreeMap, BTreeSet, DecodeError, KeyspaceId, Micros, PartitionId, Reader, Writer};
+use crate::base::{BTreeMap, BTreeSet, DecodeError, KeyspaceId, Micros, PartitionId, Reader, VecMap, Writer};
 use crate::lsm::{self, BlockCache, Db, Purpose, ScanRange, annotations_key, annotations_ticket};
 use crate::storage::Storage;
 use alloc::vec::Vec;
@@ -134,7 +134,7 @@ pub fn load(
         records.extend(page.entries);
     }
     // The places of the last change that each tree's record holds, and of the last drop of each partition.
-    let (mut saved, mut dropped) = (BTreeMap::new(), BTreeMap::new());
+    let (mut saved, mut dropped) = (BTreeMap::new(), VecMap::new());
     for_each_change(&records, |place, change| match change {
         TreeChange::Cell(_) => {}
         TreeChange::Saved(tree) => _ = saved.insert(tree, place),

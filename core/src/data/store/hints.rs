@@ -3,7 +3,7 @@
 use super::Store;
 use super::key::{cell_of_hint, place_of_hint};
 use super::space::purpose_of_cell;
-use crate::base::{BTreeMap, BTreeSet, MemberId, PartitionId, checksum};
+use crate::base::{BTreeMap, MemberId, PartitionId, VecSet, checksum};
 use crate::lsm::{self, Purpose, Ticket};
 use crate::version::{Cell, Stamp};
 use alloc::collections::VecDeque;
@@ -132,7 +132,7 @@ impl HintLedger {
         self.counts.iter().map(|((target, partition), count)| (*target, *partition, *count))
     }
     /// Of which partitions there are any, for whomever.
-    pub fn partitions(&self) -> BTreeSet<PartitionId> {
+    pub fn partitions(&self) -> VecSet<PartitionId> {
         self.counts.keys().map(|(_, partition)| *partition).collect()
     }
 }

@@ -15,7 +15,7 @@ use super::Store;
 use super::key::{self, Bound, bound_of, place_in};
 use super::page::PageRange;
 use super::tree::Weight;
-use crate::base::{BTreeSet, Micros, PartitionId, Sabotage};
+use crate::base::{Micros, PartitionId, Sabotage, VecSet};
 use crate::data::io::{Outbox, Output, Priority, Work};
 use crate::lsm::{self, BlockCache, ScanPage};
 use crate::storage::Storage;
@@ -58,7 +58,7 @@ pub struct Rebuild {
     /// A page could not be read: pages end with their partition until the one is found.
     is_careful: bool,
     /// Partitions with cells that cannot be read.
-    unreadable: BTreeSet<PartitionId>,
+    unreadable: VecSet<PartitionId>,
 }
 
 impl Rebuild {

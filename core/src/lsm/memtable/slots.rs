@@ -5,7 +5,7 @@
 //! the flush runs on another thread. Large records and removals go to the arena at once, and a key that is there stays there.
 //! Only records in the arena are in the memtable's own index.
 
-use crate::base::{Order, checksum_seeded};
+use crate::base::checksum_seeded;
 use crate::lsm::entry::{Kind, TOUCH_COUNT, compare, key_prefix, touch};
 use crate::lsm::hash_index::HashIndex;
 use crate::lsm::rows::{Place, Row, Rows};
@@ -304,7 +304,11 @@ impl Slots {
             let order = prefix.cmp(other_prefix).then_with(|| compare(self.key(*number), self.key(*other)));
             if reverse { order.reverse() } else { order }
         };
-        found.order_first_by(limit, order);
+        if limit < found.len() / 2 {
+            found.select_nth_unstable_by(limit, order);
+            found.truncate(limit);
+        }
+        found.sort_by(order);
         found.into_iter().take(limit).map(|(_, number)| number).collect()
     }
 }

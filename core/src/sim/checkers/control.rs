@@ -3,7 +3,7 @@
 //! send.
 
 use crate::base::trace::{Kind, Record};
-use crate::base::{BTreeMap, BTreeSet};
+use crate::base::{BTreeMap, BTreeSet, VecMap};
 use crate::base::{MemberId, Micros};
 use crate::message::{Ballot, ControlMessage, PeerMessage, Word};
 use crate::sim::script::NodeIndex;
@@ -18,7 +18,7 @@ pub struct ControlChecker {
     /// Epoch to hash, and who adopted it first.
     topologies: BTreeMap<u64, (u64, u32)>,
     /// Latest epoch by node.
-    adopted: BTreeMap<u32, u64>,
+    adopted: VecMap<u32, u64>,
     /// The greatest ballot that each node has promised for an epoch.
     promised: BTreeMap<(NodeIndex, u64), Ballot>,
     violations: Vec<Violation>,

@@ -3,7 +3,7 @@
 //! The evidence is the messages on the network (which writes the node was sent and acknowledged) and what its disk
 //! holds when it starts again.
 
-use crate::base::BTreeMap;
+use crate::base::{BTreeMap, VecMap};
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::Audit;
 use crate::message::{DataMessage, PeerMessage, Reason, Write, WriteAnswer};
@@ -30,7 +30,7 @@ struct Sent {
 pub struct HeldChecker {
     /// By sender, receiver and operation.
     sent: BTreeMap<(NodeIndex, NodeIndex, u64), Sent>,
-    acknowledged: BTreeMap<NodeIndex, Vec<Sent>>,
+    acknowledged: VecMap<NodeIndex, Vec<Sent>>,
     /// By node, keyspace and key: all that it sent to owners and that is held there, merged.
     delivered: BTreeMap<(NodeIndex, KeyspaceId, Bytes), Bytes>,
 }

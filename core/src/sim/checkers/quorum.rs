@@ -3,7 +3,7 @@
 
 use super::Voters;
 use crate::base::trace::{Answered, Ended, Kind, Record, Verb, join};
-use crate::base::{BTreeMap, BTreeSet};
+use crate::base::{BTreeMap, VecMap, VecSet};
 use crate::base::{MemberId, Micros, PartitionId};
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::{Hlc, Stamp};
@@ -19,8 +19,8 @@ struct Running {
     /// A holder said that another write wins.
     is_outrun: bool,
     /// Who was asked for whom, where that is somebody else.
-    stand_ins: BTreeMap<u32, u32>,
-    voters: BTreeSet<u32>,
+    stand_ins: VecMap<u32, u32>,
+    voters: VecSet<u32>,
     stamp: Option<Stamp>,
 }
 
@@ -159,7 +159,7 @@ impl Running {
             return report(format!("with the word of {count} of {most} members"));
         }
         // For whom the voters speak. Whoever speaks for nobody known was asked under an earlier topology.
-        let spoken: BTreeSet<u32> =
+        let spoken: VecSet<u32> =
             self.voters.iter().map(|voter| *self.stand_ins.get(voter).unwrap_or(voter)).collect();
         let is_known = |member: &u32| needed.owners.contains(member) || needed.next.contains(member);
         if !self.is_write || !spoken.iter().all(is_known) {

@@ -5,7 +5,7 @@
 //! the earlier one, and the greater stamp wins, whichever it is. With 2W ≤ N that may happen to any two quorums. All others
 //! have a member in common, and there the later write must win.
 
-use crate::base::{BTreeMap, BTreeSet};
+use crate::base::{BTreeMap, VecSet};
 use crate::sim::history::{Outcome, Record};
 use crate::version::Stamp;
 
@@ -13,7 +13,7 @@ use crate::version::Stamp;
 #[derive(Debug, Clone, Default)]
 pub struct Voters {
     /// The members that said yes to a write before it was called done, by its stamp.
-    by_stamp: BTreeMap<Stamp, BTreeSet<u32>>,
+    by_stamp: BTreeMap<Stamp, VecSet<u32>>,
     /// Quorums of owners alone need not meet either: 2W ≤ N.
     may_part: bool,
 }
@@ -24,7 +24,7 @@ impl Voters {
         Voters { may_part: 2 * w <= n, ..Voters::default() }
     }
     /// Notes a write that is called done. Its first ending counts: a copy that comes to its end later answers nobody.
-    pub fn note(&mut self, stamp: Stamp, voters: &BTreeSet<u32>) {
+    pub fn note(&mut self, stamp: Stamp, voters: &VecSet<u32>) {
         self.by_stamp.entry(stamp).or_insert_with(|| voters.clone());
     }
     /// Whether `first` was acknowledged before `second` began and must not win over it.
