@@ -253,12 +253,14 @@ export type Resolve = "lww" | "siblings";
 export type Mode = "available" | "strong";
 
 /**
- * With a seed alone: the run that `kvorum sim --seed` makes, options drawn and faults included. With `nodes` or any
- * other option: a calm cluster whose faults you make yourself.
+ * With a seed alone, or with a profile: the run that `kvorum sim --seed` makes, options drawn and faults included. With
+ * `nodes` or any other option: a calm cluster whose faults you make yourself.
  */
 export interface ClusterOptions extends LoadOptions {
   /** 64 bits; a number must be a safe integer. */
   seed: bigint | string | number;
+  /** The kind of run, as for `kvorum sim --profile`: "default", "strong", "queues", … Not for a calm cluster. */
+  profile?: string;
   /** 1 to 50 (default 5). */
   nodes?: number;
   /** Replicas of each key, at most `nodes` (default 3, or `nodes` if they are fewer). */

@@ -12,8 +12,8 @@ use js_sys::Float64Array;
 use kvorum_core::base::{Micros, VecSet};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, GuestAsk, GuestNumber, LAST_ANSWERS, NodeIndex, Options, Rest, Script, Verdict, World,
-    calm_script, default_script,
+    Action, GuestAsk, GuestNumber, LAST_ANSWERS, NodeIndex, Options, Profile, Rest, Script, Verdict, World,
+    calm_script,
 };
 use kvorum_core::version::Resolve;
 use serde::Serialize;
@@ -105,10 +105,20 @@ struct Resolved {
 
 #[wasm_bindgen]
 impl Cluster {
-    /// The run that `kvorum sim --seed` makes, with another script if one is given.
-    pub fn drawn(seed: u64, script: Option<String>, keeps_events: bool) -> Result<Cluster, Fault> {
-        let options = Options { keep_trace: keeps_events, ..Options::drawn(seed) };
-        let script = script.map_or_else(|| Ok(default_script(&options)), |text| Script::parse(&text))?;
+    /// The run that `kvorum sim --seed --profile` makes, with another script if one is given.
+    pub fn drawn(
+        seed: u64,
+        profile: &str,
+        script: Option<String>,
+        keeps_events: bool,
+    ) -> Result<Cluster, Fault> {
+        let profile = Profile::named(profile).ok_or_else(|| {
+            let names: Vec<&str> = Profile::ALL.iter().map(|known| known.name).collect();
+            Fault::invalid(format!("`profile` must be one of {}, not \"{profile}\"", names.join(", ")))
+        })?;
+        let (options, drawn) = profile.draw(seed);
+        let options = Options { keep_trace: keeps_events, ..options };
+        let script = script.map_or(Ok(drawn), |text| Script::parse(&text))?;
         Ok(Cluster::new(options, script, true))
     }
     /// A cluster without faults or clients.

@@ -15,7 +15,7 @@ const FORM_LOOK_US = 50_000;
 /** Core's clients give up sooner than that: a bound of the loop, not a decision. */
 const PATIENCE_US_MAX = 5_000_000;
 const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "partitions", "memtableBytes"];
-const ALL = ["seed", ...CALM, "script", "events", "wasm"];
+const ALL = ["seed", "profile", ...CALM, "script", "events", "wasm"];
 /** Known to this file alone, so that only `create` makes clusters. */
 const INSIDE = Symbol("inside");
 
@@ -44,9 +44,12 @@ export class Cluster {
     if (script !== undefined && typeof script !== "string") throw invalid("`script` must be text");
     const events = given.events === undefined ? true : flag(given.events, "events");
     const calm = CALM.some((name) => given[name] !== undefined) ? calmOf(given) : null;
+    const profile = given.profile ?? "default";
+    if (typeof profile !== "string") throw invalid("`profile` must be text");
+    if (calm !== null && given.profile !== undefined) throw invalid("with a `profile` the seed determines the cluster: leave out `nodes` and its other options");
     await load({ wasm: given.wasm });
     const handle = whole.call((module) => {
-      if (calm === null) return module.Cluster.drawn(seed, script, events);
+      if (calm === null) return module.Cluster.drawn(seed, profile, script, events);
       return module.Cluster.calm(seed, calm(module), script, events);
     });
     return new Cluster(INSIDE, handle);

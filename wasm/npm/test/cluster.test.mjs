@@ -28,23 +28,38 @@ async function calm(options, body) {
 
 // --- the same run everywhere ---
 
-matrix({ short: [7n], long: [0n, 8n, 41n, 18446744073709551615n] }, (seed) => `seed ${seed} makes the native run, twice, whoever looks`, async (seed) => {
-  const expected = native("--seed", String(seed));
+const RUNS = {
+  short: [{ seed: 7n }, { seed: 1n, profile: "queues" }],
+  long: [
+    ...[0n, 8n, 41n, 18446744073709551615n].map((seed) => ({ seed })),
+    ...[2n, 3n, 5n, 7n].map((seed) => ({ seed, profile: "queues" })),
+    ...["many-pages", "late-trees", "collecting", "leaving", "strong", "filling", "clocks", "away", "old-folders", "lost-disks"].map((profile) => ({ seed: 1n, profile })),
+  ],
+};
+
+matrix(RUNS, ({ seed, profile = "default" }) => `seed ${seed} of the profile ${profile} makes the native run, twice, whoever looks`, async ({ seed, profile }) => {
+  const expected = native("--seed", String(seed), "--profile", profile ?? "default");
   const last = [];
   // Unseen, watched at every turn, in small slices: nothing of that may show.
   for (const [events, goal] of [[false, {}], [true, {}], [true, { budgetMs: 1 }]]) {
-    const cluster = await Cluster.create({ seed, events });
+    const cluster = await Cluster.create({ seed, profile, events });
     let words = 0;
     cluster.subscribe((batch) => (words += batch.words.length));
     while (!cluster.run({ until: "end", ...goal }).reached) cluster.inspect();
     last.push({ trace_hash: cluster.digest(), events: cluster.eventCount, violations: cluster.verdicts().violations.length });
     assert.equal(words > 0, events);
     assert.equal(cluster.verdicts().isFinal, expected.violations.length === 0);
-    assert.equal(cluster.script(), nativeScript(seed));
+    assert.equal(cluster.script(), nativeScript(seed, profile));
     cluster.close();
   }
   const { trace_hash, events, violations } = expected;
   for (const run of last) assert.deepEqual(run, { trace_hash, events, violations: violations.length });
+});
+
+test("a profile must be known, and goes with no option of a calm cluster", async () => {
+  await assert.rejects(Cluster.create({ seed: 1, profile: "queue" }), fails("INVALID_ARGUMENT", /one of default, .*queues.*not "queue"/));
+  await assert.rejects(Cluster.create({ seed: 1, profile: 1 }), fails("INVALID_ARGUMENT", /`profile` must be text/));
+  await assert.rejects(Cluster.create({ seed: 1, profile: "queues", nodes: 3 }), fails("INVALID_ARGUMENT", /leave out `nodes`/));
 });
 
 test("a seed is the same as bigint, number, digits and hexadecimal", async () => {

@@ -18,7 +18,7 @@ export function native(...wish) {
 }
 
 /** The script that the native simulator draws for a seed. */
-export function nativeScript(seed) {
-  const output = execFileSync(binary, ["sim", "--seed", String(seed), "--print-script"], { encoding: "utf8" });
+export function nativeScript(seed, profile = "default") {
+  const output = execFileSync(binary, ["sim", "--seed", String(seed), "--profile", profile, "--print-script"], { encoding: "utf8" });
   return output.replace(/\n\n$/, "\n"); // It ends the last line, and then the text.
 }
