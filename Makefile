@@ -267,10 +267,10 @@ screenshots: web ## The pictures in docs/screenshots, from the optimized page
 	$(NEED) chromium
 	cd web && KVORUM_BIN="$(RELEASE_BIN)" node test/screenshots.mjs
 
-# As it is published: by wasm-pack, which must find the tools of our versions and download none. Each module has a folder of its
-# own, for wasm-pack optimizes every module that lies beside its output, and the second time makes it pack worse.
+# As it is published: by wasm-pack, which must find the tools of our versions and download none.
 NPM_OUT := target/npm
-PACK_TOOLS := $(CURDIR)/$(NPM_OUT)/bin:$(CURDIR)/.tools/cargo/bin:$(CURDIR)/.tools/wasm-pack/bin:$(CURDIR)/wasm/npm/node_modules/.bin
+PACK_TOOLS := $(CURDIR)/$(NPM_OUT)/bin:$(CURDIR)/.tools/cargo/bin:$(CURDIR)/.tools/wasm-pack/bin
+OPTIMIZE = wasm/npm/node_modules/.bin/wasm-opt $(shell grep '^-' wasm/wasm-opt.txt) --strip-debug
 # It is packed from a copy, so that wasm/npm/dist stays as other steps need it.
 tarball: wasm-target npm-packages wasm-pack
 	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/bin $(NPM_OUT)/package/dist
@@ -280,8 +280,8 @@ tarball: wasm-target npm-packages wasm-pack
 			--profile wasm-release --mode no-install --no-pack --no-typescript --out-dir "$(CURDIR)/$(NPM_OUT)/$$crate" -- --locked || exit 1; \
 		mv $(NPM_OUT)/$$crate/kvorum_*.js $(NPM_OUT)/package/dist/ || exit 1; \
 	done'
-	@mv $(NPM_OUT)/wasm/kvorum_wasm_bg.wasm $(NPM_OUT)/package/dist/kvorum.wasm
-	@mv $(NPM_OUT)/wasm/store/kvorum_store_bg.wasm $(NPM_OUT)/package/dist/store.wasm
+	$(BUILD) '$(OPTIMIZE) $(NPM_OUT)/wasm/kvorum_wasm_bg.wasm -o $(NPM_OUT)/package/dist/kvorum.wasm && \
+		$(OPTIMIZE) $(NPM_OUT)/wasm/store/kvorum_store_bg.wasm -o $(NPM_OUT)/package/dist/store.wasm'
 	@cp -R $(filter-out %/dist %/node_modules,$(wildcard wasm/npm/*)) $(NPM_OUT)/package/
 	@cd $(NPM_OUT)/package && npm pack --silent --pack-destination ..
 tarball-test:

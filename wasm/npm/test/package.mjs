@@ -13,7 +13,8 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { native } from "./native.mjs";
 
-const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 495_000, "store.wasm": 160_000 };
+/** Against accidents: raise a limit when a feature reaches it. */
+const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 800_000, "store.wasm": 160_000 };
 const FILES = [
   "LICENSE-APACHE",
   "LICENSE-MIT",

@@ -12,14 +12,7 @@ use std::time::SystemTime;
 const MODULES: &[(&str, &str, &str)] =
     &[("kvorum-wasm", "kvorum_wasm", "kvorum.wasm"), ("kvorum-store", "kvorum_store", "store.wasm")];
 const TARGET: &str = "wasm32-unknown-unknown";
-/// What wasm-opt does; the same as in `wasm/Cargo.toml` for wasm-pack. The first kibibyte of memory is the far end of the
-/// stack, where nothing lies that is pointed to.
-const PASSES: &[&str] =
-    &["--low-memory-unused", "--flatten", "--rereloop", FEW_INLINE, "-Oz", "-Oz", "-Oz", BY_NAME];
-/// Instances of one generic function then lie side by side, which packs better.
-const BY_NAME: &str = "--reorder-functions-by-name";
-/// Functions with one caller stay on their own too, unless they are tiny: the module is larger, but packs better by a twentieth.
-const FEW_INLINE: &str = "--one-caller-inline-max-function-size=10";
+const PASSES: &str = include_str!("../../wasm-opt.txt");
 const USAGE: &str = "usage: cargo run -p kvorum-xtask -- bindgen [--dev] [--no-opt] [--names] [MODULE…]
 
   MODULE     kvorum.wasm or store.wasm; both if none is named
@@ -136,8 +129,8 @@ fn optimizer(root: &Path) -> Option<PathBuf> {
 fn optimize(tool: &Path, module: &Path, wishes: &Wishes) -> Result<(), String> {
     let smaller = module.with_extension("opt.wasm");
     let mut command = Command::new(tool);
-    command.args(PASSES).arg(if wishes.keeps_names { "-g" } else { "--strip-debug" });
-    command.arg("--strip-producers").arg(module).arg("-o").arg(&smaller);
+    command.args(PASSES.lines().filter(|line| line.starts_with('-')).flat_map(str::split_whitespace));
+    command.arg(if wishes.keeps_names { "-g" } else { "--strip-debug" }).arg(module).arg("-o").arg(&smaller);
     run(&mut command)?;
     rename(&smaller, module)
 }

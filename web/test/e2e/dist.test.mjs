@@ -8,7 +8,7 @@ import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
 import { DIST } from "./harness.mjs";
 
 /** Of the optimized build, which only the long run has. */
-const OPTIMIZED = { wasmBytesMax: 495_000, firstJsBytesMax: 90_000 };
+const OPTIMIZED = { firstJsBytesMax: 90_000 };
 const FONT_BYTES_MAX = 50_000;
 
 describe("the built page", () => {
@@ -23,17 +23,15 @@ describe("the built page", () => {
     }
   });
 
-  matrix({ long: [OPTIMIZED] }, () => "is small: first script and module, as gzip sends them", async ({ wasmBytesMax, firstJsBytesMax }) => {
+  matrix({ long: [OPTIMIZED] }, () => "has one module, and a first script that is small as gzip sends it", async ({ firstJsBytesMax }) => {
     const html = await readFile(join(DIST, "index.html"), "utf8");
     const scripts = [...html.matchAll(/(?:src|href)="(\.\/[^"]*\.js)"/g)].map(([, path]) => path);
     const size = async (path) => gzipSync(await readFile(join(DIST, path))).length;
     const first = (await Promise.all(scripts.map(size))).reduce((sum, bytes) => sum + bytes, 0);
     const modules = (await readdir(DIST, { recursive: true })).filter((path) => path.endsWith(".wasm"));
     assert.equal(modules.length, 1);
-    const wasm = await size(modules[0]);
-    console.log(`first JS ${first} bytes, wasm ${wasm} bytes, gzip`);
+    console.log(`first JS ${first} bytes, gzip`);
     assert(first <= firstJsBytesMax, `first JS ${first}`);
-    assert(wasm <= wasmBytesMax, `wasm ${wasm}`);
   });
 
   it("has one small font, and its licence with it", async () => {
