@@ -24,6 +24,8 @@ SUITE = $(if $(RECORD),*,$(if $(TEST),processes,*))
 RECORD :=
 KIND :=
 CRATE := core
+# The last released commit, from whose server `make test-long` upgrades.
+RELEASED := d03cecc8
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
 .PHONY: help
@@ -60,10 +62,10 @@ ci-steps:
 	@$(SIDE_BY_SIDE) fmt tidy lint clippy no-std unit-server unit-wasm soak-ci sabotage-recorded wasm-test page-test
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short long-test-tools
+	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short long-test-tools released-server
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) wasm-test-long page-test-long
 	@$(MAKE) tarball-test
-	@KVORUM_BIN="$(RELEASE_BIN)" $(MAKE) process-test
+	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_FORMER_BIN="$(CURDIR)/target/released/$(RELEASED)/kvorum" $(MAKE) process-test
 	@tests/tools/step.py dist-check 'tests/dist/if-possible.sh $(MAKE) dist-check'
 
 # The order within a tier. Only one cargo at a time can build in target/debug, so those steps form a chain. A compiler often
@@ -122,7 +124,7 @@ FLAVOR := dev
 BINDGEN = $(CARGO) run $(UNOPTIMIZED) --locked -p kvorum-xtask -- bindgen $(if $(filter dev,$(FLAVOR)),--dev)
 WASM_OPT = $(if $(filter release,$(FLAVOR)),npm-packages)
 
-.PHONY: build wasm web server-library server optimized-library optimized-server cluster-module store-module page
+.PHONY: build wasm web server-library server optimized-library optimized-server released-server cluster-module store-module page
 build: ## The optimized server, into target/release/kvorum, with the page that was built last
 	$(STEP) '$(CARGO) build --release --locked -p kvorum-server'
 wasm: ## The optimized modules and their bindings, into wasm/npm/dist
@@ -139,6 +141,8 @@ optimized-library:
 	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server --lib'
 optimized-server: optimized-library page store-module
 	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server'
+released-server: ## The server of the commit RELEASED, from the history, into target/released/COMMIT/kvorum
+	$(BUILD) 'tests/tools/released.sh $(RELEASED)'
 
 cluster-module: wasm-target $(WASM_OPT)
 	$(BUILD) '$(BINDGEN) kvorum.wasm'

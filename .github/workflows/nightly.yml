@@ -15,7 +15,10 @@ jobs:
       image: rust:1-bookworm
       options: --privileged --init --shm-size 2g
     steps:
+      # With the history, from which the tests of an upgrade build the last released server.
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
           node-version: 20

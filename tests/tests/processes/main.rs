@@ -70,5 +70,6 @@ mod shortages;
 mod alerts;
 mod deployment;
 mod problems;
+mod released_binary;
 mod supervision;
 mod three_hosts;
