@@ -6,15 +6,21 @@
 use core::fmt;
 
 macro_rules! bugs {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal),* $(,)?) => {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal,)* ; $($retired:ident = $retired_name:literal,)*) => {
         /// A bug to be caught.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        pub enum Bug { $($(#[$doc])* $variant),* }
+        pub enum Bug {
+            $($(#[$doc])* $variant,)*
+            $(#[doc = "Retired with the code that it was in: it has no effect."] $retired,)*
+        }
         impl Bug {
-            /// All of them, as `docs/named-bugs.md` lists them.
+            /// All that have an effect, as `docs/named-bugs.md` lists them.
             pub const ALL: &'static [Bug] = &[$(Bug::$variant),*];
+            const RETIRED: &'static [Bug] = &[$(Bug::$retired),*];
             /// The name on the command line.
-            pub const fn name(self) -> &'static str { match self { $(Bug::$variant => $name),* } }
+            pub const fn name(self) -> &'static str {
+                match self { $(Bug::$variant => $name,)* $(Bug::$retired => $retired_name,)* }
+            }
         }
     };
 }
@@ -158,12 +164,16 @@ bugs! {
     LossNotNoticed = "loss-not-noticed",
     /// A recovered cluster keeps one owner's copy of each partition, and drops what the other survivors hold.
     RecoverKeepsOneCopy = "recover-keeps-one-copy",
+    ;
+    RegistersNotTransferred = "registers-not-transferred",
+    RemovedKeyTakesAnything = "removed-key-takes-anything",
+    RemovedRequestsForgotten = "removed-requests-forgotten",
 }
 
 impl Bug {
     /// The bug of that name.
     pub fn named(name: &str) -> Option<Bug> {
-        Bug::ALL.iter().copied().find(|bug| bug.name() == name)
+        Bug::ALL.iter().chain(Bug::RETIRED).copied().find(|bug| bug.name() == name)
     }
 }
 

@@ -104,6 +104,9 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::AwayWithoutJournals
         | Bug::OldFolderBelieved
         | Bug::LossNotNoticed
+        | Bug::RegistersNotTransferred
+        | Bug::RemovedKeyTakesAnything
+        | Bug::RemovedRequestsForgotten
         | Bug::OwnRegistersImported => Checker::C1,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
         Bug::WaiterDoesNotPoll => Checker::C12,

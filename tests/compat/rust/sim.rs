@@ -167,7 +167,9 @@ const BUG_NAMES: &str = "
     waiter-does-not-poll timeout-drops-pop own-registers-imported step-trusts-one-clock
     round-trusts-one-clock lone-node-trusts-clock away-without-comparison away-without-journals
     away-leaves-two-voters emptied-without-sources old-folder-believed loss-not-noticed
-    recover-keeps-one-copy";
+    recover-keeps-one-copy registers-not-transferred removed-key-takes-anything removed-requests-forgotten";
+const _: [Bug; 3] =
+    [Bug::RegistersNotTransferred, Bug::RemovedKeyTakesAnything, Bug::RemovedRequestsForgotten];
 
 #[test]
 fn bugs_keep_their_names() {
