@@ -24,7 +24,7 @@ pub struct Status {
     /// Partitions on their way.
     #[serde(default)]
     pub moving: usize,
-    /// The peer protocol that all members speak, from 4 on.
+    /// The oldest peer protocol that a member may speak, from 4 on.
     pub protocol: Option<u16>,
 }
 

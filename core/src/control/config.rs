@@ -1,10 +1,10 @@
 //! Configuration of a control plane: the node's name and addresses, and how it begins when its data dir belongs to no
 //! cluster yet.
 
-use crate::base::Sabotage;
-use crate::ring::{Durability, Mode};
+use crate::base::{Epoch, KeyspaceId, Sabotage};
+use crate::ring::{Durability, Keyspace, Member, Mode, PartitionState, Topology};
 use crate::version::Resolve;
-use alloc::string::String;
+use alloc::{string::String, vec, vec::Vec};
 
 /// How a node begins when its data dir belongs to no cluster yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +43,30 @@ pub struct Birth {
     pub keyspaces: u8,
 }
 
+impl Birth {
+    /// The first topology of a cluster of these members, which are numbered from 0. The first one owns everything.
+    pub fn topology(self, members: Vec<Member>) -> Topology {
+        let owners = members.iter().take(1).map(|member| member.id).collect();
+        let partition = PartitionState { owners, since: Epoch(1), ..PartitionState::default() };
+        let Birth { lineage, n, resolve, durability, mode, .. } = self;
+        let (r, w) = match mode {
+            Mode::Available => (self.r, self.w),
+            Mode::Strong => (n / 2 + 1, n / 2 + 1),
+        };
+        let keyspace = |number| Keyspace { id: KeyspaceId(number), n, r, w, resolve, durability, mode };
+        Topology {
+            lineage,
+            epoch: Epoch(1),
+            next_member: members.len() as u16,
+            members,
+            former: Vec::new(),
+            partitions: vec![partition; usize::from(self.partitions)],
+            keyspaces: Keyspace::with_strong((0..self.keyspaces.max(1)).map(keyspace).collect()),
+            users: Vec::new(),
+        }
+    }
+}
+
 /// Who this node is, and how it begins.
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -58,8 +82,6 @@ pub struct Config {
     pub peer: String,
     /// What was restored goes before it; but the node to join is told if this one has other addresses than it had.
     pub start: Start,
-    /// The newest peer protocol that it speaks.
-    pub protocol: u16,
     /// A random number of the host, another one at every start.
     pub entropy: u64,
     /// Which bug is built in.

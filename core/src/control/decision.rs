@@ -19,7 +19,7 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{EXTENSION_PROTOCOL, Extension, Liveness, Member, PartitionState, Report, Topology};
+use crate::ring::{Extension, Liveness, Member, PartitionState, Report, Topology};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -192,14 +192,13 @@ impl Control {
     }
     /// Has the shards compare their data if a member could be marked away but for that.
     fn check_away(&mut self, departures: &[Departure]) {
-        let Some(Current { topology, extension, .. }) = &self.current else { return };
+        let Some(Current { topology, .. }) = &self.current else { return };
         let is_possible = |departure: &&Departure| {
             departure.how == Leave::Away
                 && !departure.is_under_way(topology)
                 && departure.obstacle(topology, |id| self.ledger.is_down(id)).is_none()
         };
-        let member =
-            departures.iter().find(is_possible).filter(|_| extension.is_in_force()).map(|it| it.member);
+        let member = departures.iter().find(is_possible).map(|it| it.member);
         let candidate = |member| Candidate {
             member,
             incarnation: self.ledger.incarnation_of(member),
@@ -212,9 +211,6 @@ impl Control {
         let departures = self.departures.wished(now);
         self.check_away(&departures);
         let current = self.current.as_ref()?;
-        let speaks = |member: &Member| {
-            member.id == current.me || member.is_given_up() || self.folder.has_answered(member.id)
-        };
         let wishes = Wishes {
             joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
@@ -225,8 +221,6 @@ impl Control {
             adopted: &self.adopted(),
             long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
             extension: &current.extension,
-            all_speak_extension: self.config.protocol >= EXTENSION_PROTOCOL
-                && current.topology.members.iter().all(speaks),
             redundant: self.away.redundant(),
             inheritance: self.inheritance.as_ref(),
             put_back: &self.put_back.wished(now),

@@ -44,8 +44,6 @@ pub(super) struct Wishes<'a> {
     pub long_down: &'a [MemberId],
     /// The extension of the topology in force.
     pub extension: &'a Extension,
-    /// Every member is known to speak the protocol that has extensions.
-    pub all_speak_extension: bool,
     /// A member that is down, and whose writes are all on the other owners.
     pub redundant: Option<MemberId>,
     /// Members that run on old copies of their folders, each with the start in which it found that out.
@@ -162,9 +160,7 @@ impl Wishes<'_> {
     }
     /// Whether the settings of a keyspace can change now.
     fn can_furnish(&self, topology: &Topology, wish: &KeyspaceWish) -> bool {
-        !wish.is_done(topology)
-            && (self.extension.is_in_force() || !wish.is_single)
-            && wish.obstacle(topology, |id| self.is_down(id)).is_none()
+        !wish.is_done(topology) && wish.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.
     fn is_back(&self, topology: &Topology, member: &Member) -> bool {
@@ -484,7 +480,6 @@ mod tests {
                 adopted: &adopted,
                 long_down,
                 extension: &Extension::default(),
-                all_speak_extension: false,
                 redundant: None,
                 inheritance: None,
                 put_back: &[],

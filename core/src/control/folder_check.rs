@@ -4,7 +4,7 @@
 //! that are up have answered, and it never talks about data with one that has not. Only after a member's answer does the
 //! node tell it new marks, so a copy cannot hide what that member knew.
 //!
-//! The node judges itself. A late message then never looks like an old folder. Answers also show who speaks peer protocol 4.
+//! The node judges itself. A late message then never looks like an old folder.
 
 use super::keeper::{Keeper, SLOT_STARTS};
 use super::outbox::Outbox;
@@ -18,8 +18,6 @@ use alloc::vec::Vec;
 const ANSWER_TIMEOUT: Micros = Micros::from_millis(500);
 /// Between two questions to a member that has not answered.
 const ASK_EVERY: Micros = Micros::from_millis(150);
-/// The same for a member that may speak an older protocol.
-const ASK_OLD_EVERY: Micros = Micros::from_millis(1_000);
 /// The counter goes up at most this often. A copy that is younger may pass unnoticed.
 const COUNT_EVERY: Micros = Micros::from_millis(500);
 /// Members that hear of each step of the counter; in a larger cluster they take turns.
@@ -35,11 +33,9 @@ pub(super) struct FolderCheck {
     nonce: u64,
     /// The folder was empty at this start, so no member has a mark of it.
     is_new: bool,
-    /// Whether marks are told and kept: all members speak protocol 4.
-    is_in_force: bool,
     /// Until when the start waits for answers; `None` once it does not any more.
     waits_until: Option<Micros>,
-    /// Until when the start of a sole member waits for its switch to protocol 4.
+    /// Until when the start on a folder of format 1 waits for the switch to journals.
     switch_until: Option<Micros>,
     peers: VecMap<MemberId, Peer>,
     /// The newest own mark that is durable.
@@ -81,7 +77,6 @@ impl FolderCheck {
             random,
             sabotage,
             is_new,
-            is_in_force: false,
             waits_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             switch_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             peers: VecMap::new(),
@@ -101,7 +96,7 @@ impl FolderCheck {
             (None, None) => Folder::Current,
         }
     }
-    /// Whether requests should wait for the switch to protocol 4, which leaves strong writes in flight in doubt.
+    /// Whether requests should wait for the switch to journals. Those for strong keys are refused without it.
     pub fn awaits_switch(&self) -> bool {
         self.switch_until.is_some()
     }
@@ -116,10 +111,6 @@ impl FolderCheck {
     /// Whether this node may vote on what `member` proposes, as far as that member's knowledge goes.
     pub fn is_checked_by(&self, member: MemberId) -> bool {
         self.waits_until.is_none() && self.peers.get(&member).is_none_or(|peer| !peer.is_awaited)
-    }
-    /// Whether a member has shown that it speaks protocol 4.
-    pub fn has_answered(&self, member: MemberId) -> bool {
-        self.peers.get(&member).is_some_and(|peer| peer.has_answered)
     }
     /// Another topology is in force.
     pub fn follow(&mut self, now: Micros, topology: &Topology, extension: &Extension, me: MemberId) {
@@ -139,19 +130,12 @@ impl FolderCheck {
             let peer = Peer { store: member.store, is_awaited, has_answered: false, is_informed: false };
             self.peers.entry(member.id).or_insert(peer);
         }
-        (self.is_in_force, self.ask_at) = (extension.is_in_force(), now);
-        self.switch_until.take_if(|_| self.is_in_force || !self.peers.is_empty());
-    }
-    /// A member speaks that has no newer topology than this node.
-    pub fn on_level(&mut self, member: MemberId) {
-        // Marks are kept only once all members speak protocol 4, and this one may be older.
-        if let Some(peer) = self.peers.get_mut(&member).filter(|_| !self.is_in_force) {
-            peer.is_awaited = false;
-        }
+        self.ask_at = now;
+        self.switch_until.take_if(|_| extension.is_in_force());
     }
     /// Data or a vote was written to this folder.
     pub fn on_written(&mut self) {
-        self.has_written |= self.is_in_force && !self.peers.is_empty();
+        self.has_written |= !self.peers.is_empty();
     }
     /// A member asks what this node knows of its folder, and may tell a newer mark. Returns the answer.
     pub fn on_asked(
@@ -231,8 +215,7 @@ impl FolderCheck {
         }
         self.switch_until.take_if(|until| *until <= now);
         if self.ask_at <= now && self.is_asking() {
-            let is_urgent = self.is_in_force || self.awaited().next().is_some();
-            self.ask_at = now + if is_urgent { ASK_EVERY } else { ASK_OLD_EVERY };
+            self.ask_at = now + ASK_EVERY;
             let members: Vec<MemberId> = self.to_ask().filter(|id| !is_down(*id)).collect();
             members.into_iter().for_each(|member| self.ask(now, member, out));
         }
@@ -256,9 +239,7 @@ impl FolderCheck {
     }
     /// A start that no member hears of is not recorded, so a node that restarts again and again on its own forgets nothing.
     fn is_to_write(&self) -> bool {
-        (self.is_dirty || self.has_written)
-            && self.is_in_force
-            && self.peers.values().any(|peer| peer.has_answered)
+        (self.is_dirty || self.has_written) && self.peers.values().any(|peer| peer.has_answered)
     }
     /// The mark that a member may be told.
     fn told(&self, member: MemberId) -> Option<StartMark> {

@@ -5,10 +5,10 @@
 //! when they start, and each partition is merged from all of them before it serves. Other nodes then join as they join any
 //! young cluster.
 
-use super::Control;
 use super::keeper::SLOT_TOPOLOGY;
+use super::{Control, PROTOCOL};
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, PartitionId, Reader};
-use crate::ring::{EXTENSION_PROTOCOL, Extension, Member, PartitionState, Topology, claim};
+use crate::ring::{Extension, Member, PartitionState, Topology, claim};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -135,8 +135,7 @@ impl Control {
         let members: Vec<Member> = old.members.iter().filter(stays).map(survivor).collect();
         let old_owners: Vec<Vec<MemberId>> =
             old.partitions.iter().map(|state| state.owners.clone()).collect();
-        let mut extension =
-            Extension { protocol: EXTENSION_PROTOCOL, single: before.single, ..Extension::default() };
+        let mut extension = Extension { protocol: PROTOCOL, single: before.single, ..Extension::default() };
         if !is_alone {
             extension.merging = (0..old.partition_count()).map(PartitionId).collect();
             // Nothing is merged yet of a cluster that was recovered before, so it may still lack the settings of a kept member.

@@ -56,8 +56,6 @@ impl Control {
         }
         if header.epoch > epoch {
             self.on_newer(header);
-        } else if self.learned.is_none() {
-            self.folder.on_level(header.member);
         }
         let own = News { member: header.member, incarnation: header.incarnation, epoch: header.epoch };
         for news in core::iter::once(&own).chain(&header.news) {
@@ -180,8 +178,7 @@ impl Control {
     }
     /// A member says what it knows of this node's folder.
     pub(super) fn on_start_known(&mut self, now: Micros, from: MemberId, mark: Option<StartMark>) {
-        let is_first = !self.folder.has_answered(from);
-        if self.folder.on_answer(now, from, mark, &mut self.out) || is_first {
+        if self.folder.on_answer(now, from, mark, &mut self.out) {
             self.schedule.look_again(now);
         }
     }

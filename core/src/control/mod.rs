@@ -13,9 +13,8 @@
 //! The vote itself is a [`register`](crate::register), a layer below.
 //!
 //! [`Control`] routes: it passes each input to the part that decides about it, then turns what the parts want into
-//! outputs. It decides one thing itself, the first topology of a new cluster (`born`). Most parts are small machines
-//! that know nothing of each other; `gossip` and `decision` are further `impl Control` blocks that connect them. In
-//! reading order:
+//! outputs. Most parts are small machines that know nothing of each other; `gossip` and `decision` are further
+//! `impl Control` blocks that connect them. In reading order:
 //!
 //! - `config`, `io` and `snapshot` are the values that go in and out;
 //! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
@@ -78,13 +77,10 @@ pub use users::UsersWish;
 
 use crate::base::VecMap;
 use crate::base::trace::Kind;
-use crate::base::{Epoch, Kept, KeyspaceId, MemberId, Micros, Now, Order, Random, Reader, checksum};
-use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Word};
+use crate::base::{Epoch, Kept, MemberId, Micros, Now, Order, Random, Reader, checksum};
+use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Protocols, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{
-    ClusterView, EXTENSION_PROTOCOL, Extension, Folder, Keyspace, Liveness, Mode, PartitionState, Report,
-    Topology, View,
-};
+use crate::ring::{ClusterView, Extension, Folder, Liveness, Report, Topology, View};
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use away::AwayCheck;
@@ -104,6 +100,8 @@ use schedule::Schedule;
 use starts::Starts;
 use voter::Voter;
 
+/// What each decision notes as [`Extension::protocol`]. A majority may do that for all, for no older node is listened to.
+const PROTOCOL: u16 = Protocols::ALL.oldest;
 /// Shortest pause of a proposer of topologies that another one was faster than.
 const PROPOSER_PAUSE: Micros = Micros::from_millis(60);
 /// Between two requests to join.
@@ -193,8 +191,7 @@ impl Control {
         let prober = Prober::new(now.mono, random.fork("prober"));
         let proposer = Proposer::new(random.fork("proposer"), PROPOSER_PAUSE);
         let starts = kept[usize::from(SLOT_STARTS)].as_deref().map(Starts::decode).transpose();
-        // A node that speaks an older protocol could not ask.
-        let is_new = !Control::was_member(&kept) || config.protocol < EXTENSION_PROTOCOL;
+        let is_new = !Control::was_member(&kept);
         let record = starts.clone().ok().flatten().unwrap_or_default();
         let folder = FolderCheck::new(
             now.mono,
@@ -266,6 +263,13 @@ impl Control {
     pub fn topology_kept(kept: &Kept) -> Option<Topology> {
         Topology::decode(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?)).ok()
     }
+    /// What a member of format 1 has kept of that topology. The simulator begins upgrades with it.
+    pub fn keeping(topology: &Topology) -> Kept {
+        let (mut kept, mut bytes) = (Kept::default(), Vec::new());
+        topology.encode(&mut bytes);
+        kept[usize::from(SLOT_TOPOLOGY)] = Some(bytes.into());
+        kept
+    }
     /// Takes up what an earlier life kept.
     fn restore(&mut self, kept: &Kept) -> Result<(), String> {
         let slot = |slot: u8| kept[usize::from(slot)].as_deref();
@@ -298,46 +302,17 @@ impl Control {
         match &self.config.start {
             Start::Join { .. } => self.join_at = Some(now),
             Start::Bootstrap(birth) => {
-                let topology = self.born(*birth);
+                let topology = birth.topology(vec![self.request().member(MemberId(0))]);
+                let extension = Extension {
+                    protocol: PROTOCOL,
+                    single: u16::from(birth.is_single),
+                    ..Extension::default()
+                };
                 match topology.check() {
-                    Ok(()) => self.learn(topology, self.first_extension(birth.is_single)),
+                    Ok(()) => self.learn(topology, extension),
                     Err(error) => self.refuse(format!("a cluster cannot be born like this: {error}")),
                 }
             }
-        }
-    }
-    /// The founder of a cluster is all of its members.
-    fn first_extension(&self, is_single: bool) -> Extension {
-        let protocol = if self.config.protocol >= EXTENSION_PROTOCOL { EXTENSION_PROTOCOL } else { 0 };
-        Extension { protocol, single: u16::from(is_single), ..Extension::default() }
-    }
-    /// The first topology of a new cluster.
-    fn born(&self, birth: Birth) -> Topology {
-        let me = MemberId(0);
-        let member = self.request().member(me);
-        let partition = PartitionState { owners: vec![me], since: Epoch(1), ..PartitionState::default() };
-        let (r, w) = match birth.mode {
-            Mode::Available => (birth.r, birth.w),
-            Mode::Strong => (birth.n / 2 + 1, birth.n / 2 + 1),
-        };
-        let keyspace = |number| Keyspace {
-            id: KeyspaceId(number),
-            n: birth.n,
-            r,
-            w,
-            resolve: birth.resolve,
-            durability: birth.durability,
-            mode: birth.mode,
-        };
-        Topology {
-            lineage: birth.lineage,
-            epoch: Epoch(1),
-            next_member: 1,
-            members: vec![member],
-            former: Vec::new(),
-            partitions: vec![partition; usize::from(birth.partitions)],
-            keyspaces: Keyspace::with_strong((0..birth.keyspaces.max(1)).map(keyspace).collect()),
-            users: Vec::new(),
         }
     }
     /// Takes what happened.

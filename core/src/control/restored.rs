@@ -4,9 +4,9 @@
 //! restore does not know that member's name and addresses. Each start fills them in, until the next topology is decided.
 
 use super::keeper::SLOT_TOPOLOGY;
-use super::{Config, Control};
+use super::{Config, Control, PROTOCOL};
 use crate::base::{Epoch, Kept, MemberId, Reader};
-use crate::ring::{EXTENSION_PROTOCOL, Extension, Member, PartitionState, Topology, TopologyError};
+use crate::ring::{Extension, Member, PartitionState, Topology, TopologyError};
 use alloc::{string::String, vec, vec::Vec};
 
 impl Control {
@@ -28,7 +28,7 @@ impl Control {
         new.check()?;
         let mut kept = Kept::default();
         // Its strong keys are loaded into journals.
-        keep(&mut kept, &new, &Extension { protocol: EXTENSION_PROTOCOL, single, ..Extension::default() });
+        keep(&mut kept, &new, &Extension { protocol: PROTOCOL, single, ..Extension::default() });
         Ok(kept)
     }
     /// Fills in the name and the addresses if `kept` holds such a topology, and says whether it does.

@@ -4,30 +4,26 @@
 //! A partition is *at risk* when a majority of its owners has lost its data at the same time. Its strong keys are then
 //! refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
 
+use super::PROTOCOL;
 use super::evolution::{Wishes, lose_data, partitions};
 use super::reports::Subject;
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId};
-use crate::ring::{EXTENSION_PROTOCOL, Extension, Member, PartitionState, PutBack, Topology};
+use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
 use alloc::vec::Vec;
 
 impl Wishes<'_> {
     /// Whether the extension has to change, whatever else does.
     pub(super) fn changes_extension(&self, topology: &Topology) -> bool {
         let is_merged = |id: &PartitionId| self.is_merged(topology, *id);
-        self.begins_extension()
+        self.extension.protocol < PROTOCOL
             || self.inheritance.is_some()
             || (self.accepts_loss && !self.extension.at_risk.is_empty())
             || self.put_back.iter().any(|(member, start)| self.can_note(topology, *member, *start))
             || self.extension.merging.iter().any(is_merged)
     }
-    /// A node that waits to join may speak an older protocol.
-    fn begins_extension(&self) -> bool {
-        !self.extension.is_in_force() && self.all_speak_extension && self.joins.is_empty()
-    }
     /// Whether the next topology can say that a member's folder was put back. At least one voter must remain.
     fn can_note(&self, topology: &Topology, member: MemberId, start: u64) -> bool {
-        self.extension.is_in_force()
-            && !self.extension.knows_put_back(member, start)
+        !self.extension.knows_put_back(member, start)
             && topology.member(member).is_some_and(|member| !member.is_given_up())
             && (self.accepts_loss || has_other_voter(topology, member))
     }
@@ -56,12 +52,7 @@ pub(super) fn extend(
     is_accepted: bool,
 ) -> Extension {
     let mut extension = wishes.extension.clone();
-    if wishes.begins_extension() {
-        extension.protocol = EXTENSION_PROTOCOL;
-    }
-    if !wishes.extension.is_in_force() {
-        return extension;
-    }
+    extension.protocol = extension.protocol.max(PROTOCOL);
     // A node has one wish for each keyspace.
     for wish in
         wishes.keyspaces.iter().filter(|wish| wish.is_single && topology.keyspace(wish.keyspace.id).is_none())

@@ -68,7 +68,6 @@ pub use io::{
 pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;
 pub use store::{Audit, JournalId, read_cell, version_of};
-#[cfg(feature = "std")]
 pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};
 pub use throttle::Throttle;
 

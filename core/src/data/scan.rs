@@ -22,7 +22,7 @@ use bytes::Bytes;
 
 /// Most keys of one page.
 const LIMIT_MAX: u32 = PAGE_COUNT_MAX as u32;
-/// Added to the limit of a page: the answer may be [`Listing::Dead`]. Earlier versions take it for a large limit.
+/// Added to the limit of a page: the answer may be [`Listing::Dead`].
 const OR_DEAD: u32 = 1 << 30;
 /// Most expired keys of a journal that a count leaves out.
 const ENDED_COUNT_MAX: u32 = 16_384;

@@ -269,17 +269,6 @@ impl ControlMessage {
             ControlMessage::Said { word, .. } => word.kind(),
         }
     }
-    /// The least peer protocol that knows it.
-    pub fn protocol(&self) -> u16 {
-        match self {
-            ControlMessage::Said { word: Word::Clock { .. }, .. } => 2,
-            ControlMessage::Said {
-                word: Word::Start { .. } | Word::StartKnown { .. } | Word::PutBack { .. } | Word::AcceptLoss,
-                ..
-            } => 4,
-            _ => 1,
-        }
-    }
     /// Appends the message's bytes.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
         let mut w = Writer(bytes);

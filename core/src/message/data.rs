@@ -5,10 +5,10 @@
 
 mod codec;
 
-pub(super) use codec::{read_refused, refused};
+pub(super) use codec::{read_members, read_refused, refused, write_members};
 
 use super::journal::JournalMessage;
-use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
+use crate::base::{Epoch, KeyspaceId, MemberId};
 use crate::version::{Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -27,17 +27,6 @@ pub struct Position {
     pub keyspace: KeyspaceId,
     /// From this hash on: the upper half of a key's.
     pub hash: u32,
-}
-
-/// The root of one comparison tree: a partition has one for each keyspace of which it holds anything.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TreeRoot {
-    /// Of which partition.
-    pub partition: PartitionId,
-    /// Of which keyspace.
-    pub keyspace: KeyspaceId,
-    /// The sum of all its cells.
-    pub root: u128,
 }
 
 /// Most cells, keys or hashes in one message. A page that is longer is cut and continued.
@@ -96,7 +85,7 @@ pub enum RefusedWhy {
     NotOwner,
     /// It lost its store and is being refilled.
     Refilling,
-    /// Its disk has failed or is damaged. Before protocol 4 also: it is full.
+    /// Its disk has failed or is damaged.
     Storage,
     /// Its disk has no room for the write.
     DiskFull,
@@ -173,17 +162,6 @@ pub struct PagedCell {
     pub key: Bytes,
     /// Its cell, encoded.
     pub cell: Bytes,
-}
-
-/// One key of a leaf, for comparison.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct KeyDigest {
-    /// Upper half of the key's hash: its place in the partition.
-    pub hash: u32,
-    /// Hash over keyspace and key.
-    pub key: u64,
-    /// Hash over the cell.
-    pub cell: u64,
 }
 
 /// What a [`DataMessage::ScanPage`] says of the hashes up to the next page.
@@ -314,18 +292,15 @@ pub enum RoundStep {
 /// Which sums of trees are asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SumsOf {
-    /// The roots of all partitions of this one's group that both nodes own: by partition, then by keyspace.
-    Roots,
-    /// The same, but none if this is their digest.
+    /// The roots of all partitions of this one's group that both nodes own, by partition and then by keyspace. None if this is
+    /// their digest.
     RootsUnless(u128),
     /// The branches of a keyspace's tree.
     Branches(KeyspaceId),
     /// The leaves of one of its branches.
     Leaves(KeyspaceId, u8),
-    /// The cells of one of these: 64 bits for the key, then 64 for the cell. Not all, if there are many.
-    Cells(KeyspaceId, u8, u8),
-    /// The same for a page of the cells from one hash to another, both inclusive. One more number ends the answer: the last hash
-    /// that it covers.
+    /// A page of the cells from one hash to another, both inclusive: 64 bits for the key, then 64 for the cell. One more number
+    /// ends the answer: the last hash that it covers.
     Range(KeyspaceId, u32, u32),
 }
 
@@ -345,26 +320,9 @@ pub enum DataMessage {
     Forward(Forward),
     /// To [`DataMessage::Forward`].
     ForwardAnswer { op: OpId, answer: ForwardAnswer },
-    /// This and the next five are how protocols 2 and 3 compare trees. They are ignored, and only `TreeKeys` is sent.
-    /// A digest over the roots of all partitions of one group that both nodes own.
-    TreeDigest { epoch: Epoch, group: u8, digest: u128 },
-    /// The digests differ: my roots of that group.
-    TreeRoots { epoch: Epoch, group: u8, roots: Vec<TreeRoot> },
-    /// The roots differ: my branches of the partition.
-    TreeBranches { epoch: Epoch, keyspace: KeyspaceId, sums: Box<TreeSums> },
-    /// The branch differs: my leaves of it.
-    TreeLeaves { epoch: Epoch, keyspace: KeyspaceId, branch: u8, sums: Box<TreeSums> },
-    /// Some leaves differ: my keys of them, a page from `from` to `to`. The receiver sends the cells that it holds
-    /// otherwise, asks for the rest by [`DataMessage::TreeWant`], and goes on with a page of its own until `end`. All
-    /// three hashes are inclusive.
-    TreeKeys { epoch: Epoch, keyspace: KeyspaceId, from: u32, to: u32, end: u32, keys: Vec<KeyDigest> },
-    /// Send me the cells of these keys.
-    TreeWant { epoch: Epoch, keyspace: KeyspaceId, keys: Vec<KeyDigest> },
-    /// A question for the cells of a partition.
-    Pull(Pull),
-    /// The same without what the asker holds: it tells the branches of its trees, and cells of those that are alike here are left
-    /// out. Answered by [`DataMessage::PullPage`].
-    PullRest(Pull, Vec<(KeyspaceId, Box<TreeSums>)>),
+    /// A question for the cells of a partition. The asker tells the branches of the trees that it has already, and cells of those
+    /// that are alike here are left out.
+    Pull(Pull, Vec<(KeyspaceId, Box<TreeSums>)>),
     /// To [`DataMessage::Pull`]: cells, where the next page starts, and the time that the owner knows its partition to be
     /// repaired through. `None`: refused, for the partition's epoch there is older, or the owner is itself being refilled.
     PullPage { op: OpId, page: Option<(Vec<PagedCell>, Option<Position>)>, through: Hlc },
@@ -377,14 +335,10 @@ pub enum DataMessage {
     /// To [`DataMessage::Count`].
     CountAnswer { op: OpId, count: u64 },
     /// I am back: how many hints does the shard of this partition keep for me?
-    ShardHintsAsked { op: OpId },
-    /// To [`DataMessage::ShardHintsAsked`]: so many, or at least one while the speaker stands in for the asker. If it keeps any,
-    /// it answers again when they are delivered.
-    ShardHintsKept { op: OpId, count: u64, shard_count: u8 },
-    /// The same question before protocol 4, for the partitions of this one's group.
     HintsAsked { op: OpId },
-    /// To [`DataMessage::HintsAsked`].
-    HintsKept { op: OpId, count: u64 },
+    /// To [`DataMessage::HintsAsked`]: so many, or at least one while the speaker stands in for the asker. If it keeps any,
+    /// it answers again when they are delivered.
+    HintsKept { op: OpId, count: u64, shard_count: u8 },
     /// Do this step of a round of garbage collection, for the partitions of this one's group: see `data/gc/rounds.rs`. Asked again
     /// until [`DataMessage::RoundDone`] comes.
     Round { op: OpId, epoch: Epoch, step: RoundStep, through: Hlc },
@@ -413,20 +367,14 @@ impl DataMessage {
             DataMessage::ReadAnswer { .. } => 4,
             DataMessage::Forward(_) => 5,
             DataMessage::ForwardAnswer { .. } => 6,
-            DataMessage::TreeDigest { .. } => 7,
-            DataMessage::TreeRoots { .. } => 8,
-            DataMessage::TreeBranches { .. } => 9,
-            DataMessage::TreeLeaves { .. } => 10,
-            DataMessage::TreeKeys { .. } => 11,
-            DataMessage::TreeWant { .. } => 12,
-            DataMessage::PullRest(..) | DataMessage::Pull(_) => 13,
+            DataMessage::Pull(..) => 13,
             DataMessage::PullPage { .. } => 14,
             DataMessage::Scan(_) => 15,
             DataMessage::ScanPage { .. } => 16,
             DataMessage::Count { .. } => 17,
             DataMessage::CountAnswer { .. } => 18,
-            DataMessage::HintsAsked { .. } | DataMessage::ShardHintsAsked { .. } => 31,
-            DataMessage::HintsKept { .. } | DataMessage::ShardHintsKept { .. } => 32,
+            DataMessage::HintsAsked { .. } => 31,
+            DataMessage::HintsKept { .. } => 32,
             DataMessage::Round { .. } => 33,
             DataMessage::RepairRound { .. } => 47,
             DataMessage::RoundDone { .. } => 34,
@@ -446,15 +394,12 @@ impl DataMessage {
             | DataMessage::ReadAnswer { op, .. }
             | DataMessage::Forward(Forward { op, .. })
             | DataMessage::ForwardAnswer { op, .. }
-            | DataMessage::Pull(Pull { op, .. })
-            | DataMessage::PullRest(Pull { op, .. }, _)
+            | DataMessage::Pull(Pull { op, .. }, _)
             | DataMessage::PullPage { op, .. }
             | DataMessage::Scan(Scan { op, .. })
             | DataMessage::ScanPage { op, .. }
             | DataMessage::Count { op, .. }
             | DataMessage::CountAnswer { op, .. }
-            | DataMessage::ShardHintsAsked { op }
-            | DataMessage::ShardHintsKept { op, .. }
             | DataMessage::HintsAsked { op }
             | DataMessage::HintsKept { op, .. }
             | DataMessage::Round { op, .. }
@@ -463,13 +408,7 @@ impl DataMessage {
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,
             DataMessage::Journal(message) => message.op,
-            DataMessage::TreeDigest { .. }
-            | DataMessage::TreeRoots { .. }
-            | DataMessage::TreeBranches { .. }
-            | DataMessage::TreeLeaves { .. }
-            | DataMessage::TreeKeys { .. }
-            | DataMessage::TreeWant { .. }
-            | DataMessage::Pressure { .. } => 0,
+            DataMessage::Pressure { .. } => 0,
         }
     }
     /// About how many bytes it takes on a wire: for bounds and throttles.
@@ -483,7 +422,7 @@ impl DataMessage {
             DataMessage::PullPage { page: Some((cells, _)), .. } => {
                 cells.iter().map(|cell| 16 + cell.key.len() + cell.cell.len()).sum::<usize>() + 64
             }
-            DataMessage::PullRest(_, held) => 64 + held.len() * size_of::<TreeSums>(),
+            DataMessage::Pull(_, held) => 64 + held.len() * size_of::<TreeSums>(),
             DataMessage::Journal(message) => message.weight(),
             _ => 64,
         }

@@ -13,8 +13,8 @@ use crate::base::{DecodeError, MemberId, Reader, Writer, checksum};
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
-/// The peer protocols that a node speaks. Two nodes use the newest that both know, so that a cluster can be upgraded node
-/// by node: a build speaks its own protocol and older ones.
+/// The peer protocols that a node speaks. Two nodes use the newest that both know. A release with a new protocol also speaks that of
+/// the release before it, so that a cluster can be upgraded node by node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Protocols {
     /// The oldest.
@@ -25,7 +25,7 @@ pub struct Protocols {
 
 impl Protocols {
     /// What this build speaks.
-    pub const ALL: Protocols = Protocols { oldest: 1, newest: 4 };
+    pub const ALL: Protocols = Protocols { oldest: 5, newest: 5 };
 
     /// The newest that both speak; `None` if there is none.
     pub fn common(self, other: Protocols) -> Option<u16> {
@@ -149,10 +149,11 @@ impl Hello {
         w.u32(self.member.map_or(0, |member| u32::from(member.0) + 1));
         w.u64(self.store);
         w.bytes(self.name.as_bytes());
-        // Behind all that builds of protocol 1 read: they knew one number only, and look for theirs.
+        // Last, for the hello of protocol 1 ends before it.
         w.u16(self.protocols.newest);
     }
-    /// Reads what [`Hello::encode`] wrote. A greater protocol still decodes, so that it can be refused by name.
+    /// Reads what [`Hello::encode`] wrote. That of any other protocol decodes too, so that it can be refused by name.
+    /// Later protocols may append to it.
     pub fn decode(bytes: &[u8]) -> Result<Hello, DecodeError> {
         let mut r = Reader::new(bytes);
         if r.raw(4)? != b"KVOR" {

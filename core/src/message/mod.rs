@@ -7,7 +7,6 @@ mod control;
 mod data;
 mod frame;
 mod journal;
-mod space;
 mod vote;
 
 pub use control::{
@@ -15,9 +14,8 @@ pub use control::{
     Word,
 };
 pub use data::{
-    Before, DataMessage, Forward, ForwardAnswer, KeyDigest, Listing, OpId, PAGE_COUNT_MAX, PagedCell,
-    Position, Pull, Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeRoot,
-    TreeSums, Write, WriteAnswer,
+    Before, DataMessage, Forward, ForwardAnswer, Listing, OpId, PAGE_COUNT_MAX, PagedCell, Position, Pull,
+    Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums, Write, WriteAnswer,
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use journal::{
@@ -68,26 +66,6 @@ impl PeerMessage {
         };
         let [low, high] = split(op);
         [kind, bytes, low, high]
-    }
-    /// The least peer protocol that knows it.
-    pub fn protocol(&self) -> u16 {
-        match self {
-            PeerMessage::Control(message) => message.protocol(),
-            PeerMessage::Data { message, .. } => message.protocol(),
-        }
-    }
-    /// What to say in its place to a peer that speaks an older protocol, where anything comes near it.
-    pub fn plain(&self, protocol: u16) -> Option<PeerMessage> {
-        let PeerMessage::Data { partition, message } = self else { return None };
-        let message = match message {
-            DataMessage::WriteAnswer { op, answer: WriteAnswer::HeldAfter(_) } => {
-                DataMessage::WriteAnswer { op: *op, answer: WriteAnswer::Held }
-            }
-            DataMessage::PullRest(pull, _) => DataMessage::Pull(*pull),
-            DataMessage::ShardHintsAsked { op } => DataMessage::HintsAsked { op: *op },
-            other => other.without_space()?,
-        };
-        (message.protocol() <= protocol).then_some(PeerMessage::Data { partition: *partition, message })
     }
     /// Appends the message's bytes.
     pub fn encode(&self, bytes: &mut Vec<u8>) {

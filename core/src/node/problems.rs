@@ -55,11 +55,13 @@ pub enum Code {
     Unreachable,
     /// A file could not be read again on SIGHUP.
     ReloadFailed,
+    /// A member runs a version that is too old to work with this one.
+    OlderMember,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 15] = {
+    pub const ALL: [Code; 16] = {
         use Code::*;
         [
             NoMember,
@@ -77,6 +79,7 @@ impl Code {
             RemovalHeldUp,
             Unreachable,
             ReloadFailed,
+            OlderMember,
         ]
     };
 
@@ -98,6 +101,7 @@ impl Code {
             Code::RemovalHeldUp => "removal-held-up",
             Code::Unreachable => "unreachable",
             Code::ReloadFailed => "reload-failed",
+            Code::OlderMember => "older-member",
         }
     }
 }
@@ -204,6 +208,8 @@ pub struct Facts {
     pub unanswering: Vec<Unanswering>,
     /// They are so many that it is not ready.
     pub is_unreachable: bool,
+    /// The members that run, and are refused for their older version.
+    pub older: Vec<MemberId>,
     /// What was wrong with each file that its last reload left out.
     pub reload_failures: Vec<String>,
 }
@@ -215,9 +221,14 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
     match view {
         Some(view) => {
             list.of_links(view, facts);
-            list.of_quorum(view);
+            if facts.older.is_empty() {
+                list.of_quorum(view);
+            } else {
+                // The ways out of a lost quorum, to remove members or to recover without them, would lose their writes.
+                list.of_versions(view, facts);
+            }
             list.of_folders(view);
-            list.of_members(view);
+            list.of_members(view, facts);
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
         }
@@ -309,6 +320,14 @@ impl List {
             Code::Unreachable,
             format!("{name} reaches {members}, but they cannot connect to it at {peer}{why}"),
             &format!("check --advertise and --peer of {name}, DNS, and the firewalls in between"),
+        );
+    }
+    fn of_versions(&mut self, view: &ClusterView, facts: &Facts) {
+        let older = names(view, |member| facts.older.contains(&member.id));
+        self.critical(
+            Code::OlderMember,
+            format!("an older kvorum runs on {older}: it cannot work with this version, so the cluster is split in two"),
+            "finish the upgrade: restart these nodes with this version, on their data folders; do not remove them",
         );
     }
     fn of_quorum(&mut self, view: &ClusterView) {
@@ -426,9 +445,12 @@ impl List {
             "run `kvorum node accept-loss`, which shows the risk first",
         );
     }
-    fn of_members(&mut self, view: &ClusterView) {
-        let is_down =
-            |member: &&Member| view.liveness_of(member.id) == Liveness::Down && !member.is_given_up();
+    fn of_members(&mut self, view: &ClusterView, facts: &Facts) {
+        let is_down = |member: &&Member| {
+            view.liveness_of(member.id) == Liveness::Down
+                && !member.is_given_up()
+                && !facts.older.contains(&member.id)
+        };
         for Member { name, .. } in view.topology.members.iter().filter(is_down) {
             self.warning(
                 Code::MemberDown,
@@ -481,7 +503,9 @@ impl List {
             );
         }
         let is_missing = |member: &Member| !member.away && view.liveness_of(member.id) == Liveness::Down;
-        let missing = names(view, |member| is_missing(member) && !member.is_given_up());
+        let missing = names(view, |member| {
+            is_missing(member) && !member.is_given_up() && !facts.older.contains(&member.id)
+        });
         if !missing.is_empty() {
             self.warning(
                 Code::RemovalHeldUp,

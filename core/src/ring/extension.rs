@@ -13,13 +13,13 @@ use super::topology::Topology;
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use alloc::vec::Vec;
 
-/// The first peer protocol whose members read an [`Extension`] and follow the rules that depend on one.
+/// The first peer protocol whose members read an [`Extension`].
 pub const EXTENSION_PROTOCOL: u16 = 4;
 
-/// The part of a decision that only members of peer protocol 4 can read. It is empty until all members speak that.
+/// The part of a decision that is not in the [`Topology`]. It is empty in what a cluster of format 0 or 1 has decided.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extension {
-    /// The peer protocol that all members speak, or 0 while some may speak an older one than 4. It never goes down.
+    /// The oldest peer protocol that a member may speak, or 0 in an empty extension. It never goes down.
     pub protocol: u16,
     /// Members that were marked away after the other owners had all of their writes, until they are refilled. Nothing is
     /// lost with their data.
@@ -52,7 +52,7 @@ pub struct PutBack {
 }
 
 impl Extension {
-    /// Whether the rules that need all members are in force.
+    /// Whether it is not empty. From then on strong keys are in journals.
     pub fn is_in_force(&self) -> bool {
         self.protocol >= EXTENSION_PROTOCOL
     }

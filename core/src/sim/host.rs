@@ -11,7 +11,6 @@ use crate::base::{Micros, Now, Order, Random, ShardIndex};
 use crate::control::{self, Control};
 use crate::data::{self, Shard, Work, WorkDone};
 use crate::lsm::{self, BlockCache};
-use crate::message::Protocols;
 use crate::node::{Input, Node};
 use crate::storage::{CrashStyle, FileId, FileKind, MemoryDisk, Storage};
 use alloc::string::{String, ToString};
@@ -61,8 +60,6 @@ pub(super) struct Host {
     /// `kvorum recover` runs before its next start, and keeps these members.
     pub recovers: Option<Vec<String>>,
     pub caches: Vec<BlockCache>,
-    /// The newest peer protocol that it speaks.
-    pub protocol: u16,
     /// Counts starts: what was meant for an earlier life reaches nobody.
     pub life: u32,
     /// The random number of its data dir.
@@ -103,7 +100,6 @@ impl Host {
             snapshot: None,
             recovers: None,
             caches: (0..shards).map(|_| BlockCache::new(CACHE_BYTES)).collect(),
-            protocol: Protocols::ALL.newest,
             life: 0,
             store: random.next_u64() | 1,
             is_paused: false,

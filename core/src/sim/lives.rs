@@ -3,6 +3,7 @@
 
 use super::host::{Arrival, Host};
 use super::script::{Action, Line, NodeIndex};
+use super::swarm::Options;
 use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
 use crate::base::trace::Kind;
@@ -10,7 +11,6 @@ use crate::base::{Bug, Micros, checksum};
 use crate::control::{self, Birth, Start};
 use crate::data::Audit;
 use crate::lsm;
-use crate::message::Protocols;
 use crate::node::Input;
 use crate::storage::MemoryDisk;
 use alloc::string::{String, ToString};
@@ -19,12 +19,15 @@ use alloc::{format, vec::Vec};
 /// How soon a node is started again that found no space to start with.
 const START_AGAIN_AFTER: Micros = Micros::from_millis(300);
 
-/// The first peer protocol that has strong keyspaces.
-const STRONG_PROTOCOL: u16 = 3;
-
 impl World {
-    fn address(node: NodeIndex, port: u16) -> String {
-        format!("n{}:{port}", node.0)
+    /// Where clients, operators and peers reach a node.
+    pub(super) fn addresses(node: NodeIndex) -> [String; 3] {
+        [7379, 7380, 7381].map(|port| format!("n{}:{port}", node.0))
+    }
+    pub(super) fn birth(&self) -> Birth {
+        let Options { seed, partitions, n, r, w, resolve, durability, mode, keyspaces, .. } = self.options;
+        let lineage = checksum(&seed.to_le_bytes()) | 1;
+        Birth { is_single: false, lineage, partitions, n, r, w, resolve, durability, mode, keyspaces }
     }
     pub(super) fn start(&mut self, node: NodeIndex) {
         let options = self.options.clone();
@@ -38,40 +41,22 @@ impl World {
         if has_lived && !self.audit_restart(node, is_rotten) {
             return;
         }
-        let seed = self.seed_for(node);
+        let start = match node == NodeIndex(0) && !has_lived {
+            true => Start::Bootstrap(self.birth()),
+            false => {
+                let [.., seed] = World::addresses(self.seed_for(node));
+                Start::Join { seed }
+            }
+        };
         let Some(host) = self.host(node) else { return };
-        let is_first = node == NodeIndex(0) && host.life == 0;
-        let start = if is_first {
-            Start::Bootstrap(Birth {
-                is_single: false,
-                lineage: checksum(&options.seed.to_le_bytes()) | 1,
-                partitions: options.partitions,
-                n: options.n,
-                r: options.r,
-                w: options.w,
-                resolve: options.resolve,
-                durability: options.durability,
-                mode: options.mode,
-                keyspaces: options.keyspaces,
-            })
-        } else {
-            Start::Join { seed: World::address(seed, 7381) }
-        };
-        // In a run with upgrades, the nodes of the beginning run the oldest build up to their first restart.
-        let is_former = options.upgrades && !has_lived && node.0 < options.nodes;
-        host.protocol = match is_former {
-            true if options.mode == crate::ring::Mode::Strong => STRONG_PROTOCOL,
-            true => Protocols::ALL.oldest,
-            false => Protocols::ALL.newest,
-        };
+        let [listen, admin, peer] = World::addresses(node);
         let config = control::Config {
             name: node.to_string(),
             store: host.store,
-            listen: World::address(node, 7379),
-            admin: World::address(node, 7380),
-            peer: World::address(node, 7381),
+            listen,
+            admin,
+            peer,
             start,
-            protocol: host.protocol,
             entropy: host.entropy(),
             sabotage: options.sabotage,
             trace: true,

@@ -27,6 +27,7 @@ mod nemesis;
 mod profile;
 mod script;
 mod swarm;
+mod upgrade;
 mod word;
 
 mod bank;

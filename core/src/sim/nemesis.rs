@@ -45,7 +45,7 @@ pub(super) fn usual_script(options: &Options) -> Script {
         nemesis.joiners();
     }
     if options.upgrades {
-        nemesis.upgrades();
+        nemesis.rolling_restart();
     }
     if options.leavers > 0 {
         nemesis.leavers();
@@ -77,6 +77,12 @@ struct Nemesis<'a> {
 impl Nemesis<'_> {
     fn form(&mut self) {
         self.script = calm_script(self.options);
+        if self.options.upgrades && self.options.mode == Mode::Strong {
+            // The switch to journals and the import meet faults, and some members come after both.
+            for line in &mut self.script.lines {
+                line.at = FAULTS_AT + Micros(self.random.below(self.options.safety.0 / 4));
+            }
+        }
         self.script.push(LOAD_AT, Action::Load(self.options.load));
     }
     fn network(&mut self) {
@@ -207,8 +213,8 @@ impl Nemesis<'_> {
             self.script.push(back, Action::Start(node));
         }
     }
-    /// Each node gets the present build, one after the other.
-    fn upgrades(&mut self) {
+    /// Each node is restarted, one after the other.
+    fn rolling_restart(&mut self) {
         let mut at = FAULTS_AT + Micros(self.options.safety.0 / 2);
         for node in (0..self.options.nodes).map(NodeIndex) {
             self.script.push(at, Action::Kill(node));

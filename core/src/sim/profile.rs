@@ -31,7 +31,7 @@ impl Profile {
         Profile::of("default", "an available keyspace under crashes, cuts and lost messages", Options::drawn),
         Profile::of(
             "many-pages",
-            "two keyspaces with many pages of keys, and rolling upgrades",
+            "two keyspaces with many pages of keys, and rolling restarts",
             Options::many_pages,
         ),
         Profile::of("late-trees", "nodes that build their trees while they serve", Options::late_trees),

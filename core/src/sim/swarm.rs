@@ -152,7 +152,7 @@ pub struct Options {
     /// After so long the others go on without a node that is down; `None`: never.
     #[serde(skip)]
     pub away_max: Option<Micros>,
-    /// Nodes begin with the oldest peer protocol, and are upgraded in turn while clients go on.
+    /// The nodes of the beginning start on the disks of a stopped cluster of format 1. Later they are restarted in turn.
     #[serde(skip)]
     pub upgrades: bool,
     /// Nodes that leave in the midst of it.
@@ -255,7 +255,7 @@ impl Options {
         }
     }
     /// The options of a seed with two keyspaces, in each of which partitions have many pages of keys. In half of the seeds the
-    /// nodes are upgraded meanwhile.
+    /// nodes begin with an upgrade.
     pub fn many_pages(seed: u64) -> Options {
         let mut options = Options::drawn(seed);
         options.crowd();
@@ -288,7 +288,7 @@ impl Options {
         options
     }
     /// The options of a seed whose keyspace is strong. In half of the seeds members collect what is dead, in a third of them nodes
-    /// leave, in half of them pages are short, and some begin with registers and are upgraded.
+    /// leave, in half of them pages are short, and some begin with an upgrade from registers.
     pub fn strong(seed: u64) -> Options {
         let mut options = Options::drawn(seed);
         options.decide();

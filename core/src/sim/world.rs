@@ -218,6 +218,12 @@ impl World {
             wakes: 0,
             woken_at: Micros(0),
         };
+        if world.options.upgrades
+            && let Err(error) = world.write_former_disks()
+        {
+            let text = format!("the disks of format 1 cannot be written: {error}");
+            world.violations.push(Violation { checker: Checker::Invariant, at: Micros(0), text });
+        }
         world.watch();
         world
     }
@@ -595,11 +601,6 @@ impl World {
         let Some(to) = self.resolve(from, &to).filter(|to| usize::from(to.0) < self.hosts.len()) else {
             return;
         };
-        let spoken = |node: NodeIndex| self.hosts[usize::from(node.0)].protocol;
-        // As natively: it would not be understood.
-        let protocol = spoken(from).min(spoken(to));
-        let is_known = message.protocol() <= protocol;
-        let Some(message) = (if is_known { Some(message) } else { message.plain(protocol) }) else { return };
         self.next_message += 1;
         let id = self.next_message;
         self.held_checker.on_sent(from, to, &message);

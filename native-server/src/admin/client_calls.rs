@@ -4,7 +4,7 @@
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
 
 use super::kv::bad;
-use super::{Admin, departure, problem, subscribers};
+use super::{Admin, problem, subscribers};
 use crate::access::{Actor, Change, User, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
@@ -27,8 +27,6 @@ const DECIDE_TIME_MAX: Duration = Duration::from_secs(5);
 /// Longest wait for the other members to adopt a decision.
 const SPREAD_TIME_MAX: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// The first format of topologies that has users.
-const FORMAT: u32 = 4;
 
 /// Serves calls until the admin thread ends.
 pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall)>) {
@@ -95,7 +93,7 @@ async fn change_users(admin: &Admin, actor: &Actor, change: &Change) -> Result<u
     let busy = || not_done("TRYAGAIN", "other ACL changes are in progress");
     let turn = timeout(DECIDE_TIME_MAX, admin.changing_users.lock()).await.map_err(|_| busy())?;
     let mut view = admin.shared.view().ok_or_else(no_member)?;
-    check_members(admin, &view).await?;
+    check_voters(&view)?;
     let id = u64::from_le_bytes(random().map_err(|why| not_done("ERR", why))?);
     let until = Instant::now() + DECIDE_TIME_MAX;
     while Instant::now() < until {
@@ -117,16 +115,10 @@ async fn change_users(admin: &Admin, actor: &Actor, change: &Change) -> Result<u
     Err(busy())
 }
 
-/// Refuses if too few voters are up, or if a member could not read a topology with users.
-async fn check_members(admin: &Admin, view: &View) -> Result<(), CommandError> {
+/// Refuses if too few voters are up.
+fn check_voters(view: &View) -> Result<(), CommandError> {
     if let Some(obstacle) = UsersWish::obstacle(view) {
         return Err(not_done("CLUSTERDOWN", obstacle.why));
-    }
-    if view.topology.users.is_empty() && departure::unsure_of(admin, view, None, FORMAT).await.is_err() {
-        return Err(not_done(
-            "ERR",
-            "a member runs an older kvorum that does not support users; upgrade all nodes first",
-        ));
     }
     Ok(())
 }

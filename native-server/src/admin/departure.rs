@@ -1,7 +1,6 @@
 //! `/departure` and `/zone`: checks a request to remove a member or to change its zone, reports its effects, and submits it.
 //! `kvorum node` repeats the request until the cluster has decided it.
 
-use super::status::Local;
 use super::{Admin, problem};
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
@@ -10,8 +9,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::MemberId;
 use kvorum_core::control::{Assigned, Assignment, Departure, DeparturePlan, Input, Leave};
-use kvorum_core::ring::{Member, View};
 use serde::{Deserialize, Serialize};
+use std::time::Instant;
 
 /// Who is to leave, and how.
 #[derive(Debug, Deserialize)]
@@ -89,8 +88,8 @@ struct Planned {
     member: MemberId,
     #[serde(flatten)]
     plan: DeparturePlan,
-    /// Members that have not said whether their build can follow.
-    unsure: Vec<String>,
+    /// Empty. Released programs read it.
+    unsure: [String; 0],
 }
 
 type Queried<Q> = Result<Query<Q>, QueryRejection>;
@@ -100,7 +99,7 @@ pub async fn plan<Q>(State(admin): State<Admin>, query: Queried<Q>) -> Response
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
-    match judge(&admin, query).await {
+    match judge(&admin, query) {
         Ok((_, planned)) => Json(planned).into_response(),
         Err(refused) => refused,
     }
@@ -111,7 +110,7 @@ pub async fn begin<Q>(State(admin): State<Admin>, query: Queried<Q>) -> Response
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
-    match judge(&admin, query).await {
+    match judge(&admin, query) {
         Ok((request, planned)) => {
             if !planned.plan.is_under_way {
                 admin.shared.tell_control(request);
@@ -122,7 +121,8 @@ where
     }
 }
 
-async fn judge<Q>(admin: &Admin, query: Queried<Q>) -> Result<(Input, Planned), Response>
+#[expect(clippy::result_large_err, reason = "the error is the answer")]
+fn judge<Q>(admin: &Admin, query: Queried<Q>) -> Result<(Input, Planned), Response>
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
@@ -144,59 +144,26 @@ where
         return Err(problem(StatusCode::NOT_FOUND, "ERR", message));
     };
     let id = member.id;
-    let (request, plan, format) = match asked.what {
+    let is_older = admin.shared.reach.answers(&view, Instant::now()).older.contains(&id);
+    if is_older && !matches!(asked.what, What::Assign(Assigned::Zone(_))) {
+        let message =
+            format!("{} runs an older kvorum: restart it with this version, or stop it first", asked.name);
+        return Err(problem(StatusCode::CONFLICT, "ERR", message));
+    }
+    let (request, plan) = match asked.what {
         What::Leave(how) => {
             let departure = Departure { member: id, how };
-            (Input::Depart(departure), departure.plan(&view), 1)
+            (Input::Depart(departure), departure.plan(&view))
         }
         What::Assign(what) => {
             let assignment = Assignment { member: id, what };
             let plan = assignment.plan(&view);
-            (Input::Assign(assignment), plan, 2)
+            (Input::Assign(assignment), plan)
         }
     };
     let plan = plan.map_err(|obstacle| match obstacle.is_passing {
         true => problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", obstacle.why),
         false => problem(StatusCode::CONFLICT, "ERR", obstacle.why),
     })?;
-    let unsure = match plan.is_under_way {
-        true => Vec::new(),
-        false => unsure_of(admin, &view, Some(id), format).await?,
-    };
-    Ok((request, Planned { name: asked.name, member: id, plan, unsure }))
-}
-
-/// Members that have not said whether they can read a topology of that format. Refuses if one says that it cannot.
-pub(super) async fn unsure_of(
-    admin: &Admin,
-    view: &View,
-    leaver: Option<MemberId>,
-    format: u32,
-) -> Result<Vec<String>, Response> {
-    let others = others(admin, view, leaver).await;
-    let is_older = |local: &Option<Local>| local.as_ref().is_some_and(|local| local.topology_format < format);
-    if let Some((name, _)) = others.iter().find(|(_, local)| is_older(local)) {
-        let message =
-            format!("{name} runs an older kvorum that does not support this change: upgrade all nodes first");
-        return Err(problem(StatusCode::CONFLICT, "ERR", message));
-    }
-    Ok(others.into_iter().filter(|(_, local)| local.is_none()).map(|(name, _)| name).collect())
-}
-
-/// What each of the other members says of itself, if it answers. Builds of before know no members that leave: they would not
-/// understand what is decided, and go on without the others.
-pub(super) async fn others(
-    admin: &Admin,
-    view: &View,
-    leaver: Option<MemberId>,
-) -> Vec<(String, Option<Local>)> {
-    let answers = admin.ask_members(view, "/status?local=1").await;
-    let others = view.topology.members.iter().filter(|member| member.id != view.me);
-    let staying = others.filter(|member| Some(member.id) != leaver && !member.is_given_up());
-    let told = |member: &Member| {
-        let (_, body) = answers.iter().find(|(id, _)| *id == member.id)?;
-        // Behind an address that means another machine there, somebody else may answer here.
-        serde_json::from_slice::<Local>(body).ok().filter(|local| local.name == member.name)
-    };
-    staying.map(|member| (member.name.clone(), told(member))).collect()
+    Ok((request, Planned { name: asked.name, member: id, plan, unsure: [] }))
 }

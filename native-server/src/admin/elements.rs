@@ -152,9 +152,6 @@ pub fn check_keyspace(admin: &Admin, keyspace: KeyspaceId) -> Result<(), String>
             "not done: keyspace {} is available, and only a strong keyspace holds hashes, lists, sets, sorted sets and streams",
             keyspace.0
         )),
-        Some(_) if !view.extension.is_in_force() => {
-            Err("not done: collections work once all members of the cluster run this version".into())
-        }
         _ => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! `/keyspace`: checks a request to create or alter a keyspace, and submits it. `kvorum keyspace` repeats the request until
 //! the cluster has decided it. Also finds the keyspace of a path under `/keyspace/{number}`.
 
-use super::{Admin, departure, problem};
+use super::{Admin, problem};
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{FromRequestParts, OriginalUri, Query, State};
@@ -56,8 +56,8 @@ struct Planned {
     /// Older writes may have fewer copies than the new settings rely on.
     relies_on_more: bool,
     keyspace: Keyspace,
-    /// Members that have not said whether their build can follow.
-    unsure: Vec<String>,
+    /// Empty. Released programs read it.
+    unsure: [String; 0],
 }
 
 /// `GET /keyspace`: nothing changes.
@@ -65,7 +65,7 @@ pub async fn plan(
     State(admin): State<Admin>,
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
 ) -> Response {
-    match judge(&admin, query).await {
+    match judge(&admin, query) {
         Ok((_, planned)) => Json(planned).into_response(),
         Err(refused) => refused,
     }
@@ -76,7 +76,7 @@ pub async fn begin(
     State(admin): State<Admin>,
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
 ) -> Response {
-    match judge(&admin, query).await {
+    match judge(&admin, query) {
         Ok((request, planned)) => {
             if !planned.is_under_way {
                 admin.shared.tell_control(Input::Furnish(request));
@@ -87,7 +87,8 @@ pub async fn begin(
     }
 }
 
-async fn judge(
+#[expect(clippy::result_large_err, reason = "the error is the answer")]
+fn judge(
     admin: &Admin,
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
 ) -> Result<(KeyspaceWish, Planned), Response> {
@@ -96,9 +97,6 @@ async fn judge(
     let view = admin.shared.view().ok_or_else(no_member)?;
     let (request, is_there) = query.request(&view);
     let conflict = |why: &str| problem(StatusCode::CONFLICT, "ERR", why.into());
-    if query.single && !view.extension.is_in_force() {
-        return Err(conflict("a single keyspace needs all members to run this version"));
-    }
     if is_there
         && (query.new || query.single)
         && query.single != view.extension.is_single(request.keyspace.id)
@@ -114,13 +112,7 @@ async fn judge(
     })?;
     let is_under_way = request.is_done(&view.topology);
     let relies_on_more = request.relies_on_more(&view.topology);
-    let mut unsure = Vec::new();
-    if !is_under_way {
-        let mut next = (*view.topology).clone();
-        request.apply(&mut next);
-        unsure = departure::unsure_of(admin, &view, None, next.format().0).await?;
-    }
-    let planned = Planned { is_under_way, relies_on_more, keyspace: request.keyspace.clone(), unsure };
+    let planned = Planned { is_under_way, relies_on_more, keyspace: request.keyspace.clone(), unsure: [] };
     Ok((request, planned))
 }
 

@@ -254,8 +254,11 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         );
     }
     let Some(view) = shared.view() else { return Some("no member of a cluster yet") };
+    let answers = shared.reach.answers(&view, Instant::now());
     match view.folder {
         Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
+        // A refill or a merge may need the older members, and a rolling update replaces those only while this node is ready.
+        _ if !answers.older.is_empty() => return None,
         Folder::PutBack => return Some("its data folder is an old copy: see `kvorum status`"),
         // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
         Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
@@ -263,7 +266,6 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         }
         Folder::Current => {}
     }
-    let answers = shared.reach.answers(&view, Instant::now());
     match view.topology.member(view.me) {
         Some(member) if member.refilling => Some(
             "refilling: its data was lost and is being copied from the other members; until then it does not count toward \

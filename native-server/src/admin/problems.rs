@@ -51,6 +51,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
             .into_iter()
             .map(|(member, why)| Unanswering { member, why })
             .collect(),
+        older: answers.older,
         reload_failures: crate::reloads::so_far().failures.into_iter().map(|(_, why)| why).collect(),
         is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
     };

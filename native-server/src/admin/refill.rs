@@ -7,11 +7,10 @@
 //! The control plane decides whether a member can be marked away without risk (`control/away.rs` in the core).
 
 use super::Admin;
-use super::departure::others;
 use super::status::Local;
 use kvorum_core::base::MemberId;
 use kvorum_core::control::{Departure, Input, Leave};
-use kvorum_core::ring::{Liveness, View};
+use kvorum_core::ring::{Liveness, Member, View};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -35,7 +34,9 @@ pub async fn watch(admin: Admin) {
     loop {
         tokio::time::sleep(away_max.map_or(LOOK_EVERY, |away_max| LOOK_EVERY.min(away_max / 4))).await;
         let Some(view) = admin.shared.view() else { continue };
-        let is_down = |id: &MemberId| view.liveness_of(*id) == Liveness::Down;
+        // One that only waits for its upgrade keeps its data.
+        let older = admin.shared.reach.answers(&view, Instant::now()).older;
+        let is_down = |id: &MemberId| view.liveness_of(*id) == Liveness::Down && !older.contains(id);
         down_since.retain(|id, _| view.topology.member(*id).is_some() && is_down(id));
         for member in view.topology.members.iter().filter(|member| is_down(&member.id)) {
             let since = *down_since.entry(member.id).or_insert_with(Instant::now);
@@ -64,17 +65,22 @@ pub async fn watch(admin: Admin) {
     }
 }
 
-/// Asks for it, if it can be now and if all members that are up can read the topology that follows.
+/// Asks for it, if it can be now and if no member that is up has damaged data too.
 async fn ask_for_refill(admin: &Admin, view: &View, departure: Departure) {
     let is_down = |id| view.liveness_of(id) == Liveness::Down;
     if departure.is_under_way(&view.topology) || departure.obstacle(&view.topology, is_down).is_some() {
         return;
     }
-    let is_up = |name: &str| view.topology.member_named(name).is_some_and(|member| !is_down(member.id));
-    // What is thrown away here must be whole elsewhere.
-    let can_follow = |local: &Local| local.topology_format >= 2 && !local.damaged;
-    let others = others(admin, view, Some(departure.member)).await;
-    if others.iter().all(|(name, local)| local.as_ref().is_some_and(can_follow) || !is_up(name)) {
+    let answers = admin.ask_members(view, "/status?local=1").await;
+    let is_whole = |member: &Member| {
+        let told = answers.iter().find(|(id, _)| *id == member.id);
+        let local = told.and_then(|(_, body)| serde_json::from_slice::<Local>(body).ok());
+        // Behind an address that means another machine there, somebody else may answer here.
+        local.is_some_and(|local| local.name == member.name && !local.damaged)
+    };
+    let mut others =
+        view.topology.members.iter().filter(|member| member.id != view.me && !member.is_given_up());
+    if others.all(|member| is_whole(member) || is_down(member.id)) {
         admin.shared.tell_control(Input::Depart(departure));
     }
 }

@@ -35,7 +35,7 @@ pub struct Local {
     uncollected_seconds: u64,
     /// The latest format of topologies that it reads; builds that do not say so read 0.
     #[serde(default)]
-    pub topology_format: u32,
+    topology_format: u32,
     /// Its disk has returned damaged data, and it was not refilled since.
     #[serde(default)]
     pub damaged: bool,
@@ -61,7 +61,7 @@ struct Cluster {
     lineage: String,
     node: String,
     partition_count: u16,
-    /// The peer protocol that all members are known to speak; `None` while some may run an older version.
+    /// The oldest peer protocol that a member may speak; `None` until a cluster of format 0 or 1 has switched to journals.
     protocol: Option<u16>,
     /// Those that somebody has made or changed, and 0.
     keyspaces: Vec<kvorum_core::ring::Keyspace>,
@@ -250,6 +250,9 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             releasing: topology.partitions.iter().filter(|p| p.releasing.contains(&member.id)).count(),
         }
     };
+    // Older members take the upgraded ones for dead, and would advise to remove them.
+    let older = admin.shared.reach.answers(view, std::time::Instant::now()).older;
+    let current = answers.values().filter(|local| older.iter().all(|id| name(*id) != local.name));
     Cluster {
         epoch: topology.epoch.0,
         lineage: format!("{:016x}", topology.lineage),
@@ -265,7 +268,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             .map(|it| it.id.0)
             .collect(),
         nodes: topology.members.iter().map(node).collect(),
-        problems: problems::merge(answers.values().flat_map(|local| &local.problems)),
+        problems: problems::merge(current.flat_map(|local| &local.problems)),
         moving: topology
             .partitions
             .iter()

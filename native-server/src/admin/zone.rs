@@ -1,14 +1,11 @@
 //! `--zone`: asks the cluster to put this node into its zone, as `kvorum node zone` does.
 
 use super::Admin;
-use super::departure::unsure_of;
 use kvorum_core::control::{Assigned, Assignment, Input};
 use std::time::Duration;
 
 /// Between two requests. One that is not repeated within 3 s is dropped.
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// The first format of topologies that has zones.
-const FORMAT: u32 = 2;
 
 /// Asks until it is decided. That waits for partitions that move, also for those of this node's own join.
 pub async fn claim(admin: Admin, zone: String) {
@@ -17,7 +14,7 @@ pub async fn claim(admin: Admin, zone: String) {
             let assignment = Assignment { member: view.me, what: Assigned::Zone(zone.clone()) };
             match assignment.plan(&view) {
                 Ok(plan) if plan.is_under_way => return tracing::info!("this node is in zone {zone}"),
-                Ok(_) if unsure_of(&admin, &view, None, FORMAT).await.is_ok() => {
+                Ok(_) => {
                     admin.shared.tell_control(Input::Assign(assignment));
                 }
                 Err(obstacle) if !obstacle.is_passing => {

@@ -69,7 +69,6 @@ const OLDER: &str = "the node runs an older version of kvorum that does not supp
 struct Plan {
     relies_on_more: bool,
     keyspace: Keyspace,
-    unsure: Vec<String>,
 }
 
 /// `kvorum keyspace`.
@@ -125,12 +124,6 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
     // What is in the way and passes is said, and waited for.
     if answer.status != 503 {
         let plan: Plan = answer.read()?;
-        if !plan.unsure.is_empty() {
-            let unsure = plan.unsure.join(", ");
-            complain(format!(
-                "the admin port of {unsure} does not answer: make sure that all nodes are up and run this version"
-            ));
-        }
         if plan.relies_on_more {
             complain(
                 "waiting until all replicas are in sync, because older writes may have fewer copies than the new settings need",

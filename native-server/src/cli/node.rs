@@ -86,7 +86,6 @@ struct Plan {
     #[serde(default)]
     most_held: u32,
     at_risk: u32,
-    unsure: Vec<String>,
 }
 
 /// `kvorum node`.
@@ -243,12 +242,6 @@ fn describe(name: &str, plan: &Plan) -> String {
     if *at_risk > 0 {
         text += &format!(". In {at_risk} partitions, writes that no other node holds may be lost");
     }
-    if !plan.unsure.is_empty() {
-        text += &format!(
-            ". The admin port of {} does not answer: make sure that all nodes are up and run this version",
-            plan.unsure.join(", ")
-        );
-    }
     text
 }
 
@@ -291,7 +284,6 @@ mod tests {
             moved: 341,
             most_held: 700,
             at_risk,
-            unsure: Vec::new(),
         };
         assert_eq!(
             describe("n3", &plan(4, 3, 0)),

@@ -10,7 +10,6 @@ use crate::pubsub::Channels;
 use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
-use kvorum_core::message::Protocols;
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -50,8 +49,6 @@ pub struct NodeSettings {
     pub memory_bytes: u64,
     /// The memory that its clients share, on top of that.
     pub budget: Arc<Budget>,
-    /// The peer protocols that it speaks.
-    pub protocols: Protocols,
     /// Who may use it.
     pub access: Access,
     /// How its connections are encrypted, if they are.

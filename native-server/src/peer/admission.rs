@@ -1,7 +1,6 @@
 //! Keeps nodes out that have a certificate but no password.
 //!
-//! The rule is in force on a member that has `--password-file`, once the cluster has decided that all members speak protocol 4.
-//! What the node at the other end says of its own protocol does not matter. The rule has two halves:
+//! The rule is in force on a member that has `--password-file`. It has two halves:
 //!
 //! - A [`Gate`] holds a stranger's messages back from the control plane until it has [proved](crate::access::Challenge) a password.
 //! - [`censor`] keeps the topology from whoever is no member, because it holds the users' hashes and the members' secret.
@@ -12,11 +11,6 @@ use crate::access::{Challenge, Proof, Verdict};
 use kvorum_core::base::{Reader, Writer};
 use kvorum_core::message::{ControlMessage, Hello, JoinRequest, Word};
 use kvorum_core::ring::{ClusterView, Topology};
-
-/// Whether this node asks strangers for a password.
-fn is_in_force(me: &Greeting, view: &ClusterView) -> bool {
-    me.access.has_file() && view.extension.is_in_force()
-}
 
 /// What a proof says about who gives it to whom, so that it serves no other pair of nodes.
 pub fn parties(prover: (&str, u64), member_store: u64) -> Vec<u8> {
@@ -51,7 +45,7 @@ pub enum Step {
     Refuse(Refusal),
 }
 
-/// A node that has not proved a password, or is too old to.
+/// A node that has not proved a password.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// Why, and what its operator has to do.
@@ -69,10 +63,7 @@ impl Gate {
         me: &Greeting,
         view: &ClusterView,
     ) -> Step {
-        // With or without a password: it could not read the topology that admits it.
-        let is_too_old =
-            hello.protocols.newest < view.extension.protocol && matches!(message, ControlMessage::Join(_));
-        if !(is_too_old || is_in_force(me, view)) || !needs_proof(message, hello, view) {
+        if !me.access.has_file() || !needs_proof(message, hello, view) {
             return Step::Pass;
         }
         if let ControlMessage::Join(request) = message {
@@ -84,13 +75,6 @@ impl Gate {
         }
         if self.is_proved {
             return Step::Pass;
-        }
-        if !me.has_notes(hello) {
-            let password = if me.access.has_file() { ", and start it with --password-file" } else { "" };
-            return self.refuse(format!(
-                "the kvorum of {} is too old to join, for all members speak peer protocol {}: upgrade it{password}",
-                hello.name, view.extension.protocol
-            ));
         }
         if self.challenge.is_none() {
             self.challenge = me.access.challenge().inspect_err(|why| tracing::error!("{why}")).ok();
@@ -110,12 +94,10 @@ impl Gate {
             Some(Verdict::Wrong) => "has a wrong password",
             None => "has no password",
         };
-        self.refuse(format!(
+        let reason = format!(
             "{} {fault}: start it with a --password-file that holds the password of {}'s --password-file, or that of an administrator",
             hello.name, me.name
-        ))
-    }
-    fn refuse(&mut self, reason: String) -> Step {
+        );
         self.challenge = None;
         Step::Refuse(Refusal { reason, request: self.request.take() })
     }
@@ -160,7 +142,7 @@ pub fn censor(
     me: &Greeting,
     view: &ClusterView,
 ) -> Option<ControlMessage> {
-    if !is_in_force(me, view) || is_member(hello, view) {
+    if !me.access.has_file() || is_member(hello, view) {
         return Some(message);
     }
     // A connection keeps its hello, which has no lineage if it was made while the node joined.
@@ -201,7 +183,6 @@ mod tests {
 
     fn member() -> (Greeting, ClusterView) {
         let mut view = view(&["a", "b"]);
-        Arc::make_mut(&mut view.extension).protocol = 4;
         Arc::make_mut(&mut view.view.topology).users = b"key secret\n".to_vec();
         (Greeting { access: access("right"), ..greeting() }, view)
     }

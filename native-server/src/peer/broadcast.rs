@@ -32,10 +32,6 @@ impl Sent {
     pub fn on_dropped(&mut self, now: Micros) {
         self.lost_at = Some(now);
     }
-    /// Whether this connection has had any.
-    pub fn has_queued(&self) -> bool {
-        self.last_at.is_some()
-    }
     /// What was queued may not have arrived.
     pub fn on_broken(&mut self) {
         self.lost_at = self.lost_at.max(self.last_at.take());

@@ -1,11 +1,11 @@
 //! The hello at the beginning of a connection between nodes: what this node says of itself, and how it judges what the
 //! other one says. Nodes without a common protocol version and nodes of different clusters get no connection.
 
-use super::note::{self, Location, Note};
+use super::note::{Location, Note};
 use super::{AddressBook, Reach};
 use crate::access::Access;
 use crate::certificates::Certificates;
-use kvorum_core::base::MemberId;
+use kvorum_core::base::{DecodeError, MemberId};
 use kvorum_core::message::{Hello, Protocols};
 use kvorum_core::ring::{ClusterView, Member};
 use std::net::SocketAddr;
@@ -18,8 +18,6 @@ pub struct Greeting {
     pub name: String,
     /// The random number of its data folder. A known name with another number is a node that lost its data, or a stranger.
     pub store: u64,
-    /// The peer protocols that it speaks.
-    pub protocols: Protocols,
     /// By which it shows that it is a node.
     pub certificates: Certificates,
     /// The passwords that it can prove, and those that it accepts.
@@ -49,16 +47,12 @@ impl Greeting {
     /// The hello to send, under a view.
     pub fn hello(&self, view: Option<&ClusterView>) -> Hello {
         Hello {
-            protocols: self.protocols,
+            protocols: Protocols::ALL,
             lineage: view.map_or(0, |view| view.topology.lineage),
             member: view.map(|view| view.me),
             name: self.name.clone(),
             store: self.store,
         }
-    }
-    /// Whether notes can be exchanged with the node that has said this hello.
-    pub fn has_notes(&self, hello: &Hello) -> bool {
-        self.protocols.common(hello.protocols) >= Some(note::PROTOCOL)
     }
     /// The note that follows the hello. Only members learn where the others are.
     pub fn location(&self, to: Sender) -> Note {
@@ -71,10 +65,19 @@ impl Greeting {
     }
     /// Judges a hello; `Err` says why the connection cannot be.
     pub fn judge(&self, hello: &Hello, view: Option<&ClusterView>) -> Result<Sender, String> {
-        if self.protocols.common(hello.protocols).is_none() {
+        let (Hello { name, protocols: theirs, .. }, own) = (hello, Protocols::ALL);
+        if theirs.newest < own.oldest {
+            if view.is_some_and(|view| sender(hello, view) != Sender::Stranger) {
+                self.reach.on_older(hello.store);
+            }
             return Err(format!(
-                "node '{}' speaks peer protocol {}, this build speaks {}: upgrade the older of the two, one version at a time",
-                hello.name, hello.protocols, self.protocols
+                "node '{name}' runs an older kvorum, which cannot work with this one (peer protocol {theirs}, here {own}): \
+                 restart it with this version"
+            ));
+        }
+        if own.common(*theirs).is_none() {
+            return Err(format!(
+                "node '{name}' speaks peer protocol {theirs}, this build speaks {own}: upgrade this node, one version at a time"
             ));
         }
         let Some(view) = view else { return Ok(Sender::Stranger) };
@@ -87,15 +90,15 @@ impl Greeting {
                 hello.name, hello.lineage, view.topology.lineage
             ));
         }
-        // Only a restored machine can be that old. It would not notice that its folder is an old copy.
-        if is_member && hello.protocols.newest < view.extension.protocol {
-            return Err(format!(
-                "member '{}' runs an older kvorum than the cluster, as after the restore of a snapshot: start it with this version",
-                hello.name
-            ));
-        }
         Ok(sender(hello, view))
     }
+}
+
+/// Judges a whole frame that does not decode. That of a newer build may be of a kind that this one does not know: it counts as lost, and
+/// the connection goes on.
+#[cold]
+pub fn pass_over(hello: &Hello, error: &DecodeError) -> Result<(), String> {
+    if hello.protocols.newest > Protocols::ALL.newest { Ok(()) } else { Err(error.to_string()) }
 }
 
 /// A member is whom the topology names by name and store, also when it had not yet heard so when it said hello. A node
@@ -128,7 +131,6 @@ pub(super) mod tests {
         Greeting {
             name: "a".into(),
             store: 100,
-            protocols: Protocols::ALL,
             certificates: Certificates::default(),
             access: Access::default(),
             process: 1,
@@ -206,7 +208,8 @@ pub(super) mod tests {
             let protocols = Protocols { oldest, newest };
             judge(Hello { protocols, ..hello(7, Some(1), "b", 101) })
         };
-        assert_eq!(speaks(1, 1), Ok(Sender::Member(MemberId(1))), "the version before this one");
+        assert_eq!(speaks(5, 6), Ok(Sender::Member(MemberId(1))), "the next release");
+        assert!(speaks(1, 4).is_err_and(|said| said.contains("runs an older kvorum")));
         assert!(speaks(98, 99).is_err_and(|said| said.contains("peer protocol 98 to 99")));
         assert_eq!(me.judge(&hello(8, Some(1), "b", 101), None), Ok(Sender::Stranger));
     }

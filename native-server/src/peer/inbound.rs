@@ -3,7 +3,7 @@
 
 use super::admission::{Gate, Refusal, Step};
 use super::broadcast::{Broadcast, Heard};
-use super::greeting::{Greeting, sender};
+use super::greeting::{Greeting, pass_over, sender};
 use super::note::Note;
 use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
 use super::{Links, Sender};
@@ -120,7 +120,7 @@ impl Inbound {
         };
         let now = Instant::now();
         let is_due = *self.complain_at.get_or_insert(now + CONNECT_BACK_MAX) <= now;
-        if !is_due || !self.hello.as_ref().is_some_and(|hello| links.me().has_notes(hello)) {
+        if !is_due {
             return Ok(());
         }
         self.complain_at = Some(now + COMPLAIN_EVERY);
@@ -188,7 +188,7 @@ impl Inbound {
                 let hello =
                     Hello::decode(frame.payload).map_err(|_| "it does not speak Kvorum".to_owned())?;
                 let judged = me.judge(&hello, view);
-                self.greet(me, view, judged.as_ref().ok().copied().filter(|_| me.has_notes(&hello)));
+                self.greet(me, view, judged.as_ref().ok().copied());
                 self.sender = judged?;
                 self.judged_at = view_version;
                 self.hello = Some(hello);
@@ -199,15 +199,23 @@ impl Inbound {
                 self.sender = view.map_or(Sender::Stranger, |view| sender(hello, view));
             }
             if Note::is_in(frame.payload) {
-                self.on_note(Note::decode(frame.payload).map_err(|error| error.to_string())?, me, view)?;
+                match Note::decode(frame.payload) {
+                    Ok(note) => self.on_note(note, me, view)?,
+                    Err(error) => pass_over(hello, &error)?,
+                }
                 continue;
             }
             let from = self.member();
             if from.is_some() && self.counted.is_none() {
                 self.counted = Some(me.reach.count(hello.store, Direction::Incoming));
             }
-            let message =
-                PeerMessage::decode_within(Some(bytes), frame.payload).map_err(|error| error.to_string())?;
+            let message = match PeerMessage::decode_within(Some(bytes), frame.payload) {
+                Ok(message) => message,
+                Err(error) => {
+                    pass_over(hello, &error)?;
+                    continue;
+                }
+            };
             if let (PeerMessage::Control(message), Some(view)) = (&message, view) {
                 let step = self.gate.on_message(message, hello, me, view);
                 if step != Step::Pass {

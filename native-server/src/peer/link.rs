@@ -7,15 +7,15 @@
 
 use super::admission::{censor, parties};
 use super::broadcast::Sent;
-use super::greeting::{Greeting, Sender};
-use super::note::{self, Location, Note};
+use super::greeting::{Greeting, Sender, pass_over};
+use super::note::{Location, Note};
 use super::reach::{Counted, Direction};
 use super::route::Route;
 use crate::access::Challenge;
 use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Standing, Stream};
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, Protocols, split_frame};
+use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, split_frame};
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -111,8 +111,6 @@ pub struct Link {
     problem: String,
     /// Who answered, while it is up.
     hello: Option<Hello>,
-    /// The peer protocol spoken: the oldest, until the other side has said what it knows.
-    protocol: u16,
     /// Whether that is the expected member: if not, what is for a member is not for who answers there.
     is_expected: bool,
     broadcasts: Sent,
@@ -155,7 +153,6 @@ impl Link {
             complaint: String::new(),
             problem: String::new(),
             hello: None,
-            protocol: Protocols::ALL.oldest,
             is_expected: false,
             broadcasts: Sent::default(),
         }
@@ -224,14 +221,8 @@ impl Link {
         (self.state, self.pause) = (State::Idle { retry_at: now }, RETRY_MIN);
         change
     }
-    /// Queues a message; false when there is no room, or who answers there would not understand it.
+    /// Queues a message; false when there is no room.
     pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage) -> bool {
-        let plain = (message.protocol() > self.protocol).then(|| message.plain(self.protocol));
-        let message = match &plain {
-            None => message,
-            Some(Some(plain)) => plain,
-            Some(None) => return false,
-        };
         // The parts of one answer come all at once.
         if !self.make_room(now, message.earlier_part_bytes()) {
             return false;
@@ -250,13 +241,9 @@ impl Link {
             <= spared_bytes
                 + if self.is_up() || self.is_renewing { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
     }
-    /// Whether who answers there is the expected member, and may have subscribers.
-    fn takes_broadcasts(&self) -> bool {
-        self.is_to_member() && self.protocol >= note::PROTOCOL
-    }
     /// Queues the frame of a broadcast; false when it is dropped.
     pub fn push_broadcast(&mut self, now: Micros, frame: &[u8]) -> bool {
-        if (self.is_up() && !self.takes_broadcasts()) || !self.make_room(now, 0) {
+        if (self.is_up() && !self.is_to_member()) || !self.make_room(now, 0) {
             self.broadcasts.on_dropped(now);
             return false;
         }
@@ -268,7 +255,7 @@ impl Link {
     /// If broadcasts may have been lost, says so at this place of the queue.
     #[cold]
     fn report_gap(&mut self, now: Micros, at: usize) {
-        if let Some(gap) = self.takes_broadcasts().then(|| self.broadcasts.take_gap(now)).flatten() {
+        if let Some(gap) = self.is_to_member().then(|| self.broadcasts.take_gap(now)).flatten() {
             let mut frame = Vec::new();
             Note::Broadcast(gap).encode(&mut frame);
             self.out.splice(at..at, frame);
@@ -406,7 +393,6 @@ impl Link {
         (self.counted, self.process) = (None, None);
         self.input.clear();
         self.hello = None;
-        self.protocol = Protocols::ALL.oldest;
         self.is_expected = false;
         // Half a frame may have gone out: what is queued starts again at nothing.
         self.out.clear();
@@ -504,7 +490,7 @@ impl Link {
         let (input, mut at, mut change) = (std::mem::take(&mut self.input), 0, Change::None);
         while let Some((frame, used)) = split_frame(&input[at..]).map_err(|_| NO_HELLO)? {
             at += used;
-            if self.hello.is_none() {
+            let Some(hello) = &self.hello else {
                 let hello = Hello::decode(frame.payload).map_err(|_| NO_HELLO)?;
                 self.me.judge(&hello, view)?;
                 self.hello = Some(hello);
@@ -513,12 +499,15 @@ impl Link {
                     change = self.greeted(now, view);
                 }
                 continue;
-            }
-            match Note::decode(frame.payload).map_err(|_| NO_HELLO)? {
-                Note::Location(location) => change = self.on_location(now, &location, view)?.max_with(change),
-                Note::Challenge(challenge) => self.on_challenge(now, &challenge),
-                Note::Proof(_) | Note::Broadcast(_) => {}
-                Note::CannotAnswer(why) => {
+            };
+            match Note::decode(frame.payload) {
+                Err(error) => pass_over(hello, &error).map_err(|_| NO_HELLO)?,
+                Ok(Note::Location(location)) => {
+                    change = self.on_location(now, &location, view)?.max_with(change)
+                }
+                Ok(Note::Challenge(challenge)) => self.on_challenge(now, &challenge),
+                Ok(Note::Proof(_) | Note::Broadcast(_)) => {}
+                Ok(Note::CannotAnswer(why)) => {
                     if let Some(store) = self.store.filter(|_| self.is_to_member()) {
                         self.me.reach.on_complaint(store, why);
                     }
@@ -568,14 +557,12 @@ impl Link {
         }
         (self.pause, self.is_renewing) = (RETRY_MIN, false);
         self.progress_at = now;
-        let spoken = self.hello.as_ref().and_then(|hello| self.me.protocols.common(hello.protocols));
-        self.protocol = spoken.unwrap_or(Protocols::ALL.oldest);
         let member = self.expected.and_then(|expected| view?.topology.member(expected));
         self.is_expected = false;
         // Whoever answers may be written to by address, also if it is not the member.
         let change = self.expect(member);
-        // What was queued meanwhile is for the member alone, and an older one would not understand a broadcast.
-        if !self.is_expected || (self.broadcasts.has_queued() && !self.takes_broadcasts()) {
+        // What was queued meanwhile is for the member alone.
+        if !self.is_expected {
             self.out.clear();
             self.broadcasts.on_broken();
         }
@@ -583,10 +570,8 @@ impl Link {
         if let Some(store) = self.store.filter(|_| !self.is_expected && !self.route.is_hurried()) {
             self.me.reach.on_failed(store);
         }
-        if self.hello.as_ref().is_some_and(|hello| self.me.has_notes(hello)) {
-            let to = self.expected.filter(|_| self.is_expected).map_or(Sender::Stranger, Sender::Member);
-            self.me.location(to).encode(&mut self.out);
-        }
+        let to = self.expected.filter(|_| self.is_expected).map_or(Sender::Stranger, Sender::Member);
+        self.me.location(to).encode(&mut self.out);
         change
     }
     /// Writes what the socket takes.

@@ -1,7 +1,6 @@
 //! Notes: what the two ends of a connection tell each other about the connection itself, and the messages of pub/sub. They never reach the core.
 //!
-//! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions,
-//! and only between nodes that both speak [`PROTOCOL`].
+//! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions.
 
 use super::Broadcast;
 use crate::access::{Challenge, Proof};
@@ -12,8 +11,6 @@ use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The peer protocol that introduced notes.
-pub const PROTOCOL: u16 = 4;
 /// First bytes that are reserved for notes. On the wire: add, never change.
 const TAGS: RangeInclusive<u8> = 40..=59;
 

@@ -13,6 +13,8 @@ const START_MAX: Duration = Duration::from_secs(3);
 pub const CONNECT_BACK_MAX: Duration = Duration::from_secs(2);
 /// How long a member's note that it cannot answer counts. It repeats the note every second.
 const COMPLAINT_TIME: Duration = Duration::from_secs(3);
+/// How long a member counts as older after its last hello. Links try again every half second, and a restart takes some.
+const OLDER_TIME: Duration = Duration::from_secs(10);
 
 /// The connections of all threads of a node, by the store of the member at the other end. Clones share them.
 #[derive(Debug, Clone, Default)]
@@ -34,6 +36,8 @@ struct Contact {
     /// All its addresses were tried in vain at least once.
     has_failed: bool,
     complaint: Option<(Instant, String)>,
+    /// When it was last refused for its older version, unless it has been connected since.
+    older_at: Option<Instant>,
 }
 
 /// Who made a connection.
@@ -62,6 +66,8 @@ pub struct Answers {
     pub answering_count: usize,
     /// Members that hear it and cannot answer, each with the reason if it has given one.
     pub unanswering: Vec<(MemberId, Option<String>)>,
+    /// Members that run, and are refused for their older version.
+    pub older: Vec<MemberId>,
 }
 
 impl Answers {
@@ -80,12 +86,17 @@ impl Reach {
         let mut state = self.state();
         let contact = state.contacts.entry(store).or_default();
         contact.add(direction, 1);
+        contact.older_at = None;
         contact.complaint.take_if(|_| direction == Direction::Incoming);
         Counted { reach: self.clone(), store, direction }
     }
     /// No address of that member has led to it.
     pub fn on_failed(&self, store: u64) {
         self.state().contacts.entry(store).or_default().has_failed = true;
+    }
+    /// That member was refused for its older version.
+    pub fn on_older(&self, store: u64) {
+        self.state().contacts.entry(store).or_default().older_at = Some(Instant::now());
     }
     /// That member says that it cannot connect to this node. Its old connection may still look open here.
     pub fn on_complaint(&self, store: u64, why: String) {
@@ -107,6 +118,7 @@ impl Reach {
         let (mut answers, mut is_all_known, unknown) = (Answers::default(), true, Contact::default());
         for member in view.topology.members.iter().filter(|member| member.id != view.me) {
             let contact = state.contacts.get(&member.store).unwrap_or(&unknown);
+            answers.older.extend(contact.older_at.filter(|at| now < *at + OLDER_TIME).map(|_| member.id));
             if contact.counts[Direction::Outgoing as usize] == 0 {
                 is_all_known &= contact.has_failed;
                 continue;
@@ -123,7 +135,7 @@ impl Reach {
         }
         if now < start_end {
             if !is_all_known {
-                return Answers { is_starting: true, ..Answers::default() };
+                return Answers { is_starting: true, older: answers.older, ..Answers::default() };
             }
             state.start_end = Some(now);
         }

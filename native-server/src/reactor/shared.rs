@@ -186,7 +186,6 @@ impl Shared {
         Greeting {
             name: self.settings.name.clone(),
             store: self.settings.store(),
-            protocols: self.settings.protocols,
             certificates: self.settings.certificates.clone(),
             access: self.settings.access.clone(),
             process,

@@ -124,10 +124,9 @@ pub struct ServerOptions {
     /// Format of the log
     #[arg(long, default_value = "text", value_name = "FORMAT")]
     pub log_format: crate::log::Format,
-    /// Newest peer protocol to use, for testing upgrades
-    #[arg(long, hide = true, default_value_t = Protocols::ALL.newest, value_name = "NUMBER",
-        value_parser = clap::value_parser!(u16).range(i64::from(Protocols::ALL.oldest)..=i64::from(Protocols::ALL.newest)))]
-    pub peer_protocol: u16,
+    /// Has no effect: released versions took it
+    #[arg(long, hide = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=i64::from(Protocols::ALL.newest)))]
+    pub peer_protocol: Option<u16>,
     /// Certificates.
     #[command(flatten)]
     pub tls: TlsOptions,

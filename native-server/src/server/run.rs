@@ -27,7 +27,6 @@ use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
-use kvorum_core::message::Protocols;
 use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
 use mio::{Poll, Waker};
@@ -300,7 +299,6 @@ fn settings(
         zone: options.zone.clone(),
         memory_bytes,
         budget: budget.into(),
-        protocols: Protocols { newest: options.peer_protocol, ..Protocols::ALL },
         access,
         certificates,
         since: Instant::now(),
@@ -443,7 +441,6 @@ fn control(
         (None, false) => return Err(homeless()),
     };
     let mut config = ControlConfig {
-        protocol: options.peer_protocol,
         name: settings.name.clone(),
         store: settings.store(),
         listen: settings.listen.clone(),

@@ -224,7 +224,7 @@ impl Held {
             });
         }
     }
-    /// Waits until strong keys are in journals: a write that is under way at the switch ends in doubt.
+    /// Waits until the members have switched to journals. Strong keys of format 1 are refused before that.
     pub fn wait_switched(&self, nodes: &[Node]) {
         for node in nodes {
             until(PATIENCE, "the members switch to journals", || {

@@ -17,6 +17,7 @@ without! {
     an_owner_that_lags_serves_nothing_old_without_n1: 2 "lagging-owner" 0,
     an_owner_that_lags_serves_nothing_old_without_n2: 2 "lagging-owner" 1,
     a_member_that_was_killed_first_serves_nothing_old_without_n1: 2 "strong-members-killed" 0,
+    a_member_of_format_1_that_was_killed_first_serves_nothing_old_without_n2: 1 "strong-members-killed" 1,
     // The dead one may be the only one that has applied a step.
     accepted_steps_count_without_n1: 2 "killed-under-load" 0,
     accepted_steps_count_without_n2: 2 "killed-under-load" 1,
@@ -43,6 +44,7 @@ fn serves_without(mut folders: Folders, dead: usize) {
     for node in &mut folders.nodes {
         node.wait_ready();
     }
+    all.wait_switched(&folders.nodes);
     // The last member first: in most folders it is the one that is behind.
     folders.nodes.iter().rev().for_each(|node| strong.check(node));
     strong.change_all(&folders.nodes[0], "written without a member");
@@ -52,5 +54,6 @@ fn serves_without(mut folders: Folders, dead: usize) {
     absent.spawn(&[]);
     folders.nodes.insert(dead, absent);
     all.wait_whole(&mut folders.nodes);
+    all.wait_switched(&folders.nodes);
     all.check(&folders.nodes[dead]);
 }

@@ -49,11 +49,11 @@ impl Folders {
     pub fn open(&mut self) {
         self.nodes.iter_mut().for_each(|node| node.spawn(&[]));
         self.held.wait_whole(&mut self.nodes);
+        self.held.wait_switched(&self.nodes);
         self.check();
     }
     /// Writes, stops all nodes and opens them again.
     pub fn go_on(&mut self) {
-        self.held.wait_switched(&self.nodes);
         self.held.change_all(&self.nodes[0], "written by a later build");
         self.check();
         for node in &mut self.nodes {

@@ -1,5 +1,5 @@
-//! Checks that this build opens the data folders and backups of released builds without losing anything, reads their
-//! messages, and leaves folders of a later format alone.
+//! Checks that this build opens the data folders and backups of released builds without losing anything, and
+//! leaves folders of a later format alone.
 //!
 //! The data is in `tests/data`. `tests/src/folders.rs` says how it is kept, and `CONTRIBUTING.md` how it is made.
 
@@ -10,5 +10,4 @@ mod folders;
 mod backups;
 mod damage;
 mod dead_member;
-mod messages;
 mod released;

@@ -129,6 +129,7 @@ fn a_member_that_missed_changes_of_strong_keys_does_not_bring_back_old_values() 
     for node in &mut folders.nodes[1..] {
         node.wait_ready();
     }
+    folders.held.wait_switched(&folders.nodes[1..]);
     folders.held.check(&folders.nodes[2]);
     folders.held.change_all(&folders.nodes[2], "written without n1");
     folders.held.check(&folders.nodes[1]);

@@ -69,7 +69,6 @@ fn a_new_node_needs_the_password_of_the_file_or_of_an_administrator() {
         set_password(&mut cluster[1], password);
         assert_refused(&cluster, 1, &[], "has a wrong password");
     }
-    assert_refused(&cluster, 1, &["--peer-protocol", "3"], "too old");
     assert!(!cluster[0].log().contains("joined"));
     wait_logged(&cluster[0], "was not admitted: n2 has a wrong password");
     let login = [("Authorization", "Bearer root:of-root")];
@@ -166,38 +165,4 @@ fn a_drained_node_ends_and_cannot_come_back_with_its_certificate_alone() {
     fs::remove_dir_all(&cluster[1].data).unwrap();
     set_password(&mut cluster[1], "mine");
     assert_refused(&cluster, 1, &["--certs", &certs], "has a wrong password");
-}
-
-#[test]
-fn an_older_version_cannot_join_an_upgraded_cluster_without_a_password_either() {
-    let mut cluster = Cluster::start(1, &["--partitions", "64"]);
-    let seed = cluster[0].peer.to_string();
-    let said = complaint(&cluster.add(&["--peer-protocol", "3"]).refused(&["--join", &seed]));
-    assert!(said.contains("too old to join") && !said.contains("--password-file"), "{said}");
-}
-
-#[test]
-fn the_rule_begins_when_all_members_are_upgraded() {
-    let mut cluster = Cluster::empty();
-    add(&mut cluster, "right");
-    cluster[0].spawn(&["--bootstrap", "--peer-protocol", "3"]);
-    add(&mut cluster, "right");
-    cluster.spawn(1);
-    cluster[1].wait_ready();
-    // Through a member that could ask.
-    add(&mut cluster, "mine");
-    let seed = cluster[1].peer.to_string();
-    cluster[2].spawn(&["--join", &seed]);
-    cluster[2].wait_ready();
-
-    cluster[0].terminate();
-    cluster[0].spawn(&[]);
-    cluster[0].wait_ready();
-    until(PATIENCE, "the cluster has decided on the new protocol", || {
-        let login = [("Authorization", "Bearer right")];
-        let status = http::request(cluster[0].admin, "GET", "/status", &login, &[]).unwrap().text();
-        if status.contains("\"protocol\":4") { Ok(()) } else { Err(status) }
-    });
-    add(&mut cluster, "mine");
-    assert_refused(&cluster, 3, &[], "has a wrong password");
 }

@@ -55,6 +55,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("removal-held-up", "warning", "KvorumDeadDataStays"),
     ("unreachable", "critical", "KvorumCriticalProblem"),
     ("unreachable", "warning", "KvorumProblem"),
+    ("older-member", "critical", "KvorumCriticalProblem"),
     ("reload-failed", "warning", "KvorumProblem"),
 ];
 

@@ -9,7 +9,7 @@ use kvorum_tests::wait::{until, until_true};
 use rustix::process::Signal;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -344,104 +344,6 @@ fn transfers_by_script_add_up_while_an_owner_is_cut_off() {
                 go_on();
             });
         }
-    });
-}
-
-/// `KVORUM_FORMER_BIN` names a build of format 1, and `KVORUM_UPGRADED_KEYS` the number of keys.
-#[test]
-fn strong_keys_carry_over_into_journals_in_a_rolling_upgrade_under_a_counting_load() {
-    let count: usize = std::env::var("KVORUM_UPGRADED_KEYS").map_or(3_000, |count| count.parse().unwrap());
-    let mut cluster = Cluster::empty();
-    for index in 0..3 {
-        super::upgrade::downgrade(cluster.add(&[]), "3");
-        if index == 0 {
-            cluster[0].spawn(&["--bootstrap"])
-        } else {
-            cluster.spawn(index)
-        }
-        cluster[index].wait_ready();
-    }
-    cluster.wait_whole();
-    let mut first = client(&cluster[0], "1");
-    first.set_keys(count, "old").unwrap();
-    converse(
-        &mut first,
-        "SET {t}a 1 PXAT 99999999999999 => OK\nSET gone 1 => OK\nDEL gone => 1\nMSETNX {t}b 1 {t}c 1 => -ERR",
-    );
-    converse(
-        &mut first,
-        "HSET gone a 1 => -ERR\nEVAL redis.call('hset','gone','a',1) 1 gone => -ERR\nEXISTS gone => 0",
-    );
-    let version = first.ask(&["KV.GET", "{t}a", "WITHCONTEXT"]).unwrap();
-    let (is_over, addresses) = (AtomicBool::new(false), [0, 1, 2].map(|at| cluster[at].listen));
-    let mut counted: Vec<(u64, i64, Instant)> = std::thread::scope(|scope| {
-        let (over, is_over) = (Over(&is_over), &is_over);
-        let counters = addresses.map(|address| {
-            scope.spawn(move || {
-                let (mut counted, mut turn) = (Vec::new(), 0);
-                keep_asking(address, is_over, |client| {
-                    turn += 1;
-                    let (key, script) = (format!("count{}", turn % 8), "return redis.call('incr', KEYS[1])");
-                    let reply = if turn % 3 == 0 {
-                        client.ask(&["EVAL", script, "1", &key])
-                    } else {
-                        client.ask(&["INCR", &key])
-                    };
-                    counted.extend(
-                        reply
-                            .as_ref()
-                            .ok()
-                            .and_then(Reply::integer)
-                            .map(|number| (turn % 8, number, Instant::now())),
-                    );
-                    reply.is_ok()
-                });
-                counted
-            })
-        });
-        for index in 0..3 {
-            cluster[index].terminate();
-            super::upgrade::upgrade(&mut cluster[index]);
-            cluster.spawn(index);
-            cluster.wait_whole();
-        }
-        let mut client = client(&cluster[1], "1");
-        until_true(PATIENCE, "journals serve", || {
-            client.ask(&["EVAL", "return 1", "2", "{t}a", "{t}b"]).unwrap() == Reply::Integer(1)
-        });
-        cluster.wait_agreed(PATIENCE * 5);
-        drop(over);
-        counters.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
-    });
-    counted.sort_unstable();
-    assert!(counted.is_sorted_by(|a, b| (a.0, a.1) < (b.0, b.1)), "a number was given twice");
-    let longest = counted
-        .windows(2)
-        .filter(|two| two[0].0 == two[1].0)
-        .map(|two| two[1].2.saturating_duration_since(two[0].2))
-        .max();
-    kvorum_tests::say(format!(
-        "{count} keys, {} numbers; a counter stood still for {longest:?} at most",
-        counted.len()
-    ));
-    let mut client = client(&cluster[2], "1");
-    for last in counted.chunk_by(|a, b| a.0 == b.0).filter_map(<[_]>::last) {
-        assert!(client.ask(&["INCR", &format!("count{}", last.0)]).unwrap().integer().unwrap() > last.1);
-    }
-    assert_eq!(client.ask(&["KV.GET", "{t}a", "WITHCONTEXT"]).unwrap(), version);
-    converse(&mut client, "PEXPIRETIME {t}a => 99999999999999\nEXISTS gone => 0\nMSETNX {t}b 1 {t}c 1 => 1");
-    let (mut cursor, mut listed) = ("0".to_owned(), 0);
-    loop {
-        let page = client.ask(&["SCAN", &cursor, "COUNT", "5000"]).unwrap();
-        let [next, keys] = page.items() else { continue };
-        (cursor, listed) = (next.text().unwrap(), listed + keys.items().len());
-        if cursor == "0" {
-            break;
-        }
-    }
-    assert_eq!(listed, count + 8 + 3);
-    until_true(PATIENCE, "all are counted once", || {
-        client.ask(&["DBSIZE"]).unwrap() == Reply::Integer(listed as i64)
     });
 }
 

@@ -32,13 +32,13 @@ fn wait_logged(node: &Node, words: &str) {
     until(PATIENCE, words, || if node.log().contains(words) { Ok(()) } else { Err(node.log()) });
 }
 
-pub fn lose_disk(node: &mut Node) {
+fn lose_disk(node: &mut Node) {
     node.kill();
     std::fs::remove_dir_all(&node.data).unwrap();
 }
 
 /// Stops a node, copies its folder, and starts it again.
-pub fn take_copy(cluster: &mut Cluster, index: usize) {
+fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     let data = cluster[index].data.clone();
     assert!(
@@ -48,7 +48,7 @@ pub fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster.wait_whole();
 }
 
-pub fn put_back(node: &mut Node) {
+fn put_back(node: &mut Node) {
     lose_disk(node);
     std::fs::rename(node.data.with_extension("copy"), &node.data).unwrap();
 }
@@ -233,14 +233,4 @@ fn recover_takes_over_later_keyspaces_even_if_it_is_run_on_both_survivors() {
     cluster.wait_whole();
     expect(&cluster[0], &Reply::bulk("v"));
     until_all(&cluster[0], 2, KEYS, &["GET"], &Reply::bulk("later"));
-}
-
-#[test]
-fn a_restored_machine_with_an_older_version_is_not_listened_to() {
-    let mut cluster = start(3, &[]);
-    cluster[2].terminate();
-    cluster[2].flags.extend(["--peer-protocol", "3"].map(String::from));
-    cluster.spawn(2);
-    wait_logged(&cluster[0], "member 'n3' runs an older kvorum than the cluster");
-    wait_down(&cluster[0], "n3");
 }

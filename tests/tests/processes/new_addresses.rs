@@ -27,14 +27,6 @@ fn restart_at(node: &mut Node, host: u8) {
     node.spawn(&[]);
 }
 
-fn wait_unreachable(node: &Node) {
-    until(PATIENCE, "it says that it cannot be answered", || {
-        let answer = http::get(node.admin, "/readyz").map_err(|error| error.to_string())?;
-        assert_eq!(answer.status, 503, "it was ready in between");
-        if answer.text().starts_with("unreachable") { Ok(()) } else { Err(answer.text()) }
-    });
-}
-
 /// Waits until each node reaches both others, at their peer ports and at their admin ports.
 fn wait_all_linked(cluster: &Cluster) {
     for node in &cluster.nodes {
@@ -84,21 +76,6 @@ fn a_member_is_found_although_its_old_address_is_silent_or_has_another_node() {
 }
 
 #[test]
-fn a_node_that_is_heard_but_not_answered_is_not_ready_until_its_peers_are_down() {
-    // Peers of protocol 3 do not learn new addresses.
-    let mut cluster = Cluster::start(3, &[FLAGS, &["--peer-protocol", "3"]].concat());
-    restart_at(&mut cluster[2], 2);
-    wait_unreachable(&cluster[2]);
-    assert_eq!(cluster[2].metric("kvorum_ready"), 0.0);
-    wait_problem(&cluster[2], "unreachable", "--advertise");
-    cluster[0].kill();
-    cluster[1].kill();
-    cluster[2].wait_ready();
-    restart_at(&mut cluster[2], 1);
-    cluster[2].wait_ready();
-}
-
-#[test]
 fn a_node_whose_peer_port_gets_blocked_is_told_so_by_the_others() {
     in_own_network(
         "new_addresses::a_node_whose_peer_port_gets_blocked_is_told_so_by_the_others",
@@ -112,8 +89,14 @@ fn a_node_whose_peer_port_gets_blocked_is_told_so_by_the_others() {
                 let text = http::get(cluster[2].admin, "/readyz").unwrap().text();
                 if text.starts_with("unreachable") { Ok(()) } else { Err(text) }
             });
+            assert_eq!(cluster[2].metric("kvorum_ready"), 0.0);
+            wait_problem(&cluster[2], "unreachable", "--advertise");
             cluster[0].wait_ready();
+            // Without anybody who hears it, nothing is known against it.
+            (0..2).for_each(|index| cluster[index].kill());
+            cluster[2].wait_ready();
             network.unblock();
+            (0..2).for_each(|index| cluster.spawn(index));
             cluster.wait_whole();
         },
     );

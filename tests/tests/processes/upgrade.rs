@@ -1,95 +1,137 @@
-//! A cluster is upgraded node by node while clients go on.
+//! Nodes of other versions at the peer port: those of the released commits are refused in words, and one of the next protocol is taken.
+//! Sockets of the test play them.
 
-use crate::last_copies::{lose_disk, put_back, take_copy};
+use super::problems::wait_problem;
+use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, Protocols, split_frame};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::load::{Load, Plan};
-use kvorum_tests::node::{Node, PATIENCE};
-use kvorum_tests::say;
+use kvorum_tests::http;
+use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
 use kvorum_tests::wait::until_true;
-use std::net::SocketAddr;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
-/// An older build: the binary that `KVORUM_FORMER_BIN` names, else this one, speaking only that protocol.
-pub fn downgrade(node: &mut Node, protocol: &str) {
-    match std::env::var_os("KVORUM_FORMER_BIN") {
-        Some(former) => node.binary = former.into(),
-        None => node.flags.extend(["--peer-protocol", protocol].map(String::from)),
-    }
+/// The hello of a node without a cluster, as a released commit writes it. That of protocol 1 has no `newest`.
+fn released_hello(name: &str, store: u64, newest: Option<u8>) -> Vec<u8> {
+    let (oldest, lineage_and_member) = ([1, 0], [0; 12]);
+    let newest = newest.map_or(Vec::new(), |newest| vec![newest, 0]);
+    let name = [&[name.len() as u8], name.as_bytes()].concat();
+    frame(&[&b"KVOR"[..], &oldest, &lineage_and_member, &store.to_le_bytes(), &name, &newest].concat())
 }
 
-pub fn upgrade(node: &mut Node) {
-    node.binary = kvorum_tests::node::binary();
-    node.flags.clear();
+fn frame(payload: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    Frame::encode(&mut bytes, 0, |bytes| bytes.extend_from_slice(payload));
+    bytes
+}
+
+fn say_to(node: &Node, bytes: &[u8]) -> TcpStream {
+    let mut stream = TcpStream::connect(node.peer).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.write_all(bytes).unwrap();
+    stream
 }
 
 #[test]
-fn a_cluster_is_upgraded_node_by_node_under_load_and_nothing_is_lost() {
-    let mut cluster = Cluster::empty();
-    for index in 0..3 {
-        downgrade(cluster.add(&[]), "1");
-        match index {
-            0 => cluster[0].spawn(&["--bootstrap"]),
-            _ => cluster.spawn(index),
-        }
-        cluster[index].wait_ready();
+fn the_hello_of_each_released_commit_is_refused_in_words() {
+    let cluster = Cluster::start(1, &["--partitions", "64", "--peer-protocol", "3"]);
+    for (name, newest, spoken) in
+        [("4253a3f", None, "1"), ("8a31f71", Some(3), "1 to 3"), ("d03cecc8", Some(4), "1 to 4")]
+    {
+        let mut answer = Vec::new();
+        say_to(&cluster[0], &released_hello(name, 9, newest)).read_to_end(&mut answer).unwrap();
+        // Only a hello, from which the older node makes its own refusal. Each of them reads the first number.
+        let (hello, used) = split_frame(&answer).unwrap().unwrap();
+        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x05\x00"[..], answer.len()));
+        let words = format!(
+            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 5)"
+        );
+        until_true(PATIENCE, &words, || cluster[0].log().contains(&words));
     }
-    cluster.wait_whole();
-    let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.listen).collect();
-    let load = Load::start(&Plan { connections: 2, ..Plan::through(&nodes) });
-    for index in 0..3 {
-        let acked = load.acked();
-        load.wait_acked(acked + 2_000);
-        cluster[index].terminate();
-        upgrade(&mut cluster[index]);
-        cluster.spawn(index);
-        cluster.wait_whole();
-        if index == 0 {
-            // The first of the new build takes in a node of the old one, which is filled by all.
-            downgrade(cluster.add(&[]), "1");
-            cluster.spawn(3);
-            cluster.wait_whole();
-        }
+}
+
+/// Answers at the peer port of a stopped member as commit d03cecc8 would on its folder, until it is dropped.
+struct OlderMember(Arc<AtomicBool>, Option<std::thread::JoinHandle<()>>);
+
+impl OlderMember {
+    fn in_place_of(node: &mut Node) -> OlderMember {
+        node.terminate();
+        let text = std::fs::read_to_string(node.data.join("node")).unwrap();
+        let store = text.lines().find_map(|line| line.strip_prefix("store ")).unwrap();
+        let hello = released_hello(&node.name, u64::from_str_radix(store, 16).unwrap(), Some(4));
+        let (listener, is_over) = (TcpListener::bind(node.peer).unwrap(), Arc::new(AtomicBool::new(false)));
+        listener.set_nonblocking(true).unwrap();
+        let flag = is_over.clone();
+        let thread = std::thread::spawn(move || {
+            let mut open = Vec::new();
+            while !flag.load(Relaxed) {
+                match listener.accept() {
+                    Ok((mut stream, _)) => open.extend(stream.write_all(&hello).map(|()| stream)),
+                    Err(_) => std::thread::sleep(Duration::from_millis(10)),
+                }
+            }
+        });
+        OlderMember(is_over, Some(thread))
     }
-    cluster[3].terminate();
-    upgrade(&mut cluster[3]);
+}
+
+impl Drop for OlderMember {
+    fn drop(&mut self) {
+        self.0.store(true, Relaxed);
+        self.1.take().map(std::thread::JoinHandle::join);
+    }
+}
+
+#[test]
+fn an_older_member_is_named_and_keeps_its_place_and_its_data() {
+    let mut cluster = Cluster::start(4, &["--partitions", "64", "--away-max", "4s"]);
+    let older = OlderMember::in_place_of(&mut cluster[3]);
+    wait_problem(&cluster[0], "older-member", "finish the upgrade");
+    let said = complaint(&kvorum(&["node", "remove", "n4", "--yes", "--admin", &cluster[0].url()]));
+    assert!(said.contains("n4 runs an older kvorum"), "{said}");
+    until_true(PATIENCE, "n4 is down", || cluster.status().is_ok_and(|it| it.state_of("n4") == "down"));
+    // Nothing shows that --away-max has passed without effect.
+    std::thread::sleep(Duration::from_secs(7));
+    assert!(cluster.status().unwrap().nodes.iter().all(|node| !node.refilling));
+
+    drop(older);
     cluster.spawn(3);
     cluster.wait_whole();
-    let outcome = load.finish();
-    let agreed = cluster.wait_agreed(PATIENCE);
-    say(format!("upgraded in turn, agreed after {:.1} s; {}", agreed.as_secs_f64(), outcome.line()));
-    for node in &cluster.nodes {
-        outcome.assert_kept(node.listen);
-    }
+    until_true(PATIENCE, "the problem is gone", || {
+        !http::get(cluster[0].admin, "/status").unwrap().text().contains("older-member")
+    });
 }
 
 #[test]
-fn this_build_and_the_one_before_it_repair_each_other() {
-    let mut cluster = Cluster::empty();
-    downgrade(cluster.add(&[]), "3");
-    cluster[0].spawn(&["--bootstrap"]);
-    cluster[0].wait_ready();
-    cluster.add(&[]);
-    cluster.spawn(1);
+fn a_node_that_must_be_refilled_is_ready_while_older_members_wait_for_their_turn() {
+    let mut cluster = Cluster::start(4, &["--partitions", "64", "--away-max", "1s"]);
+    cluster[3].kill();
+    until_true(PATIENCE, "n4 is away", || {
+        cluster.status().is_ok_and(|status| status.nodes.iter().any(|node| node.refilling))
+    });
+    let older = [0, 1].map(|index| OlderMember::in_place_of(&mut cluster[index]));
+    cluster[3].spawn(&[]);
+    until_true(PATIENCE, "n4 has heard of it", || cluster[3].log().contains("refill"));
+    cluster[3].wait_ready();
+    drop(older);
+    (0..2).for_each(|index| cluster[index].spawn(&[]));
     cluster.wait_whole();
-    for index in 0..2 {
-        // Such a cluster does not notice an old folder, and no hint tells what that lacks: only anti-entropy finds it.
-        take_copy(&mut cluster, index);
-        cluster[1 - index].client().set_keys(500 << index, &index.to_string()).unwrap();
-        put_back(&mut cluster[index]);
-        assert_repaired(&mut cluster, index, 500 << index);
-    }
-    // A majority of the voters must remain to admit a node that lost its disk.
-    cluster.add(&[]);
-    cluster.spawn(2);
-    cluster.wait_whole();
-    for index in 0..2 {
-        lose_disk(&mut cluster[index]);
-        assert_repaired(&mut cluster, index, 1_000);
-    }
 }
 
-fn assert_repaired(cluster: &mut Cluster, index: usize, keys: u32) {
-    cluster.spawn(index);
-    cluster.wait_whole();
-    cluster.wait_agreed(PATIENCE);
-    until_true(PATIENCE, "it has all keys", || cluster[index].metric("kvorum_keys") == f64::from(keys));
+#[test]
+fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() {
+    let cluster = Cluster::start(1, &["--partitions", "64"]);
+    let (protocols, mut hello) = (Protocols { oldest: 5, newest: 6 }, Vec::new());
+    Hello { protocols, lineage: 0, member: None, name: "next".into(), store: 9 }.encode(&mut hello);
+    hello.extend_from_slice(b"more");
+    let (own, mut question) = (TcpListener::bind(free_address()).unwrap(), Vec::new());
+    let reply_to = own.local_addr().unwrap().to_string();
+    PeerMessage::Control(ControlMessage::Who { nonce: 1, reply_to }).encode(&mut question);
+    let (note, control, data) = ([59], [0, 255], [1, 0, 0, 255]);
+    let frames = [&hello[..], &note, &control, &data, &question].map(frame);
+    let _open = say_to(&cluster[0], &frames.concat());
+    own.set_nonblocking(true).unwrap();
+    until_true(PATIENCE, "it connects to answer the last message", || own.accept().is_ok());
 }

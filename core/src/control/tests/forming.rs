@@ -23,11 +23,10 @@ fn three_nodes_become_a_cluster_in_a_second_and_a_half() {
 fn an_upgraded_sole_member_serves_after_its_switch_or_soon_without_it() {
     for is_full in [false, true] {
         let mut world = World::new(1);
-        world.protocol = 3;
         world.start_all(1);
         world.run(1_000);
         world.stop(0, Stop::Kill);
-        world.protocol = 4;
+        world.put_into_format_1(0);
         world.set_full(0, is_full);
         world.start(0);
         let took =
@@ -35,6 +34,27 @@ fn an_upgraded_sole_member_serves_after_its_switch_or_soon_without_it() {
         assert!(took <= 510, "{took} ms");
         assert_eq!(world.view(0).unwrap().extension.is_in_force(), !is_full);
     }
+}
+
+#[test]
+fn a_majority_decides_the_switch_and_a_dead_member_follows_when_it_is_back() {
+    let mut world = World::new(1);
+    world.start_all(3);
+    world.run_while(5_000, |world| world.unsettled().is_some());
+    for index in 0..3 {
+        world.stop(index, Stop::Kill);
+        world.put_into_format_1(index);
+    }
+    let has_switched = |world: &World, index| world.view(index).unwrap().extension.is_in_force();
+    world.start(2);
+    world.run(3_000);
+    assert!(!has_switched(&world, 2));
+    for index in [1, 0] {
+        world.start(index);
+        world.run(2_000);
+        assert!(has_switched(&world, index) && has_switched(&world, 2));
+    }
+    world.expect_settled();
 }
 
 #[test]

@@ -67,8 +67,6 @@ pub(super) struct World {
     pub cuts: BTreeSet<(usize, usize)>,
     pub q: u16,
     pub n: u8,
-    /// The newest peer protocol of the nodes that start from now on.
-    pub protocol: u16,
     /// How long a shard takes to report, at most.
     pub transfer: Micros,
     pub disk: Micros,
@@ -99,7 +97,6 @@ impl World {
             cuts: BTreeSet::new(),
             q: 64,
             n: 3,
-            protocol: crate::message::Protocols::ALL.newest,
             transfer: Micros(20 * MS),
             disk: Micros(2 * MS),
             sabotage: Sabotage::NONE,
@@ -200,10 +197,15 @@ impl World {
             self.push(at, Event::Link { node: other, other: index, up: true });
         }
     }
+    /// The topology that a stopped node has kept loses its extension, as in format 1.
+    pub fn put_into_format_1(&mut self, index: usize) {
+        let kept = &mut self.nodes[index].kept;
+        *kept = Control::keeping(&Control::topology_kept(kept).unwrap());
+        self.checker = ControlChecker::default(); // The same epoch has other bytes now.
+    }
     fn config(&self, index: usize, name: &str) -> Config {
         let node = &self.nodes[index];
         Config {
-            protocol: self.protocol,
             name: name.to_string(),
             store: node.store,
             listen: format!("{}/listen{}", address(index), node.moves),

@@ -104,7 +104,7 @@ impl Context {
     pub fn is_strong(&self, id: KeyspaceId) -> bool {
         self.try_keyspace(id).is_some_and(|keyspace| keyspace.mode == Mode::Strong)
     }
-    /// Whether a keyspace is strong and served by journals. Until all members know those, each strong key has a register.
+    /// Whether a keyspace is strong and served by journals. A cluster of format 1 has to decide on those first.
     #[inline]
     pub fn has_journals(&self, id: KeyspaceId) -> bool {
         self.is_strong(id) && self.view().extension.is_in_force()

@@ -20,9 +20,7 @@ use crate::data::store::{
     HashPage, HashRange, PageResult, Paging, Stored, group_of, leaves_range, partitions_of,
 };
 use crate::data::timers::{is_large, transfer_time};
-use crate::message::{
-    DataMessage, KeyDigest, OpId, Reason, RefusedWhy, RoundStep, SumsOf, Write, WriteAnswer,
-};
+use crate::message::{DataMessage, OpId, Reason, RefusedWhy, RoundStep, SumsOf, Write, WriteAnswer};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -71,10 +69,10 @@ enum Awaited {
 
 #[derive(Debug, Clone)]
 enum AfterScan {
-    /// Tell a peer the sums of these cells. For [`SumsOf::Range`], also up to which hash they go, if not to its `end`.
+    /// Tell a peer the sums of these cells. Also up to which hash they go, which is `end` at most.
     Tell {
         asked: Envelope,
-        end: Option<u32>,
+        end: u32,
     },
     Send(Leaves),
 }
@@ -138,13 +136,9 @@ impl AntiEntropy {
     fn begin(&mut self, cx: &mut Context, group: u8, round: Option<(OpId, MemberId)>, peers: &[MemberId]) {
         let (id, partition) = (cx.op_id(), PartitionId(u16::from(group)));
         let mut ask = |peer: &MemberId| {
-            let roots = Question { peer: *peer, partition, of: SumsOf::Roots };
+            let roots = Question { peer: *peer, partition, of: SumsOf::RootsUnless(0) };
             // Owners mostly agree, and then a digest saves sending the roots.
-            if may_be_old(cx) {
-                roots
-            } else {
-                Question { of: SumsOf::RootsUnless(digest(&own_sums(cx, roots))), ..roots }
-            }
+            Question { of: SumsOf::RootsUnless(digest(&own_sums(cx, roots))), ..roots }
         };
         let todo = peers.iter().map(&mut ask).collect();
         self.descents.insert(id, Descent { group, round, todo, awaited: 1, timeouts: 0 });
@@ -187,14 +181,13 @@ impl AntiEntropy {
             let has_succeeded = descent.descend(cx, question, &sums);
             return self.end_step(cx, id, has_succeeded);
         };
-        if let SumsOf::Range(keyspace, first, end) = question.of {
-            let last = sums.pop().and_then(|last| u32::try_from(last).ok());
-            let last = last.filter(|last| (first..=end).contains(last));
-            let Some(last) = last else { return self.end_step(cx, id, false) };
-            let rest = (last < end).then(|| SumsOf::Range(keyspace, last + 1, end));
-            descent.todo.extend(rest.map(|of| Question { of, ..question }));
-            range.to = last;
-        }
+        let last = sums.pop().and_then(|last| u32::try_from(last).ok());
+        let Some(last) = last.filter(|last| (range.from..=range.to).contains(last)) else {
+            return self.end_step(cx, id, false);
+        };
+        let rest = (last < range.to).then(|| SumsOf::Range(range.keyspace, last + 1, range.to));
+        descent.todo.extend(rest.map(|of| Question { of, ..question }));
+        range.to = last;
         sums.order();
         self.read(cx, range, AfterScan::Send(Leaves { descent: id, peer: from, range, theirs: sums }));
     }
@@ -205,13 +198,13 @@ impl AntiEntropy {
     fn send_cells(&mut self, cx: &mut Context, leaves: Leaves, page: HashPage) {
         let Leaves { descent: id, peer, range, ref theirs } = leaves;
         let Some(descent) = self.descents.get_mut(&id) else { return };
-        let (HashRange { partition, keyspace, from, to }, epoch) = (range, cx.epoch());
+        let (HashRange { partition, keyspace, .. }, epoch) = (range, cx.epoch());
         let through = cx.store.repaired().through(partition);
         let reason = if through.0 == 0 { Reason::Repair } else { Reason::Owner { through } };
-        let (mut keys, mut is_all_sent) = (Vec::new(), true);
+        let mut is_all_sent = true;
         for (cell_key, cell) in &page.entries {
-            let Some((key, digest)) = digest_of(cell_key, cell) else { continue };
-            let (is_lacking, is_large) = (theirs.binary_search(&sum_of(&digest)).is_err(), is_large(cell));
+            let Some((key, sum)) = sum_of(cell_key, cell) else { continue };
+            let (is_lacking, is_large) = (theirs.binary_search(&sum).is_err(), is_large(cell));
             if is_lacking && is_large && cx.peers.is_full(peer, cx.now().mono) {
                 is_all_sent = false;
             } else if is_lacking {
@@ -222,11 +215,6 @@ impl AntiEntropy {
                 let write = Write { op, epoch, keyspace, reason, key, cell: cell.clone() };
                 cx.send(peer, partition, DataMessage::Write(write));
             }
-            keys.push(digest);
-        }
-        if descent.round.is_none() && may_be_old(cx) {
-            let end = page.last(to);
-            cx.send(peer, partition, DataMessage::TreeKeys { epoch, keyspace, from, to: end, end, keys });
         }
         match page.next.filter(|_| is_all_sent || descent.round.is_none()) {
             Some(next) => {
@@ -253,7 +241,7 @@ impl AntiEntropy {
         let Envelope { from, partition, op } = head;
         cx.saw_epoch(from, epoch);
         let is_level = epoch == cx.epoch() && !cx.is_refilling();
-        let is_of_group = matches!(of, SumsOf::Roots | SumsOf::RootsUnless(_));
+        let is_of_group = matches!(of, SumsOf::RootsUnless(_));
         let sums = match cells_of(partition, of) {
             _ if !is_level || !(is_of_group || is_comparable(cx, partition)) => None,
             None => {
@@ -262,10 +250,7 @@ impl AntiEntropy {
                     of == SumsOf::RootsUnless(digest(&own)) && own.iter().all(|it| it.0 != UNKNOWN_ROOT);
                 Some(own.iter().map(|it| it.0).filter(|_| !is_equal).collect())
             }
-            Some(range) => {
-                let end = matches!(of, SumsOf::Range(..)).then_some(range.to);
-                return self.read(cx, range, AfterScan::Tell { asked: head, end });
-            }
+            Some(range) => return self.read(cx, range, AfterScan::Tell { asked: head, end: range.to }),
         };
         cx.send(from, partition, DataMessage::SumsTold { op, sums });
     }
@@ -278,10 +263,8 @@ impl Part for AntiEntropy {
             (AfterScan::Send(leaves), Err(_)) => self.end_step(cx, leaves.descent, false),
             (AfterScan::Tell { asked, end }, page) => {
                 let sums = page.ok().map(|page| {
-                    let digests =
-                        page.entries.iter().filter_map(|(cell_key, cell)| digest_of(cell_key, cell));
-                    let last = end.map(|end| u128::from(page.last(end)));
-                    digests.map(|(_, digest)| sum_of(&digest)).chain(last).collect()
+                    let sums = page.entries.iter().filter_map(|(cell_key, cell)| sum_of(cell_key, cell));
+                    sums.map(|(_, sum)| sum).chain([u128::from(page.last(end))]).collect()
                 });
                 cx.answer(asked, DataMessage::SumsTold { op: asked.op, sums });
             }
@@ -312,7 +295,7 @@ impl Descent {
         }
         let (peer, mut leaves) = (u32::from(question.peer.0), 0);
         for ((sum, mut below), theirs) in own.into_iter().zip(theirs) {
-            if sum == *theirs || sum == 0 && !may_be_old(cx) {
+            if sum == *theirs || sum == 0 {
                 continue;
             }
             match below.of {
@@ -327,8 +310,7 @@ impl Descent {
                     }
                     cx.trace_event(Kind::TreeCompared, &[peer, u32::from(below.partition.0), 0, 1]);
                 }
-                SumsOf::Cells(keyspace, branch, leaf) if !may_be_old(cx) => {
-                    let (mut first, last) = leaves_range(branch, leaf, leaf);
+                SumsOf::Range(keyspace, mut first, last) => {
                     // Adjacent leaves are asked for at once.
                     if let Some(Question { of: SumsOf::Range(_, from, to), .. }) =
                         self.todo.last().filter(|_| leaves > 0)
@@ -350,12 +332,6 @@ impl Descent {
         }
         true
     }
-}
-
-/// Whether a peer may speak a protocol before 4. It knows no [`SumsOf::Range`], and begins no descent by a timer. So it is told
-/// this node's keys where the two differ, and then sends what this node lacks.
-fn may_be_old(cx: &Context) -> bool {
-    !cx.view().extension.is_in_force()
 }
 
 /// Whether this node has all of a partition in its trees, and the partition does not move.
@@ -387,7 +363,10 @@ fn own_sums(cx: &mut Context, question: Question) -> Vec<(u128, Question)> {
             return roots;
         }
     };
-    let of = |at| branch.map_or(SumsOf::Leaves(keyspace, at), |branch| SumsOf::Cells(keyspace, branch, at));
+    let of = |at| match branch.map(|branch| leaves_range(branch, at, at)) {
+        None => SumsOf::Leaves(keyspace, at),
+        Some((from, to)) => SumsOf::Range(keyspace, from, to),
+    };
     let sums = cx.store.trees().sums(question.partition, keyspace, branch);
     sums.into_iter().zip(0..).map(|(sum, at)| (sum, below(question.partition, of(at)))).collect()
 }
@@ -398,22 +377,14 @@ fn digest(sums: &[(u128, Question)]) -> u128 {
 
 /// The cells that a question is about, if it is about single ones.
 fn cells_of(partition: PartitionId, of: SumsOf) -> Option<HashRange> {
-    let (keyspace, (from, to)) = match of {
-        SumsOf::Cells(keyspace, branch, leaf) => (keyspace, leaves_range(branch, leaf, leaf)),
-        SumsOf::Range(keyspace, from, to) => (keyspace, (from, to)),
-        SumsOf::Roots | SumsOf::RootsUnless(_) | SumsOf::Branches(_) | SumsOf::Leaves(..) => return None,
-    };
+    let SumsOf::Range(keyspace, from, to) = of else { return None };
     Some(HashRange { partition, keyspace, from, to })
 }
 
 /// The key of a cell, and the cell as it is compared. `None` for damaged bytes, and for a record that holds only a promise.
-fn digest_of(cell_key: &Bytes, cell: &Bytes) -> Option<(Bytes, KeyDigest)> {
+fn sum_of(cell_key: &Bytes, cell: &Bytes) -> Option<(Bytes, u128)> {
     let place = place_of(cell_key)?;
     let key = checksum_seeded(&place.key, u64::from(place.keyspace.0));
     let cell = Stored::decode(cell).ok()?.weight(place.keyspace, &place.key).sum;
-    (cell != 0).then_some((place.key, KeyDigest { hash: place.hash, key, cell }))
-}
-
-fn sum_of(digest: &KeyDigest) -> u128 {
-    u128::from(digest.key) << 64 | u128::from(digest.cell)
+    (cell != 0).then_some((place.key, u128::from(key) << 64 | u128::from(cell)))
 }

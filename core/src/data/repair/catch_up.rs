@@ -102,11 +102,11 @@ impl CatchUp {
         for ((group, member), awaited) in self.awaited.iter_mut().filter(|(_, awaited)| awaited.ask_at <= now)
         {
             awaited.ask_at = now + REPEAT_AFTER;
-            cx.send(*member, PartitionId(u16::from(*group)), DataMessage::ShardHintsAsked { op: self.op });
+            cx.send(*member, PartitionId(u16::from(*group)), DataMessage::HintsAsked { op: self.op });
         }
     }
-    /// `shard_count` is that of the member; `None` if it speaks an older protocol, and so for one group only.
-    pub fn on_hints_kept(&mut self, cx: &mut Context, head: Envelope, count: u64, shard_count: Option<u8>) {
+    /// `shard_count` is that of the member.
+    pub fn on_hints_kept(&mut self, cx: &mut Context, head: Envelope, count: u64, shard_count: u8) {
         let Envelope { from, partition, op } = head;
         let (group, now) = (group_of(partition), cx.now().mono);
         let Some(known) = self.awaited.remove(&(group, from)) else { return };
@@ -114,14 +114,14 @@ impl CatchUp {
             self.awaited.insert((group, from), known);
             return;
         }
-        let stride = known.stride.max(shard_count.unwrap_or(ShardIndex::COUNT_MAX));
+        let stride = known.stride.max(shard_count);
         for other in (group..stride).step_by(usize::from(known.stride)).skip(1) {
             self.awaited.insert((other, from), Awaited { hints: Hints::Unknown, stride, ask_at: now });
         }
         let next = match (known.hints, count) {
             (Hints::NoneOnce, 0) => None,
             (_, 0) => Some((Hints::NoneOnce, now)),
-            _ => Some((Hints::Some, now + shard_count.map_or(REPEAT_AFTER, |_| REMIND_AFTER))),
+            _ => Some((Hints::Some, now + REMIND_AFTER)),
         };
         self.awaited.extend(next.map(|(hints, ask_at)| ((group, from), Awaited { hints, stride, ask_at })));
         self.ask(cx);

@@ -18,7 +18,7 @@ use crate::base::{BTreeMap, MemberId, Members, Micros, Order, PartitionId, VecMa
 use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
-use crate::data::store::{PageRange, PageResult, Paging, ReadResult, group_of};
+use crate::data::store::{PageRange, PageResult, Paging, ReadResult};
 use crate::data::timers::is_large;
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use bytes::Bytes;
@@ -93,38 +93,28 @@ impl Handoff {
         }
     }
     /// A member that is back asks how many hints this shard keeps for it (`catch_up.rs`).
-    pub fn on_shard_hints_asked(&mut self, cx: &mut Context, head: Envelope) {
-        let count = self.count_for(cx, head.from, |_| true);
+    pub fn on_hints_asked(&mut self, cx: &mut Context, head: Envelope) {
+        let count = self.count_for(cx, head.from);
         let (op, shard_count) = (head.op, cx.config().shard_count);
-        cx.answer(head, DataMessage::ShardHintsKept { op, count, shard_count });
+        cx.answer(head, DataMessage::HintsKept { op, count, shard_count });
         match count {
             0 => self.returned.remove(&(head.from, head.partition)),
             _ => self.returned.insert((head.from, head.partition), (op, cx.now().mono + HINTS_TIMEOUT)),
         };
     }
-    /// One of an older protocol asks for one group of partitions.
-    pub fn on_hints_asked(&mut self, cx: &mut Context, head: Envelope) {
-        let count = self.count_for(cx, head.from, |of| group_of(of) == group_of(head.partition));
-        cx.answer(head, DataMessage::HintsKept { op: head.op, count });
-    }
     /// Tells members that have returned when no hints are left for them.
     pub fn tell_returned(&mut self, cx: &mut Context) {
         for ((from, partition), (op, until)) in core::mem::take(&mut self.returned) {
             if cx.view().is_usable(from) && cx.store.hints().targets().all(|target| target != from) {
-                self.on_shard_hints_asked(cx, Envelope { from, partition, op });
+                self.on_hints_asked(cx, Envelope { from, partition, op });
             } else if cx.now().mono < until {
                 self.returned.insert((from, partition), (op, until));
             }
         }
     }
     /// Counts hints for a member that is back, and begins to deliver them.
-    fn count_for(
-        &mut self,
-        cx: &mut Context,
-        member: MemberId,
-        is_meant: impl Fn(PartitionId) -> bool,
-    ) -> u64 {
-        let counts = cx.store.hints().counts().filter(|(target, of, _)| *target == member && is_meant(*of));
+    fn count_for(&mut self, cx: &mut Context, member: MemberId) -> u64 {
+        let counts = cx.store.hints().counts().filter(|(target, ..)| *target == member);
         let (kept, is_usable): (u64, _) =
             (counts.map(|(.., count)| count).sum(), cx.view().is_usable(member));
         if kept > 0 && is_usable {

@@ -20,7 +20,6 @@ use super::pending::PartId;
 use crate::base::{MemberId, Now};
 use crate::message::{DataMessage, OpId, WriteAnswer};
 use crate::ring::ClusterView;
-use alloc::vec::Vec;
 
 use catch_up::CatchUp;
 use handoff::Handoff;
@@ -58,19 +57,16 @@ impl Repair {
     pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: DataMessage) {
         match message {
             DataMessage::HintsAsked { .. } => self.handoff.on_hints_asked(cx, head),
-            DataMessage::HintsKept { count, .. } => self.catch_up.on_hints_kept(cx, head, count, None),
-            DataMessage::ShardHintsAsked { .. } => self.handoff.on_shard_hints_asked(cx, head),
-            DataMessage::ShardHintsKept { count, shard_count, .. } => {
-                self.catch_up.on_hints_kept(cx, head, count, Some(shard_count))
+            DataMessage::HintsKept { count, shard_count, .. } => {
+                self.catch_up.on_hints_kept(cx, head, count, shard_count)
             }
-            DataMessage::Pull(pull) => self.transfer.on_pull(cx, head, pull, Vec::new()),
-            DataMessage::PullRest(pull, held) => self.transfer.on_pull(cx, head, pull, held),
+            DataMessage::Pull(pull, held) => self.transfer.on_pull(cx, head, pull, held),
             DataMessage::PullPage { page, through, .. } => {
                 self.transfer.on_pull_page(cx, head, page, through)
             }
             DataMessage::SumsAsked { epoch, of, .. } => self.anti_entropy.on_sums_asked(cx, head, epoch, of),
             DataMessage::SumsTold { op, sums } => self.anti_entropy.on_sums_told(cx, head.from, op, sums),
-            _ => {} // Comparisons of protocol 3: the descents of this node do their work.
+            _ => unreachable!("the shard hands other messages to other parts"),
         }
     }
     pub fn on_write_answer(&mut self, cx: &mut Context, from: MemberId, op: OpId, answer: &WriteAnswer) {

@@ -89,11 +89,10 @@ fn can_be_asked(view: &ClusterView, source: MemberId) -> bool {
     view.liveness_of(source) != Liveness::Down && view.unreachable.binary_search(&source).is_err()
 }
 
-/// The branch sums of a partition's trees. Strong keyspaces are left out: the sums do not cover promises, which have to be
-/// transferred too.
+/// The branch sums of a partition's trees.
 fn held_sums(cx: &Context, partition: PartitionId) -> HeldSums {
     let trees = cx.store.trees().of(partition).filter(|_| cx.store.rebuild().is_complete(partition));
-    let trees = trees.filter(|(keyspace, tree)| !tree.is_empty() && !cx.is_strong(*keyspace));
+    let trees = trees.filter(|(_, tree)| !tree.is_empty());
     trees.map(|(keyspace, tree)| (keyspace, Box::new(tree.branch_sums()))).collect()
 }
 
@@ -209,7 +208,7 @@ impl Transfer {
             let (op, from) = (cx.op_id(), Position { hash: u32::MAX, ..Position::default() });
             self.pulls.insert(op, (partition, source));
             cx.arm_timeout(PART, op, PULL_TIMEOUT);
-            cx.send(source, partition, DataMessage::Pull(Pull { op, epoch: want.since, from }));
+            cx.send(source, partition, DataMessage::Pull(Pull { op, epoch: want.since, from }, Vec::new()));
         }
     }
     /// Begins as many pulls as there is room for.
@@ -255,9 +254,7 @@ impl Transfer {
         let (pull, held) = (Pull { op, epoch: want.since, from }, held_sums(cx, partition));
         self.pulls.insert(op, (partition, source));
         cx.arm_timeout(PART, op, PULL_TIMEOUT);
-        let message =
-            if held.is_empty() { DataMessage::Pull(pull) } else { DataMessage::PullRest(pull, held) };
-        cx.send(source, partition, message);
+        cx.send(source, partition, DataMessage::Pull(pull, held));
     }
     /// Ends a pull. Says whether its partition was waiting for it.
     fn end_pull(&mut self, id: OpId) -> Option<(PartitionId, MemberId, bool)> {

@@ -93,7 +93,6 @@ pub fn keys_range() -> KeyRange {
 }
 
 /// All that belongs to a partition: cells, journals and hints.
-#[cfg(feature = "std")]
 pub fn data_range() -> KeyRange {
     (Bytes::from_static(&[CELLS]), Bytes::from_static(&[JOURNALS + 1]))
 }

@@ -3,6 +3,7 @@
 use super::backed_up::{BackedUp, for_each_element};
 use super::journal::{ByJournal, State};
 use super::key::{JournalId, SystemKey, cell_key, push_record_key, state_key, system_key};
+use super::record::Record;
 use super::reshard::{ShardFacts, ShardRecord};
 use super::stored::Stored;
 use crate::base::{Kept, KeyspaceId, PartitionId, ShardIndex, Writer};
@@ -95,6 +96,19 @@ impl<S: Storage> Loader<S> {
         }
         *totals = set.totals;
     }
+    /// Adds a strong key as format 1 has it, in a register that has accepted `held` under that ballot and step.
+    pub fn put_register(
+        &mut self,
+        partition: PartitionId,
+        keyspace: KeyspaceId,
+        key: &[u8],
+        (ballot, step): (Ballot, u32),
+        held: Option<Held>,
+    ) {
+        let is_dead = held.is_none();
+        let record = Record::holding(ballot, step, held).to_bytes();
+        self.batch.put(&cell_key(partition, keyspace, hash_of(key), key), &record, is_dead);
+    }
     /// Adds a record of another shard as it is.
     pub fn put_record(&mut self, record: &ShardRecord) -> Result<(), Error> {
         self.batch.put(&record.key, &record.value, record.is_dead());
@@ -121,10 +135,10 @@ impl<S: Storage> Loader<S> {
         for group in (shard.0..ShardIndex::COUNT_MAX).step_by(usize::from(shard_count)) {
             self.batch.put(&system_key(SystemKey::Repaired(group)), &facts.repaired.to_bytes(group), false);
         }
-        self.finish(&if shard == ShardIndex(0) { facts.kept.clone() } else { Kept::default() })
+        self.finish(&if shard == ShardIndex(0) { facts.kept.clone() } else { Kept::default() }).map(drop)
     }
-    /// Adds the state of the control plane, and makes everything durable.
-    pub fn finish(mut self, kept: &Kept) -> Result<(), Error> {
+    /// Adds the state of the control plane, and makes everything durable. Returns the storage.
+    pub fn finish(mut self, kept: &Kept) -> Result<S, Error> {
         for (slot, bytes) in (0..).zip(kept) {
             if let Some(bytes) = bytes {
                 self.batch.put(&system_key(SystemKey::Kept(slot)), bytes, false);
@@ -141,7 +155,7 @@ impl<S: Storage> Loader<S> {
         }
         self.sync()?;
         match self.db.close(&mut self.storage, &mut self.cache) {
-            true => Ok(()),
+            true => Ok(self.storage),
             false => Err(self.failure().unwrap_or(Error::Poisoned)),
         }
     }

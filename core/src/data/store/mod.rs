@@ -43,27 +43,21 @@ mod groups;
 mod repaired;
 
 mod audit;
-#[cfg(feature = "std")]
 mod backed_up;
-#[cfg(feature = "std")]
 mod loader;
-#[cfg(feature = "std")]
 mod reshard;
 
 pub use audit::Audit;
-#[cfg(feature = "std")]
 pub use backed_up::{BackedUp, BackupCheck, JournalBackup};
 pub use copies::PageRead;
 pub use durable::Until;
 pub use groups::{group_of, partitions_of};
 pub use journal::{ByJournal, State};
 pub use key::JournalId;
-#[cfg(feature = "std")]
 pub use loader::Loader;
 pub use page::{HashPage, HashRange, PageRange, PageResult, Paging};
 pub use reads::{Miss, ReadResult, Unreadable};
 pub use record::Record;
-#[cfg(feature = "std")]
 pub use reshard::{OldShard, ShardFacts, ShardRecord};
 pub use stored::{Stored, StoredCell, cell_of, read_cell, read_collection, version_of};
 pub use tree::{branch_of, leaves_range};

@@ -100,11 +100,13 @@ impl Alone {
         self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
         self.come_home(0);
     }
-    /// Every member says how many hints it keeps for this one, group by group as an older build does, until it asks no more.
+    /// Every member says how many hints it keeps for this one, until it asks no more.
     pub fn come_home(&mut self, count: u64) {
         for _ in 0..3 {
             self.answer(|_, message| match message {
-                DataMessage::ShardHintsAsked { op } => Some(DataMessage::HintsKept { op: *op, count }),
+                DataMessage::HintsAsked { op } => {
+                    Some(DataMessage::HintsKept { op: *op, count, shard_count: 1 })
+                }
                 _ => None,
             });
         }

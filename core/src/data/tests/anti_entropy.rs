@@ -1,9 +1,8 @@
 //! Anti-entropy: owners that differ agree in the end, though no client reads the keys.
 
-use super::alone::Alone;
 use super::world::{Sent, World, fill, is_done, neighbours};
-use crate::base::{MemberId, Micros};
-use crate::message::{DataMessage, Reason, SumsOf};
+use crate::base::MemberId;
+use crate::message::{DataMessage, Reason};
 
 /// Enough for the slowest comparison: a partition that just changed is left alone for a while, and peers take turns.
 const A_WHILE: u64 = 12_000;
@@ -51,22 +50,4 @@ fn owners_that_agree_send_no_sums() {
         false
     };
     world.run(A_WHILE);
-}
-
-#[test]
-fn a_peer_of_protocol_3_is_told_which_keys_are_here_so_that_it_sends_the_others() {
-    let mut node = Alone::new(2, &[]);
-    node.wait(Micros::from_millis(700));
-    // The peer holds something in the first leaf of the first tree of each group, and this node nothing.
-    let roots = node.view.topology.partitions.len() / 16 * node.view.topology.keyspaces.len();
-    for _ in 0..4 {
-        node.answer(|_, message| {
-            let DataMessage::SumsAsked { op, of, .. } = *message else { return None };
-            assert!(!matches!(of, SumsOf::Range(..)), "it would not understand that");
-            let count = if of == SumsOf::Roots { roots } else { 32 };
-            Some(DataMessage::SumsTold { op, sums: Some((0..count).map(|at| u128::from(at == 0)).collect()) })
-        });
-    }
-    let is_told = |sent: &(_, _, _)| matches!(&sent.2, DataMessage::TreeKeys { from: 0, end: 0x3f_ffff, keys, .. } if keys.is_empty());
-    assert!(node.sent.iter().any(is_told));
 }

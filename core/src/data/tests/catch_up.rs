@@ -18,7 +18,7 @@ fn an_owner_that_returns_is_no_voter_before_its_hints_are_home() {
     assert_eq!(read(&mut node), refused);
     assert_eq!(node.ask(get(node.key(), Some(1))), RequestId(node.asked));
     assert!(node.replies.is_empty(), "its own word does not count for its own clients either");
-    node.wait(Micros::from_millis(150));
+    node.wait(Micros::from_millis(1_150));
     node.come_home(0);
     assert_eq!(read(&mut node), Some(ReadAnswer::Absent));
     // Nobody says anything: it does not wait for ever.

@@ -43,7 +43,7 @@ fn a_partition_is_gained_only_from_enough_of_its_owners() {
     });
     // Each owner holds another write: the later one is held by the second that is asked.
     let page = |member: MemberId, message: &DataMessage| match message {
-        DataMessage::Pull(Pull { op, .. }) | DataMessage::PullRest(Pull { op, .. }, _) => {
+        DataMessage::Pull(Pull { op, .. }, _) => {
             let cell = cell_at(u64::from(member.0), Some(if member.0 == 1 { b"old" } else { b"new" }));
             let cells = vec![PagedCell { keyspace: KeyspaceId(0), key: key.clone(), cell }];
             Some(DataMessage::PullPage { op: *op, page: Some((cells, None)), through: Hlc(0) })
@@ -73,7 +73,7 @@ fn a_partition_is_gained_only_with_what_the_owner_holds_that_gives_it_up() {
     });
     let page = |is_there: bool| {
         move |member: MemberId, message: &DataMessage| match message {
-            DataMessage::Pull(Pull { op, .. }) if is_there || member.0 != 1 => {
+            DataMessage::Pull(Pull { op, .. }, _) if is_there || member.0 != 1 => {
                 Some(DataMessage::PullPage { op: *op, page: Some((vec![], None)), through: Hlc(0) })
             }
             _ => None,
@@ -97,7 +97,7 @@ fn an_owner_gives_nothing_away_before_it_knows_of_the_move() {
     let mut node = Alone::new(5, &[]);
     let partition = PartitionId(0);
     let is_given = |node: &mut Alone| {
-        let pull = DataMessage::Pull(Pull { op: 7, epoch: Epoch(2), from: Position::default() });
+        let pull = DataMessage::Pull(Pull { op: 7, epoch: Epoch(2), from: Position::default() }, Vec::new());
         let told: Vec<DataMessage> = node.hear(4, partition, pull);
         let [DataMessage::PullPage { page, .. }] = &told[..] else { panic!("{told:?}") };
         page.is_some()

@@ -1,82 +1,19 @@
-//! Encoding of data messages, in every peer protocol that this build speaks.
+//! Encoding of data messages.
 
 use super::{
-    Before, DataMessage, Forward, ForwardAnswer, KeyDigest, Listing, OpId, PagedCell, Position, Pull, Read,
-    ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeRoot, TreeSums, Write,
-    WriteAnswer,
+    Before, DataMessage, Forward, ForwardAnswer, Listing, OpId, PagedCell, Position, Pull, Read, ReadAnswer,
+    Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums, Write, WriteAnswer,
 };
-use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, Writer};
 use crate::message::journal::JournalMessage;
-use crate::message::space::{TAG_DISK_FULL, read_members, write_members};
-use crate::value::RECORD_MARK;
 use crate::version::{Actor, Dot, Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// Tags from here on are unknown to peers of protocol 1.
-const TAG_OF_PROTOCOL_2: u8 = 19;
-/// Of walks that go on in another keyspace than 0.
-const TAG_PULL: u8 = 19;
-const TAG_PULL_PAGE: u8 = 20;
-const TAG_COUNT: u8 = 27;
-/// Of what says through which time it is repaired.
-const TAG_PULL_PAGE_THROUGH: u8 = 28;
-const TAG_WRITE_THROUGH: u8 = 29;
-/// Of the answer to a write that tells of an earlier one.
-const TAG_HELD_AFTER: u8 = 37;
-/// Of `PullRest`.
-const TAG_PULL_REST: u8 = 38;
-const TAG_SHARD_HINTS_ASKED: u8 = 51;
-const TAG_SHARD_HINTS_KEPT: u8 = 52;
-/// Added to the kinds of comparisons.
-const TAG_TREES: u8 = 14;
-
-/// Builds of protocol 2 would drop keys of strong keyspaces, and take the page for merged.
-fn holds_records(cells: &[PagedCell]) -> bool {
-    cells.iter().any(|cell| cell.cell.first() == Some(&RECORD_MARK))
-}
-
 impl DataMessage {
-    /// Its first byte on the wire: add, never change. That of its kind, where peers of protocol 1 understand it.
+    /// Its first byte on the wire: add, never change.
     fn tag(&self) -> u8 {
-        match self {
-            DataMessage::Write(Write { reason: Reason::Owner { .. }, .. }) => TAG_WRITE_THROUGH,
-            DataMessage::PullPage { page: Some(_), through, .. } if *through > Hlc(0) => {
-                TAG_PULL_PAGE_THROUGH
-            }
-            DataMessage::Pull(Pull { from, .. }) if from.keyspace != KeyspaceId(0) => TAG_PULL,
-            DataMessage::PullPage { page: Some((_, Some(next))), .. } if next.keyspace != KeyspaceId(0) => {
-                TAG_PULL_PAGE
-            }
-            DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => TAG_PULL_PAGE,
-            DataMessage::Count { keyspace, .. } if *keyspace != KeyspaceId(0) => TAG_COUNT,
-            DataMessage::WriteAnswer { answer: WriteAnswer::HeldAfter(..), .. } => TAG_HELD_AFTER,
-            DataMessage::PullRest(..) => TAG_PULL_REST,
-            DataMessage::Journal(_) => JournalMessage::TAG,
-            DataMessage::ShardHintsAsked { .. } => TAG_SHARD_HINTS_ASKED,
-            DataMessage::ShardHintsKept { .. } => TAG_SHARD_HINTS_KEPT,
-            // Protocol 1 compared sums of encoded bytes, which say nothing about those of writes.
-            DataMessage::TreeDigest { .. }
-            | DataMessage::TreeRoots { .. }
-            | DataMessage::TreeBranches { .. }
-            | DataMessage::TreeLeaves { .. }
-            | DataMessage::TreeKeys { .. }
-            | DataMessage::TreeWant { .. } => self.kind() + TAG_TREES,
-            _ => self.kind(),
-        }
-    }
-    /// The least peer protocol that knows it: it is not sent to a peer that speaks an older one.
-    pub fn protocol(&self) -> u16 {
-        match self {
-            DataMessage::RepairRound { .. } | DataMessage::Pressure { .. } | DataMessage::Journal(_) => 4,
-            DataMessage::ShardHintsAsked { .. } | DataMessage::ShardHintsKept { .. } => 4,
-            DataMessage::SumsAsked { of: SumsOf::Range(..) | SumsOf::RootsUnless(_), .. } => 4,
-            _ if self.tells_of_space() => 4,
-            DataMessage::PullRest(..) => 3,
-            DataMessage::PullPage { page: Some((cells, _)), .. } if holds_records(cells) => 3,
-            _ if self.tag() < TAG_OF_PROTOCOL_2 => 1,
-            _ => 2,
-        }
+        if matches!(self, DataMessage::Journal(_)) { JournalMessage::TAG } else { self.kind() }
     }
     /// Appends the message's bytes.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
@@ -115,6 +52,7 @@ impl DataMessage {
                         refused(&mut w, *why);
                     }
                     WriteAnswer::HeldAfter(before) => {
+                        w.u8(3);
                         stamp(&mut w, before.stamp);
                         w.u8(u8::from(before.was_there));
                     }
@@ -167,53 +105,7 @@ impl DataMessage {
                 w.u64(*op);
                 forward_answer(&mut w, answer);
             }
-            DataMessage::TreeDigest { epoch, group, digest } => {
-                w.varint(epoch.0);
-                w.u8(*group);
-                w.u128(*digest);
-            }
-            DataMessage::TreeRoots { epoch, group, roots } => {
-                w.varint(epoch.0);
-                w.u8(*group);
-                w.varint(roots.len() as u64);
-                for TreeRoot { partition, keyspace, root } in roots {
-                    w.u16(partition.0);
-                    w.u8(keyspace.0);
-                    w.u128(*root);
-                }
-            }
-            DataMessage::TreeBranches { epoch, keyspace, sums } => {
-                w.varint(epoch.0);
-                w.u8(keyspace.0);
-                tree_sums(&mut w, sums);
-            }
-            DataMessage::TreeLeaves { epoch, keyspace, branch, sums } => {
-                w.varint(epoch.0);
-                w.u8(keyspace.0);
-                w.u8(*branch);
-                tree_sums(&mut w, sums);
-            }
-            DataMessage::TreeKeys { epoch, keyspace, from, to, end, keys } => {
-                w.varint(epoch.0);
-                w.u8(keyspace.0);
-                w.u32(*from);
-                w.u32(*to);
-                w.u32(*end);
-                digests(&mut w, keys);
-            }
-            DataMessage::TreeWant { epoch, keyspace, keys } => {
-                w.varint(epoch.0);
-                w.u8(keyspace.0);
-                digests(&mut w, keys);
-            }
-            DataMessage::Pull(Pull { op, epoch, from }) => {
-                head(&mut w, *op, *epoch);
-                if self.tag() == TAG_PULL {
-                    w.u8(from.keyspace.0);
-                }
-                w.u32(from.hash);
-            }
-            DataMessage::PullRest(Pull { op, epoch, from }, held) => {
+            DataMessage::Pull(Pull { op, epoch, from }, held) => {
                 head(&mut w, *op, *epoch);
                 w.u8(from.keyspace.0);
                 w.u32(from.hash);
@@ -224,16 +116,11 @@ impl DataMessage {
                 }
             }
             DataMessage::PullPage { op, page, through } => {
-                let tag = self.tag();
                 w.u64(*op);
-                if tag == TAG_PULL_PAGE_THROUGH {
-                    w.u64(through.0);
-                }
+                w.u64(through.0);
                 w.u8(u8::from(page.is_some()));
                 if let Some((cells, next)) = page {
-                    if matches!(tag, TAG_PULL_PAGE | TAG_PULL_PAGE_THROUGH) {
-                        w.u8(next.map_or(0, |next| next.keyspace.0));
-                    }
+                    w.u8(next.map_or(0, |next| next.keyspace.0));
                     option_u32(&mut w, next.map(|next| next.hash));
                     w.varint(cells.len() as u64);
                     for cell in cells {
@@ -263,18 +150,16 @@ impl DataMessage {
             }
             DataMessage::Count { op, keyspace } => {
                 w.u64(*op);
-                if self.tag() == TAG_COUNT {
-                    w.u8(keyspace.0);
-                }
+                w.u8(keyspace.0);
             }
-            DataMessage::HintsAsked { op } | DataMessage::ShardHintsAsked { op } => w.u64(*op),
-            DataMessage::ShardHintsKept { op, count, shard_count } => {
+            DataMessage::HintsAsked { op } => w.u64(*op),
+            DataMessage::HintsKept { op, count, shard_count } => {
                 w.u64(*op);
                 w.varint(*count);
                 w.u8(*shard_count);
             }
             DataMessage::Pressure { steps } => w.u8(*steps),
-            DataMessage::CountAnswer { op, count } | DataMessage::HintsKept { op, count } => {
+            DataMessage::CountAnswer { op, count } => {
                 w.u64(*op);
                 w.varint(*count);
             }
@@ -295,18 +180,18 @@ impl DataMessage {
             }
             DataMessage::SumsAsked { op, epoch, of } => {
                 head(&mut w, *op, *epoch);
-                w.raw(&match *of {
-                    SumsOf::Roots => [0, 0, 0, 0],
-                    SumsOf::Branches(keyspace) => [1, keyspace.0, 0, 0],
-                    SumsOf::Leaves(keyspace, branch) => [2, keyspace.0, branch, 0],
-                    SumsOf::Cells(keyspace, branch, leaf) => [3, keyspace.0, branch, leaf],
-                    SumsOf::Range(keyspace, ..) => [4, keyspace.0, 0, 0],
-                    SumsOf::RootsUnless(_) => [5, 0, 0, 0],
-                });
                 match *of {
-                    SumsOf::Range(_, from, to) => [from, to].into_iter().for_each(|hash| w.u32(hash)),
-                    SumsOf::RootsUnless(digest) => w.u128(digest),
-                    _ => {}
+                    SumsOf::RootsUnless(digest) => {
+                        w.u8(0);
+                        w.u128(digest);
+                    }
+                    SumsOf::Branches(keyspace) => w.raw(&[1, keyspace.0]),
+                    SumsOf::Leaves(keyspace, branch) => w.raw(&[2, keyspace.0, branch]),
+                    SumsOf::Range(keyspace, from, to) => {
+                        w.raw(&[3, keyspace.0]);
+                        w.u32(from);
+                        w.u32(to);
+                    }
                 }
             }
             DataMessage::SumsTold { op, sums } => {
@@ -322,9 +207,8 @@ impl DataMessage {
     }
     /// Reads one message from bytes that may be anything.
     pub fn decode(r: &mut Reader<'_>) -> Result<DataMessage, DecodeError> {
-        let tag = r.u8()?;
-        Ok(match tag {
-            1 | TAG_WRITE_THROUGH => {
+        Ok(match r.u8()? {
+            1 => {
                 let (op, epoch) = read_head(r)?;
                 let keyspace = KeyspaceId(r.u8()?);
                 let reason = match r.u8()? {
@@ -343,14 +227,10 @@ impl DataMessage {
                     0 => WriteAnswer::Held,
                     1 => WriteAnswer::Outrun(read_stamp(r)?),
                     2 => WriteAnswer::Refused(read_refused(r)?),
+                    3 => WriteAnswer::HeldAfter(Before { stamp: read_stamp(r)?, was_there: r.u8()? != 0 }),
                     _ => return Err(r.error("a known answer")),
                 };
                 DataMessage::WriteAnswer { op, answer }
-            }
-            TAG_HELD_AFTER => {
-                let op = r.u64()?;
-                let before = Before { stamp: read_stamp(r)?, was_there: r.u8()? != 0 };
-                DataMessage::WriteAnswer { op, answer: WriteAnswer::HeldAfter(before) }
             }
             3 => {
                 let (op, epoch) = read_head(r)?;
@@ -401,58 +281,19 @@ impl DataMessage {
                 })
             }
             6 => DataMessage::ForwardAnswer { op: r.u64()?, answer: read_forward_answer(r)? },
-            // Comparisons of protocol 1. Such a peer begins them with each that it takes for an equal; an epoch that no
-            // cluster has says that there is nothing to answer.
-            7..=12 => {
-                r.raw(r.remaining())?;
-                DataMessage::TreeDigest { epoch: Epoch(0), group: 0, digest: 0 }
-            }
-            21 => DataMessage::TreeDigest { epoch: Epoch(r.varint()?), group: r.u8()?, digest: r.u128()? },
-            22 => {
-                let epoch = Epoch(r.varint()?);
-                let group = r.u8()?;
-                let mut roots = Vec::new();
-                for _ in 0..r.count(19)? {
-                    let (partition, keyspace) = (PartitionId(r.u16()?), KeyspaceId(r.u8()?));
-                    roots.push(TreeRoot { partition, keyspace, root: r.u128()? });
-                }
-                DataMessage::TreeRoots { epoch, group, roots }
-            }
-            23 => {
-                let (epoch, keyspace) = (Epoch(r.varint()?), KeyspaceId(r.u8()?));
-                DataMessage::TreeBranches { epoch, keyspace, sums: read_tree_sums(r)? }
-            }
-            24 => {
-                let (epoch, keyspace) = (Epoch(r.varint()?), KeyspaceId(r.u8()?));
-                DataMessage::TreeLeaves { epoch, keyspace, branch: r.u8()?, sums: read_tree_sums(r)? }
-            }
-            25 => {
-                let (epoch, keyspace) = (Epoch(r.varint()?), KeyspaceId(r.u8()?));
-                let (from, to, end) = (r.u32()?, r.u32()?, r.u32()?);
-                DataMessage::TreeKeys { epoch, keyspace, from, to, end, keys: read_digests(r)? }
-            }
-            26 => {
-                let (epoch, keyspace) = (Epoch(r.varint()?), KeyspaceId(r.u8()?));
-                DataMessage::TreeWant { epoch, keyspace, keys: read_digests(r)? }
-            }
-            13 | TAG_PULL => {
-                let (op, epoch) = read_head(r)?;
-                let keyspace = KeyspaceId(if tag == TAG_PULL { r.u8()? } else { 0 });
-                DataMessage::Pull(Pull { op, epoch, from: Position { keyspace, hash: r.u32()? } })
-            }
-            TAG_PULL_REST => {
+            13 => {
                 let (op, epoch) = read_head(r)?;
                 let from = Position { keyspace: KeyspaceId(r.u8()?), hash: r.u32()? };
                 let count = r.count(1 + size_of::<TreeSums>())?;
                 let held = (0..count).map(|_| Ok((KeyspaceId(r.u8()?), read_tree_sums(r)?)));
-                DataMessage::PullRest(Pull { op, epoch, from }, held.collect::<Result<_, DecodeError>>()?)
+                DataMessage::Pull(Pull { op, epoch, from }, held.collect::<Result<_, DecodeError>>()?)
             }
-            14 | TAG_PULL_PAGE | TAG_PULL_PAGE_THROUGH => {
+            14 => {
                 let op = r.u64()?;
-                let through = Hlc(if tag == TAG_PULL_PAGE_THROUGH { r.u64()? } else { 0 });
+                let through = Hlc(r.u64()?);
                 let mut page = None;
                 if r.u8()? != 0 {
-                    let keyspace = KeyspaceId(if tag == 14 { 0 } else { r.u8()? });
+                    let keyspace = KeyspaceId(r.u8()?);
                     let next = read_option_u32(r)?.map(|hash| Position { keyspace, hash });
                     let mut cells = Vec::new();
                     for _ in 0..r.count(3)? {
@@ -487,15 +328,12 @@ impl DataMessage {
                 }
                 DataMessage::ScanPage { op, keys, next, listing }
             }
-            17 => DataMessage::Count { op: r.u64()?, keyspace: KeyspaceId(0) },
-            TAG_COUNT => DataMessage::Count { op: r.u64()?, keyspace: KeyspaceId(r.u8()?) },
+            17 => DataMessage::Count { op: r.u64()?, keyspace: KeyspaceId(r.u8()?) },
             18 => DataMessage::CountAnswer { op: r.u64()?, count: r.varint()? },
             31 => DataMessage::HintsAsked { op: r.u64()? },
-            32 => DataMessage::HintsKept { op: r.u64()?, count: r.varint()? },
-            TAG_SHARD_HINTS_ASKED => DataMessage::ShardHintsAsked { op: r.u64()? },
-            TAG_SHARD_HINTS_KEPT => match (r.u64()?, r.varint()?, r.u8()?) {
+            32 => match (r.u64()?, r.varint()?, r.u8()?) {
                 (op, count, shard_count @ (1 | 2 | 4 | 8 | 16)) => {
-                    DataMessage::ShardHintsKept { op, count, shard_count }
+                    DataMessage::HintsKept { op, count, shard_count }
                 }
                 _ => return Err(r.error("a number of shards")),
             },
@@ -511,17 +349,17 @@ impl DataMessage {
             34 => DataMessage::RoundDone { op: r.u64()?, step: read_step(r)?, life: r.u64()? },
             35 => {
                 let (op, epoch) = read_head(r)?;
-                let (what, keyspace, branch, leaf) = (r.u8()?, KeyspaceId(r.u8()?), r.u8()?, r.u8()?);
-                let of = match (what, branch, leaf) {
-                    (0, ..) => SumsOf::Roots,
-                    (1, ..) => SumsOf::Branches(keyspace),
-                    (2, 0..32, _) => SumsOf::Leaves(keyspace, branch),
-                    (3, 0..32, 0..32) => SumsOf::Cells(keyspace, branch, leaf),
-                    (4, ..) => match (r.u32()?, r.u32()?) {
-                        (from, to) if from <= to => SumsOf::Range(keyspace, from, to),
+                let of = match r.u8()? {
+                    0 => SumsOf::RootsUnless(r.u128()?),
+                    1 => SumsOf::Branches(KeyspaceId(r.u8()?)),
+                    2 => match (r.u8()?, r.u8()?) {
+                        (keyspace, branch @ 0..32) => SumsOf::Leaves(KeyspaceId(keyspace), branch),
+                        _ => return Err(r.error("a branch of a tree")),
+                    },
+                    3 => match (r.u8()?, r.u32()?, r.u32()?) {
+                        (keyspace, from, to) if from <= to => SumsOf::Range(KeyspaceId(keyspace), from, to),
                         _ => return Err(r.error("a range of hashes")),
                     },
-                    (5, ..) => SumsOf::RootsUnless(r.u128()?),
                     _ => return Err(r.error("a known part of a tree")),
                 };
                 DataMessage::SumsAsked { op, epoch, of }
@@ -579,20 +417,12 @@ fn read_tree_sums(r: &mut Reader<'_>) -> Result<Box<TreeSums>, DecodeError> {
     }
     Ok(sums)
 }
-fn digests(w: &mut Writer<'_>, keys: &[KeyDigest]) {
-    w.varint(keys.len() as u64);
-    for key in keys {
-        w.u32(key.hash);
-        w.u64(key.key);
-        w.u64(key.cell);
-    }
+pub fn write_members(w: &mut Writer<'_>, members: &[MemberId]) {
+    w.varint(members.len() as u64);
+    members.iter().for_each(|member| w.u16(member.0));
 }
-fn read_digests(r: &mut Reader<'_>) -> Result<Vec<KeyDigest>, DecodeError> {
-    let mut keys = Vec::new();
-    for _ in 0..r.count(20)? {
-        keys.push(KeyDigest { hash: r.u32()?, key: r.u64()?, cell: r.u64()? });
-    }
-    Ok(keys)
+pub fn read_members(r: &mut Reader<'_>) -> Result<Vec<MemberId>, DecodeError> {
+    (0..r.count(2)?).map(|_| r.u16().map(MemberId)).collect()
 }
 fn read_step(r: &mut Reader<'_>) -> Result<RoundStep, DecodeError> {
     Ok(match r.u8()? {
@@ -616,7 +446,7 @@ pub fn refused(w: &mut Writer<'_>, why: RefusedWhy) {
         RefusedWhy::HintQuota => w.u8(4),
         RefusedWhy::Overloaded => w.u8(5),
         RefusedWhy::Past => w.u8(6),
-        RefusedWhy::DiskFull => w.u8(TAG_DISK_FULL),
+        RefusedWhy::DiskFull => w.u8(7),
     }
 }
 pub fn read_refused(r: &mut Reader<'_>) -> Result<RefusedWhy, DecodeError> {
@@ -628,7 +458,7 @@ pub fn read_refused(r: &mut Reader<'_>) -> Result<RefusedWhy, DecodeError> {
         4 => RefusedWhy::HintQuota,
         5 => RefusedWhy::Overloaded,
         6 => RefusedWhy::Past,
-        TAG_DISK_FULL => RefusedWhy::DiskFull,
+        7 => RefusedWhy::DiskFull,
         _ => return Err(r.error("a known refusal")),
     })
 }
@@ -658,7 +488,7 @@ fn forward_answer(w: &mut Writer<'_>, answer: &ForwardAnswer) {
         }
         ForwardAnswer::InDoubt { acks, needed } => w.raw(&[7, *acks, *needed]),
         ForwardAnswer::PartlyStored { full } => {
-            w.u8(TAG_DISK_FULL);
+            w.u8(9);
             write_members(w, full);
         }
         ForwardAnswer::Ahead(millis) => {
@@ -678,7 +508,7 @@ fn read_forward_answer(r: &mut Reader<'_>) -> Result<ForwardAnswer, DecodeError>
         6 => ForwardAnswer::Expired(r.varint()?),
         7 => ForwardAnswer::InDoubt { acks: r.u8()?, needed: r.u8()? },
         8 => ForwardAnswer::Ahead(r.varint()?),
-        TAG_DISK_FULL => ForwardAnswer::PartlyStored { full: read_members(r)? },
+        9 => ForwardAnswer::PartlyStored { full: read_members(r)? },
         _ => return Err(r.error("a known answer")),
     })
 }

@@ -3,8 +3,8 @@
 use super::{Ask, Decline, Head, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
+use crate::message::data::{read_members, write_members};
 use crate::message::data::{read_refused, refused};
-use crate::message::space::{read_members, write_members};
 use crate::value::{Kind, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};

@@ -125,7 +125,7 @@ fn messages_read_back_and_go_only_to_peers_that_know_them() {
         let bytes = bytes_of(&message);
         let mut r = Reader::new(&bytes);
         assert_eq!(DataMessage::decode(&mut r).as_ref(), Ok(&message));
-        assert_eq!((r.remaining(), message.protocol()), (0, 4));
+        assert_eq!(r.remaining(), 0);
     }
 }
 

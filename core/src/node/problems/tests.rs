@@ -33,6 +33,16 @@ fn one_dead_member_of_three_names_node_remove() {
 }
 
 #[test]
+fn older_members_are_named_and_nobody_is_told_to_remove_them() {
+    let mut view = cluster(3);
+    view.view.liveness = vec![(MemberId(1), Liveness::Down), (MemberId(2), Liveness::Down)];
+    let facts = Facts { older: vec![MemberId(1), MemberId(2)], ..Facts::default() };
+    let [problem] = &problems(NOW, Some(&view), &facts)[..] else { panic!("not one problem") };
+    assert_eq!((problem.code, problem.severity), (Code::OlderMember, Severity::Critical));
+    assert!(problem.message.contains("n1, n2") && problem.next_step.contains("finish the upgrade"));
+}
+
+#[test]
 fn a_keyspace_that_needs_all_owners_has_no_quorum_without_one_unless_another_stands_in() {
     for (members, is_refused) in [(3, true), (4, false)] {
         let mut view = cluster(members);

@@ -1,4 +1,4 @@
-//! Topologies of format 5: those of clusters whose members all speak peer protocol 4.
+//! Topologies of format 5: those with an extension.
 //!
 //! ```text
 //!  ├ 6 ┼ as in format 4, behind its first byte ┼ extension ┤       see `ring/extension.rs`

@@ -1,4 +1,4 @@
-//! Data messages read back as they were written, in every peer protocol.
+//! Data messages read back as they were written.
 
 use super::*;
 use crate::base::Random;
@@ -7,7 +7,6 @@ use bytes::Bytes;
 fn samples() -> Vec<DataMessage> {
     let stamp = Stamp { hlc: Hlc(7), member: MemberId(3) };
     let key = Bytes::from_static(b"key");
-    let digest = KeyDigest { hash: 1, key: 2, cell: 3 };
     let (op, epoch, keyspace) = (9, Epoch(4), KeyspaceId(0));
     let mut seen = VersionVector::new();
     seen.add(Dot { actor: Actor(1), counter: 2 });
@@ -39,19 +38,13 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::ForwardAnswer { op, answer: ForwardAnswer::Done { existed: true, acks: 2, hinted: 1 } },
         DataMessage::ForwardAnswer { op, answer: ForwardAnswer::Expired(300) },
         DataMessage::ForwardAnswer { op, answer: ForwardAnswer::Ahead(300) },
-        DataMessage::TreeDigest { epoch, group: 3, digest: 1 << 100 },
-        DataMessage::TreeRoots {
-            epoch,
-            group: 3,
-            roots: alloc::vec![TreeRoot { partition: PartitionId(3), keyspace, root: 5 }]
+        DataMessage::ForwardAnswer { op, answer: ForwardAnswer::Refused(RefusedWhy::DiskFull) },
+        DataMessage::ForwardAnswer {
+            op,
+            answer: ForwardAnswer::PartlyStored { full: alloc::vec![MemberId(2)] }
         },
-        DataMessage::TreeBranches { epoch, keyspace, sums: Box::new([1; 32]) },
-        DataMessage::TreeLeaves { epoch, keyspace, branch: 1, sums: Box::new([2; 32]) },
-        DataMessage::TreeKeys { epoch, keyspace, from: 1, to: 2, end: 3, keys: alloc::vec![digest] },
-        DataMessage::TreeWant { epoch, keyspace, keys: alloc::vec![digest] },
-        DataMessage::Pull(Pull { op, epoch, from: Position { keyspace, hash: 8 } }),
-        DataMessage::Pull(Pull { op, epoch, from: Position { keyspace: KeyspaceId(3), hash: 8 } }),
-        DataMessage::PullRest(
+        DataMessage::Pull(Pull { op, epoch, from: Position { keyspace, hash: 8 } }, Vec::new()),
+        DataMessage::Pull(
             Pull { op, epoch, from: Position { keyspace: KeyspaceId(3), hash: 8 } },
             alloc::vec![(keyspace, Box::new([7; 32])), (KeyspaceId(1), Box::new([1 << 90; 32]))]
         ),
@@ -78,10 +71,8 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::Count { op, keyspace: KeyspaceId(1) },
         DataMessage::CountAnswer { op, count: 12 },
         DataMessage::Pressure { steps: 7 },
-        DataMessage::ShardHintsAsked { op },
-        DataMessage::ShardHintsKept { op, count: 3, shard_count: 4 },
         DataMessage::HintsAsked { op },
-        DataMessage::HintsKept { op, count: 3 },
+        DataMessage::HintsKept { op, count: 3, shard_count: 4 },
         DataMessage::Write(Write {
             op,
             epoch,
@@ -94,10 +85,10 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::Round { op, epoch, step: RoundStep::Know, through: Hlc(5) },
         DataMessage::RepairRound { op, epoch, step: RoundStep::Agree, without: MemberId(3) },
         DataMessage::RoundDone { op, step: RoundStep::Free, life: 8 },
-        DataMessage::SumsAsked { op, epoch, of: SumsOf::Roots },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::RootsUnless(1 << 100) },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Range(KeyspaceId(1), 7, u32::MAX) },
-        DataMessage::SumsAsked { op, epoch, of: SumsOf::Cells(KeyspaceId(1), 2, 31) },
+        DataMessage::SumsAsked { op, epoch, of: SumsOf::Leaves(KeyspaceId(1), 31) },
+        DataMessage::SumsAsked { op, epoch, of: SumsOf::Branches(KeyspaceId(1)) },
         DataMessage::SumsTold { op, sums: None },
         DataMessage::SumsTold { op, sums: Some(alloc::vec![1 << 100, 2]) },
     ]
@@ -145,31 +136,6 @@ fn requests_keep_their_bytes() {
         message.encode(&mut bytes);
         assert_eq!(bytes, expected, "{message:?}");
     }
-}
-
-/// Peers of protocol 1 end the connection at a tag that they do not know, and at a byte too many.
-#[test]
-fn a_cluster_of_one_keyspace_speaks_to_peers_of_protocol_1() {
-    let (op, epoch, keyspace) = (9, Epoch(4), KeyspaceId(0));
-    let bytes = |message: &DataMessage| {
-        let mut bytes = Vec::new();
-        message.encode(&mut bytes);
-        (message.protocol(), bytes)
-    };
-    let pull = DataMessage::Pull(Pull { op, epoch, from: Position { keyspace, hash: 8 } });
-    assert_eq!(bytes(&pull), (1, alloc::vec![13, 9, 0, 0, 0, 0, 0, 0, 0, 4, 8, 0, 0, 0]));
-    let page = DataMessage::PullPage {
-        op,
-        page: Some((Vec::new(), Some(Position { keyspace, hash: 3 }))),
-        through: Hlc(0),
-    };
-    assert_eq!(bytes(&page), (1, alloc::vec![14, 9, 0, 0, 0, 0, 0, 0, 0, 1, 1, 3, 0, 0, 0, 0]));
-    assert_eq!(bytes(&DataMessage::Count { op, keyspace }), (1, alloc::vec![17, 9, 0, 0, 0, 0, 0, 0, 0]));
-    assert_eq!(bytes(&DataMessage::TreeDigest { epoch, group: 0, digest: 0 }).0, 2);
-    let theirs = [8, 4, 3, 1, 3, 0, 5, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-    let mut r = Reader::new(&theirs);
-    let ignored = DataMessage::TreeDigest { epoch: Epoch(0), group: 0, digest: 0 };
-    assert_eq!((DataMessage::decode(&mut r), r.remaining()), (Ok(ignored), 0));
 }
 
 #[test]

@@ -5,7 +5,6 @@ use crate::clock::Clock;
 use crate::command::{AdminCall, NodeSettings};
 use crate::reactor::{AdminCallReceiver, DataThread, Listeners, Mail, Mailbox, Shared, Stage, WAKER};
 use crate::tuning::{Tunables, Tuning};
-use kvorum_core::message::Protocols;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -49,7 +48,6 @@ impl Node {
             away_max: None,
             memory_bytes: 0,
             budget: crate::budget::Budget::for_memory(0).into(),
-            protocols: Protocols::ALL,
             access: Access::default(),
             certificates: Default::default(),
             zone: None,
