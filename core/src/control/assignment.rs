@@ -15,7 +15,7 @@ pub enum Assigned {
     Successor(String),
 }
 
-/// The wish that this holds for that member.
+/// The request that this holds for that member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Assignment {
     /// Its number.
@@ -25,7 +25,7 @@ pub struct Assignment {
 }
 
 impl Assignment {
-    /// Whether one wish takes the place of the other.
+    /// Whether one request takes the place of the other.
     pub(super) fn replaces(&self, other: &Assignment) -> bool {
         let is_same_kind = matches!(
             (&self.what, &other.what),

@@ -6,7 +6,7 @@
 //! in force here once it is durable.
 
 use super::away::Candidate;
-use super::evolution::{self, Wishes};
+use super::evolution::{self, Requests};
 use super::inheritance::Inheritance;
 use super::keeper::{SLOT_FORMER_TOPOLOGY, SLOT_TOPOLOGY};
 use super::outbox::Outbox;
@@ -185,7 +185,7 @@ impl Control {
     /// An operator accepts the loss of data, if there is any to accept.
     pub(super) fn accept_loss(&mut self, now: Micros) {
         let is_at_risk = self.current.as_ref().is_some_and(|current| !current.extension.at_risk.is_empty());
-        if is_at_risk || !self.put_back.wished(now).is_empty() {
+        if is_at_risk || !self.put_back.requested(now).is_empty() {
             self.accepted_loss.note(now, (), |_, _| true);
             self.schedule.look_again(now);
         }
@@ -206,28 +206,32 @@ impl Control {
         };
         self.away.follow(member.map(candidate));
     }
-    /// Gathers what is wished and known now.
-    fn with_wishes<T>(&mut self, now: Micros, judge: impl FnOnce(&Topology, &Wishes<'_>) -> T) -> Option<T> {
-        let departures = self.departures.wished(now);
+    /// Gathers what is requested and known now.
+    fn with_requests<T>(
+        &mut self,
+        now: Micros,
+        judge: impl FnOnce(&Topology, &Requests<'_>) -> T,
+    ) -> Option<T> {
+        let departures = self.departures.requested(now);
         self.check_away(&departures);
         let current = self.current.as_ref()?;
-        let wishes = Wishes {
+        let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
-            assignments: &self.assignments.wished(now),
-            keyspaces: &self.keyspaces.wished(now),
-            users: &self.users.wished(now),
+            assignments: &self.assignments.requested(now),
+            keyspaces: &self.keyspaces.requested(now),
+            users: &self.users.requested(now),
             reports: &self.reports,
             adopted: &self.adopted(),
             long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
             extension: &current.extension,
             redundant: self.away.redundant(),
             inheritance: self.inheritance.as_ref(),
-            put_back: &self.put_back.wished(now),
-            accepts_loss: !self.accepted_loss.wished(now).is_empty(),
+            put_back: &self.put_back.requested(now),
+            accepts_loss: !self.accepted_loss.requested(now).is_empty(),
             sabotage: self.config.sabotage,
         };
-        Some(judge(&current.topology, &wishes))
+        Some(judge(&current.topology, &requests))
     }
     fn look(&mut self, now: Micros) {
         self.mention_move(now);
@@ -237,26 +241,26 @@ impl Control {
             self.ledger.members().for_each(|member| self.out.say(member, Word::PutBack { start }));
             self.schedule.look_again_at(now + MOVE_AGAIN);
         }
-        let judged = self.with_wishes(now, |topology, wishes| {
+        let judged = self.with_requests(now, |topology, requests| {
             let is_awaited = |member: &Member| !member.leaving && !member.successor.is_empty();
-            let is_wished = !(wishes.joins.is_empty()
-                && wishes.departures.is_empty()
-                && wishes.assignments.is_empty()
-                && wishes.keyspaces.is_empty()
-                && wishes.users.is_empty()
-                && wishes.put_back.is_empty());
+            let is_requested = !(requests.joins.is_empty()
+                && requests.departures.is_empty()
+                && requests.assignments.is_empty()
+                && requests.keyspaces.is_empty()
+                && requests.users.is_empty()
+                && requests.put_back.is_empty());
             // No other member knows of a change of users, a comparison or an inheritance, so this node does not wait for its turn.
             let is_own =
-                !wishes.users.is_empty() || wishes.redundant.is_some() || wishes.inheritance.is_some();
+                !requests.users.is_empty() || requests.redundant.is_some() || requests.inheritance.is_some();
             (
-                evolution::amount(topology, wishes),
-                is_wished || topology.members.iter().any(is_awaited),
+                evolution::amount(topology, requests),
+                is_requested || topology.members.iter().any(is_awaited),
                 is_own,
             )
         });
         let Some((amount, may_change, is_own)) = judged else { return };
         if may_change {
-            // Wishes end when they are not repeated, and what is in the way of a successor may end at any time.
+            // Requests end when they are not repeated, and what is in the way of a successor may end at any time.
             self.schedule.look_again_by(now + Micros::from_millis(500));
         }
         let before =
@@ -306,7 +310,7 @@ impl Control {
         ask(current.topology.epoch, self.proposer.propose(now, value), &mut self.out);
     }
     fn own_value(&mut self, now: Micros) -> Option<Bytes> {
-        let (next, extension) = self.with_wishes(now, evolution::evolve)??;
+        let (next, extension) = self.with_requests(now, evolution::evolve)??;
         let mut bytes = Vec::new();
         next.encode_extended(&extension, &mut bytes);
         Some(bytes.into())
@@ -326,7 +330,7 @@ impl Control {
         // An old copy has forgotten promises. Of two voters, the other one has taken part in every vote.
         let is_trusted = self.folder.put_back().is_none()
             || voters.len() == 2
-            || !self.accepted_loss.wished(self.now).is_empty();
+            || !self.accepted_loss.requested(self.now).is_empty();
         epoch == current.topology.epoch
             && voters.contains(&current.me)
             && is_trusted
@@ -494,12 +498,12 @@ impl Control {
         self.assignments.keep(|assignment| {
             topology.member(assignment.member).is_some() && !assignment.is_done(&topology)
         });
-        self.keyspaces.keep(|wish| !wish.is_done(&topology));
-        self.users.keep(|wish| wish.is_open(&topology));
+        self.keyspaces.keep(|request| !request.is_done(&topology));
+        self.users.keep(|request| request.is_open(&topology));
         self.put_back.keep(|(member, start)| {
             topology.member(*member).is_some() && !extension.knows_put_back(*member, *start)
         });
-        let is_open = !extension.at_risk.is_empty() || !self.put_back.wished(now).is_empty();
+        let is_open = !extension.at_risk.is_empty() || !self.put_back.requested(now).is_empty();
         self.accepted_loss.keep(|()| is_open);
         self.folder.follow(now, &topology, &extension, me);
         if before.is_some() {

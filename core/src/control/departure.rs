@@ -25,7 +25,7 @@ pub enum Leave {
     Refill,
 }
 
-/// The wish that a member leaves.
+/// The request that a member leaves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Departure {
     /// Its number. A new member could take its name before this is decided.

@@ -1,4 +1,4 @@
-//! Computes the next topology from the one in force and from what members wish: a pure function.
+//! Computes the next topology from the one in force and from what members request: a pure function.
 //!
 //! ```text
 //! Stable(old) ── join ──▶ Joint(old, next) ── all ready ──▶ Stable(next), old releasing ── handed over ──▶ Stable(next)
@@ -12,10 +12,10 @@
 use super::assignment::{Assigned, Assignment};
 use super::departure::{Departure, Leave, loss_obstacle, voters_obstacle};
 use super::inheritance::Inheritance;
-use super::keyspaces::KeyspaceWish;
+use super::keyspaces::KeyspaceRequest;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
-use super::users::UsersWish;
+use super::users::UsersRequest;
 use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
 use crate::ring::{Extension, Former, Member, PartitionState, Topology, claim};
@@ -24,8 +24,8 @@ use alloc::vec::Vec;
 /// Most members of a cluster.
 pub(super) const MEMBER_COUNT_MAX: usize = 1_000;
 
-/// What members wish and what is known, as seen by the one who would propose.
-pub(super) struct Wishes<'a> {
+/// What members request and what is known, as seen by the one who would propose.
+pub(super) struct Requests<'a> {
     /// Who may come in, or come back: their claims to their names have been looked into.
     pub joins: &'a [JoinRequest],
     /// Members that an operator wants to leave the cluster.
@@ -33,9 +33,9 @@ pub(super) struct Wishes<'a> {
     /// Zones and replacements that operators ask for.
     pub assignments: &'a [Assignment],
     /// What they ask of keyspaces.
-    pub keyspaces: &'a [KeyspaceWish],
+    pub keyspaces: &'a [KeyspaceRequest],
     /// What they ask of users.
-    pub users: &'a [UsersWish],
+    pub users: &'a [UsersRequest],
     /// What shards have said.
     pub reports: &'a Reports,
     /// By member, sorted: the epoch that it is known to have adopted; `None` if it is Down.
@@ -71,7 +71,7 @@ pub(super) fn partitions(topology: &Topology) -> impl Iterator<Item = (Partition
     (0..).map(PartitionId).zip(&topology.partitions)
 }
 
-impl Wishes<'_> {
+impl Requests<'_> {
     pub(super) fn is_ready(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
         state.ready.contains(&member) || self.reports.has(Subject::Transferred(id), member, state.since)
     }
@@ -159,8 +159,8 @@ impl Wishes<'_> {
         !assignment.is_done(topology) && assignment.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether the settings of a keyspace can change now.
-    fn can_furnish(&self, topology: &Topology, wish: &KeyspaceWish) -> bool {
-        !wish.is_done(topology) && wish.obstacle(topology, |id| self.is_down(id)).is_none()
+    fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
+        !request.is_done(topology) && request.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.
     fn is_back(&self, topology: &Topology, member: &Member) -> bool {
@@ -188,24 +188,24 @@ impl Wishes<'_> {
 }
 
 /// Whether it is worth while to propose something. Cheap: walks the partitions once.
-pub(super) fn amount(topology: &Topology, wishes: &Wishes<'_>) -> Amount {
+pub(super) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
     let mut amount = Amount::Nothing;
-    if wishes.joins.iter().any(|request| wishes.is_admissible(topology, request)) {
+    if requests.joins.iter().any(|request| requests.is_admissible(topology, request)) {
         // Nodes that are started together ask to join together.
         amount = Amount::Some;
     }
-    if wishes.leavers(topology).iter().any(|departure| wishes.may_leave(topology, departure))
-        || wishes.assignments.iter().any(|assignment| wishes.can_assign(topology, assignment))
-        || wishes.keyspaces.iter().any(|wish| wishes.can_furnish(topology, wish))
+    if requests.leavers(topology).iter().any(|departure| requests.may_leave(topology, departure))
+        || requests.assignments.iter().any(|assignment| requests.can_assign(topology, assignment))
+        || requests.keyspaces.iter().any(|request| requests.can_alter_keyspace(topology, request))
     {
         amount = Amount::Some;
     }
     let (mut joint, mut settled, mut releasing, mut released) = (0u32, 0u32, 0u32, 0u32);
     for (id, state) in partitions(topology) {
         joint += u32::from(!state.next.is_empty());
-        settled += u32::from(wishes.can_settle(id, state));
+        settled += u32::from(requests.can_settle(id, state));
         releasing += state.releasing.len() as u32;
-        released += state.releasing.iter().filter(|m| wishes.can_release(id, state, **m)).count() as u32;
+        released += state.releasing.iter().filter(|m| requests.can_release(id, state, **m)).count() as u32;
     }
     for (some, all) in [(settled, joint), (released, releasing)] {
         if some > 0 {
@@ -213,10 +213,10 @@ pub(super) fn amount(topology: &Topology, wishes: &Wishes<'_>) -> Amount {
         }
     }
     let is_settled =
-        |member: &Member| wishes.can_be_whole(topology, member) || wishes.is_back(topology, member);
+        |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
     if topology.members.iter().any(is_settled)
-        || wishes.users.iter().any(|wish| wish.is_open(topology))
-        || wishes.changes_extension(topology)
+        || requests.users.iter().any(|request| request.is_open(topology))
+        || requests.changes_extension(topology)
     {
         amount = Amount::All;
     }
@@ -224,33 +224,33 @@ pub(super) fn amount(topology: &Topology, wishes: &Wishes<'_>) -> Amount {
 }
 
 /// The topology that follows, or `None` if there is nothing to change.
-pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<(Topology, Extension)> {
+pub(super) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(Topology, Extension)> {
     let mut next = topology.clone();
     next.epoch = Epoch(topology.epoch.0.checked_add(1)?);
-    for member in topology.members.iter().filter(|member| wishes.can_be_whole(topology, member)) {
+    for member in topology.members.iter().filter(|member| requests.can_be_whole(topology, member)) {
         set_refilling(&mut next, member.id, false);
     }
     for (id, state) in partitions(topology) {
-        advance(&mut next.partitions[usize::from(id.0)], (id, state), wishes, next.epoch);
+        advance(&mut next.partitions[usize::from(id.0)], (id, state), requests, next.epoch);
     }
-    for request in wishes.joins.iter().filter(|request| wishes.is_admissible(topology, request)) {
+    for request in requests.joins.iter().filter(|request| requests.is_admissible(topology, request)) {
         come_back(&mut next, request);
     }
-    take_back(&mut next, topology, wishes);
-    let is_rezoned = assign(&mut next, topology, wishes);
-    furnish(&mut next, topology, wishes);
-    if let Some(wish) = wishes.users.iter().find(|wish| wish.is_open(topology)) {
-        next.users.clone_from(&wish.new);
+    take_back(&mut next, topology, requests);
+    let is_rezoned = assign(&mut next, topology, requests);
+    alter_keyspaces(&mut next, topology, requests);
+    if let Some(request) = requests.users.iter().find(|request| request.is_open(topology)) {
+        next.users.clone_from(&request.new);
     }
-    let is_smaller = part(&mut next, topology, wishes);
-    let is_grown = admit(&mut next, topology, wishes);
+    let is_smaller = begin_departures(&mut next, topology, requests);
+    let is_grown = admit(&mut next, topology, requests);
     let is_forced = |departure: &Departure| {
         departure.how == Leave::Remove { accept_loss: true }
             && departure.is_under_way(&next)
             && !departure.is_under_way(topology)
     };
-    let is_accepted = wishes.accepts_loss || wishes.departures.iter().any(is_forced);
-    let extension = extend(&mut next, topology, wishes, is_accepted);
+    let is_accepted = requests.accepts_loss || requests.departures.iter().any(is_forced);
+    let extension = extend(&mut next, topology, requests, is_accepted);
     if is_rezoned || is_smaller || is_grown {
         reclaim(&mut next);
     }
@@ -259,7 +259,7 @@ pub(super) fn evolve(topology: &Topology, wishes: &Wishes<'_>) -> Option<(Topolo
         || next.partitions != topology.partitions
         || next.keyspaces != topology.keyspaces
         || next.users != topology.users
-        || extension != *wishes.extension;
+        || extension != *requests.extension;
     (is_changed && next.check().is_ok()).then_some((next, extension))
 }
 
@@ -281,10 +281,10 @@ fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
 fn advance(
     next: &mut PartitionState,
     (id, state): (PartitionId, &PartitionState),
-    wishes: &Wishes<'_>,
+    requests: &Requests<'_>,
     epoch: Epoch,
 ) {
-    if wishes.can_settle(id, state) {
+    if requests.can_settle(id, state) {
         next.owners = core::mem::take(&mut next.next);
         next.ready.clear();
         let gone = state.owners.iter().chain(&state.releasing);
@@ -295,9 +295,9 @@ fn advance(
         next.since = epoch;
         return;
     }
-    next.releasing.retain(|member| !wishes.can_release(id, state, *member));
+    next.releasing.retain(|member| !requests.can_release(id, state, *member));
     if next.since == state.since {
-        let new = state.next.iter().filter(|m| state.is_to_merge(**m) && wishes.is_ready(id, state, **m));
+        let new = state.next.iter().filter(|m| state.is_to_merge(**m) && requests.is_ready(id, state, **m));
         next.ready = new.copied().collect();
     }
 }
@@ -326,9 +326,9 @@ pub(super) fn lose_data(topology: &mut Topology, id: MemberId) {
 }
 
 /// Members that the others went on without are back: they throw away what they hold once its sources are up, and are refilled.
-fn take_back(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) {
+fn take_back(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) {
     let epoch = next.epoch;
-    for Member { id, .. } in topology.members.iter().filter(|member| wishes.is_back(topology, member)) {
+    for Member { id, .. } in topology.members.iter().filter(|member| requests.is_back(topology, member)) {
         if let Some(member) = next.members.iter_mut().find(|member| member.id == *id && member.away) {
             (member.away, member.void) = (false, epoch);
             set_refilling(next, *id, true);
@@ -337,10 +337,10 @@ fn take_back(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) {
 }
 
 /// Members get other zones or successors. Returns whether any zone changes.
-fn assign(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) -> bool {
+fn assign(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
     let mut is_rezoned = false;
-    for assignment in wishes.assignments {
-        if wishes.can_assign(topology, assignment) && wishes.can_assign(next, assignment) {
+    for assignment in requests.assignments {
+        if requests.can_assign(topology, assignment) && requests.can_assign(next, assignment) {
             assignment.apply(next);
             is_rezoned |= matches!(assignment.what, Assigned::Zone(_));
         }
@@ -349,20 +349,20 @@ fn assign(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) -> bool
 }
 
 /// Keyspaces are made, or get other settings.
-fn furnish(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) {
-    for wish in wishes.keyspaces {
-        if wishes.can_furnish(topology, wish) && wishes.can_furnish(next, wish) {
-            wish.apply(next);
+fn alter_keyspaces(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) {
+    for request in requests.keyspaces {
+        if requests.can_alter_keyspace(topology, request) && requests.can_alter_keyspace(next, request) {
+            request.apply(next);
         }
     }
 }
 
 /// Members begin to leave, or to be refilled. Returns whether fewer stay.
-fn part(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) -> bool {
+fn begin_departures(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
     let mut is_smaller = false;
-    for departure in wishes.leavers(topology) {
+    for departure in requests.leavers(topology) {
         // By what was decided before, and by what this very decision has changed.
-        if !wishes.may_leave(topology, &departure) || !wishes.may_leave(next, &departure) {
+        if !requests.may_leave(topology, &departure) || !requests.may_leave(next, &departure) {
             continue;
         }
         let Some(member) = next.members.iter_mut().find(|member| member.id == departure.member) else {
@@ -417,10 +417,10 @@ fn retire(topology: &mut Topology) {
 }
 
 /// New members come in, all that ask at once. Returns whether any does.
-fn admit(next: &mut Topology, topology: &Topology, wishes: &Wishes<'_>) -> bool {
+fn admit(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
     let mut is_grown = false;
-    for request in wishes.joins {
-        if next.member_named(&request.name).is_some() || !wishes.is_admissible(topology, request) {
+    for request in requests.joins {
+        if next.member_named(&request.name).is_some() || !requests.is_admissible(topology, request) {
             continue;
         }
         if next.members.len() >= MEMBER_COUNT_MAX || next.next_member == u16::MAX {
@@ -470,7 +470,7 @@ mod tests {
         topology.members[1].successor = "n4".into();
         let adopted: Vec<_> = (0..5).map(|id| (MemberId(id), (id != 1).then_some(topology.epoch))).collect();
         let is_given_up = |long_down: &[MemberId]| {
-            let wishes = Wishes {
+            let requests = Requests {
                 joins: &[],
                 departures: &[],
                 assignments: &[],
@@ -486,7 +486,7 @@ mod tests {
                 accepts_loss: false,
                 sabotage: Sabotage::NONE,
             };
-            evolve(&topology, &wishes).is_some_and(|(next, _)| next.members[1].is_given_up())
+            evolve(&topology, &requests).is_some_and(|(next, _)| next.members[1].is_given_up())
         };
         assert!(!is_given_up(&[]), "it may be back at any moment");
         assert!(is_given_up(&[MemberId(1)]));

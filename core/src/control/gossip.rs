@@ -187,7 +187,7 @@ impl Control {
         if self.current.as_ref().is_none_or(|current| current.extension.knows_put_back(member, start)) {
             return;
         }
-        if !self.put_back.wished(now).contains(&(member, start)) {
+        if !self.put_back.requested(now).contains(&(member, start)) {
             self.out.notice(Notice::FolderPutBack(member));
             self.schedule.look_again(now);
         }

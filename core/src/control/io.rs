@@ -1,6 +1,6 @@
 //! Inputs and outputs of the control plane, and the notices that it has for the operator.
 
-use super::{Assignment, Departure, KeyspaceWish, UsersWish};
+use super::{Assignment, Departure, KeyspaceRequest, UsersRequest};
 use crate::base::{Epoch, MemberId};
 use crate::message::ControlMessage;
 use crate::ring::{ClusterView, Report};
@@ -35,14 +35,14 @@ pub enum Input {
         /// Which epoch.
         epoch: Epoch,
     },
-    /// An operator wishes that a member leaves. To be repeated until the topology shows it.
+    /// An operator requests that a member leaves. To be repeated until the topology shows it.
     Depart(Departure),
-    /// An operator wishes this of a member. To be repeated likewise.
+    /// An operator requests this of a member. To be repeated likewise.
     Assign(Assignment),
-    /// An operator wishes that a keyspace has these settings. To be repeated likewise.
-    Furnish(KeyspaceWish),
-    /// An operator changes the users. To be repeated likewise; replaces this node's earlier wish.
-    SetUsers(UsersWish),
+    /// An operator requests that a keyspace has these settings. To be repeated likewise.
+    AlterKeyspace(KeyspaceRequest),
+    /// An operator changes the users. To be repeated likewise; replaces this node's earlier request.
+    SetUsers(UsersRequest),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// A shard of this node has written data.

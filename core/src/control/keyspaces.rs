@@ -10,9 +10,9 @@ use alloc::format;
 /// Most keyspaces of a cluster: Redis has as many databases unless it is told otherwise.
 const KEYSPACE_COUNT_MAX: u8 = 16;
 
-/// The wish that a keyspace has these settings.
+/// The request that a keyspace has these settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KeyspaceWish {
+pub struct KeyspaceRequest {
     /// All of them. N is that of keyspace 0.
     pub keyspace: Keyspace,
     /// It is to be made; else it is there.
@@ -21,17 +21,17 @@ pub struct KeyspaceWish {
     pub is_single: bool,
 }
 
-impl KeyspaceWish {
+impl KeyspaceRequest {
     /// Whether it is decided already.
     pub fn is_done(&self, topology: &Topology) -> bool {
         topology.keyspace(self.keyspace.id) == Some(&self.keyspace)
     }
     /// What is in the way of it.
     pub fn obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
-        let wished = &self.keyspace;
-        let (id, n) = (wished.id.0, topology.keyspaces.first().map_or(1, |first| first.n));
+        let requested = &self.keyspace;
+        let (id, n) = (requested.id.0, topology.keyspaces.first().map_or(1, |first| first.n));
         let majority = n / 2 + 1;
-        let known = topology.keyspace(wished.id);
+        let known = topology.keyspace(requested.id);
         let why = match known {
             _ if id >= KEYSPACE_COUNT_MAX => {
                 format!("keyspaces have the numbers 0 to {}", KEYSPACE_COUNT_MAX - 1)
@@ -42,20 +42,20 @@ impl KeyspaceWish {
             None if !self.is_new => {
                 format!("there is no keyspace {id}: create it with `kvorum keyspace create {id}`")
             }
-            Some(known) if (known.mode, known.resolve) != (wished.mode, wished.resolve) => {
+            Some(known) if (known.mode, known.resolve) != (requested.mode, requested.resolve) => {
                 format!("the mode and the conflict resolution of keyspace {id} cannot be changed")
             }
-            _ if self.is_single && wished.mode != Mode::Strong => {
+            _ if self.is_single && requested.mode != Mode::Strong => {
                 "only a strong keyspace can be single: add --mode strong".into()
             }
-            _ if wished.n != n => format!("each key has {n} copies in every keyspace of this cluster"),
-            _ if wished.mode == Mode::Strong && (wished.r, wished.w) != (majority, majority) => {
+            _ if requested.n != n => format!("each key has {n} copies in every keyspace of this cluster"),
+            _ if requested.mode == Mode::Strong && (requested.r, requested.w) != (majority, majority) => {
                 format!("R and W of a strong keyspace are the majority of the owners, {majority} of {n}")
             }
-            _ if wished.mode == Mode::Strong && wished.resolve != Resolve::Lww => {
+            _ if requested.mode == Mode::Strong && requested.resolve != Resolve::Lww => {
                 "a strong keyspace has one value of each key: there is nothing to resolve".into()
             }
-            _ if !(1..=n).contains(&wished.r) || !(1..=n).contains(&wished.w) => {
+            _ if !(1..=n).contains(&requested.r) || !(1..=n).contains(&requested.w) => {
                 format!("R and W must be from 1 to {n}, the number of replicas")
             }
             _ => return self.passing_obstacle(topology, is_down),
@@ -83,10 +83,10 @@ impl KeyspaceWish {
     /// Whether the new settings rely on more copies than older writes may have: until all owners hold the same, reads may miss
     /// some of them.
     pub fn relies_on_more(&self, topology: &Topology) -> bool {
-        let wished = &self.keyspace;
-        topology.keyspace(wished.id).is_some_and(|known| {
-            let sees = |w: u8| wished.r + w > wished.n;
-            wished.w > known.w || (sees(wished.w) && !sees(known.w))
+        let requested = &self.keyspace;
+        topology.keyspace(requested.id).is_some_and(|known| {
+            let sees = |w: u8| requested.r + w > requested.n;
+            requested.w > known.w || (sees(requested.w) && !sees(known.w))
         })
     }
     /// Whether a node may ask for it, as far as it can tell by its view.
@@ -123,18 +123,18 @@ mod tests {
     }
 
     fn why(view: &View, keyspace: Keyspace, is_new: bool) -> String {
-        KeyspaceWish { keyspace, is_new, is_single: false }.judge(view).unwrap_err().why
+        KeyspaceRequest { keyspace, is_new, is_single: false }.judge(view).unwrap_err().why
     }
 
     #[test]
     fn what_a_keyspace_cannot_be_is_said() {
         let view = fixture::view(3, 3);
         assert_eq!(
-            KeyspaceWish { keyspace: keyspace(2, 2, 2), is_new: true, is_single: false }.judge(&view),
+            KeyspaceRequest { keyspace: keyspace(2, 2, 2), is_new: true, is_single: false }.judge(&view),
             Ok(())
         );
         assert_eq!(
-            KeyspaceWish { keyspace: keyspace(0, 2, 2), is_new: true, is_single: false }.judge(&view),
+            KeyspaceRequest { keyspace: keyspace(0, 2, 2), is_new: true, is_single: false }.judge(&view),
             Ok(()),
             "it is so"
         );
@@ -154,7 +154,10 @@ mod tests {
         );
         assert!(why(&view, Keyspace { r: 1, ..Keyspace::strong(3) }, false).contains("majority"));
         let strong = Keyspace { durability: Durability::Interval, ..Keyspace::strong(3) };
-        assert_eq!(KeyspaceWish { keyspace: strong, is_new: false, is_single: false }.judge(&view), Ok(()));
+        assert_eq!(
+            KeyspaceRequest { keyspace: strong, is_new: false, is_single: false }.judge(&view),
+            Ok(())
+        );
     }
 
     /// With W = 1 a write may be on one owner only. Reads of two would miss it, and so would who counts copies before a removal.
@@ -162,7 +165,7 @@ mod tests {
     fn what_was_written_with_fewer_copies_is_waited_for() {
         let mut view = fixture::view(3, 3);
         let relies = |view: &View, r, w| {
-            KeyspaceWish { keyspace: keyspace(0, r, w), is_new: false, is_single: false }
+            KeyspaceRequest { keyspace: keyspace(0, r, w), is_new: false, is_single: false }
                 .relies_on_more(&view.topology)
         };
         assert!(
@@ -173,7 +176,7 @@ mod tests {
         view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
         assert!(why(&view, keyspace(0, 1, 3), false).contains("n2 may hold the only copy"));
         assert_eq!(
-            KeyspaceWish { keyspace: keyspace(0, 3, 1), is_new: false, is_single: false }.judge(&view),
+            KeyspaceRequest { keyspace: keyspace(0, 3, 1), is_new: false, is_single: false }.judge(&view),
             Ok(())
         );
     }

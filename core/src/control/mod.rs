@@ -6,7 +6,7 @@
 //! ```text
 //!            reports ─▶ reports ─┐                         ┌─▶ View
 //!   joins ─▶ admission ──────────┼─▶ evolution ─▶ register ┤
-//!   wishes ▶ departure ──────────┤                         │
+//! requests ▶ departure ──────────┤                         │
 //!   probes ─▶ prober ─▶ ledger ──┘                         └─▶ fetched by all others
 //! ```
 //!
@@ -19,9 +19,9 @@
 //! - `config`, `io` and `snapshot` are the values that go in and out;
 //! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
 //! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
-//! - `decision` leads from a wish to a topology in force, with `admission` (who may join), `departure` (who may leave),
+//! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
 //!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
-//!   `repeated` (wishes of operators), `reports` (what shards say),
+//!   `repeated` (requests of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
 //! - `keeper` waits for the disk, `behind` notices that it waits too long, `fetcher` gets a topology that this node missed,
@@ -69,11 +69,11 @@ pub use config::{Birth, Config, Start};
 pub use departure::{Departure, DeparturePlan, Leave, Obstacle};
 pub use founding::{Founding, FoundingError};
 pub use io::{Destination, Input, Notice, Output};
-pub use keyspaces::KeyspaceWish;
+pub use keyspaces::KeyspaceRequest;
 pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::Loss;
 pub use snapshot::{MemberSnapshot, Snapshot};
-pub use users::UsersWish;
+pub use users::UsersRequest;
 
 use crate::base::VecMap;
 use crate::base::trace::Kind;
@@ -134,8 +134,8 @@ pub struct Control {
     admission: Admission,
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
-    keyspaces: Repeated<KeyspaceWish>,
-    users: Repeated<UsersWish>,
+    keyspaces: Repeated<KeyspaceRequest>,
+    users: Repeated<UsersRequest>,
     /// Members that say that their folders were put back, each with the start in which it found that out.
     put_back: Repeated<(MemberId, u64)>,
     accepted_loss: Repeated<()>,
@@ -348,12 +348,12 @@ impl Control {
                 self.assignments.note(now, assignment, |known, new| new.replaces(known));
                 self.schedule.look_again(now);
             }
-            Input::Furnish(wish) => {
-                self.keyspaces.note(now, wish, |known, new| known.keyspace.id == new.keyspace.id);
+            Input::AlterKeyspace(request) => {
+                self.keyspaces.note(now, request, |known, new| known.keyspace.id == new.keyspace.id);
                 self.schedule.look_again(now);
             }
-            Input::SetUsers(wish) => {
-                self.users.note(now, wish, |_, _| true);
+            Input::SetUsers(request) => {
+                self.users.note(now, request, |_, _| true);
                 self.schedule.look_again(now);
             }
             Input::AcceptLoss => {
@@ -607,7 +607,7 @@ impl Control {
             .collect();
         let unchecked: Vec<MemberId> = self.folder.awaited().collect();
         let mut put_back: Vec<MemberId> =
-            self.put_back.wished(now).into_iter().map(|(member, _)| member).collect();
+            self.put_back.requested(now).into_iter().map(|(member, _)| member).collect();
         put_back.retain(|member| *member != current.me);
         put_back.order();
         let mut unreachable: Vec<MemberId> = self.broken.keys().chain(&put_back).copied().collect();

@@ -5,13 +5,13 @@
 //! refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
 
 use super::PROTOCOL;
-use super::evolution::{Wishes, lose_data, partitions};
+use super::evolution::{Requests, lose_data, partitions};
 use super::reports::Subject;
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId};
 use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
 use alloc::vec::Vec;
 
-impl Wishes<'_> {
+impl Requests<'_> {
     /// Whether the extension has to change, whatever else does.
     pub(super) fn changes_extension(&self, topology: &Topology) -> bool {
         let is_merged = |id: &PartitionId| self.is_merged(topology, *id);
@@ -48,27 +48,29 @@ fn has_other_voter(topology: &Topology, member: MemberId) -> bool {
 pub(super) fn extend(
     next: &mut Topology,
     topology: &Topology,
-    wishes: &Wishes<'_>,
+    requests: &Requests<'_>,
     is_accepted: bool,
 ) -> Extension {
-    let mut extension = wishes.extension.clone();
+    let mut extension = requests.extension.clone();
     extension.protocol = extension.protocol.max(PROTOCOL);
-    // A node has one wish for each keyspace.
-    for wish in
-        wishes.keyspaces.iter().filter(|wish| wish.is_single && topology.keyspace(wish.keyspace.id).is_none())
+    // A node has one request for each keyspace.
+    for request in requests
+        .keyspaces
+        .iter()
+        .filter(|request| request.is_single && topology.keyspace(request.keyspace.id).is_none())
     {
-        extension.single |= u16::from(wish.is_done(next)) << (wish.keyspace.id.0 & 15);
+        extension.single |= u16::from(request.is_done(next)) << (request.keyspace.id.0 & 15);
     }
-    if let Some(inheritance) = wishes.inheritance {
+    if let Some(inheritance) = requests.inheritance {
         extension.single = inheritance.single;
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);
         extension.recovered_epoch = inheritance.epoch;
         extension.merging.iter().for_each(|id| renew(next, *id));
     } else {
-        end_merges(next, &mut extension, topology, wishes);
+        end_merges(next, &mut extension, topology, requests);
     }
-    let mut lost = note_put_back(next, &mut extension, topology, wishes);
+    let mut lost = note_put_back(next, &mut extension, topology, requests);
     for member in next.members.iter().filter(|member| member.refilling) {
         let Some(before) = topology.member(member.id) else { continue };
         if member.away && !before.away {
@@ -80,7 +82,7 @@ pub(super) fn extend(
     extension.redundant.retain(|id| next.member(*id).is_some_and(|member| member.refilling));
     extension.put_back.retain(|noted| next.member(noted.member).is_some());
     lost.retain(|member| !extension.redundant.contains(member));
-    if !wishes.sabotage.is(Bug::LossNotNoticed) {
+    if !requests.sabotage.is(Bug::LossNotNoticed) {
         note_risks(next, &mut extension, &lost);
     }
     if is_accepted {
@@ -90,9 +92,9 @@ pub(super) fn extend(
 }
 
 /// Partitions that their owners have merged serve again.
-fn end_merges(next: &mut Topology, extension: &mut Extension, topology: &Topology, wishes: &Wishes<'_>) {
+fn end_merges(next: &mut Topology, extension: &mut Extension, topology: &Topology, requests: &Requests<'_>) {
     extension.merging.retain(|id| {
-        let is_merged = wishes.is_merged(topology, *id);
+        let is_merged = requests.is_merged(topology, *id);
         if is_merged {
             renew(next, *id);
         }
@@ -105,13 +107,13 @@ fn note_put_back(
     next: &mut Topology,
     extension: &mut Extension,
     topology: &Topology,
-    wishes: &Wishes<'_>,
+    requests: &Requests<'_>,
 ) -> Vec<MemberId> {
     let (mut noted, epoch) = (Vec::new(), next.epoch);
-    for (member, start) in wishes.put_back.iter().copied() {
+    for (member, start) in requests.put_back.iter().copied() {
         let is_same_store =
             topology.member(member).map(|it| it.store) == next.member(member).map(|it| it.store);
-        if !is_same_store || !wishes.can_note(next, member, start) {
+        if !is_same_store || !requests.can_note(next, member, start) {
             continue;
         }
         if has_other_voter(next, member) {

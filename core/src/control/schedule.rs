@@ -1,12 +1,12 @@
 //! Says when this node looks at what there is to decide, and when it is its turn to propose.
 //!
-//! A wish waits a moment for company, so that one decision serves many. Members take turns to propose, so that proposals
+//! A request waits a moment for others, so that one decision serves many. Members take turns to propose, so that proposals
 //! seldom collide: the first live one begins, and each further one steps in a little later.
 
 use super::evolution::Amount;
 use crate::base::Micros;
 
-/// How long a wish of which everything is known waits for company.
+/// How long a request of which everything is known waits for others.
 const SOON: Micros = Micros::from_millis(40);
 /// How long one waits of which more is to be expected.
 const GATHER: Micros = Micros::from_millis(200);
@@ -64,10 +64,10 @@ impl Schedule {
             Amount::All => Some(SOON),
         };
         self.since = wait.map(|_| self.since.unwrap_or(now));
-        let wished = self.since.zip(wait).map(|(since, wait)| since + wait);
+        let requested = self.since.zip(wait).map(|(since, wait)| since + wait);
         let unfinished = pending_since.map(|at| at + UNFINISHED);
         let turns = Micros(TURN.0 * before.min(TURN_COUNT_MAX));
-        let at = [wished, unfinished].into_iter().flatten().min();
+        let at = [requested, unfinished].into_iter().flatten().min();
         self.propose_at = at.map(|at| (at + turns).max(not_before));
     }
     /// When to look or to propose. A proposal waits for the end of the attempt under way.
@@ -83,7 +83,7 @@ mod tests {
     const NOW: Micros = Micros::from_millis(10_000);
 
     #[test]
-    fn a_wish_waits_for_company_but_not_anew_with_each_look() {
+    fn a_request_waits_for_others_only_once() {
         let mut schedule = Schedule::default();
         schedule.plan(NOW, (Amount::Some, None), 0, Micros(0));
         schedule.plan(NOW + SOON, (Amount::Some, None), 0, Micros(0));

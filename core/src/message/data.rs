@@ -273,7 +273,7 @@ pub struct Scan {
     pub limit: u32,
 }
 
-/// The steps of a round of collection. Each begins when all members have done the one before.
+/// The steps of a round of garbage collection. Each begins when all members have done the one before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum RoundStep {

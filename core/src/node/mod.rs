@@ -57,9 +57,9 @@ pub enum Input {
         /// Whether it works.
         up: bool,
     },
-    /// An operator wishes that a member leaves. To be repeated until the topology shows it.
+    /// An operator requests that a member leaves. To be repeated until the topology shows it.
     Depart(Departure),
-    /// An operator wishes this of a member. To be repeated likewise.
+    /// An operator requests this of a member. To be repeated likewise.
     Assign(Assignment),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,

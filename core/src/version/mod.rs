@@ -7,9 +7,9 @@
 //! Sources: dotted version vectors (Preguiça et al. 2012); Riak's kv679 for why *whoever forgets takes a new name*.
 
 mod cell;
-mod collect;
 mod dot;
 mod expiry;
+mod gc;
 mod resolve;
 
 mod clock;
@@ -19,10 +19,10 @@ mod context;
 pub use cell::{Body, Cell, Cover, ExpiryMark, Merged, Sibling};
 pub use clock::{APART, Clock, Hlc, SKEW_MS_MAX, Stamp};
 pub use codec::{CELL_VALUE_BYTES_MAX, peek_winner_stamp};
-pub use collect::Collected;
 pub use context::{ClientContext, ContextError, decode_context, encode_context};
 pub use dot::{Actor, Dot, VersionVector};
 pub use expiry::{ExpireWhen, Expiry};
+pub use gc::Collected;
 pub use resolve::Resolve;
 
 /// Siblings from which on a key is worth a warning.

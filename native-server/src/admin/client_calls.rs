@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use kvorum_core::base::Epoch;
-use kvorum_core::control::{Input, MemberSnapshot, UsersWish};
+use kvorum_core::control::{Input, MemberSnapshot, UsersRequest};
 use kvorum_core::ring::{ClusterView, Liveness, View};
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,25 +117,30 @@ async fn change_users(admin: &Admin, actor: &Actor, change: &Change) -> Result<u
 
 /// Refuses if too few voters are up.
 fn check_voters(view: &View) -> Result<(), CommandError> {
-    if let Some(obstacle) = UsersWish::obstacle(view) {
+    if let Some(obstacle) = UsersRequest::obstacle(view) {
         return Err(not_done("CLUSTERDOWN", obstacle.why));
     }
     Ok(())
 }
 
 /// Applies the change to a copy of the users, on another thread because it may hash passwords.
-async fn prepare(admin: &Admin, view: &View, id: u64, change: Change) -> Result<(UsersWish, usize), String> {
+async fn prepare(
+    admin: &Admin,
+    view: &View,
+    id: u64,
+    change: Change,
+) -> Result<(UsersRequest, usize), String> {
     let (old, has_file) = (view.topology.users.clone(), admin.shared.settings.access.has_file());
     let apply = move || {
         let mut users = Users::decode(&old).ok_or("the users of the cluster cannot be read")?;
         let count = users.apply(id, &change, has_file)?;
-        Ok((UsersWish { old, new: users.encode()? }, count))
+        Ok((UsersRequest { old, new: users.encode()? }, count))
     };
     tokio::task::spawn_blocking(apply).await.map_err(|error| error.to_string())?
 }
 
 /// Repeats the request until the users have changed, by it or by another one.
-async fn decide(admin: &Admin, request: UsersWish) -> Arc<ClusterView> {
+async fn decide(admin: &Admin, request: UsersRequest) -> Arc<ClusterView> {
     loop {
         if let Some(view) = admin.shared.view().filter(|view| !request.is_open(&view.topology)) {
             return view;

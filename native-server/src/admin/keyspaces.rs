@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::control::{Input, KeyspaceWish};
+use kvorum_core::control::{Input, KeyspaceRequest};
 use kvorum_core::ring::{Durability, Keyspace, Mode, View};
 use kvorum_core::version::Resolve;
 use serde::{Deserialize, Serialize};
@@ -34,7 +34,7 @@ pub struct KeyspaceQuery {
 
 impl KeyspaceQuery {
     /// The request, and whether there is a keyspace of that number.
-    fn request(&self, view: &View) -> (KeyspaceWish, bool) {
+    fn request(&self, view: &View) -> (KeyspaceRequest, bool) {
         let id = KeyspaceId(self.number);
         let n = view.topology.keyspaces.first().map_or(1, |first| first.n);
         let known = view.topology.keyspace(id);
@@ -44,7 +44,7 @@ impl KeyspaceQuery {
         keyspace.resolve = self.resolve.unwrap_or(keyspace.resolve);
         keyspace.durability = self.durability.unwrap_or(keyspace.durability);
         (keyspace.r, keyspace.w) = (self.r.unwrap_or(keyspace.r), self.w.unwrap_or(keyspace.w));
-        (KeyspaceWish { keyspace, is_new: self.new, is_single: self.single }, known.is_some())
+        (KeyspaceRequest { keyspace, is_new: self.new, is_single: self.single }, known.is_some())
     }
 }
 
@@ -79,7 +79,7 @@ pub async fn begin(
     match judge(&admin, query) {
         Ok((request, planned)) => {
             if !planned.is_under_way {
-                admin.shared.tell_control(Input::Furnish(request));
+                admin.shared.tell_control(Input::AlterKeyspace(request));
             }
             Json(planned).into_response()
         }
@@ -91,7 +91,7 @@ pub async fn begin(
 fn judge(
     admin: &Admin,
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
-) -> Result<(KeyspaceWish, Planned), Response> {
+) -> Result<(KeyspaceRequest, Planned), Response> {
     let Query(query) =
         query.map_err(|rejected| problem(StatusCode::BAD_REQUEST, "ERR", rejected.body_text()))?;
     let view = admin.shared.view().ok_or_else(no_member)?;

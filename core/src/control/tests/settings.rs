@@ -2,7 +2,7 @@
 
 use super::world::{Stop, World};
 use crate::base::KeyspaceId;
-use crate::control::{KeyspaceWish, UsersWish};
+use crate::control::{KeyspaceRequest, UsersRequest};
 use crate::ring::{Durability, Keyspace, Mode};
 
 /// The settings that all nodes show for a keyspace.
@@ -21,28 +21,37 @@ fn of_two_modes_for_one_number_the_first_decided_is_for_life() {
         let available = Keyspace { id: KeyspaceId(2), ..first };
         let strong = Keyspace { id: KeyspaceId(2), ..Keyspace::strong(3) };
         for _ in 0..8 {
-            world.furnish(1, KeyspaceWish { keyspace: available.clone(), is_new: true, is_single: false });
-            world.furnish(2, KeyspaceWish { keyspace: strong.clone(), is_new: true, is_single: false });
+            world.alter_keyspace(
+                1,
+                KeyspaceRequest { keyspace: available.clone(), is_new: true, is_single: false },
+            );
+            world.alter_keyspace(
+                2,
+                KeyspaceRequest { keyspace: strong.clone(), is_new: true, is_single: false },
+            );
             world.run(250);
         }
         let made = shown(&world, 2).unwrap();
         assert!(made == available || made == strong, "{made:?}");
         let other = if made.mode == Mode::Strong { available } else { strong };
-        let wish = KeyspaceWish {
+        let request = KeyspaceRequest {
             keyspace: Keyspace { durability: Durability::Interval, ..made.clone() },
             is_new: false,
             is_single: false,
         };
         for _ in 0..8 {
-            world.furnish(1, KeyspaceWish { keyspace: other.clone(), is_new: false, is_single: false });
-            world.furnish(2, wish.clone());
+            world.alter_keyspace(
+                1,
+                KeyspaceRequest { keyspace: other.clone(), is_new: false, is_single: false },
+            );
+            world.alter_keyspace(2, request.clone());
             world.run(250);
         }
-        assert_eq!(shown(&world, 2), Some(wish.keyspace.clone()));
+        assert_eq!(shown(&world, 2), Some(request.keyspace.clone()));
         world.stop(1, Stop::Kill);
         world.start(1);
         world.run(2_000);
-        assert_eq!(shown(&world, 2), Some(wish.keyspace));
+        assert_eq!(shown(&world, 2), Some(request.keyspace));
         world.expect_settled();
     }
 }
@@ -54,8 +63,8 @@ fn of_two_changes_of_the_same_users_only_one_is_decided() {
         let users = |world: &World, node| world.view(node).unwrap().topology.users.clone();
         let before = world.view(0).unwrap().topology.epoch;
         for _ in 0..12 {
-            world.set_users(1, UsersWish { old: [].into(), new: b"ann".into() });
-            world.set_users(2, UsersWish { old: [].into(), new: b"bob".into() });
+            world.set_users(1, UsersRequest { old: [].into(), new: b"ann".into() });
+            world.set_users(2, UsersRequest { old: [].into(), new: b"bob".into() });
             world.run(250);
         }
         assert_eq!(world.view(0).unwrap().topology.epoch.0, before.0 + 1);

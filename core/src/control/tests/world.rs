@@ -5,7 +5,7 @@ use crate::base::trace::records;
 use crate::base::{BTreeMap, BTreeSet};
 use crate::base::{Epoch, Kept, MemberId, Micros, Now, PartitionId, Random, Reader, Sabotage};
 use crate::control::{
-    Birth, Config, Control, Departure, Destination, Input, KeyspaceWish, Leave, Notice, Output, Start,
+    Birth, Config, Control, Departure, Destination, Input, KeyspaceRequest, Leave, Notice, Output, Start,
 };
 use crate::message::{ControlMessage, Word};
 use crate::ring::{ClusterView, Durability, Liveness, Mode, Report, View};
@@ -284,11 +284,11 @@ impl World {
         }
     }
     /// An operator asks the node at `asked` once for settings of a keyspace.
-    pub fn furnish(&mut self, asked: usize, wish: KeyspaceWish) {
-        self.feed(asked, Input::Furnish(wish));
+    pub fn alter_keyspace(&mut self, asked: usize, request: KeyspaceRequest) {
+        self.feed(asked, Input::AlterKeyspace(request));
     }
-    pub fn set_users(&mut self, asked: usize, wish: crate::control::UsersWish) {
-        self.feed(asked, Input::SetUsers(wish));
+    pub fn set_users(&mut self, asked: usize, request: crate::control::UsersRequest) {
+        self.feed(asked, Input::SetUsers(request));
     }
     pub fn cut(&mut self, from: usize, to: usize) {
         self.cuts.insert((from, to));

@@ -2,7 +2,8 @@
 //!
 //! If the owner does not answer in time, the next one is asked too, with the same stamp. Two owners may
 //! then give one put two dots, and the equal stamp shows that they are the same write. The client hears *not done* only
-//! if every owner that was asked has said so.
+//! if every owner that was asked has said so. The second owner may already hold the tombstone of the same deletion, which is
+//! the likely reason why `DEL` can count a key that was not there.
 //!
 //! An owner may receive such a copy when the put has long ended and the key has a newer value. Under `lww` the stamps decide.
 //! Under `siblings` the put names what it replaces: its context is that of the key, read before it is handed over.

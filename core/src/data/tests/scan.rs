@@ -58,7 +58,7 @@ fn a_silent_owner_does_not_count_as_an_empty_one() {
 }
 
 #[test]
-fn expired_keys_do_not_count_while_they_wait_for_collection() {
+fn expired_keys_do_not_count_while_they_wait_for_gc() {
     let mut node = Alone::new(3, &[2]);
     let now_ms = node.now.wall.as_millis();
     for number in 0..300 {
