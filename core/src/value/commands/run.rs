@@ -100,6 +100,11 @@ impl<'a> Args<'a> {
     pub fn at_least(self, at: usize, least: i64, wrong: Fail) -> Done<u64> {
         integer(self.get(at)).filter(|number| *number >= least).map(|number| number as u64).ok_or(wrong)
     }
+    /// A number of keys. It may be larger than that of the arguments.
+    pub fn key_count(self, at: usize) -> Done<usize> {
+        let count = self.at_least(at, 1, Fail::error("ERR numkeys should be greater than 0"))?;
+        Ok(usize::try_from(count).unwrap_or(usize::MAX))
+    }
     /// A time-out in seconds; `None` for ever.
     pub fn timeout_ms(self, at: usize) -> Done<Option<u64>> {
         let seconds = Score::parse(self.get(at));
@@ -108,8 +113,7 @@ impl<'a> Args<'a> {
     /// The arguments of `LMPOP` and `ZMPOP` from the number of keys on: the keys, whether the second of the two ends is meant, and how
     /// many elements.
     pub fn pop_of_many(self, at: usize, ends: [&str; 2]) -> Done<(Range<usize>, bool, u64)> {
-        let key_count = self.at_least(at, 1, Fail::error("ERR numkeys should be greater than 0"))?;
-        let end = (at + 1).saturating_add(key_count as usize).min(self.len());
+        let end = (at + 1).saturating_add(self.key_count(at)?).min(self.len());
         let is_second = self.choice(end, ends)?;
         let count = match self.len() - end {
             1 => 1,

@@ -181,7 +181,7 @@ fn store(run: &mut Run<'_, '_>, operation: Operation) -> Done {
 
 fn count_common(run: &mut Run<'_, '_>) -> Done {
     let args = run.args;
-    let key_count = args.at_least(0, 1, Fail::error("ERR numkeys should be greater than 0"))? as usize;
+    let key_count = args.key_count(0)?;
     if key_count >= args.len() {
         return Err(Fail::error("ERR Number of keys can't be greater than number of args"));
     }
