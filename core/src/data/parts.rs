@@ -17,8 +17,9 @@ use alloc::vec::Vec;
 /// Most operations in flight, and most reads that wait for the disk. Beyond it clients are told to try again.
 pub const IN_FLIGHT_MAX: usize = 100_000;
 
-const NEEDS_JOURNALS: Refusal =
-    Refusal::TryAgain("strong keys are served once a majority of the members runs this version");
+const NEEDS_JOURNALS: Refusal = Refusal::TryAgain(
+    "strong keys are served once a majority of the voters runs this version; finish the upgrade",
+);
 
 #[derive(Debug, Clone)]
 pub struct Parts {
