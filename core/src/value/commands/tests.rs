@@ -249,8 +249,8 @@ const FORMS: &[(&str, &str)] = &[
     ("kv.get", "K|K r 1 withcontext"),
     ("kv.put", "K M|K M w 1 ttl N"),
     ("kv.cas", "K 0 M"),
-    // The version of the first write.
-    (".delete", "K 0000000000000000000000000000000000"),
+    // The version of the fourth write, which the key `small` has at first.
+    (".delete", "K 0000000000000000000000000000000003"),
     // The record of a key with the string `v`.
     (".restore", "K \x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01v"),
     (".page", "K M N"),
