@@ -124,6 +124,8 @@ pub enum Decline {
     Forgotten(Hlc),
     /// It was done, and its answers are not known here.
     AnswersLost,
+    /// The journal has to import its registers first, and too few owners have space for that.
+    NoRoomToImport,
 }
 
 /// How far an owner's journal goes.

@@ -16,7 +16,7 @@ use crate::data::store::JournalId;
 use crate::message::{Ask, Decline, JournalWord as Word, OpId, RefusedWhy};
 use crate::value::{Answers, Effect, MESSAGE_BYTES_MAX, Transaction};
 use crate::version::{Hlc, Stamp};
-use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::{collections::VecDeque, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
@@ -351,6 +351,14 @@ impl Journals {
         match why {
             // It was done nowhere, so it may have a newer stamp.
             Decline::Forgotten(_) if is_surely_not => drop(self.end_request(cx, id, 0, Ended::NotDone)),
+            Decline::NoRoomToImport if is_surely_not => {
+                let owners = cx.names_of(&cx.partition(id.partition).owners);
+                let why = format!(
+                    "the key is still in the older format, and converting it needs room on the disks of {owners}: enlarge them, raise \
+                     --disk-max, or delete keys of an available keyspace"
+                );
+                self.refuse_request(cx, id, &Refusal::Storage(why));
+            }
             Decline::TimedOut | Decline::Forgotten(_) | Decline::AnswersLost if is_awaited => {
                 request.next_at = Micros(u64::MAX)
             }
@@ -362,7 +370,7 @@ impl Journals {
                 self.refuse_request(cx, id, &refusal);
             }
             Decline::Elsewhere(named) if request.silent().any(|silent| silent == named) => {}
-            Decline::Elsewhere(_) | Decline::Refused(_) => {
+            Decline::Elsewhere(_) | Decline::Refused(_) | Decline::NoRoomToImport => {
                 // Each owner is tried at once. After that the views that differ, or the proposers that compete, get a moment.
                 let is_first_round = request.attempts.len() < cx.partition(id.partition).owners.len();
                 request.next_at =

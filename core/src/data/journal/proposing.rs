@@ -127,6 +127,9 @@ impl Waiting {
 }
 
 impl Proposer {
+    fn is_importing(&self, cx: &Context, id: JournalId) -> bool {
+        self.lead.as_ref().is_some_and(|lead| lead.has_registers) && !cx.store.is_imported(id)
+    }
     pub fn is_busy(&self) -> bool {
         self.op != 0
     }
@@ -613,7 +616,13 @@ impl Journals {
                     .answered
                     .iter()
                     .for_each(|(waiting, _)| waiting.decline(cx, Decline::Refused(refusal_of(&error))));
-                self.give_up(cx, id, Decline::Refused(refusal_of(&error)));
+                let why = match refusal_of(&error) {
+                    RefusedWhy::DiskFull if self.live.get_mut(id).proposer.is_importing(cx, id) => {
+                        Decline::NoRoomToImport
+                    }
+                    why => Decline::Refused(why),
+                };
+                self.give_up(cx, id, why);
             }
         }
     }
@@ -708,6 +717,13 @@ impl Journals {
     pub(super) fn tend_proposer(&mut self, cx: &mut Context, id: JournalId) {
         let (proposer, now) = (&mut self.live.get_mut(id).proposer, cx.now().mono);
         cx.arm_hedge(PART, proposer.op, now + TEND_EVERY);
+        if let Some(Lead { phase: Phase::Voting(flight), voters, .. }) = &proposer.lead
+            && !flight.full.is_empty()
+            && !voters.is_decided(|member| !flight.full.contains(&member) && cx.view().is_usable(member))
+            && proposer.is_importing(cx, id)
+        {
+            proposer.queue.drain(..).for_each(|waiting| waiting.decline(cx, Decline::NoRoomToImport));
+        }
         // Those in a vote are answered when it ends. If nobody waits for that any more, it is given up.
         if let Some(Lead { phase: Phase::Voting(flight), .. }) = &proposer.lead
             && flight

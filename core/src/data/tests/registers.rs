@@ -4,6 +4,7 @@ use super::world::World;
 use crate::base::{Micros, Order};
 use crate::data::{Op, Refusal, Reply, version_of};
 use crate::message::DataMessage;
+use crate::storage::Space;
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 
@@ -62,6 +63,33 @@ fn a_deletion_that_an_owner_has_missed_outlasts_garbage_collection_until_the_imp
         world.run(15_000);
         assert_eq!(ask(&mut world, owners[1], Op::Count { partition }), Reply::Count(0), "owner {stale}");
         assert!(owners.iter().all(|owner| !world.context(*owner).store.trees().holds(partition)));
+    }
+}
+
+#[test]
+fn an_import_without_room_says_so_and_goes_on_when_there_is_some() {
+    for count in [1, 3] {
+        let mut world = World::strong(count, count as u8);
+        world.set_journals(false);
+        let members: Vec<u16> = (0..count).collect();
+        world.store_register(&members, "k", 1, Some("old"));
+        let leave = |world: &mut World, free_bytes| {
+            let space = Some(Space { total_bytes: 1 << 30, free_bytes, device_free_bytes: free_bytes });
+            members.iter().for_each(|member| world.context(*member).store.on_measured(space));
+        };
+        leave(&mut world, 100 << 20);
+        world.set_journals(true);
+        world.run(5_000); // The voters are asked again only rarely by now.
+        for op in [get("k"), Op::Delete { key: "k".into(), context: None, w: None }] {
+            let reply = ask(&mut world, count - 1, op);
+            assert!(
+                matches!(&reply, Reply::Refused(Refusal::Storage(why)) if why.contains("needs room")),
+                "{reply:?}"
+            );
+        }
+        leave(&mut world, 900 << 20);
+        world.run(5_000);
+        assert!(matches!(ask(&mut world, 0, get("k")), Reply::Read(read) if read.cell.is_some()));
     }
 }
 

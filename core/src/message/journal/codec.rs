@@ -63,6 +63,7 @@ impl Word {
                     Decline::TimedOut => w.u8(2),
                     Decline::Forgotten(stamp) => numbers(w, 3, &[stamp.0]),
                     Decline::AnswersLost => w.u8(4),
+                    Decline::NoRoomToImport => w.u8(5),
                 }
             }
             Word::Prepare { ballot, after } => {
@@ -162,6 +163,7 @@ impl Word {
                     2 => Decline::TimedOut,
                     3 => Decline::Forgotten(Hlc(r.varint()?)),
                     4 => Decline::AnswersLost,
+                    5 => Decline::NoRoomToImport,
                     _ => return Err(r.error("a known refusal")),
                 };
                 Word::Declined { attempt, why, may_be_done }

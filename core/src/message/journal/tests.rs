@@ -103,6 +103,7 @@ fn samples() -> Vec<DataMessage> {
         Decline::TimedOut,
         Decline::Forgotten(stamp),
         Decline::AnswersLost,
+        Decline::NoRoomToImport,
     ];
     words.extend(declines.map(|why| Word::Declined { attempt: 2, why, may_be_done: true }));
     words
