@@ -499,7 +499,7 @@ impl Refusal {
             }
             Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
             Refusal::StepTooLarge | Refusal::AnswerTooLarge(_) => f.write_str(
-                "not done: a command, transaction or script on strong keys may send and write 16 MiB, and answer with 64 MiB",
+                "not done: a command, transaction or script on strong keys may send and write 16 MiB, read 256 MiB of large strings from disk, and answer with 64 MiB",
             ),
             Refusal::LossNotAccepted => f.write_str(
                 "not done: too many owners of the key have lost their data, so it may be out of date; see `kvorum node accept-loss`",

@@ -31,6 +31,10 @@ pub trait Records {
         *span = Span::default();
         Ok(Vec::new())
     }
+    /// The bytes of the large records for which it has waited on the disk so far.
+    fn disk_bytes(&self) -> u64 {
+        0
+    }
 }
 
 impl Records for &BTreeMap<Bytes, Bytes> {
@@ -264,6 +268,10 @@ impl<'a> Draft<'a> {
         } else {
             self.gaps = Gaps::default();
         }
+    }
+    /// See [`Records::disk_bytes`].
+    pub(super) fn disk_bytes(&self) -> u64 {
+        self.records.disk_bytes()
     }
     /// The time that is told with answers.
     pub fn now_ms(&self) -> u64 {

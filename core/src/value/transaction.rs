@@ -9,6 +9,10 @@ use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
+/// Most bytes of large strings that the reads of a transaction may take from the disk. Its thread does nothing else meanwhile. Writes do
+/// not count, so that keys of any size can be deleted.
+const DISK_BYTES_MAX: u64 = 256 << 20;
+
 /// A command, a `MULTI` or a script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transaction {
@@ -102,10 +106,18 @@ impl Transaction {
                 return Ok(Verdict::Changed);
             }
         }
-        let (mut responses, mut bytes) = (SmallVec::new(), 0);
+        let (mut responses, mut bytes, mut disk_bytes) = (SmallVec::new(), 0, 0);
         for command in &self.commands {
+            if disk_bytes > DISK_BYTES_MAX {
+                return Err(Stop::TooLarge);
+            }
+            let is_counted = self.commands.len() > 1
+                && command.call().is_some_and(|call| call.definition.is_basic)
+                && !command.may_write();
+            let before = is_counted.then(|| draft.disk_bytes());
             let response =
                 command.run(draft, interpreter.as_mut().map(|it| &mut **it as &mut dyn Interpreter))?;
+            disk_bytes += before.map_or(0, |before| draft.disk_bytes() - before);
             bytes += message_bytes(&response);
             responses.push(response);
             if bytes > u64::from(ANSWER_BYTES_MAX) || draft.latest().bytes > MESSAGE_BYTES_MAX {

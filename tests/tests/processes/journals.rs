@@ -387,3 +387,19 @@ fn a_read_of_a_large_value_sends_its_answer_and_not_the_value() {
         }
     });
 }
+
+#[test]
+fn many_commands_on_a_value_that_no_cache_takes_read_it_from_the_disk_once() {
+    const COUNT: usize = 500;
+    let cluster = Cluster::lone(&[]);
+    let mut client = client(&cluster[0], "1");
+    assert_eq!(client.ask(&["SET", "big", &"x".repeat(8 << 20)]).unwrap(), Reply::ok());
+    done(&["compact", "--admin", &cluster[0].url()]);
+    for first in ["STRLEN other{big} => QUEUED", "INCR count{big} => QUEUED"] {
+        converse(&mut client, &format!("MULTI => OK\n{first}\n{}", "STRLEN big => QUEUED\n".repeat(COUNT)));
+        assert_eq!(client.ask(&["EXEC"]).unwrap().items()[1..], vec![Reply::Integer(8 << 20); COUNT]);
+    }
+    let reads = || cluster[0].metric("kvorum_reads_in_place_total");
+    until_true(PATIENCE, "the reads are counted", || reads() >= 2.0);
+    assert!(reads() < 10.0, "{} reads", reads());
+}

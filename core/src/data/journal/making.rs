@@ -2,7 +2,7 @@
 
 use super::expiring::{sweep_page, time_of};
 use super::proposing::Waiting;
-use crate::base::{Bug, MemberId};
+use crate::base::{BTreeMap, Bug, MemberId};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
@@ -26,6 +26,11 @@ const REMEMBERED_BYTES_MAX: usize = 512 << 10;
 /// With so many bytes of changes or answers a step takes no further transaction.
 const FULL_BYTES: u64 = 4 << 20;
 
+/// The caches may not take a record of this size, and reading it again would cost more than a command.
+const LARGE_BYTES: usize = 16 << 10;
+/// Most bytes of such records that are kept beside the caches: two of the largest.
+const KEPT_BYTES_MAX: usize = 33 << 20;
+
 /// What the driver lends for making steps.
 pub struct Tools<'a> {
     /// For records that are not in memory.
@@ -34,38 +39,72 @@ pub struct Tools<'a> {
     pub interpreter: &'a mut dyn Interpreter,
 }
 
-/// The applied records of a journal.
-pub(super) struct Source<'a> {
-    cx: &'a mut Context,
-    id: JournalId,
-    tables: Option<&'a mut dyn Tables>,
+/// The tables, for commands that run one after the other while their journal does not change.
+pub(super) struct Disk<'a> {
+    tables: &'a mut dyn Tables,
+    /// Large records that were read, by their record keys. So many commands on one key read it once.
+    kept: BTreeMap<Bytes, Bytes>,
+    kept_bytes: usize,
+    read_bytes: u64,
 }
 
-impl<'a> Source<'a> {
-    /// Without `tables` it has only what is in memory.
-    #[inline]
-    pub fn new(cx: &'a mut Context, id: JournalId, tables: Option<&'a mut dyn Tables>) -> Source<'a> {
-        Source { cx, id, tables }
+impl<'a> Disk<'a> {
+    pub fn new(tables: &'a mut dyn Tables) -> Disk<'a> {
+        Disk { tables, kept: BTreeMap::new(), kept_bytes: 0, read_bytes: 0 }
+    }
+    fn keep(&mut self, record_key: &[u8], record: &Bytes) {
+        if self.kept_bytes + record.len() > KEPT_BYTES_MAX {
+            (self.kept, self.kept_bytes) = Default::default();
+        }
+        self.kept.insert(Bytes::copy_from_slice(record_key), record.clone());
+        self.kept_bytes += record.len();
+        self.read_bytes += record.len() as u64;
     }
 }
 
-impl Records for Source<'_> {
+/// The applied records of a journal.
+pub(super) struct Source<'a, 't> {
+    cx: &'a mut Context,
+    id: JournalId,
+    disk: Option<&'a mut Disk<'t>>,
+}
+
+impl<'a, 't> Source<'a, 't> {
+    /// Without `disk` it has only what is in memory.
+    #[inline]
+    pub fn new(cx: &'a mut Context, id: JournalId, disk: Option<&'a mut Disk<'t>>) -> Source<'a, 't> {
+        Source { cx, id, disk }
+    }
+}
+
+impl Records for Source<'_, '_> {
     fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
         self.cx.store.record(self.id, record_key).or_else(|miss| {
-            let tables = self.tables.as_deref_mut().ok_or(Stop::NotInMemory)?;
+            let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
+            if let Some(record) = disk.kept.get(record_key) {
+                return Ok(Some(record.clone()));
+            }
             self.cx.counters.reads_in_place += 1;
-            self.cx.store.read_in_place(&mut self.cx.out, miss, tables)
+            let found = self.cx.store.read_in_place(&mut self.cx.out, miss, disk.tables)?;
+            found
+                .iter()
+                .filter(|record| record.len() >= LARGE_BYTES)
+                .for_each(|record| disk.keep(record_key, record));
+            Ok(found)
         })
     }
     fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
-        let tables = self.tables.as_deref_mut().ok_or(Stop::NotInMemory)?;
-        self.cx.store.scan_elements(&mut self.cx.out, (self.id, tables), span, reverse, limit)
+        let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
+        self.cx.store.scan_elements(&mut self.cx.out, (self.id, disk.tables), span, reverse, limit)
+    }
+    fn disk_bytes(&self) -> u64 {
+        self.disk.as_ref().map_or(0, |disk| disk.read_bytes)
     }
 }
 
 /// A draft with the limits of this node.
 #[inline]
-pub(super) fn draft_on<'a>(source: &'a mut Source<'_>, totals: Totals, time: Time) -> Draft<'a> {
+pub(super) fn draft_on<'a>(source: &'a mut Source<'_, '_>, totals: Totals, time: Time) -> Draft<'a> {
     let config = source.cx.config();
     let limits = (
         config.key_bytes_max,
@@ -146,7 +185,8 @@ pub(super) fn make(
     let mut summary = Summary { is_imported: true, ..cx.store.journal(id).state.summary.clone() };
     let index = cx.store.journal(id).applied().index;
     let swept = sweeps.then(|| sweep_page(cx, id, tools.tables)).flatten();
-    let mut source = Source::new(cx, id, Some(&mut *tools.tables));
+    let mut disk = Disk::new(tools.tables);
+    let mut source = Source::new(cx, id, Some(&mut disk));
     let mut draft = draft_on(&mut source, summary.totals, time);
     if let Some((page, through_ms)) = swept {
         let entries = &mut page.entries.iter().map(|(key, size)| (&key[RECORD_PREFIX_BYTES..], &size[..]));

@@ -5,7 +5,7 @@
 
 use super::asking::Asked;
 use super::expiring::time_of;
-use super::making::{Source, Tools, draft_on};
+use super::making::{Disk, Source, Tools, draft_on};
 use super::voting::judge;
 use super::{
     AfterPage, AfterRead, Asker, Journals, PART, Running, electorate, nudge, refusal_of, say, send,
@@ -16,7 +16,6 @@ use crate::base::{Bug, MemberId, Members, Micros, Order};
 use crate::data::calls::StepFacts;
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, RequestId, Requester};
 use crate::data::context::Context;
-use crate::data::io::Tables;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
 use crate::message::{Decline, Head, JournalWord as Word, OpId, RefusedWhy};
@@ -304,14 +303,8 @@ impl Journals {
             Reader::Peer(asker, _) | Reader::List(asker, ..) => decline(cx, asker, RefusedWhy::Overloaded),
         }
     }
-    /// Runs a read on the applied records. Without `tables` it has those read first that are not in memory.
-    fn run_reader(
-        &mut self,
-        cx: &mut Context,
-        id: JournalId,
-        reader: Reader,
-        tables: Option<&mut dyn Tables>,
-    ) {
+    /// Runs a read on the applied records. Without `disk` it has those read first that are not in memory.
+    fn run_reader(&mut self, cx: &mut Context, id: JournalId, reader: Reader, disk: Option<&mut Disk<'_>>) {
         if !cx.owns(id.partition) || cx.is_refilling() {
             return self.pass_on(cx, id, reader); // The records may have been dropped.
         }
@@ -331,16 +324,14 @@ impl Journals {
                 return cx.read_page(range, Paging::ByHash, self.pages[0].add(after));
             }
         };
-        let (time, totals, has_tables) =
-            (time_of(cx, id.partition), cx.store.journal(id).state.summary.totals, tables.is_some());
-        let mut source = Source::new(cx, id, tables.map(|tables| tables as &mut dyn Tables));
+        let (time, totals, has_disk) =
+            (time_of(cx, id.partition), cx.store.journal(id).state.summary.totals, disk.is_some());
+        let mut source = Source::new(cx, id, disk);
         let mut draft = draft_on(&mut source, totals, time);
         draft.only_reads = true;
         let (verdict, time_ms) = (transaction.run(&mut draft, None), draft.now_ms());
         match (verdict, reader) {
-            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_tables => {
-                self.load_for(cx, id, reader, true)
-            }
+            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_disk => self.load_for(cx, id, reader, true),
             (Verdict::Stopped(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable), reader) => {
                 self.pass_on(cx, id, reader)
             }
@@ -388,8 +379,9 @@ impl Journals {
         }
     }
     pub(super) fn run_loaded(&mut self, cx: &mut Context, id: JournalId, tools: &mut Tools<'_>) {
+        let mut disk = Disk::new(tools.tables);
         for reader in core::mem::take(&mut self.live.get_mut(id).reads.loaded) {
-            self.run_reader(cx, id, reader, Some(tools.tables));
+            self.run_reader(cx, id, reader, Some(&mut disk));
         }
     }
     pub(super) fn list_keys(
