@@ -46,6 +46,11 @@ fn a_copy_of_a_living_nodes_folder_is_refused_and_the_original_goes_on() {
         let here = status.nodes.iter().find(|node| node.name == "n2").ok_or("it is gone")?;
         if here.listen == listen && here.state == "up" { Ok(()) } else { Err(format!("{here:?}")) }
     });
+    // The members may know that the original has written since the copy was made. Then the copy is refilled first.
+    until(PATIENCE, "the copy serves", || match copy.client().ask(&["GET", "k7"]).unwrap() {
+        Reply::Error(refusal) if refusal.starts_with("TRYAGAIN") => Err(refusal),
+        reply => Ok(reply),
+    });
     assert_eq!(copy.client().ask(&["GET", "k7"]).unwrap(), Reply::bulk("v"));
     // Judged while nobody else uses its name: the original, refused below, hangs up in the midst of it.
     assert!(!copy.log().contains("peer 127.0.0.1"), "it quarrels with itself:\n{}", copy.log());
