@@ -105,7 +105,7 @@ impl Cluster {
         let dir = tempfile::tempdir().expect("a temporary folder");
         Cluster { nodes: Vec::new(), dir }
     }
-    /// Starts `count` nodes with the same flags and waits until all are members and ready.
+    /// Starts `count` nodes with the same flags and waits until all are members and ready. They join in any order.
     pub fn start(count: usize, flags: &[&str]) -> Cluster {
         let mut cluster = Cluster::empty();
         cluster.add(flags).spawn(&["--bootstrap"]);
@@ -115,6 +115,16 @@ impl Cluster {
             cluster.add(flags).spawn(&["--join", &seed]);
         }
         cluster.wait_whole();
+        cluster
+    }
+    /// The same, one node after the other, so that a node's member number is its index.
+    pub fn start_in_order(count: usize, flags: &[&str]) -> Cluster {
+        let mut cluster = Cluster::start(1, flags);
+        for index in 1..count {
+            cluster.add(flags);
+            cluster.spawn(index);
+            cluster.wait_whole();
+        }
         cluster
     }
     /// Starts one small node that keeps one copy of each key.

@@ -26,7 +26,7 @@ fn header<'a>(answer: &'a Answer, name: &str) -> Option<&'a str> {
 
 #[test]
 fn members_draw_the_same_cluster_and_name_who_reported_a_dead_one() {
-    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    let mut cluster = Cluster::start_in_order(3, &["--partitions", "64"]);
     let pictures: Vec<Value> = cluster.nodes.iter().map(|node| picture(node, "?node=1")).collect();
     for (index, seen) in pictures.iter().enumerate() {
         let drawn = &seen["cluster"];
@@ -158,7 +158,7 @@ fn only_pages_of_members_read_across_origins_and_only_what_changes_nothing() {
 
 #[test]
 fn a_key_is_drawn_with_its_copies_and_a_wrong_one_is_refused() {
-    let cluster = Cluster::start(3, &["--partitions", "64"]);
+    let cluster = Cluster::start_in_order(3, &["--partitions", "64"]);
     assert_eq!(cluster[0].client().ask(&["SET", "city:KR:Seoul", "9411260"]).unwrap(), Reply::ok());
     for node in &cluster.nodes {
         let (drawn, _) = until(PATIENCE, "all three hold it", || {
@@ -263,7 +263,7 @@ impl Heard {
 
 #[test]
 fn a_page_under_load_hears_whole_requests_and_misses_no_member() {
-    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    let mut cluster = Cluster::start_in_order(3, &["--partitions", "64"]);
     let mut heard: Vec<Heard> = cluster.nodes[..2].iter().map(Heard::begin).collect();
     let first = &heard[0].texts[0];
     assert_eq!((&first["node"], &first["me"]), (&json!("n1"), &json!(0)));
