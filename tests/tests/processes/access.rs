@@ -11,6 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use super::clocks::faketime;
 use super::stock_clients::{root, run};
 
 const PASSWORD: &str = "correct horse: battery";
@@ -260,8 +261,10 @@ fn clients_with_a_foreign_or_expired_certificate_are_refused_and_logged_once() {
         [("good", "ours", "+0d"), ("foreign", "theirs", "+0d"), ("old", "ours", "-2d")]
     {
         let line = format!("cert client {name} --certs {authority} --out . --days 1");
-        let made = run(Command::new("faketime").args(["-f", made]).arg(binary()), line);
-        assert!(made.status.success(), "{}", complaint(&made));
+        let program = binary();
+        let args: Vec<&str> =
+            ["-f", made, program.to_str().unwrap()].into_iter().chain(line.split(' ')).collect();
+        faketime(&args, folder.path());
     }
     let pings = |name: Option<&str>| {
         let shown =

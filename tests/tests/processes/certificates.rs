@@ -2,7 +2,7 @@
 
 use crate::access::certificates;
 use crate::backup::{done, refused, text};
-use crate::clocks::make_shiftable;
+use crate::clocks::{faketime, make_shiftable};
 use crate::journals::converse;
 use crate::stock_clients::run;
 use kvorum_tests::cluster::Cluster;
@@ -346,7 +346,7 @@ fn the_cert_command_signs_with_any_authority_and_spoils_no_folder() {
     let before = files();
     refused(&["cert", "node", "n1", "--certs", &bound, "--out", &live], "nothing was written");
     let expired = office.path("expired");
-    run("faketime", &["-f", "-4000d", text(&binary()), "cert", "ca", "--certs", &expired]);
+    faketime(&["-f", "-4000d", text(&binary()), "cert", "ca", "--certs", &expired], &office.0);
     refused(&["cert", "node", "n1", "--certs", &expired, "--out", &live], "the CA has expired");
     assert!(files() == before);
 

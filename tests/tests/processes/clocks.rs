@@ -5,15 +5,29 @@ use kvorum_tests::keys::{for_keys, until_all};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
+use std::path::Path;
 use std::process::Command;
 use std::time::SystemTime;
 
 const KEYS: usize = 200;
 
+/// Runs `faketime` in that folder, and returns what it printed. It names a semaphore after its process number and fails if a
+/// killed process has left one of that name, so it is tried again under another number.
+pub fn faketime(args: &[&str], folder: &Path) -> String {
+    loop {
+        let done =
+            Command::new("faketime").args(args).current_dir(folder).output().expect("faketime is installed");
+        let said = String::from_utf8_lossy(&done.stderr);
+        if !said.contains("_open: File exists") {
+            assert!(done.status.success(), "faketime {args:?}: {said}");
+            return String::from_utf8(done.stdout).unwrap();
+        }
+    }
+}
+
 /// From its next start on, the wall clock of the node can be shifted.
 pub fn make_shiftable(node: &mut Node) {
-    let printed = Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
-    let library = String::from_utf8(printed.expect("faketime is installed").stdout).unwrap();
+    let library = faketime(&["-m", "-f", "+0", "printenv", "LD_PRELOAD"], Path::new("."));
     let file = node.data.with_extension("clock");
     std::fs::write(&file, "+0\n").unwrap();
     node.variables.extend([
