@@ -1,4 +1,4 @@
-//! Merges the registers in which format 1 keeps strong keys. Nobody votes on them any more, but until a journal has imported them
+//! Merges the registers in which format 1 keeps strong keys. They take no more votes, but until a journal has imported them
 //! (`journal/importing.rs`) they move with their partition, and anti-entropy sends them.
 
 use super::context::{Ack, Context, Origin, refusal_of};
