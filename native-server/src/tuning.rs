@@ -18,6 +18,8 @@ pub struct Tunables {
     pub connections_max: u32,
     /// How long a request may take before it is answered as not done or in doubt.
     pub request_time_ms: u32,
+    /// The CPU time that a transaction may take.
+    pub transaction_time_ms: u32,
     /// Commands that take so long go into the slow log; -1 for none.
     pub slow_us: i64,
     /// Most entries of the slow log.
@@ -27,6 +29,8 @@ pub struct Tunables {
 }
 
 impl Tunables {
+    /// The range of `transaction_time_ms`.
+    pub const TRANSACTION_TIME_MS: RangeInclusive<i64> = 10..=60_000;
     /// The range of `request_time_ms`.
     pub const REQUEST_TIME_MS: RangeInclusive<i64> = 50..=60_000;
     /// The range of `slow_us`.
@@ -43,6 +47,7 @@ pub struct Tuning {
     values: Mutex<Tunables>,
     /// Derived from `values`, so that the data path takes no lock.
     request_time_us: AtomicU64,
+    transaction_time_us: AtomicU64,
     /// Derived likewise.
     slow_us: AtomicU64,
 }
@@ -50,8 +55,13 @@ pub struct Tuning {
 impl Tuning {
     /// The values at a start.
     pub fn new(values: Tunables, connections_limit: u32) -> Tuning {
-        let tuning =
-            Tuning { connections_limit, values: values.into(), request_time_us: 0.into(), slow_us: 0.into() };
+        let tuning = Tuning {
+            connections_limit,
+            values: values.into(),
+            request_time_us: 0.into(),
+            transaction_time_us: 0.into(),
+            slow_us: 0.into(),
+        };
         tuning.set(values);
         tuning
     }
@@ -74,6 +84,7 @@ impl Tuning {
             crate::log::set_level(new.log);
         }
         *values = Tunables { connections_max: new.connections_max.min(self.connections_limit), ..new };
+        self.transaction_time_us.store(u64::from(new.transaction_time_ms) * 1_000, Ordering::Relaxed);
         self.request_time_us.store(u64::from(new.request_time_ms) * 1_000, Ordering::Relaxed);
         self.slow_us.store(u64::try_from(new.slow_us).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
@@ -81,6 +92,11 @@ impl Tuning {
     #[inline]
     pub fn request_time(&self) -> Micros {
         Micros(self.request_time_us.load(Ordering::Relaxed))
+    }
+    /// The CPU time that a transaction may take.
+    #[inline]
+    pub fn transaction_time(&self) -> Micros {
+        Micros(self.transaction_time_us.load(Ordering::Relaxed))
     }
     /// From which time on a command is slow.
     #[inline]

@@ -142,6 +142,26 @@ bugs! {
     WaiterDoesNotPoll = "waiter-does-not-poll",
     /// A blocked client whose time is over drops the element of a pop that was under way.
     TimeoutDropsPop = "timeout-drops-pop",
+    /// A request is handed to the next owner because it is old, although its proposer answers.
+    OldRequestHandedOn = "old-request-handed-on",
+    /// A step is sent again by a timer, although the first copy is still under way.
+    ResentByTimer = "resent-by-timer",
+    /// A proposer that hears no majority keeps its requests, and prepares.
+    ProposesWithoutMajority = "proposes-without-majority",
+    /// A node whose disk hangs calls itself fit.
+    HungDiskOverlooked = "hung-disk-overlooked",
+    /// An owner takes a journal over although its proposer is at work.
+    WorkingProposerDisplaced = "working-proposer-displaced",
+    /// The request time counts work as well as silence.
+    RequestTimeCountsWork = "request-time-counts-work",
+    /// A start forgets that a step is applied in part.
+    PartlyAppliedStepForgotten = "partly-applied-step-forgotten",
+    /// A step does not carry large answers.
+    LargeAnswerNotStored = "large-answer-not-stored",
+    /// `WATCH` overlooks a key that came and went.
+    WatchOverlooksDeletion = "watch-overlooks-deletion",
+    /// A step that adds data goes to all voters at once, although a full one is needed.
+    FullVoterNotAskedFirst = "full-voter-not-asked-first",
     /// A journal imports the registers of its proposer only.
     OwnRegistersImported = "own-registers-imported",
     /// A proposer ends keys by its own clock.

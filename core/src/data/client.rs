@@ -3,7 +3,7 @@
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
-use crate::value::{Call, Command, Held, Kind, Response, Transaction, Version};
+use crate::value::{Call, Command, Held, Kind, Response, Stop, Transaction, Version};
 use crate::version::{ExpireWhen, Expiry, Stamp};
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -379,6 +379,10 @@ pub enum Refusal {
     CrossSlot,
     /// Not done: it is more than one step can hold.
     StepTooLarge,
+    /// Not done: it has used up its budget of so many milliseconds.
+    TooLong(u32),
+    /// Not done: its script needs more memory than a script may have.
+    ScriptOutOfMemory,
     /// Not done: the replies would have about so many bytes, which is more than the request allows.
     AnswerTooLarge(u32),
     /// Not done: the partition may have lost acknowledged writes, and no operator has accepted that.
@@ -403,6 +407,16 @@ pub enum Refusal {
 impl Refusal {
     /// All words of [`Refusal::code`], for those who count them.
     pub const CODES: [&'static str; 5] = ["TRYAGAIN", "CLUSTERDOWN", "NOQUORUM", "INDOUBT", "ERR"];
+    /// What a client hears of a transaction that has reached a limit, if it has. `time_max` was its budget.
+    pub fn of_limit(stop: Stop, time_max: Micros) -> Option<Refusal> {
+        match stop {
+            Stop::TooLarge => Some(Refusal::StepTooLarge),
+            Stop::AnswerTooLarge(bytes) => Some(Refusal::AnswerTooLarge(bytes)),
+            Stop::TooLong => Some(Refusal::TooLong(time_max.as_millis() as u32)),
+            Stop::OutOfMemory => Some(Refusal::ScriptOutOfMemory),
+            _ => None,
+        }
+    }
     /// The word before the message in RESP: what a client may do.
     pub fn code(&self) -> &'static str {
         match self {
@@ -499,8 +513,15 @@ impl Refusal {
             }
             Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
             Refusal::StepTooLarge | Refusal::AnswerTooLarge(_) => f.write_str(
-                "not done: a command, transaction or script on strong keys may send and write 16 MiB, read 256 MiB of large strings from disk, and answer with 64 MiB",
+                "not done: a command, transaction or script on strong keys may write 17 to 64 MiB (--step-max), and answer with 64 MiB",
             ),
+            Refusal::TooLong(time_ms) => write!(
+                f,
+                "not done: it took more than {time_ms} ms of CPU time; raise --transaction-time, or run CONFIG SET transaction-time"
+            ),
+            Refusal::ScriptOutOfMemory => {
+                f.write_str("not done: not enough memory for the script, which may take four times --step-max")
+            }
             Refusal::LossNotAccepted => f.write_str(
                 "not done: too many owners of the key have lost their data, so it may be out of date; see `kvorum node accept-loss`",
             ),

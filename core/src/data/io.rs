@@ -36,6 +36,14 @@ pub struct Config {
     pub collect_after: Option<Micros>,
     /// Most bytes of hints kept for others, and as many of steps.
     pub hint_bytes_max: u64,
+    /// The budget of each transaction of this node's clients. See [`super::Shard::set_transaction_time`].
+    pub transaction_time: Micros,
+    /// Most bytes of the changes of a step that this node makes.
+    pub step_bytes_max: u64,
+    /// A message about a journal with over four times so many bytes goes in pieces of this size.
+    pub piece_bytes: u32,
+    /// A step with more changes is applied in slices of so many.
+    pub slice_changes: u32,
     /// The engine's settings.
     pub engine: lsm::Options,
     /// Which bug is built in.

@@ -122,6 +122,11 @@ impl Shard {
     pub fn write_rate(&self) -> Option<u64> {
         self.cx.write_rate()
     }
+    /// Changes [`Config::transaction_time`] for later requests.
+    #[inline]
+    pub fn set_transaction_time(&mut self, time: Micros) {
+        self.cx.set_transaction_time(time);
+    }
     /// Frees the space of all that was deleted or overwritten so far: see [`lsm::Db::compact`].
     pub fn compact(&mut self) {
         self.cx.store.compact();

@@ -10,7 +10,7 @@ use super::world::{Event, World};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::{Audit, Op, Reply, Request, RequestId, call_from_script, read_cell, version_of};
 use crate::node::Input;
-use crate::value::{Call, Command, Draft, Interpreter, Item, Response, Script, Transaction, Version};
+use crate::value::{Call, Command, Draft, Interpreter, Item, Response, Script, Transaction, Watch};
 use alloc::{boxed::Box, format, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -84,9 +84,6 @@ impl Interpreter for Teller {
         }
         Ok(answer)
     }
-    fn is_turn_over(&self) -> bool {
-        false
-    }
 }
 
 impl Banks {
@@ -103,7 +100,7 @@ impl Banks {
         let transfer = Transfer { from, to, amount: self.random.between(1, 5) as i64 };
         (self.ledgers[bank].begin(transfer), transfer)
     }
-    fn multi(&mut self, bank: usize, watched: Option<(Version, usize)>) -> (Asked, Op) {
+    fn multi(&mut self, bank: usize, watched: Option<(Watch, usize)>) -> (Asked, Op) {
         let ((number, transfer), key) = (self.new_transfer(bank), key(bank, None));
         let (version, length) = watched.unzip();
         let mut transaction = Transaction::of(calls_of(bank, number, transfer).map(Command::from));
@@ -131,7 +128,8 @@ impl Banks {
             _ => {
                 let (number, Transfer { from, to, amount }) = self.new_transfer(bank);
                 let word = [[bank as u8, from as u8, to as u8, amount as u8], number.to_le_bytes()].concat();
-                let script = Script { keys: vec![key(bank, None)], words: vec![word.into()] };
+                let script =
+                    Script { keys: vec![key(bank, None)], words: vec![word.into()], ..Script::default() };
                 (
                     Asked::Transfer(number, None),
                     Op::Run(Transaction::of([Command::Script(script.into())]).into()),
@@ -182,7 +180,8 @@ impl World {
             (Asked::Watch, Reply::Read(read)) => {
                 let numbers = read.winner(0).and_then(|it| it.value()).cloned().unwrap_or_default();
                 let judged = ledger.on_read(&numbers, None, floor);
-                let watched = (read.cell.as_ref().map(version_of).unwrap_or_default(), numbers.len() / 4);
+                let watch = read.cell.as_ref().map(|cell| Watch::Present(version_of(cell)));
+                let watched = (watch.unwrap_or_default(), numbers.len() / 4);
                 let transfer = self.banks.multi(bank, Some(watched));
                 self.ask_bank(bank, transfer);
                 judged

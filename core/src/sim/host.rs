@@ -154,6 +154,15 @@ impl Host {
                     crate::ring::Mode::Strong => [0, 8 << 10, 64 << 20][(options.seed / 2 % 3) as usize],
                     _ => 64 << 20,
                 },
+                transaction_time: Micros::from_secs(5),
+                step_bytes_max: crate::value::STEP_BYTES_MIN,
+                // Small ones, so that ordinary steps go in pieces and slices. Not in an interactive simulation.
+                piece_bytes: options
+                    .events_max
+                    .map_or(64 << 10, |_| [256, 64 << 10][(options.seed / 6 % 2) as usize]),
+                slice_changes: options
+                    .events_max
+                    .map_or(4_096, |_| [2, 4_096, 8][(options.seed / 3 % 3) as usize]),
                 engine: engine.clone(),
                 sabotage: options.sabotage,
                 trace: true,

@@ -107,7 +107,17 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RegistersNotTransferred
         | Bug::RemovedKeyTakesAnything
         | Bug::RemovedRequestsForgotten
+        | Bug::PartlyAppliedStepForgotten
+        | Bug::WatchOverlooksDeletion
         | Bug::OwnRegistersImported => Checker::C1,
+        Bug::OldRequestHandedOn
+        | Bug::ResentByTimer
+        | Bug::ProposesWithoutMajority
+        | Bug::HungDiskOverlooked
+        | Bug::WorkingProposerDisplaced
+        | Bug::RequestTimeCountsWork
+        | Bug::LargeAnswerNotStored
+        | Bug::FullVoterNotAskedFirst => Checker::C12,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
         Bug::WaiterDoesNotPoll => Checker::C12,
     }

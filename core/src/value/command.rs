@@ -15,20 +15,23 @@ pub enum Command {
 }
 
 /// A call of a script. The core knows only its keys.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Script {
     /// The keys that it declares.
     pub keys: Vec<Bytes>,
-    /// For the interpreter: which script, for whom, with which arguments.
+    /// The hash of its text.
+    pub name: Bytes,
+    /// It is not encoded with the call: a request carries it once, and only if the proposer may lack it.
+    pub text: Bytes,
+    /// For the interpreter: for whom, and with which arguments.
     pub words: Vec<Bytes>,
 }
 
 /// Runs scripts. The driver of a shard lends it.
 pub trait Interpreter {
-    /// Runs a script, and returns its answer. With `Err` its changes are taken back.
+    /// Runs a script, and returns its answer. With `Err` its changes are taken back. It ends when the draft's budget does, and
+    /// notes that in the draft.
     fn run(&mut self, script: &Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes>;
-    /// Whether scripts have run for so long that the driver should do its other work first.
-    fn is_turn_over(&self) -> bool;
 }
 
 impl From<Call> for Command {
@@ -65,7 +68,7 @@ impl Command {
         ITEM_BYTES
             + match self {
                 Command::Call(call) => call.message_bytes(),
-                Command::Script(script) => of(&script.keys) + of(&script.words),
+                Command::Script(script) => script.name.len() as u64 + of(&script.keys) + of(&script.words),
             }
     }
     /// Whether it may change anything. A script always counts as that.
@@ -93,7 +96,8 @@ impl Command {
         match self {
             Command::Call(call) => call.encode(w),
             Command::Script(script) => {
-                [&script.keys, &script.words].into_iter().for_each(|words| encode_words(w, words))
+                w.bytes(&script.name);
+                [&script.keys, &script.words].into_iter().for_each(|words| encode_words(w, words));
             }
         }
     }
@@ -101,7 +105,10 @@ impl Command {
     pub fn decode(r: &mut Reader<'_>) -> Result<Command, DecodeError> {
         match r.u8()? {
             0 => Call::decode(r).map(Command::from),
-            1 => Ok(Command::Script(Box::new(Script { keys: decode_words(r)?, words: decode_words(r)? }))),
+            1 => {
+                let (name, keys, words) = (r.owned()?, decode_words(r)?, decode_words(r)?);
+                Ok(Command::Script(Box::new(Script { keys, name, text: Bytes::new(), words })))
+            }
             _ => Err(r.error("a call or a script")),
         }
     }

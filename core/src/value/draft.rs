@@ -6,7 +6,7 @@
 use super::layout::{
     End, Held, Kind, Totals, Version, element_record, end_in, end_record, hash_of, key_record,
 };
-use super::{ANSWER_BYTES_MAX, Entries, Gaps, MESSAGE_BYTES_MAX, Span, WriteSet};
+use super::{ANSWER_BYTES_MAX, Budget, Entries, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet};
 use crate::base::{BTreeMap, KeyspaceId, Random, Reader, Writer};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -16,8 +16,11 @@ use core::ops::Bound::{Excluded, Included};
 pub(super) const REMOVED_ONE_BY_ONE: u64 = 1_000;
 /// With more bytes, in the collection or in the step so far, a range is removed all the same.
 const ONE_BY_ONE_BYTES_MAX: u64 = 1 << 20;
-/// Most elements that a transaction may walk over. That takes a second or two, in which its thread does nothing else.
-const WALKED_COUNT_MAX: u64 = 5_000_000;
+/// What the lookup or the change of a record costs, and a scanned element, in units of the [`Budget`].
+const RECORD_UNITS: u64 = 5;
+const ELEMENT_UNITS: u64 = 2;
+/// So many copied bytes cost one unit.
+pub(super) const BYTES_IN_UNIT: usize = 1 << 10;
 /// A new end rewrites its key's record. For a longer value that needs room on the disk, as a new value does.
 const REWRITTEN_BYTES_MAX: usize = 16 << 10;
 
@@ -31,8 +34,12 @@ pub trait Records {
         *span = Span::default();
         Ok(Vec::new())
     }
-    /// The bytes of the large records for which it has waited on the disk so far.
-    fn disk_bytes(&self) -> u64 {
+    /// Whether a key of this hash may have been deleted after that step.
+    fn may_be_deleted(&mut self, _hash: u32, _since: Position) -> Result<bool, Stop> {
+        Ok(false)
+    }
+    /// Units for the reads of the disk since the last call.
+    fn take_units(&mut self) -> u64 {
         0
     }
 }
@@ -82,8 +89,10 @@ pub enum Stop {
     NotInMemory,
     /// It may only read, and has met a key that seems to have expired. Only a step can tell.
     NeedsStep,
-    /// It walks over more elements than a transaction may.
-    WalksTooFar,
+    /// Its [`Budget`] is used up.
+    TooLong,
+    /// Its script needs more memory than a script may have.
+    OutOfMemory,
     /// It has a command of a later version.
     UnknownCommand,
 }
@@ -196,8 +205,14 @@ pub struct Draft<'a> {
     /// With the changes: a script that pops in a loop need not walk over what it has popped.
     gaps: Gaps,
     random: Option<Random>,
-    /// Elements that the present transaction has walked over.
-    pub(super) walked_count: u64,
+    /// Set when no further transaction may be in this step.
+    pub ends_step: bool,
+    /// Of the last applied step, and of the step that these changes become.
+    pub positions: [Position; 2],
+    /// For the present transaction.
+    pub budget: Budget<'a>,
+    /// Most bytes of the changes of a transaction.
+    pub step_bytes_max: u64,
     /// The room that the present command has for its answer.
     pub(super) answer_bytes_max: u32,
     /// For commands that choose by chance.
@@ -230,7 +245,10 @@ impl<'a> Draft<'a> {
             stop: None,
             gaps: Gaps::default(),
             random: None,
-            walked_count: 0,
+            ends_step: false,
+            positions: Default::default(),
+            budget: Budget::new(None),
+            step_bytes_max: STEP_BYTES_MAX,
             answer_bytes_max: ANSWER_BYTES_MAX,
             seed: 0,
             version: Version::default(),
@@ -245,7 +263,17 @@ impl<'a> Draft<'a> {
     /// Lends one for reads of a value that has no record, such as the merged one of an available keyspace. Any other key is
     /// [`Stop::Unreadable`].
     pub fn on_one_key<T>(key: OnlyKey<'_>, time: Time, work: impl FnOnce(&mut Draft<'_>) -> T) -> T {
-        work(&mut Draft { only_key: Some(key), ..Draft::new(&mut NoRecords, Totals::default(), time) })
+        Draft::on_one_key_metered(key, time, None, work)
+    }
+    /// The same for work that may be long.
+    pub fn on_one_key_metered<T>(
+        key: OnlyKey<'_>,
+        time: Time,
+        meter: Option<&mut dyn Meter>,
+        work: impl FnOnce(&mut Draft<'_>) -> T,
+    ) -> T {
+        let (budget, records) = (Budget::new(meter.map(|meter| meter as &mut dyn Meter)), &mut NoRecords);
+        work(&mut Draft { only_key: Some(key), budget, ..Draft::new(records, Totals::default(), time) })
     }
     /// The changes since the last open [`Draft::begin`].
     pub fn latest(&self) -> &WriteSet {
@@ -269,9 +297,11 @@ impl<'a> Draft<'a> {
             self.gaps = Gaps::default();
         }
     }
-    /// See [`Records::disk_bytes`].
-    pub(super) fn disk_bytes(&self) -> u64 {
-        self.records.disk_bytes()
+    /// Counts work against the [`Budget`].
+    #[inline]
+    pub fn charge(&mut self, units: u64) -> Result<(), Stop> {
+        let charged = self.budget.charge(units);
+        self.note(charged)
     }
     /// The time that is told with answers.
     pub fn now_ms(&self) -> u64 {
@@ -282,7 +312,7 @@ impl<'a> Draft<'a> {
         self.note(self.time.agreed_ms.ok_or(Stop::NoTime))
     }
     /// Passes a result on, and remembers if it stops the transaction.
-    pub(super) fn note<T>(&mut self, result: Result<T, Stop>) -> Result<T, Stop> {
+    pub fn note<T>(&mut self, result: Result<T, Stop>) -> Result<T, Stop> {
         result.inspect_err(|stop| self.stop = Some(*stop))
     }
     /// Why a command was stopped since the last call.
@@ -313,6 +343,21 @@ impl<'a> Draft<'a> {
         }
         Ok(entry)
     }
+    /// The version of a key's record, expired or not.
+    pub(super) fn stored_version(&mut self, key: &[u8]) -> Result<Option<Version>, Stop> {
+        Ok(self.entry(key)?.live.map(|held| held.version))
+    }
+    /// Whether the changes delete a key, or have done so.
+    pub(super) fn has_deleted(&self, key: &[u8]) -> bool {
+        let record_key = key_record(hash_of(key), key);
+        self.earlier.iter().chain([&self.latest]).any(|set| set.get(&record_key) == Some(None))
+    }
+    /// See [`Records::may_be_deleted`].
+    pub(super) fn may_be_deleted(&mut self, hash: u32, since: Position) -> Result<bool, Stop> {
+        let may_be = self.records.may_be_deleted(hash, since)?;
+        let units = self.records.take_units();
+        self.charge(units).map(|()| may_be)
+    }
     /// A key with its value, expired or not.
     #[inline]
     fn entry<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
@@ -332,6 +377,8 @@ impl<'a> Draft<'a> {
     /// A record as it is with the changes.
     #[inline]
     pub(super) fn record(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
+        let units = self.records.take_units();
+        self.charge(RECORD_UNITS + units)?;
         let mut sets = core::iter::once(&self.latest).chain(self.earlier.iter().rev());
         sets.find_map(|set| set.get(record_key)).map_or_else(|| self.records.get(record_key), Ok)
     }
@@ -344,13 +391,14 @@ impl<'a> Draft<'a> {
         let is_over =
             |end| self.time.agreed_ms.is_some_and(|now| end <= now.min(self.time.removes_through_ms));
         let next = next.filter(|(.., ends_ms)| !ends_ms.is_some_and(is_over));
-        let version = self.version;
+        let (version, byte_count) = (self.version, next.as_ref().map_or(0, |(_, bytes, _)| bytes.len()));
+        self.charge(RECORD_UNITS + (byte_count / BYTES_IN_UNIT) as u64)?;
         self.version.index = version.index.wrapping_add(1);
         self.store(entry, next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version }))?;
         self.check_size()
     }
     fn check_size(&self) -> Result<(), Stop> {
-        if self.latest.bytes > MESSAGE_BYTES_MAX { Err(Stop::TooLarge) } else { Ok(()) }
+        if self.latest.bytes > self.step_bytes_max { Err(Stop::TooLarge) } else { Ok(()) }
     }
     /// Adds a key that is not there, with its version. The elements of a spread collection are the caller's to add.
     pub fn insert(&mut self, key: &[u8], held: Held) {
@@ -417,6 +465,7 @@ impl<'a> Draft<'a> {
         element: Option<Bytes>,
         freed_bytes: usize,
     ) -> Result<(), Stop> {
+        self.charge(RECORD_UNITS)?;
         if element.is_some() {
             self.gaps.on_put(&record_key);
         }
@@ -487,8 +536,8 @@ impl<'a> Draft<'a> {
             }
             Ok(entries)
         })?;
-        self.walked_count += entries.len() as u64;
-        if self.walked_count > WALKED_COUNT_MAX { Err(Stop::WalksTooFar) } else { Ok(entries) }
+        let units = self.records.take_units();
+        self.charge(RECORD_UNITS + units + ELEMENT_UNITS * entries.len() as u64).map(|()| entries)
     }
 
     /// Removes the keys that have expired by `through_ms`. `entries` are the first ones of the index, and `next` is the record key

@@ -5,6 +5,7 @@
 //!
 //! `value` knows no voters, no ballots and no disks, and it is told what time it is.
 
+mod budget;
 mod command;
 mod commands;
 mod content;
@@ -13,8 +14,10 @@ mod draft;
 mod layout;
 mod span;
 mod transaction;
+mod watch;
 mod write_set;
 
+pub use budget::{Budget, Meter};
 pub use command::{Command, Interpreter, Script};
 pub use commands::{
     Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, Response, Shape, Split,
@@ -29,6 +32,7 @@ pub use layout::{
 };
 pub use span::{Entries, Gaps, Span, after};
 pub use transaction::{Answers, Transaction, Verdict};
+pub use watch::{Position, Watch};
 pub use write_set::WriteSet;
 
 use draft::{Elements, Entry, REMOVED_ONE_BY_ONE};
@@ -36,10 +40,13 @@ use draft::{Elements, Entry, REMOVED_ONE_BY_ONE};
 /// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.
 pub const RECORD_MARK: u8 = 2;
 
-/// Most bytes of a request, or of the changes of a step: the largest value and a little more. The rest of a frame is for what the
-/// estimates leave out.
-pub const MESSAGE_BYTES_MAX: u64 = crate::version::CELL_VALUE_BYTES_MAX as u64 + (256 << 10);
-/// Most bytes of the answers of one transaction. They travel in parts.
+/// The lowest limit for the changes of a step: the largest value and a little more.
+pub const STEP_BYTES_MIN: u64 = crate::version::CELL_VALUE_BYTES_MAX as u64 + (1 << 20);
+/// The highest one.
+pub const STEP_BYTES_MAX: u64 = 64 << 20;
+/// Most bytes of a transaction in a message: 64 MiB of arguments, and what its commands add.
+pub const REQUEST_BYTES_MAX: u64 = 128 << 20;
+/// Most bytes of the answers of one transaction.
 pub const ANSWER_BYTES_MAX: u32 = 65 << 20;
 /// What a command or an answer takes beside its values, as a rule at most.
 const ITEM_BYTES: u64 = 40;

@@ -1,23 +1,16 @@
 //! Commands that take effect together or not at all, and what became of them.
 
-use super::{
-    ANSWER_BYTES_MAX, Call, Command, Draft, ITEM_BYTES, Interpreter, MESSAGE_BYTES_MAX, Response, Stop,
-    Version,
-};
+use super::{ANSWER_BYTES_MAX, Call, Command, Draft, ITEM_BYTES, Interpreter, Response, Script, Stop, Watch};
 use crate::base::{DecodeError, MemberId, Reader, Writer};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-/// Most bytes of large strings that the reads of a transaction may take from the disk. Its thread does nothing else meanwhile. Writes do
-/// not count, so that keys of any size can be deleted.
-const DISK_BYTES_MAX: u64 = 256 << 20;
-
 /// A command, a `MULTI` or a script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transaction {
-    /// Nothing is done unless these keys have these versions.
-    pub watched: Vec<(Bytes, Version)>,
+    /// Nothing is done if one of these keys has changed.
+    pub watched: Vec<(Bytes, Watch)>,
     /// In this order.
     pub commands: SmallVec<[Command; 1]>,
     /// Nothing is done if the responses are larger.
@@ -61,6 +54,12 @@ impl Transaction {
     pub fn calls(&self) -> impl Iterator<Item = &Arc<Call>> {
         self.commands.iter().filter_map(Command::call)
     }
+    /// Its calls of scripts.
+    pub fn scripts(&self) -> impl Iterator<Item = &Script> {
+        self.commands
+            .iter()
+            .filter_map(|it| if let Command::Script(script) = it { Some(&**script) } else { None })
+    }
     /// Its call, if it is no more than that.
     #[inline]
     pub fn only_call(&self) -> Option<&Arc<Call>> {
@@ -100,27 +99,20 @@ impl Transaction {
         draft: &mut Draft<'_>,
         mut interpreter: Option<&mut dyn Interpreter>,
     ) -> Result<Verdict, Stop> {
-        (draft.walked_count, draft.answer_bytes_max) = (0, self.answer_bytes_max);
-        for (key, version) in &self.watched {
-            if draft.find(key)?.version() != *version {
+        draft.answer_bytes_max = self.answer_bytes_max;
+        for (key, watch) in &self.watched {
+            if !watch.holds(draft, key)? {
                 return Ok(Verdict::Changed);
             }
         }
-        let (mut responses, mut bytes, mut disk_bytes) = (SmallVec::new(), 0, 0);
+        let (mut responses, mut bytes) = (SmallVec::new(), 0);
         for command in &self.commands {
-            if disk_bytes > DISK_BYTES_MAX {
-                return Err(Stop::TooLarge);
-            }
-            let is_counted = self.commands.len() > 1
-                && command.call().is_some_and(|call| call.definition.is_basic)
-                && !command.may_write();
-            let before = is_counted.then(|| draft.disk_bytes());
+            draft.charge(1)?;
             let response =
                 command.run(draft, interpreter.as_mut().map(|it| &mut **it as &mut dyn Interpreter))?;
-            disk_bytes += before.map_or(0, |before| draft.disk_bytes() - before);
             bytes += message_bytes(&response);
             responses.push(response);
-            if bytes > u64::from(ANSWER_BYTES_MAX) || draft.latest().bytes > MESSAGE_BYTES_MAX {
+            if bytes > u64::from(ANSWER_BYTES_MAX) || draft.latest().bytes > draft.step_bytes_max {
                 return Err(Stop::TooLarge);
             }
         }
@@ -133,9 +125,9 @@ impl Transaction {
     pub fn encode(&self, w: &mut Writer<'_>) {
         w.varint(u64::from(self.answer_bytes_max));
         w.varint(self.watched.len() as u64);
-        for (key, version) in &self.watched {
+        for (key, watch) in &self.watched {
             w.bytes(key);
-            version.encode(w);
+            watch.encode(w);
         }
         w.varint(self.commands.len() as u64);
         self.commands.iter().for_each(|command| command.encode(w));
@@ -143,8 +135,8 @@ impl Transaction {
     /// Reads what [`Transaction::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Transaction, DecodeError> {
         let (answer_bytes_max, mut watched, mut commands) = (r.varint_u32()?, Vec::new(), SmallVec::new());
-        for _ in 0..r.count(18)? {
-            watched.push((r.owned()?, Version::decode(r)?));
+        for _ in 0..r.count(2)? {
+            watched.push((r.owned()?, Watch::decode(r)?));
         }
         for _ in 0..r.count(3)? {
             commands.push(Command::decode(r)?);
@@ -154,15 +146,16 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 8] = [
+const STOPS: [Stop; 9] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
     Stop::Unreadable,
     Stop::NotInMemory,
     Stop::NeedsStep,
-    Stop::WalksTooFar,
+    Stop::TooLong,
     Stop::UnknownCommand,
+    Stop::OutOfMemory,
 ];
 const FIRST_STOP: u8 = 3;
 

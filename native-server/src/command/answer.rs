@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, to_hex};
 use kvorum_core::data::{Named, ReadReply, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Call, Item, Kind, Response, Version};
+use kvorum_core::value::{Call, Item, Kind, Response, Watch};
 use kvorum_core::version::{Cell, Sibling, encode_context};
 use std::sync::{Arc, OnceLock};
 
@@ -33,7 +33,7 @@ pub enum Answer {
     /// `KV.EXPLAIN`.
     Explained,
     /// `WATCH`: OK, and the version goes here.
-    Watched(Arc<OnceLock<Version>>),
+    Watched(Arc<OnceLock<Watch>>),
 }
 
 /// What `KV.GET` was asked.
@@ -148,9 +148,9 @@ pub fn run_on(call: &Call, read: &ReadReply, moment: Moment) -> Response {
 }
 
 /// Keeps the version that a `WATCH` has found. The first look counts, as in Redis.
-pub fn note_version(version: &OnceLock<Version>, response: &Response) {
+pub fn note_version(version: &OnceLock<Watch>, response: &Response) {
     if let Some(Item::Bulk(text)) = response.items().next() {
-        version.get_or_init(|| Version::parse(text).unwrap_or_default());
+        version.get_or_init(|| Watch::parse(text).unwrap_or_default());
     }
 }
 

@@ -4,7 +4,7 @@ use super::arguments::{CommandError, err, integer, is, syntax, unknown_subcomman
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::scope::Scope;
-use super::script::{Invocation, LocalRun, Scripts, check};
+use super::script::{COMPILED_BYTES_IN_PLACE, Invocation, LocalRun, Scripts, check, compilation_of};
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::task::{OneStep, Task};
@@ -23,6 +23,9 @@ pub fn plan(
 ) -> Result<Plan, CommandError> {
     let scripts = Scripts::of_process();
     if spec.verb == Verb::Script {
+        if is(args.get(1), "load") && args.len() == 3 {
+            return load(args.get(2), scripts, local_run(None, session, node, now_ms), out);
+        }
         scripts_command(spec, args, scripts, out)?;
         return Ok(Plan::Answered);
     }
@@ -52,11 +55,31 @@ pub fn plan(
     let call =
         call.with(args.from(3).iter().take(keys).map(Bytes::copy_from_slice).collect(), args.from(3 + keys));
     let has_journal = scope == Scope::Keyspace || (scope == Scope::Slot && keys > 0);
-    let local = (!has_journal).then(|| {
-        let user = session.login().map(|login| login.user.clone());
-        LocalRun::new(call.keys.first().cloned(), user, node.settings().channels.clone(), now_ms)
-    });
+    let local = (!has_journal).then(|| local_run(call.keys.first().cloned(), session, node, now_ms));
     Ok(Plan::Run(Task::of_step(OneStep::of(Command::Script(Box::new(call))).run_by(local))))
+}
+
+fn local_run(key: Option<Bytes>, session: &Session, node: &dyn NodeFacts, now_ms: u64) -> LocalRun {
+    let (user, settings) = (session.login().map(|login| login.user.clone()), node.settings());
+    LocalRun::new(key, user, (settings.channels.clone(), settings.step_bytes_max), now_ms)
+}
+
+/// `SCRIPT LOAD`. A long text may take seconds to compile, so a worker thread tells whether it is a script.
+fn load(
+    text: &[u8],
+    scripts: &Scripts,
+    local: LocalRun,
+    out: &mut Replies<'_>,
+) -> Result<Plan, CommandError> {
+    let script = scripts.load(text, false)?;
+    script.is_read_only()?;
+    if text.len() as u64 > COMPILED_BYTES_IN_PLACE {
+        let step = OneStep::of(Command::Script(Box::new(compilation_of(&script))));
+        return Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))));
+    }
+    check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
+    out.bulk(scripts.load(text, true)?.name.as_bytes());
+    Ok(Plan::Answered)
 }
 
 fn scripts_command(
@@ -66,12 +89,6 @@ fn scripts_command(
     out: &mut Replies<'_>,
 ) -> Result<(), CommandError> {
     match args.get(1) {
-        word if is(word, "load") && args.len() == 3 => {
-            let script = scripts.load(args.get(2), false)?;
-            script.is_read_only()?;
-            check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
-            out.bulk(scripts.load(args.get(2), true)?.name.as_bytes());
-        }
         word if is(word, "exists") && args.len() > 2 => {
             out.array(args.len() - 2);
             args.from(2).iter().for_each(|name| out.integer(i64::from(scripts.get(name).is_some())));

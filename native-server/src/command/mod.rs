@@ -69,7 +69,7 @@ pub use messages::encode_delivery;
 pub use node::{NodeFacts, NodeLoad, NodeSettings};
 pub use plan::Plan;
 pub use scope::is_strong;
-pub use script::Lua;
+pub use script::{CpuMeter, LocalJob, Lua};
 pub use session::{ReplyMode, Session};
 pub use slow_log::{SlowCommand, SlowLog, Summary};
 pub use table::{CommandId, Spec, Verb, find, specs};

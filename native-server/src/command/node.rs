@@ -37,6 +37,8 @@ pub struct NodeSettings {
     pub data_dir: String,
     /// Shards, each with a data thread. Fixed when the data folder is made.
     pub shard_count: u8,
+    /// Most bytes that a transaction may write.
+    pub step_bytes_max: u64,
     /// The settings that can change.
     pub tuning: Arc<Tuning>,
     /// Its slow commands.

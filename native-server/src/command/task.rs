@@ -278,6 +278,14 @@ impl Task {
             _ => false,
         }
     }
+    /// What a worker thread is to run in place of the next request of [`Task::pull`], if that is so.
+    pub fn job(&self) -> Option<super::script::LocalJob> {
+        match &self.kind {
+            TaskKind::Batch(batch) => batch.next_task()?.job(),
+            TaskKind::Step(step) => step.job(),
+            _ => None,
+        }
+    }
     /// Whether it has more to do without a reply, although [`Task::pull`] has asked nothing.
     pub fn can_continue(&self) -> bool {
         let may_ask = self.outstanding < WINDOW && self.refusal.is_none();

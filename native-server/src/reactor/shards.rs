@@ -203,7 +203,7 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
     fn perform(&mut self, driver: &mut ShardDriver) {
         let (now, access) = (self.cx.now, &self.cx.shared.settings.access);
         let users = |name: &[u8]| access.user(name);
-        let mut lua = Lua::new(&users, &self.cx.shared.settings.channels);
+        let mut lua = Lua { users: &users, channels: &self.cx.shared.settings.channels };
         loop {
             self.send_ready(driver);
             let Some(output) = driver.shard.poll() else { break };

@@ -11,6 +11,7 @@ use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, Start};
 use kvorum_core::message::Protocols;
 use kvorum_core::ring::{Durability, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN};
+use kvorum_core::value::{STEP_BYTES_MAX, STEP_BYTES_MIN};
 use kvorum_core::version::Resolve;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
@@ -107,6 +108,12 @@ pub struct ServerOptions {
     /// Milliseconds until a client is told that too few replicas have answered; keep it below the client's timeout
     #[arg(long, default_value_t = 900, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::REQUEST_TIME_MS))]
     pub request_time: u32,
+    /// Milliseconds of CPU time that a command, transaction or script on strong keys may take. Beyond that all of it is taken back
+    #[arg(long, default_value_t = 5_000, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::TRANSACTION_TIME_MS))]
+    pub transaction_time: u32,
+    /// Most bytes that a command, transaction or script on strong keys may write: 17M to 64M. By default a quarter of --memory
+    #[arg(long, value_parser = step_max, value_name = "BYTES")]
+    pub step_max: Option<u64>,
     /// Commands that take at least this many microseconds go into the slow log; -1 turns it off
     #[arg(long, default_value_t = 10_000, value_name = "MICROSECONDS", allow_negative_numbers = true,
         value_parser = clap::value_parser!(i64).range(Tunables::SLOW_US))]
@@ -218,6 +225,12 @@ fn at_least(bytes_min: u64, text: &str) -> Result<u64, String> {
     if bytes < bytes_min { Err(format!("must be at least {}M", bytes_min >> 20)) } else { Ok(bytes) }
 }
 
+/// `--step-max`.
+fn step_max(text: &str) -> Result<u64, String> {
+    let bytes = at_least(STEP_BYTES_MIN, text)?;
+    if bytes > STEP_BYTES_MAX { Err(format!("must be at most {}M", STEP_BYTES_MAX >> 20)) } else { Ok(bytes) }
+}
+
 /// `--zone`.
 fn zone(text: &str) -> Result<String, String> {
     let is_name = (1..=64).contains(&text.len()) && !text.chars().any(char::is_control);
@@ -252,6 +265,10 @@ impl ServerOptions {
     pub fn memory_bytes(&self) -> u64 {
         self.memory.unwrap_or_else(super::memory::default_bytes)
     }
+    /// `--step-max`, or its default. A step is in memory several times while it is decided.
+    pub fn step_bytes_max(&self) -> u64 {
+        self.step_max.unwrap_or_else(|| (self.memory_bytes() / 4).clamp(STEP_BYTES_MIN, STEP_BYTES_MAX))
+    }
     /// `--shards`, or its default: for a new data folder.
     pub fn shard_count(&self) -> u8 {
         self.shards.unwrap_or_else(|| super::shard_count::default_for(self.memory_bytes()))
@@ -262,6 +279,7 @@ impl ServerOptions {
             log: self.log,
             connections_max: self.max_connections,
             request_time_ms: self.request_time,
+            transaction_time_ms: self.transaction_time,
             slow_us: self.slowlog_log_slower_than,
             slow_count_max: self.slowlog_max_len,
             encodings: Default::default(),

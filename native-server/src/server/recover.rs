@@ -7,7 +7,7 @@ use crate::clock::Clock;
 use crate::command::local::new_lineage;
 use crate::disk::Disk;
 use clap::Args;
-use kvorum_core::base::{Kept, Sabotage, ShardIndex};
+use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Control, Founding};
 use kvorum_core::data::{Config, Input, Output, Shard, ToControl};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
@@ -166,6 +166,10 @@ fn open_shard<S: Storage>(
         cells_at_open: u32::MAX,
         checkpoint_from_bytes: None,
         hint_bytes_max: 0,
+        transaction_time: Micros(0),
+        step_bytes_max: 0,
+        piece_bytes: u32::MAX,
+        slice_changes: u32::MAX,
         engine: EngineOptions::default(),
         sabotage: Sabotage::NONE,
         trace: false,

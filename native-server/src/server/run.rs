@@ -298,6 +298,7 @@ fn settings(
         away_max: options.away_max.0,
         zone: options.zone.clone(),
         memory_bytes,
+        step_bytes_max: options.step_bytes_max(),
         budget: budget.into(),
         access,
         certificates,
@@ -356,6 +357,10 @@ fn open_shards(
             cells_at_open: CELLS_AT_OPEN / u32::from(data.shard_count),
             checkpoint_from_bytes: Some(CHECKPOINT_FROM_BYTES),
             hint_bytes_max: HINT_BYTES_MAX / shard_count,
+            transaction_time: shared.settings.tuning.transaction_time(),
+            step_bytes_max: shared.settings.step_bytes_max,
+            piece_bytes: 64 << 10,
+            slice_changes: 4_096,
             engine: EngineOptions {
                 memtable_bytes: memtable_bytes as u32,
                 row_bytes,

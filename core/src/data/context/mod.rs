@@ -97,6 +97,10 @@ impl Context {
     pub fn config(&self) -> &Config {
         &self.config
     }
+    #[inline]
+    pub fn set_transaction_time(&mut self, time: Micros) {
+        self.config.transaction_time = time;
+    }
     /// Whether this named bug is built in.
     #[inline]
     pub fn has_bug(&self, bug: Bug) -> bool {

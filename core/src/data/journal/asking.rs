@@ -14,7 +14,7 @@ use crate::data::client::{Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::message::{Ask, Decline, JournalWord as Word, OpId, RefusedWhy};
-use crate::value::{Answers, Effect, MESSAGE_BYTES_MAX, Transaction};
+use crate::value::{Answers, Effect, STEP_BYTES_MIN, Transaction};
 use crate::version::{Hlc, Stamp};
 use alloc::{collections::VecDeque, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -104,7 +104,7 @@ impl Request {
 impl Journals {
     /// A client changes keys, or reads them in a step.
     pub(super) fn queue(&mut self, cx: &mut Context, id: JournalId, asked: Asked) {
-        if asked.transaction.message_bytes() > MESSAGE_BYTES_MAX {
+        if asked.transaction.message_bytes() > STEP_BYTES_MIN {
             return cx.refuse(asked.client, Refusal::StepTooLarge);
         }
         let (line, deadline) = (&mut self.live.get_mut(id).line, asked.deadline);

@@ -10,7 +10,7 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
 use crate::message::{Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Draft, Entries, Interpreter, MESSAGE_BYTES_MAX, Records, Span, Stop, Time,
+    ANSWER_BYTES_MAX, Answers, Draft, Entries, Interpreter, Records, STEP_BYTES_MIN, Span, Stop, Time,
     Totals, Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
@@ -97,9 +97,6 @@ impl Records for Source<'_, '_> {
         let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
         self.cx.store.scan_elements(&mut self.cx.out, (self.id, disk.tables), span, reverse, limit)
     }
-    fn disk_bytes(&self) -> u64 {
-        self.disk.as_ref().map_or(0, |disk| disk.read_bytes)
-    }
 }
 
 /// A draft with the limits of this node.
@@ -117,6 +114,7 @@ pub(super) fn draft_on<'a>(source: &'a mut Source<'_, '_>, totals: Totals, time:
         ^ (counters.gets + counters.puts + counters.steps);
     let (keyspace, votes_needed) = (source.id.keyspace, source.cx.votes_needed(source.id.partition));
     let mut draft = Draft::new(source, totals, time);
+    draft.step_bytes_max = STEP_BYTES_MIN;
     (draft.seed, draft.keyspace, draft.votes_needed) = (seed, keyspace, votes_needed);
     (draft.key_bytes_max, draft.value_bytes_max, draft.has_all_keys) = limits;
     draft
@@ -202,7 +200,7 @@ pub(super) fn make(
         for transaction in request.ask.transactions.iter() {
             let is_first = all_answers.is_empty() && answers.verdicts.is_empty();
             let step_bytes = draft.latest().bytes;
-            if !is_first && (step_bytes.max(answer_bytes) >= FULL_BYTES || tools.interpreter.is_turn_over()) {
+            if !is_first && (step_bytes.max(answer_bytes) >= FULL_BYTES) {
                 break;
             }
             if config.is(Bug::VersionIsIndex) {
@@ -216,7 +214,7 @@ pub(super) fn make(
                 &mut answers,
             );
             let fits = !matches!(verdict, Verdict::Done(_))
-                || (step_bytes + draft.latest().bytes <= MESSAGE_BYTES_MAX
+                || (step_bytes + draft.latest().bytes <= STEP_BYTES_MIN
                     && answer_bytes + verdict.message_bytes() <= u64::from(ANSWER_BYTES_MAX));
             draft.end(fits && matches!(verdict, Verdict::Done(_)));
             if !fits {

@@ -65,6 +65,9 @@ use proposing::Proposer;
 use reading::{Forward, Load, Reads, Round};
 use waiting::Waiters;
 
+/// A transaction that takes longer on a data thread is taken back, and begun again as a job.
+pub const IN_PLACE_TIME: Micros = Micros::from_millis(5);
+
 const PART: PartId = PartId::Journal;
 
 /// What is in flight for one journal.
@@ -308,7 +311,7 @@ impl Journals {
     /// Makes the steps and runs the reads that are due, until scripts have used up the turn.
     pub fn make_steps(&mut self, cx: &mut Context, tools: &mut Tools<'_>) {
         while !self.is_yielding && !self.stepping.is_empty() {
-            if tools.interpreter.is_turn_over() {
+            if self.is_yielding {
                 self.is_yielding = true;
                 return cx.timers.set(cx.now().mono + Micros(1), Timer::Steps);
             }
@@ -517,19 +520,12 @@ fn nudge(cx: &mut Context, id: JournalId, through: u64) {
 
 /// What a client hears of a transaction that did nothing. `full`: the owners that have no space.
 fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Refusal {
-    match stop {
+    Refusal::of_limit(stop, cx.config().transaction_time).unwrap_or_else(|| match stop {
         Stop::NoTime => Refusal::ClocksDisagree(cx.names_of(&cx.partition(id.partition).owners)),
-        Stop::TooLarge => Refusal::StepTooLarge,
-        Stop::WalksTooFar => {
-            Refusal::Invalid("a command, transaction or script may walk over 5 million elements")
-        }
         Stop::UnknownCommand => Refusal::TryAgain(
             "an owner of the key does not know this command; finish the upgrade of the cluster",
         ),
-        Stop::AnswerTooLarge(bytes) => Refusal::AnswerTooLarge(bytes),
         Stop::DiskFull => cx.disk_full(full),
-        Stop::Unreadable | Stop::NotInMemory | Stop::NeedsStep => {
-            Refusal::Storage("an owner cannot read the key from its disk".into())
-        }
-    }
+        _ => Refusal::Storage("an owner cannot read the key from its disk".into()),
+    })
 }

@@ -23,7 +23,7 @@ use crate::data::timers::transfer_time;
 use crate::lsm;
 use crate::message::{Ask, Ballot, Decline, JournalWord as Word, OpId, RefusedWhy, Step, StepId, Votes};
 use crate::quorum::Electorate;
-use crate::value::{Command, MESSAGE_BYTES_MAX, Transaction};
+use crate::value::{Command, STEP_BYTES_MIN, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -371,8 +371,7 @@ impl Journals {
         }
     }
     fn answer(&mut self, cx: &mut Context, waiting: &Waiting, answers: &Bytes) {
-        let part_bytes =
-            if waiting.asker.from == cx.me() { answers.len() } else { MESSAGE_BYTES_MAX as usize };
+        let part_bytes = if waiting.asker.from == cx.me() { answers.len() } else { STEP_BYTES_MIN as usize };
         for offset in (0..answers.len()).step_by(part_bytes.max(1)) {
             let (attempt, bytes) =
                 (waiting.ask.attempt, answers.slice(offset..answers.len().min(offset + part_bytes)));

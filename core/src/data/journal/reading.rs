@@ -21,8 +21,7 @@ use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
 use crate::message::{Decline, Head, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::value::{
-    Answers, BEHIND_KEYS, Held, Kind, MESSAGE_BYTES_MAX, Stop, Transaction, Verdict, hash_of, key_in,
-    key_record,
+    Answers, BEHIND_KEYS, Held, Kind, STEP_BYTES_MIN, Stop, Transaction, Verdict, hash_of, key_in, key_record,
 };
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -124,7 +123,7 @@ impl Journals {
         if judge(cx, id, cx.partition(id.partition).since).is_ok() && !cx.is_refilling() && !is_copying {
             return self.add_reader(id, Reader::Client(asked));
         }
-        if asked.transaction.message_bytes() > MESSAGE_BYTES_MAX {
+        if asked.transaction.message_bytes() > STEP_BYTES_MIN {
             return cx.refuse(asked.client, Refusal::StepTooLarge);
         }
         let deadline = asked.deadline;
@@ -338,7 +337,7 @@ impl Journals {
             (verdict, Reader::Client(asked)) => {
                 self.reply_when_safe(cx, id, asked, verdict, StepFacts::of_read(time_ms))
             }
-            (verdict, Reader::Peer(asker, _)) if verdict.message_bytes() <= MESSAGE_BYTES_MAX => {
+            (verdict, Reader::Peer(asker, _)) if verdict.message_bytes() <= STEP_BYTES_MIN => {
                 let bytes = Answers { time_ms, verdicts: alloc::vec![verdict], full: Vec::new() }.to_bytes();
                 self.say_when_safe(
                     cx,

@@ -4,7 +4,7 @@ use super::*;
 use crate::base::{Random, Reader, Writer};
 use crate::message::DataMessage;
 use crate::value::{
-    Answers, Call, Command, Item, Kind, Response, Script, Span, Stop, Verdict, Version, WriteSet,
+    Answers, Call, Command, Item, Kind, Response, Script, Span, Stop, Verdict, Version, Watch, WriteSet,
 };
 use alloc::vec;
 
@@ -15,11 +15,16 @@ fn text(text: &'static str) -> Bytes {
 fn transaction() -> Transaction {
     let commands = vec![
         Call::of("mget", &[b"a", b""]).into(),
-        Command::Script(Box::new(Script { keys: vec![text("a")], words: vec![text("return 1")] })),
+        Command::Script(Box::new(Script {
+            keys: vec![text("a")],
+            name: text("e0"),
+            words: vec![text("1")],
+            ..Script::default()
+        })),
         Call::of("rpush", &[b"a", b""]).into(),
     ];
     Transaction {
-        watched: vec![(text("a"), Version::default())],
+        watched: vec![(text("a"), Watch::Present(Version::default()))],
         commands: commands.into(),
         answer_bytes_max: 9,
     }

@@ -10,7 +10,7 @@ use super::response::Item;
 use super::run::{Args, Done, Fail, Run, SYNTAX};
 use super::string::Setting;
 use crate::base::{Reader, Writer, from_hex, to_hex};
-use crate::value::{Kind, Version};
+use crate::value::{Kind, Version, Watch};
 use alloc::{format, string::String, vec::Vec};
 
 pub(super) const COMMANDS: &[Definition] = &basic([
@@ -135,10 +135,11 @@ fn compare_and_set(run: &mut Run<'_, '_>) -> Done {
     run.out.push(Item::Ok)
 }
 
-/// For `WATCH`: the version of a key of any type.
+/// For `WATCH`: the [`Watch`] of a key of any type.
 fn version(run: &mut Run<'_, '_>) -> Done {
-    let version = run.draft.find(run.args.get(0))?.version();
-    run.out.bulk(version_text(version).as_bytes())
+    let mut bytes = Vec::new();
+    Watch::of(run.draft, run.args.get(0))?.encode(&mut Writer(&mut bytes));
+    run.out.bulk(&bytes)
 }
 
 /// For `RENAME` across slots: deletes a key if it has this version. Answers whether the key is gone.

@@ -6,7 +6,7 @@ use super::{Available, Call, Definition, Effect, Response, TABLES};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
 use crate::value::{
     Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Held, Kind, REMOVED_ONE_BY_ONE, Records, Span, Stop, Time,
-    Totals, Transaction, Verdict, Version, WriteSet, element_in, key_in,
+    Totals, Version, WriteSet, element_in, key_in,
 };
 use crate::version::{ExpireWhen, Expiry};
 use alloc::string::{String, ToString};
@@ -455,30 +455,6 @@ fn an_end_that_does_not_fit_is_refused() {
     ] {
         assert!(put(line).is_err(), "{line}");
     }
-}
-
-#[test]
-fn the_reads_of_a_transaction_take_a_bounded_amount_from_the_disk_and_deletions_any() {
-    /// Each lookup counts as 16 MiB.
-    struct Slow(u64);
-    impl Records for Slow {
-        fn get(&mut self, _: &[u8]) -> Result<Option<Bytes>, Stop> {
-            self.0 += 16 << 20;
-            Ok(None)
-        }
-        fn disk_bytes(&self) -> u64 {
-            self.0
-        }
-    }
-    let is_done = |line, count| {
-        let transaction = Transaction::of((0..count).map(|_| command_of(line)));
-        let verdict = transaction.run(&mut Draft::new(&mut Slow(0), Totals::default(), Time::UNKNOWN), None);
-        verdict != Verdict::Stopped(Stop::TooLarge)
-    };
-    assert_eq!(
-        [is_done("strlen k", 16), is_done("strlen k", 18), is_done("del k", 100)],
-        [true, false, true]
-    );
 }
 
 /// Hex digits, with `78*3` for three bytes `78` if there are many.

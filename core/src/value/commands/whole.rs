@@ -9,7 +9,7 @@ use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX};
 use super::{named, sorted_set, stream};
 use crate::base::Writer;
-use crate::value::{Draft, Held, Kind, MESSAGE_BYTES_MAX, Span, Stop};
+use crate::value::{Draft, Held, Kind, Span, Stop};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -35,7 +35,7 @@ pub(super) fn copy_of(draft: &mut Draft<'_>, key: &[u8]) -> Result<Option<Held>,
     else {
         return Ok(entry.live);
     };
-    if shape.bytes > 2 * MESSAGE_BYTES_MAX {
+    if shape.bytes > 2 * draft.step_bytes_max {
         return Err(Stop::TooLarge);
     }
     let mut walk =
@@ -44,7 +44,7 @@ pub(super) fn copy_of(draft: &mut Draft<'_>, key: &[u8]) -> Result<Option<Held>,
     while let Some((key, element)) = walk.next(draft).map_err(stop_of)? {
         Writer(&mut inline).bytes(&key);
         Writer(&mut inline).bytes(&element);
-        if inline.len() as u64 > MESSAGE_BYTES_MAX {
+        if inline.len() as u64 > draft.step_bytes_max {
             return Err(Stop::TooLarge);
         }
     }

@@ -65,8 +65,10 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
         ("save", String::new()),
         ("slowlog-log-slower-than", tuned.slow_us.to_string()),
         ("slowlog-max-len", tuned.slow_count_max.to_string()),
+        ("step-max", settings.step_bytes_max.to_string()),
         ("tcp-keepalive", crate::keepalive::KEEPALIVE_SECONDS.to_string()),
         ("timeout", "0".into()),
+        ("transaction-time", tuned.transaction_time_ms.to_string()),
     ];
     own.into_iter().chain(encodings).collect()
 }
@@ -150,6 +152,7 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                 }
                 "maxclients" => tuned.connections_max = number(1..=tuning.connections_limit.into())? as u32,
                 "request-time" => tuned.request_time_ms = number(Tunables::REQUEST_TIME_MS)? as u32,
+                "transaction-time" => tuned.transaction_time_ms = number(Tunables::TRANSACTION_TIME_MS)? as u32,
                 "slowlog-log-slower-than" => tuned.slow_us = number(Tunables::SLOW_US)?,
                 "slowlog-max-len" => tuned.slow_count_max = number(Tunables::SLOW_COUNT)? as u32,
                 "notify-keyspace-events" => return Err(failed("Kvorum sends no keyspace notifications")),

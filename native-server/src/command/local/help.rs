@@ -145,7 +145,7 @@ const CONFIG: &[&str] = &[
     "GET <pattern>",
     "    Return parameters matching the glob-like <pattern> and their values.",
     "SET <directive> <value>",
-    "    Change loglevel, maxclients, request-time or slowlog-* on this node, until its next start.",
+    "    Change loglevel, maxclients, request-time, transaction-time or slowlog-* on this node, until its next start.",
     "RESETSTAT",
     "    Reset statistics reported by the INFO command.",
 ];

@@ -1,8 +1,8 @@
 //! The interpreter that the server lends to its shards: runs a call of a script, and carries out the commands of that on a draft.
 
-use super::limits::{LATE, MEMORY_MAX, TIME_MAX};
+use super::limits::{MEMORY_MAX, interrupt};
 use super::value::Value;
-use super::{Script, lua};
+use super::{Script, Scripts, lua};
 use crate::access::User;
 use crate::command::arguments::{CommandError, err, is};
 use crate::command::description::unsupported;
@@ -13,14 +13,14 @@ use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::data::{Refusal, call_from_script};
-use kvorum_core::value::{self, Call, Command, Draft, Interpreter, Item, Response};
+use kvorum_core::value::{self, Call, Command, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// No transaction begins in a turn in which scripts have run for so long.
-const TURN_TIME_MAX: Duration = Duration::from_millis(5);
-/// No script begins then, so this limits the scripts of one `MULTI` together.
-const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(1_000);
+/// A script may take so many times the memory of the changes of a step.
+const MEMORY_STEPS: usize = 4;
+/// Compiling cannot be interrupted, so it is charged beforehand: a text of over 64 KiB is not compiled on a data thread.
+pub const COMPILED_BYTES_IN_PLACE: u64 = 64 << 10;
 
 /// Most bytes of the messages of one script.
 const PUBLISHED_BYTES_MAX: usize = 32 << 20;
@@ -31,6 +31,7 @@ const UNDECLARED: &str = "ERR Script attempted to access a non local key: a scri
 const IS_READ_ONLY: u8 = 1;
 const SPEAKS_RESP3: u8 = 2;
 const IS_RESTRICTED: u8 = 4;
+const ONLY_COMPILES: u8 = 8;
 
 /// What a call of a script says beside its keys. On the wire: add, never change.
 #[derive(Debug)]
@@ -52,87 +53,108 @@ impl Invocation<'_> {
         let flags = flag(self.is_read_only, IS_READ_ONLY)
             | flag(self.protocol == Protocol::V3, SPEAKS_RESP3)
             | flag(self.user.is_some(), IS_RESTRICTED);
-        let head = [&[flags], self.script.name.as_bytes(), self.user.unwrap_or_default().as_bytes()].concat();
-        let words = [head.into(), self.script.text.clone()]
-            .into_iter()
-            .chain(arguments.iter().map(Bytes::copy_from_slice));
-        value::Script { keys, words: words.collect() }
+        let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
+        let words = [head.into()].into_iter().chain(arguments.iter().map(Bytes::copy_from_slice));
+        call_of(self.script, keys, words.collect())
     }
+}
+
+fn call_of(script: &Script, keys: Vec<Bytes>, words: Vec<Bytes>) -> value::Script {
+    value::Script {
+        keys,
+        name: Bytes::copy_from_slice(script.name.as_bytes()),
+        text: script.text.clone(),
+        words,
+    }
+}
+
+/// `SCRIPT LOAD` as a call: it compiles the script, keeps it, and answers with its name.
+pub fn compilation_of(script: &Script) -> value::Script {
+    call_of(script, Vec::new(), vec![Bytes::from_static(&[ONLY_COMPILES])])
 }
 
 /// Whether a command is a script that names `PUBLISH` or `SPUBLISH`, in its text or in an argument.
 pub fn may_publish(command: &Command) -> bool {
     let names_it = |word: &Bytes| word.windows(7).any(|part| is(part, "publish"));
-    matches!(command, Command::Script(script) if script.words.iter().any(names_it))
+    matches!(command, Command::Script(script) if script.words.iter().chain([&script.text]).any(names_it))
 }
 
-/// Lua, for one turn of a data thread.
+/// Lua, on the thread that calls it.
 pub struct Lua<'a> {
     /// Finds a user by its name.
-    users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
-    channels: &'a Channels,
-    time: Duration,
+    pub users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
+    /// For the number of a message's receivers.
+    pub channels: &'a Channels,
 }
 
-impl<'a> Lua<'a> {
-    /// One that has run nothing yet.
-    pub fn new(users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>, channels: &'a Channels) -> Lua<'a> {
-        Lua { users, channels, time: Duration::ZERO }
-    }
-    /// Also returns whether the script was stopped.
+impl Lua<'_> {
+    /// Also returns whether the script's changes are kept.
     fn answer(
         &self,
         call: &value::Script,
+        (flags, user): (u8, &[u8]),
         draft: &mut Draft<'_>,
         publications: &mut Vec<Publication>,
-    ) -> Option<(Value, bool)> {
-        let [head, text, arguments @ ..] = &call.words[..] else { return None };
-        let (&[flags, ref name @ ..], user) = head.split_first_chunk::<41>()?;
-        let stopped = |why: String| Some((Value::Error(why.into_bytes()), true));
-        if self.time >= TRANSACTION_TIME_MAX {
-            return stopped(format!("ERR {LATE}"));
-        }
+    ) -> Result<(Value, bool), Stop> {
+        let refused = |why: &str| Ok((Value::Error(why.into()), false));
         let user = match (flags & IS_RESTRICTED != 0).then(|| (self.users)(user)) {
-            Some(None) => return stopped("NOPERM the user of the script does not exist any more".into()),
+            Some(None) => return refused("NOPERM the user of the script does not exist any more"),
             user => user.flatten(),
         };
-        let script = Script { name: String::from_utf8_lossy(name).into_owned(), text: text.clone() };
+        let script =
+            Script { name: String::from_utf8_lossy(&call.name).into_owned(), text: call.text.clone() };
+        if call.text.len() as u64 > COMPILED_BYTES_IN_PLACE && !lua::is_compiled(&script) {
+            draft.charge(call.text.len() as u64)?;
+        }
+        let arguments = call.words.get(1..).unwrap_or_default();
+        draft.charge(call.keys.iter().chain(arguments).map(|word| units_of(word.len())).sum())?;
+        let limits = lua::Limits {
+            time: Duration::from_micros(draft.budget.left().0),
+            memory_bytes: MEMORY_STEPS * draft.step_bytes_max as usize,
+        };
+        if flags & ONLY_COMPILES != 0 {
+            let loaded = lua::check(&script).and_then(|()| {
+                Scripts::of_process()
+                    .load(&script.text, true)
+                    .map_err(|error| format!("ERR {}", error.message))
+            });
+            return loaded.map_or_else(|why| refused(&why), |_| Ok((Value::Bulk(call.name.to_vec()), true)));
+        }
         let mut commands = Commands {
             call,
             draft,
             is_read_only: flags & IS_READ_ONLY != 0,
             user,
             has_used_other_key: false,
+            stop: None,
             channels: self.channels,
             publications,
             published_bytes: 0,
         };
-        let (answer, is_stopped) =
-            lua::run(&script, &call.keys, arguments, &mut |words| commands.answer(words));
-        if commands.has_used_other_key { stopped(UNDECLARED.into()) } else { Some((answer, is_stopped)) }
+        let answer = lua::run(&script, (&call.keys, arguments), limits, &mut |words| commands.answer(words));
+        let answer = commands.stop.map_or(answer, Err)?;
+        if commands.has_used_other_key { refused(UNDECLARED) } else { Ok((answer, true)) }
     }
 }
 
+/// What it costs to hand so many bytes to Lua.
+fn units_of(bytes: usize) -> u64 {
+    1 + bytes as u64 / 64
+}
+
 impl Interpreter for Lua<'_> {
-    /// A script that ends with an error keeps what it has written, as in Redis. One that is stopped does not.
+    /// A script that ends with an error keeps what it has written, as in Redis. One that reaches a limit stops its transaction.
     fn run(&mut self, call: &value::Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
-        let began = Instant::now();
-        let unknown = || (Value::Error(b"ERR the call of the script is not understood".to_vec()), true);
-        let mut publications = Vec::new();
-        let (answer, is_stopped) = self.answer(call, draft, &mut publications).unwrap_or_else(unknown);
-        let is_resp3 =
-            call.words.first().and_then(|head| head.first()).is_some_and(|flags| flags & SPEAKS_RESP3 != 0);
-        let mut bytes = Vec::new();
-        if !is_stopped {
+        let (&flags, user) = call.words.first().and_then(|head| head.split_first()).unwrap_or((&0, &[]));
+        let (mut publications, mut bytes) = (Vec::new(), Vec::new());
+        let answer = self.answer(call, (flags, user), draft, &mut publications);
+        let (answer, is_kept) = draft.note(answer).map_err(|_| Bytes::new())?;
+        if is_kept {
             begin_answer(&publications, &mut bytes);
         }
-        answer.encode(&mut Replies::new(&mut bytes, if is_resp3 { Protocol::V3 } else { Protocol::V2 }));
-        // What is beyond the limit of CPU time was a pause of the process.
-        self.time += began.elapsed().min(TIME_MAX);
-        if is_stopped { Err(bytes.into()) } else { Ok(bytes.into()) }
-    }
-    fn is_turn_over(&self) -> bool {
-        self.time >= TURN_TIME_MAX
+        let protocol = if flags & SPEAKS_RESP3 != 0 { Protocol::V3 } else { Protocol::V2 };
+        answer.encode(&mut Replies::new(&mut bytes, protocol));
+        if is_kept { Ok(bytes.into()) } else { Err(bytes.into()) }
     }
 }
 
@@ -142,18 +164,23 @@ struct Commands<'a, 'd> {
     is_read_only: bool,
     user: Option<Arc<User>>,
     has_used_other_key: bool,
+    /// Why the transaction does nothing.
+    stop: Option<Stop>,
     channels: &'a Channels,
     /// They go out when the step is done.
     publications: &'a mut Vec<Publication>,
     published_bytes: usize,
 }
 
-/// Whatever the script makes of this error, its transaction does nothing.
-fn stopped<T>(_: T) -> CommandError {
-    err("the script was stopped")
-}
-
 impl Commands<'_, '_> {
+    /// Passes a result on. A stop ends the script, which cannot catch that.
+    fn unless_stopped<T>(&mut self, result: Result<T, Stop>) -> Result<T, CommandError> {
+        result.map_err(|stop| {
+            self.stop.get_or_insert(stop);
+            interrupt();
+            err("the script was stopped")
+        })
+    }
     /// Carries out a `redis.call`. It has at least one word.
     fn answer(&mut self, words: Vec<Bytes>) -> Response {
         self.run(words).unwrap_or_else(|error| Response::error(&format!("{} {}", error.code, error.message)))
@@ -181,7 +208,8 @@ impl Commands<'_, '_> {
         match (spec.verb, &words[1..]) {
             _ if publishes => self.publish(spec, args().as_args()),
             (Verb::Time, _) => {
-                let now_ms = self.draft.agreed_ms().map_err(stopped)?;
+                let now_ms = self.draft.agreed_ms();
+                let now_ms = self.unless_stopped(now_ms)?;
                 let [seconds, micros] =
                     [now_ms / 1_000, now_ms % 1_000 * 1_000].map(|number| number.to_string());
                 Ok(Response::of(&[
@@ -199,10 +227,13 @@ impl Commands<'_, '_> {
         }
     }
     fn call(&mut self, call: Call) -> Result<Response, CommandError> {
-        match call_from_script(self.call, self.draft, call).map_err(stopped)? {
-            Ok(response) if response.byte_count() > MEMORY_MAX => {
-                Err(err("the values total more than 64 MiB: not enough memory"))
+        let done = call_from_script(self.call, self.draft, call).and_then(|done| {
+            match done.as_ref().map_or(0, Response::byte_count) {
+                bytes if bytes > MEMORY_MAX => Err(Stop::TooLarge),
+                bytes => self.draft.charge(units_of(bytes)).map(|()| done),
             }
+        });
+        match self.unless_stopped(done)? {
             Ok(response) => Ok(response),
             Err(Refusal::CrossSlot) => {
                 self.has_used_other_key = true;

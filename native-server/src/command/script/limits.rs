@@ -1,14 +1,14 @@
-//! How much CPU time and memory the script of this thread may take.
+//! Measures the CPU time of transactions, and holds the script of this thread to its limits.
 //!
 //! The limit is CPU time, so that a script does not fail because its process was paused or throttled.
 
+use kvorum_core::base::Micros;
+use kvorum_core::value::Meter;
 use rustix::time::{ClockId, clock_gettime};
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-/// Most CPU time of a run. Other clients of the thread wait meanwhile.
-pub const TIME_MAX: Duration = Duration::from_millis(200);
-/// Most memory of a Lua state.
+/// Most bytes of one value of a script, and the least memory that its Lua state may take.
 pub const MEMORY_MAX: usize = 64 << 20;
 pub const LATE: &str = "the script took too long";
 
@@ -28,12 +28,47 @@ fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }
 
-/// Runs `work` under the time limit.
-pub fn limited<T>(work: impl FnOnce() -> T) -> T {
-    DEADLINE.set(Some(Deadline { cpu_time: cpu_time() + TIME_MAX, earliest: Instant::now() + TIME_MAX }));
-    let result = work();
+/// The CPU time of the calling thread since it was made.
+pub struct CpuMeter {
+    began: Duration,
+    /// The last reading of the CPU clock, and when that was. For a millisecond after it, the monotonic clock stands in.
+    reading: (Duration, Instant),
+    counts_charges: bool,
+}
+
+impl CpuMeter {
+    /// For a worker thread.
+    pub fn for_job() -> CpuMeter {
+        CpuMeter { began: cpu_time(), reading: (Duration::ZERO, Instant::now()), counts_charges: false }
+    }
+    /// For a data thread. What was charged counts too, so large work is refused there before it is done.
+    pub fn in_place() -> CpuMeter {
+        CpuMeter { counts_charges: true, ..CpuMeter::for_job() }
+    }
+}
+
+impl Meter for CpuMeter {
+    fn time(&mut self, charged: Micros) -> Micros {
+        let mut passed = self.reading.1.elapsed();
+        if passed >= Duration::from_millis(1) {
+            (self.reading, passed) = ((cpu_time() - self.began, Instant::now()), Duration::ZERO);
+        }
+        let used = Micros((self.reading.0 + passed).as_micros() as u64);
+        if self.counts_charges { used.max(charged) } else { used }
+    }
+}
+
+/// Runs `work` under a time limit. Also returns whether that was reached.
+pub fn limited<T>(time_max: Duration, work: impl FnOnce() -> T) -> (T, bool) {
+    DEADLINE.set(Some(Deadline { cpu_time: cpu_time() + time_max, earliest: Instant::now() + time_max }));
+    let ended = (work(), is_late());
     DEADLINE.set(None);
-    result
+    ended
+}
+
+/// Ends the time of the running script.
+pub fn interrupt() {
+    DEADLINE.set(DEADLINE.get().map(|_| Deadline { cpu_time: Duration::ZERO, earliest: Instant::now() }));
 }
 
 /// Whether the time of the running script is over.
@@ -60,13 +95,13 @@ mod tests {
 
     #[test]
     fn time_without_the_processor_does_not_count() {
-        limited(|| {
-            std::thread::sleep(TIME_MAX + Duration::from_millis(20));
+        let time_max = Duration::from_millis(50);
+        let ((), was_late) = limited(time_max, || {
+            std::thread::sleep(time_max + Duration::from_millis(20));
             assert!(!is_late());
             let began = cpu_time();
-            while cpu_time() < began + TIME_MAX {}
-            assert!(is_late());
+            while cpu_time() < began + time_max {}
         });
-        assert!(!is_late());
+        assert!(was_late && !is_late());
     }
 }

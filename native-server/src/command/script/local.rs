@@ -1,27 +1,52 @@
-//! Runs scripts on the client's node where no journal can: those without a key, and those that only read a key of an available keyspace.
+//! Runs scripts on the client's node where no journal can: those without a key, those that only read a key of an available keyspace, and
+//! the compilation of `SCRIPT LOAD`. One that takes more than a moment is begun again on a worker thread.
 
 use super::Lua;
+use super::limits::CpuMeter;
 use crate::access::User;
 use crate::command::answer::Moment;
 use crate::pubsub::Channels;
 use bytes::Bytes;
-use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::value::{Draft, Held, Stop, Time, Transaction, Verdict};
-use std::ops::ControlFlow;
+use kvorum_core::base::Micros;
+use kvorum_core::data::{IN_PLACE_TIME, Op, Refusal, Reply};
+use kvorum_core::value::{Draft, Held, Meter, Time, Transaction, Verdict};
 use std::sync::Arc;
 use std::time::Instant;
 
 /// A script on one key or none.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct LocalRun {
     key: Option<Bytes>,
     /// The user whose rights the script needs, unless that has all.
     user: Option<Arc<User>>,
     channels: Arc<Channels>,
+    step_bytes_max: u64,
     /// What the key holds, once that is read.
     copy: Option<Option<Held>>,
     /// The time in Unix milliseconds, and when it was that.
     clock: (u64, Instant),
+    /// It has overrun its time on the data thread.
+    is_long: bool,
+}
+
+/// What a [`LocalRun`] does next.
+pub enum Next {
+    /// It asks a shard, or waits for its [`LocalJob`] under this request.
+    Ask(Op),
+    /// It has a [`LocalJob`] now.
+    Job,
+    /// It has ended.
+    End(Reply),
+}
+
+/// A run for a worker thread.
+pub struct LocalJob(LocalRun, Transaction);
+
+impl LocalJob {
+    /// Runs it with that budget.
+    pub fn run(self, time_max: Micros) -> Reply {
+        self.0.run(&self.1, time_max, &mut CpuMeter::for_job())
+    }
 }
 
 impl LocalRun {
@@ -29,32 +54,57 @@ impl LocalRun {
     pub fn new(
         key: Option<Bytes>,
         user: Option<Arc<User>>,
-        channels: Arc<Channels>,
+        (channels, step_bytes_max): (Arc<Channels>, u64),
         now_ms: u64,
     ) -> LocalRun {
-        LocalRun { key, user, channels, copy: None, clock: (now_ms, Instant::now()) }
+        let clock = (now_ms, Instant::now());
+        LocalRun { key, user, channels, step_bytes_max, copy: None, clock, is_long: false }
     }
-    /// What to ask next, or the reply to `transaction`.
-    pub fn pull(&mut self, transaction: &Transaction) -> ControlFlow<Reply, Op> {
+    /// Goes on with `transaction`.
+    pub fn pull(&mut self, transaction: &Transaction) -> Next {
         if let (Some(key), None) = (&self.key, &self.copy) {
-            return ControlFlow::Continue(Op::Get { key: key.clone(), r: None });
+            return Next::Ask(Op::Get { key: key.clone(), r: None });
         }
-        let (held, (then_ms, since)) = (self.copy.take().flatten(), self.clock);
+        if self.is_long {
+            return Next::Ask(Op::Run(Box::new(transaction.clone())));
+        }
+        match self.run(transaction, IN_PLACE_TIME, &mut CpuMeter::in_place()) {
+            Reply::Refused(Refusal::TooLong(_)) => {
+                self.is_long = true;
+                Next::Job
+            }
+            reply => {
+                self.copy = None;
+                Next::End(reply)
+            }
+        }
+    }
+    /// What a worker is to run in place of the request that is pulled next, if that is so.
+    pub fn job(&self, transaction: &Transaction) -> Option<LocalJob> {
+        self.is_long.then(|| LocalJob(self.clone(), transaction.clone()))
+    }
+    fn run(&self, transaction: &Transaction, time_max: Micros, meter: &mut dyn Meter) -> Reply {
+        let (held, (then_ms, since)) = (self.copy.clone().flatten(), self.clock);
         // A value that was live when it was read stays so for this run.
         let last_ms =
             held.as_ref().and_then(|held| held.ends_ms).map_or(u64::MAX, |ends_ms| ends_ms.saturating_sub(1));
         let time = Time::at(last_ms.min(then_ms + since.elapsed().as_millis() as u64));
-        let users = |_: &[u8]| self.user.clone();
-        let run = |draft: &mut Draft<'_>| transaction.run(draft, Some(&mut Lua::new(&users, &self.channels)));
-        ControlFlow::Break(match Draft::on_one_key(self.key.as_deref().map(|key| (key, held)), time, run) {
-            Verdict::Done(responses) => Reply::Ran(responses),
-            Verdict::Stopped(Stop::AnswerTooLarge(bytes)) => Reply::Refused(Refusal::AnswerTooLarge(bytes)),
-            Verdict::Stopped(Stop::TooLarge) => Reply::Refused(Refusal::StepTooLarge),
-            _ => Reply::Refused(Refusal::Invalid("this script can use only the one key that it declares")),
+        let lua = &mut Lua { users: &|_| self.user.clone(), channels: &self.channels };
+        let run = |draft: &mut Draft<'_>| {
+            draft.step_bytes_max = self.step_bytes_max;
+            draft.budget.end_at(time_max);
+            transaction.run(draft, Some(lua))
+        };
+        let key = self.key.as_deref().map(|key| (key, held));
+        Reply::Refused(match Draft::on_one_key_metered(key, time, Some(meter), run) {
+            Verdict::Done(responses) => return Reply::Ran(responses),
+            Verdict::Stopped(stop) if let Some(refusal) = Refusal::of_limit(stop, time_max) => refusal,
+            _ => Refusal::Invalid("this script can use only the one key that it declares"),
         })
     }
-    /// Takes the reply to its read. Gives it back if it is a refusal.
+    /// Takes the reply to its read. Gives it back if it is a refusal, or the reply of its job.
     pub fn on_reply(&mut self, reply: Reply, moment: Moment) -> Option<Reply> {
+        (self.copy, self.is_long) = (None, false);
         let Reply::Read(read) = reply else { return Some(reply) };
         (self.copy, self.clock) = (Some(read.held(moment.now_ms)), (moment.now_ms, Instant::now()));
         None

@@ -1,6 +1,6 @@
 //! Runs scripts in Lua 5.1, as Redis does.
 //!
-//! Each data thread has a state of its own, in which scripts run one after the other. `glue.lua` decides what they may use, and
+//! Each thread has a state of its own, in which scripts run one after the other. `glue.lua` decides what they may use, and
 //! keeps them from changing what the next one finds.
 
 use super::Script;
@@ -10,10 +10,11 @@ use super::limits::{LATE, MEMORY_MAX, is_late, limited, within_limits};
 use super::value::Value;
 use crate::resp::Protocol;
 use bytes::Bytes;
-use kvorum_core::value::Response;
+use kvorum_core::value::{Response, Stop};
 use mlua::{Function, HookTriggers, Lua, LuaOptions, StdLib, Table, Value as LuaValue, VmState};
 use std::cell::RefCell;
 use std::collections::HashMap;
+use std::time::Duration;
 
 /// How many instructions run between two looks at the clock.
 const LOOK_EVERY: u32 = 200;
@@ -37,56 +38,62 @@ thread_local! {
     static MACHINE: RefCell<Option<Machine>> = const { RefCell::new(None) };
 }
 
-/// Whether a text is a script, else what is wrong with it.
+/// What a run may take.
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    /// CPU time.
+    pub time: Duration,
+    /// Memory of the state.
+    pub memory_bytes: usize,
+}
+
+/// Whether a text is a script, else what is wrong with it. No time limit reaches into the compiler.
 pub fn check(script: &Script) -> Result<(), String> {
-    let answer = with_machine(|machine| match machine.compiled(script)? {
-        Ok(_) => Ok(Value::Nothing),
-        Err(problem) => Ok(problem),
-    });
-    if let Value::Error(text) = answer { Err(String::from_utf8_lossy(&text).into_owned()) } else { Ok(()) }
-}
-
-/// Runs a script on its keys and arguments. `call` carries out its commands. Also returns whether it was stopped: for it took too
-/// long, or more memory than it may.
-pub fn run(script: &Script, keys: &[Bytes], arguments: &[Bytes], call: &mut Commands<'_>) -> (Value, bool) {
-    let mut is_stopped = false;
-    let answer = with_machine(|machine| {
-        let answer = machine.run(script, keys, arguments, call);
-        let is_too_large = match &answer {
-            Ok(Value::Error(text)) => {
-                text.ends_with(b"not enough memory") || text == ANSWER_TOO_LONG.as_bytes()
-            }
-            Ok(_) => false,
-            Err(_) => true,
-        };
-        is_stopped = is_late() || is_too_large;
-        answer
-    });
-    (if is_stopped { answer_when_stopped(answer) } else { answer }, is_stopped)
-}
-
-/// A script that is stopped writes nothing, so it must not answer as if it had. Its time may end while its answer is copied.
-fn answer_when_stopped(answer: Value) -> Value {
-    match answer {
-        Value::Error(_) => answer,
-        _ => Value::Error(format!("ERR {LATE}").into_bytes()),
+    let limits = Limits { time: Duration::from_secs(3_600), memory_bytes: MEMORY_MAX };
+    match with_machine(limits, |machine| Ok(machine.compiled(script)?.err().unwrap_or(Value::Nothing))) {
+        Ok(Value::Error(text)) => Err(String::from_utf8_lossy(&text).into_owned()),
+        Ok(_) => Ok(()),
+        Err(_) => Err("ERR Error compiling script: not enough memory".into()),
     }
 }
 
-fn with_machine(work: impl FnOnce(&mut Machine) -> mlua::Result<Value>) -> Value {
+/// Whether this thread can run a script without compiling it.
+pub fn is_compiled(script: &Script) -> bool {
+    MACHINE.with_borrow(|machine| machine.as_ref().is_some_and(|it| it.compiled.contains_key(&script.name)))
+}
+
+/// Runs a script on its keys and arguments. `call` carries out its commands.
+pub fn run(
+    script: &Script,
+    (keys, arguments): (&[Bytes], &[Bytes]),
+    limits: Limits,
+    call: &mut Commands<'_>,
+) -> Result<Value, Stop> {
+    with_machine(limits, |machine| machine.run(script, keys, arguments, call))
+}
+
+fn with_machine(
+    limits: Limits,
+    work: impl FnOnce(&mut Machine) -> mlua::Result<Value>,
+) -> Result<Value, Stop> {
     MACHINE.with_borrow_mut(|place| {
-        let machine = match place.take().map_or_else(Machine::new, Ok) {
-            Ok(machine) => place.insert(machine),
-            Err(error) => {
-                return Value::Error(format!("ERR the script engine does not start: {error}").into_bytes());
-            }
-        };
-        let (answer, is_late) = limited(|| (work(machine), is_late()));
-        // After such an end nothing is known of the state.
-        if is_late || machine.lua.used_memory() > MEMORY_MAX / 2 {
+        // Only memory can be lacking for a new one.
+        let machine = place.take().map_or_else(Machine::new, Ok).map_err(|_| Stop::OutOfMemory)?;
+        let machine = place.insert(machine);
+        let (answer, is_late) = limited(limits.time, || {
+            machine.lua.set_memory_limit(limits.memory_bytes)?;
+            work(machine)
+        });
+        // `glue.lua` sets all up anew for each run, so only the memory is a reason to drop a state.
+        if machine.lua.used_memory() > MEMORY_MAX / 2 {
             *place = None;
         }
-        answer.unwrap_or_else(|error| Value::Error(format!("ERR {error}").into_bytes()))
+        match answer {
+            _ if is_late => Err(Stop::TooLong),
+            Ok(Value::Error(text)) if text == ANSWER_TOO_LONG.as_bytes() => Err(Stop::TooLarge),
+            Ok(Value::Error(text)) if text.ends_with(b"not enough memory") => Err(Stop::OutOfMemory),
+            answer => answer.map_err(|_| Stop::OutOfMemory),
+        }
     })
 }
 

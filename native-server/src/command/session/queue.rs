@@ -3,7 +3,7 @@
 use crate::command::arguments::{CommandError, err};
 use crate::resp::{Args, OwnedArgs};
 use bytes::Bytes;
-use kvorum_core::value::{Call, Version};
+use kvorum_core::value::{Call, Watch};
 use std::sync::{Arc, OnceLock};
 
 /// Most commands of a transaction.
@@ -35,7 +35,7 @@ pub struct Watched {
     /// The key.
     pub key: Bytes,
     /// Set by the answer to `WATCH`.
-    pub version: Arc<OnceLock<Version>>,
+    pub version: Arc<OnceLock<Watch>>,
 }
 
 /// A command behind a `MULTI`.

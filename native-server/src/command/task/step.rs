@@ -5,14 +5,13 @@
 
 use crate::command::answer::{Moment, UNEXPECTED, encode, note_version};
 use crate::command::messages::{encoded_count, take_publications};
-use crate::command::script::{LocalRun, may_publish};
+use crate::command::script::{LocalJob, LocalRun, Next, may_publish};
 use crate::command::session::Watched;
 use crate::pubsub::Publication;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::value::{ANSWER_BYTES_MAX, Command, Response, Transaction};
-use std::ops::ControlFlow;
 
 /// The room that every step has for its answer, and what each of its commands adds.
 const ANSWER_BYTES: u32 = 64 << 10;
@@ -121,6 +120,10 @@ impl OneStep {
     pub fn is_script_due(&self) -> bool {
         self.local.is_some() && matches!(self.state, State::Due)
     }
+    /// See [`LocalRun::job`].
+    pub fn job(&self) -> Option<LocalJob> {
+        self.local.as_ref().filter(|_| self.is_script_due())?.job(&self.transaction)
+    }
     /// Whether it has more to do without a reply.
     pub fn can_continue(&self) -> bool {
         matches!(self.state, State::Due | State::Waits(_))
@@ -136,8 +139,12 @@ impl OneStep {
         self.transaction.watched.extend(versions);
         match self.local.as_mut().map(|local| local.pull(&self.transaction)) {
             None => Ok(Some(Op::Run(Box::new(self.transaction.clone())))),
-            Some(ControlFlow::Continue(op)) => Ok(Some(op)),
-            Some(ControlFlow::Break(reply)) => self.end(reply).map(|()| None),
+            Some(Next::Ask(op)) => Ok(Some(op)),
+            Some(Next::Job) => {
+                self.state = State::Due;
+                Ok(None)
+            }
+            Some(Next::End(reply)) => self.end(reply).map(|()| None),
         }
     }
     /// Takes a reply. `Err`: it has ended with that.

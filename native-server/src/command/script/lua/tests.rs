@@ -9,7 +9,8 @@ use kvorum_core::value::Item;
 fn eval(text: &str) -> Value {
     let script = Scripts::default().load(text.as_bytes(), false).unwrap();
     let (keys, arguments) = ([Bytes::from_static(b"k")], [Bytes::from_static(b"7")]);
-    run(&script, &keys, &arguments, &mut |words| match &words[0][..] {
+    let limits = Limits { time: Duration::from_millis(200), memory_bytes: MEMORY_MAX };
+    run(&script, (&keys, &arguments), limits, &mut |words| match &words[0][..] {
         b"fail" => Response::error("CODE no"),
         b"ok" => Response::Ok,
         b"nil" => Response::Null,
@@ -20,7 +21,7 @@ fn eval(text: &str) -> Value {
             Response::of(&items.collect::<Vec<_>>())
         }
     })
-    .0
+    .unwrap_or_else(|stop| Value::Error(if stop == Stop::OutOfMemory { "memory" } else { "too long" }.into()))
 }
 
 fn text(text: &str) -> Value {
@@ -238,8 +239,8 @@ fn patterns_mean_what_they_mean_in_lua() {
 
 #[test]
 fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
-    let late = Value::Error(b"ERR the script took too long".to_vec());
-    assert_eq!(answer_when_stopped(Value::Bulk(b"done".to_vec())), late);
-    let too_long = Value::Error(ANSWER_TOO_LONG.into());
-    assert_eq!(answer_when_stopped(too_long.clone()), too_long);
+    let script = Scripts::default().load(b"return 1", false).unwrap();
+    let limits = Limits { time: Duration::ZERO, memory_bytes: MEMORY_MAX };
+    assert_eq!(run(&script, (&[], &[]), limits, &mut |_| Response::Ok), Err(Stop::TooLong));
+    assert!(is_compiled(&script), "a state outlives a script that was late");
 }

@@ -1,0 +1,69 @@
+//! The time that a transaction may take, for all that it does.
+//!
+//! Lookups, elements, copied bytes and the steps of a pattern cost units. The core has no clock, so every thousand units it asks the
+//! driver's [`Meter`]. Without one, the units themselves are the time.
+
+use super::Stop;
+use crate::base::Micros;
+
+/// One unit is about 100 ns of work.
+const UNITS_IN_MICRO: u64 = 10;
+/// The meter is asked after so many units.
+const LOOK_EVERY: u64 = 1_000;
+
+/// Tells how long work has taken.
+pub trait Meter {
+    /// The time so far, in which the work has charged for `charged`.
+    fn time(&mut self, charged: Micros) -> Micros;
+}
+
+/// See the module.
+pub struct Budget<'a> {
+    meter: Option<&'a mut dyn Meter>,
+    units: u64,
+    /// With so many units the meter is asked again. It stays behind once the time is over.
+    look_at: u64,
+    ends_at: Micros,
+}
+
+impl<'a> Budget<'a> {
+    /// One without an end.
+    #[inline]
+    pub fn new(meter: Option<&'a mut dyn Meter>) -> Budget<'a> {
+        Budget { meter, units: 0, look_at: LOOK_EVERY, ends_at: Micros(u64::MAX) }
+    }
+    /// What the units so far stand for.
+    #[inline]
+    pub fn charged(&self) -> Micros {
+        Micros(self.units / UNITS_IN_MICRO)
+    }
+    /// What the meter shows.
+    #[inline]
+    pub fn time(&mut self) -> Micros {
+        let charged = self.charged();
+        self.meter.as_mut().map_or(charged, |meter| meter.time(charged))
+    }
+    /// The time is over when the meter shows that.
+    #[inline]
+    pub fn end_at(&mut self, ends_at: Micros) {
+        (self.ends_at, self.look_at) = (ends_at, self.units + LOOK_EVERY);
+    }
+    /// How long work may go on.
+    pub fn left(&mut self) -> Micros {
+        self.ends_at - self.time()
+    }
+    /// Counts work. Large work is charged before it is done.
+    #[inline]
+    pub fn charge(&mut self, units: u64) -> Result<(), Stop> {
+        self.units = self.units.saturating_add(units);
+        if self.units < self.look_at { Ok(()) } else { self.look() }
+    }
+    #[cold]
+    fn look(&mut self) -> Result<(), Stop> {
+        if self.left() == Micros(0) {
+            return Err(Stop::TooLong);
+        }
+        self.look_at = self.units.saturating_add(LOOK_EVERY);
+        Ok(())
+    }
+}
