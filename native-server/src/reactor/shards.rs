@@ -57,15 +57,9 @@ impl Shards {
     }
 
     /// Tells the thread's own shards that it sleeps until then. Returns an earlier time if one of them needs it.
-    pub fn arm(&self, cx: &Context<'_>, mut until: Micros) -> Micros {
+    pub fn arm(&self, cx: &Context<'_>, now: Micros, until: Micros) -> Micros {
         let started = cx.shared.shards().iter().take(cx.out.shards.len());
-        for shard in started.filter(|shard| shard.owner == cx.thread) {
-            until = until.min(shard.arm(until));
-            if shard.has_mail() {
-                until = Micros(0);
-            }
-        }
-        until
+        started.filter(|shard| shard.owner == cx.thread).fold(until, |until, shard| shard.arm(now, until))
     }
 
     /// Drives every shard that has work. Returns whether one has replied to this thread.
@@ -87,7 +81,13 @@ impl Shards {
                 turn.perform(&mut driver);
                 publish(cx, index, shard, &mut driver);
                 drop(driver);
+                if !shard.needs_owner() {
+                    break;
+                }
                 if !shard.has_mail() {
+                    if shard.owner != cx.thread {
+                        cx.shared.mailboxes[shard.owner].notify();
+                    }
                     break;
                 }
             }
@@ -267,9 +267,7 @@ fn publish(cx: &Context<'_>, index: usize, shard: &SharedShard, driver: &mut Sha
         cx.shared.publish_trace(driver.shard.take_trace());
     }
     shard.set_write_rate(driver.shard.write_rate());
-    if shard.set_wake_at(driver.shard.wake_at()) && shard.owner != cx.thread {
-        cx.shared.mailboxes[shard.owner].notify();
-    }
+    shard.set_wake_at(driver.shard.wake_at());
     if driver.published_at + PUBLISH_EVERY <= now {
         driver.published_at = now;
         driver.disk.close_removed();

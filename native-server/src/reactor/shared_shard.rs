@@ -7,7 +7,7 @@ use crate::disk::Disk;
 use kvorum_core::base::Micros;
 use kvorum_core::data::{Counters, Input, Shard};
 use kvorum_core::lsm::Error as EngineError;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 /// Looks at a shard on the thread that drives it: it must not block, and must not change its data.
@@ -115,17 +115,31 @@ impl SharedShard {
     pub fn wake_at(&self) -> Micros {
         Micros(self.wake_at.load(Ordering::SeqCst))
     }
-    /// The driver says when the machine wants to be woken. True if the owner must be told, because it would sleep
-    /// past that.
-    pub fn set_wake_at(&self, at: Option<Micros>) -> bool {
-        let at = at.map_or(u64::MAX, |at| at.0);
-        self.wake_at.store(at, Ordering::SeqCst);
-        at < self.armed_at.load(Ordering::SeqCst)
+    /// The driver says when the machine wants to be woken.
+    pub fn set_wake_at(&self, at: Option<Micros>) {
+        self.wake_at.store(at.map_or(u64::MAX, |at| at.0), Ordering::SeqCst);
     }
-    /// The owner is about to sleep until then. Returns when the machine wants to be woken, read after the promise.
-    pub fn arm(&self, until: Micros) -> Micros {
+    /// The owner wants to sleep until then. Returns when it has to wake. It sleeps through mail and due timers while another
+    /// thread holds the lock, because that thread asks [`SharedShard::needs_owner`] afterwards.
+    pub fn arm(&self, now: Micros, until: Micros) -> Micros {
         self.armed_at.store(until.0, Ordering::SeqCst);
-        self.wake_at()
+        let due = if self.has_mail() { Micros(0) } else { self.wake_at() };
+        if due <= now {
+            // Pairs with the fence in `needs_owner`: either the lock is seen free here, or the holder sees mail and `armed_at`.
+            fence(Ordering::SeqCst);
+            if self.try_lock().is_none() {
+                return until;
+            }
+        }
+        let until = until.min(due);
+        self.armed_at.store(until.0, Ordering::SeqCst);
+        until
+    }
+    /// Whether there is mail, or a timer that the owner would sleep past. Every holder of the lock must ask this after
+    /// unlocking, and then drive the shard again or wake the owner.
+    pub fn needs_owner(&self) -> bool {
+        fence(Ordering::SeqCst);
+        self.has_mail() || self.wake_at().0 < self.armed_at.load(Ordering::SeqCst)
     }
     /// The rate of writes that it asked for after its last turn.
     #[inline]

@@ -202,7 +202,7 @@ impl<'a> DataThread<'a> {
         ];
         let until = if is_busy { now } else { self.peers.wake_at().min(now + SLEEP_MAX) };
         let until = timers.into_iter().flatten().fold(until, Micros::min);
-        Duration::from_micros(self.shards.arm(&self.cx, until).since(now).0)
+        Duration::from_micros(self.shards.arm(&self.cx, now, until).since(now).0)
     }
 
     fn on_event(&mut self, event: &Event) {
