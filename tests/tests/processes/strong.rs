@@ -352,3 +352,18 @@ fn a_time_to_live_in_a_transaction_counts_from_exec() {
     assert!(refused.error().starts_with("EXECABORT") && refused.error().contains("NOSCRIPT"), "{refused:?}");
     assert_eq!(ask(&mut client, "GET other"), Reply::Null);
 }
+
+/// Stock Lua skips the first bytes of a string of this length. All these keys would collide, and so the order of a table would
+/// depend only on the order of insertion.
+#[test]
+fn lua_hashes_every_byte_of_a_string() {
+    let script = "local jobs, order = {}, {}
+        for number = 1, 100 do jobs[string.format('%06d', ARGV[1] + number) .. string.rep('x', 194)] = number end
+        for _, number in pairs(jobs) do order[#order + 1] = number end
+        return order";
+    let cluster = Cluster::lone(&[]);
+    let [one, other] =
+        ["0", "7531"].map(|first| cluster[0].client().ask(&["EVAL", script, "0", first]).unwrap());
+    assert_eq!(one.items().len(), 100);
+    assert_ne!(one, other);
+}
