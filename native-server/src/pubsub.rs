@@ -15,8 +15,11 @@ use std::time::{Duration, Instant};
 
 /// Longest name of a channel or a pattern.
 pub const NAME_BYTES_MAX: usize = 64 << 10;
-/// Memory of a subscription or of a message beside its bytes.
+/// Memory of a message beside its bytes.
 const ENTRY_BYTES: usize = 128;
+/// Memory of a subscription beside its name, if it is the only one of that name: a place in the table of names (up to 280 bytes,
+/// while that grows), a table of subscribers (96), a place among its connection's names (70), and the name's own header (48).
+const SUBSCRIPTION_BYTES: usize = 512;
 /// An inbox that holds more takes no further message.
 const INBOX_BYTES_MAX: usize = 32 << 20;
 
@@ -194,6 +197,13 @@ impl Table {
     }
 }
 
+/// Gives back the memory of a map that is mostly empty, because nothing counts it any more.
+fn shrink<K: Eq + std::hash::Hash, V>(map: &mut HashMap<K, V>) {
+    if map.len() < map.capacity() / 4 {
+        map.shrink_to_fit();
+    }
+}
+
 /// The subscriptions of a node.
 #[derive(Debug)]
 pub struct Channels {
@@ -286,31 +296,35 @@ impl Subscriptions {
     /// Whether the node has room for these too.
     pub fn has_room<'n>(&self, topic: Topic, names: impl Iterator<Item = &'n [u8]>) -> bool {
         let new = names.filter(|name| !self.names(topic).contains(*name));
-        self.channels.table().bytes + new.map(|name| name.len() + ENTRY_BYTES).sum::<usize>()
+        self.channels.table().bytes + new.map(|name| name.len() + SUBSCRIPTION_BYTES).sum::<usize>()
             <= self.channels.bytes_max
     }
     /// Subscribes, unless it has already.
     pub fn add(&mut self, topic: Topic, name: &[u8]) {
-        let name = Bytes::copy_from_slice(name);
-        if self.names[topic as usize].insert(name.clone()) {
-            self.channels.change(|table| {
-                table.bytes += name.len() + ENTRY_BYTES;
-                let all = table.names[topic as usize].entry(name).or_default();
-                all.insert(self.subscriber.address.id, self.subscriber.clone());
-            });
+        if self.names(topic).contains(name) {
+            return;
         }
+        self.channels.change(|table| {
+            table.bytes += name.len() + SUBSCRIPTION_BYTES;
+            let entry = table.names[topic as usize].entry(Bytes::copy_from_slice(name));
+            // All share the table's copy, which may outlive its first subscriber.
+            self.names[topic as usize].insert(entry.key().clone());
+            entry.or_default().insert(self.subscriber.address.id, self.subscriber.clone());
+        });
     }
     /// Unsubscribes, if it has subscribed.
     pub fn remove(&mut self, topic: Topic, name: &[u8]) {
         if self.names[topic as usize].remove(name) {
             self.channels.change(|table| {
-                table.bytes -= name.len() + ENTRY_BYTES;
+                table.bytes -= name.len() + SUBSCRIPTION_BYTES;
                 let names = &mut table.names[topic as usize];
-                if names
-                    .get_mut(name)
-                    .is_some_and(|all| all.remove(&self.subscriber.address.id).is_some() && all.is_empty())
-                {
+                let Some(all) = names.get_mut(name) else { return };
+                all.remove(&self.subscriber.address.id);
+                if all.is_empty() {
                     names.remove(name);
+                    shrink(names);
+                } else {
+                    shrink(all);
                 }
             });
         }

@@ -2,6 +2,9 @@
 //!
 //! Nothing is acknowledged or repeated. Instead both ends of a connection notice when a message may have been lost, and the receiver
 //! disconnects its subscribers. The sender says so before its next message. The receiver judges a connection that ends.
+//!
+//! What a sender knows of its losses ends with its process. So a member that starts again reports a gap to everybody, and a node
+//! assumes one when a member has left.
 
 use crate::pubsub::Publication;
 use kvorum_core::base::Micros;
@@ -29,8 +32,8 @@ impl Sent {
     pub fn on_queued(&mut self, now: Micros) {
         self.last_at = Some(now);
     }
-    pub fn on_dropped(&mut self, now: Micros) {
-        self.lost_at = Some(now);
+    pub fn on_dropped(&mut self, published_at: Micros) {
+        self.lost_at = self.lost_at.max(Some(published_at));
     }
     /// What was queued may not have arrived.
     pub fn on_broken(&mut self) {
@@ -53,7 +56,7 @@ impl Sent {
 pub struct Heard {
     /// Since they were last taken.
     fresh: Vec<Broadcast>,
-    has_heard_any: bool,
+    has_heard_message: bool,
     /// When the last one was dropped because its sender was not known as a member.
     dropped_at: Option<Instant>,
     is_silent: bool,
@@ -63,11 +66,18 @@ impl Heard {
     pub fn add(&mut self, broadcast: Broadcast, is_from_member: bool) {
         if is_from_member {
             self.on_member();
-            self.has_heard_any = true;
+            self.has_heard_message |= matches!(broadcast, Broadcast::Message(_));
             self.fresh.push(broadcast);
         } else {
             self.dropped_at = Some(Instant::now());
         }
+    }
+    /// A former member acknowledges messages until it learns that it has left. They are not delivered, so each is a gap.
+    pub fn add_from_former(&mut self, broadcast: &Broadcast) {
+        self.fresh.push(Broadcast::Gap(match broadcast {
+            Broadcast::Message(_) => Duration::ZERO,
+            Broadcast::Gap(age) => *age,
+        }));
     }
     /// The sender is known as a member.
     pub fn on_member(&mut self) {
@@ -83,7 +93,7 @@ impl Heard {
     /// The connection has ended. `is_clean`: without an error, and behind a whole frame. A sender that was idle then has lost nothing,
     /// for its system sends what it has taken even after its death.
     pub fn on_end(&mut self, is_clean: bool) {
-        if self.has_heard_any && !(is_clean && self.fresh.is_empty()) {
+        if self.has_heard_message && !(is_clean && self.fresh.is_empty()) {
             self.fresh.push(Broadcast::Gap(Duration::ZERO));
         }
     }

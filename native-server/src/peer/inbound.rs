@@ -239,10 +239,16 @@ impl Inbound {
     #[cold]
     fn on_note(&mut self, note: Note, me: &Greeting, view: Option<&ClusterView>) -> Result<(), String> {
         let member = view.and_then(|view| Some((view.topology.member(self.member()?)?, &view.topology)));
+        let is_former = |hello: &Hello| {
+            view.is_some_and(|view| view.topology.former.iter().any(|former| former.store == hello.store))
+        };
         match (note, member, &self.hello) {
             (Note::Location(location), Some((member, topology)), _) => {
                 me.addresses.on_connected(member, &location, self.address.ip());
                 me.addresses.on_reported(&location.others, topology);
+            }
+            (Note::Broadcast(broadcast), None, Some(hello)) if is_former(hello) => {
+                self.broadcasts.add_from_former(&broadcast);
             }
             (Note::Broadcast(broadcast), member, _) => self.broadcasts.add(broadcast, member.is_some()),
             (Note::Proof(proof), _, Some(hello)) => {

@@ -252,6 +252,10 @@ impl Link {
         self.broadcasts.on_queued(now);
         true
     }
+    /// The member has not been sent what was published until then.
+    pub fn miss_broadcasts(&mut self, until: Micros) {
+        self.broadcasts.on_dropped(until);
+    }
     /// If broadcasts may have been lost, says so at this place of the queue.
     #[cold]
     fn report_gap(&mut self, now: Micros, at: usize) {

@@ -33,6 +33,8 @@ pub struct Links {
     by_address: HashMap<String, usize>,
     /// By member number.
     members: Vec<Option<usize>>,
+    /// The latest time at which this node may have published. A member that gets its link later has missed that.
+    published_at: Option<Micros>,
     dirty: Vec<usize>,
     events: Vec<LinkEvent>,
     /// Turns a link's place into its token.
@@ -48,6 +50,7 @@ impl Links {
             links: Vec::new(),
             by_address: HashMap::new(),
             members: Vec::new(),
+            published_at: None,
             dirty: Vec::new(),
             events: Vec::new(),
             token,
@@ -56,6 +59,10 @@ impl Links {
     /// Who this node says it is.
     pub fn me(&self) -> &Greeting {
         &self.me
+    }
+    /// An earlier process of this member may have lost messages without saying so. Call it before the first view.
+    pub fn on_restart(&mut self, now: Micros) {
+        self.published_at = Some(now);
     }
     fn at_address(&mut self, now: Micros, address: &str) -> usize {
         if let Some(place) = self.by_address.get(address) {
@@ -75,7 +82,7 @@ impl Links {
         self.me.addresses.follow(&view.topology);
         self.me.reach.follow(&view.topology);
         self.book_version = 0;
-        self.members.clear();
+        let earlier = std::mem::take(&mut self.members);
         let is_member = |link: &Link| {
             let others = view.topology.members.iter().filter(|member| member.id != view.me);
             others.clone().any(|member| member.peer == link.address)
@@ -97,6 +104,12 @@ impl Links {
                 self.members.resize(index + 1, None);
             }
             self.members[index] = Some(place);
+            if let Some(until) = self.published_at.filter(|_| earlier.get(index) != Some(&Some(place))) {
+                self.push(now, place, |link| {
+                    link.miss_broadcasts(until);
+                    true
+                });
+            }
         }
     }
     /// Queues a message for a member; false when it is dropped.
@@ -111,6 +124,10 @@ impl Links {
     }
     /// Queues a broadcast for every other member.
     pub fn broadcast(&mut self, now: Micros, broadcast: Broadcast) {
+        self.published_at = Some(now);
+        if self.members.is_empty() {
+            return;
+        }
         let mut frame = Vec::new();
         Note::Broadcast(broadcast).encode(&mut frame);
         for member in 0..self.members.len() {

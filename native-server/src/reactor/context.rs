@@ -169,9 +169,9 @@ impl<'a> Context<'a> {
 
     /// Sends the messages of a task that is finished.
     pub fn publish(&mut self, task: &mut Task) {
-        let (shared, view) = (&**self.shared, self.view.as_deref());
-        if !task.publish(&mut |publication| self.publishing.publish(shared, view, publication)) {
-            self.publishing.report_gap(shared, view);
+        let shared = &**self.shared;
+        if !task.publish(&mut |publication| self.publishing.publish(shared, publication)) {
+            self.publishing.report_gap(shared);
         }
     }
 

@@ -10,7 +10,7 @@ use super::shared::bump;
 use super::work_list::WorkList;
 use crate::access::Port;
 use crate::keepalive::keep_alive;
-use crate::peer::{Greeting, Inbound, Links, Refusal};
+use crate::peer::{Broadcast, Greeting, Inbound, Links, Refusal};
 use crate::stream::Stream;
 use kvorum_core::base::trace::{Kind, Trace, split};
 use kvorum_core::base::{MemberId, Micros};
@@ -22,6 +22,7 @@ use mio::Interest;
 use slab::Slab;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 pub struct Peers {
@@ -31,6 +32,8 @@ pub struct Peers {
     inbounds: Slab<Inbound>,
     /// Inbound connections that have more to read.
     readable: WorkList,
+    /// Of the members in the last view, on thread 0.
+    stores: Vec<u64>,
     message_count: u64,
     trace: Trace,
 }
@@ -42,6 +45,7 @@ impl Peers {
             links_due: Micros(0),
             inbounds: Slab::new(),
             readable: WorkList::default(),
+            stores: Vec::new(),
             message_count: 0,
             trace: Trace::default(),
         }
@@ -50,6 +54,9 @@ impl Peers {
     /// The node has opened its data folder, whose number it greets with. No peer is connected before that.
     pub fn start(&mut self, cx: &Context<'_>) {
         *self = Peers::new(Greeting { store: cx.shared.settings.store(), ..self.links.me().clone() });
+        if cx.shared.was_member.load(Ordering::Relaxed) {
+            self.links.on_restart(cx.now.mono);
+        }
         self.on_view(cx);
     }
 
@@ -58,6 +65,14 @@ impl Peers {
             self.links.set_view(cx.now.mono, view);
             self.trace.set_node(u32::from(view.me.0));
             self.links_due = Micros(0);
+            if cx.thread == 0 {
+                let stores = view.topology.members.iter().map(|member| member.store).collect();
+                let earlier = std::mem::replace(&mut self.stores, stores);
+                // A member that has left or lost its disk will never report what it could not send.
+                if earlier.iter().any(|store| !self.stores.contains(store)) {
+                    deliver(cx.shared, &Broadcast::Gap(Duration::ZERO));
+                }
+            }
             for (_, inbound) in &mut self.inbounds {
                 inbound.on_view(view);
                 inbound.take_broadcasts(None).iter().for_each(|broadcast| _ = deliver(cx.shared, broadcast));

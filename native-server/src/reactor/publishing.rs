@@ -6,7 +6,6 @@ use super::mailbox::Mail;
 use super::shared::Shared;
 use crate::peer::Broadcast;
 use crate::pubsub::Publication;
-use kvorum_core::ring::ClusterView;
 use std::time::Duration;
 
 /// Publishers wait while a link has more to send. It drops messages at twice this.
@@ -42,25 +41,18 @@ pub fn deliver(shared: &Shared, broadcast: &Broadcast) -> u64 {
 
 impl Publishing {
     /// Returns the number of its subscribers on this node.
-    pub fn publish(&mut self, shared: &Shared, view: Option<&ClusterView>, publication: Publication) -> u64 {
-        self.send(shared, view, publication.byte_count(), Broadcast::Message(publication))
+    pub fn publish(&mut self, shared: &Shared, publication: Publication) -> u64 {
+        self.send(shared, publication.byte_count(), Broadcast::Message(publication))
     }
     /// A step that may have messages is in doubt, so those are lost if it is done.
-    pub fn report_gap(&mut self, shared: &Shared, view: Option<&ClusterView>) {
-        self.send(shared, view, 0, Broadcast::Gap(Duration::ZERO));
+    pub fn report_gap(&mut self, shared: &Shared) {
+        self.send(shared, 0, Broadcast::Gap(Duration::ZERO));
     }
-    fn send(
-        &mut self,
-        shared: &Shared,
-        view: Option<&ClusterView>,
-        bytes: usize,
-        broadcast: Broadcast,
-    ) -> u64 {
+    fn send(&mut self, shared: &Shared, bytes: usize, broadcast: Broadcast) -> u64 {
         let count = deliver(shared, &broadcast);
-        if view.is_some_and(|view| view.topology.members.len() > 1) {
-            self.backlog_bytes += bytes;
-            self.queued.push(broadcast);
-        }
+        // Also without other members: one may have joined that this node does not know yet.
+        self.backlog_bytes += bytes;
+        self.queued.push(broadcast);
         count
     }
     #[inline]

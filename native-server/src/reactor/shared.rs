@@ -117,6 +117,8 @@ pub struct Shared {
     /// Why the node cannot go on, if it cannot.
     fatal: Mutex<Option<String>>,
     has_left: AtomicBool,
+    /// An earlier process was a member with this data folder. Set before the shards are.
+    pub was_member: AtomicBool,
     /// The disk has returned damaged data.
     pub is_damaged: AtomicBool,
     /// This process has thrown its data away for that reason.
@@ -165,6 +167,7 @@ impl Shared {
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
+            was_member: AtomicBool::new(false),
             is_damaged: AtomicBool::new(false),
             has_discarded: AtomicBool::new(false),
             connection_count: AtomicUsize::new(0),

@@ -136,6 +136,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
         heed_members(options, &shared, &sockets.peers, "no cluster was begun")?;
     }
+    shared.was_member.store(Control::was_member(&kept), std::sync::atomic::Ordering::Relaxed);
     let seed = options.join.clone().filter(|_| !Control::was_member(&kept));
     if seed.is_some() {
         check_seed(options, addresses)?;

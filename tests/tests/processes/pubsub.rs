@@ -5,7 +5,7 @@ use crate::journals::{client, converse};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
-use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
@@ -204,4 +204,129 @@ fn a_cut_disconnects_the_subscribers_on_both_sides() {
         far.mend();
         assert!(receive(&mut cut_off, 400) < 400);
     });
+}
+
+fn change_members(asked: &Node, words: &[&str]) {
+    let output = kvorum(&[&["node"], words, &["--yes", "--admin", &asked.url()]].concat());
+    assert!(output.status.success(), "{}", complaint(&output));
+}
+
+/// Publishes one message after the other, until one is not acknowledged. Returns how many were.
+fn publish_until_refused(mut publisher: Client) -> u32 {
+    let mut is_acknowledged = |number: &u32| {
+        std::thread::sleep(std::time::Duration::from_millis(1));
+        publisher.push(&[b"PUBLISH", b"news", &number.to_le_bytes()]);
+        publisher.flush().is_ok() && publisher.receive().is_ok_and(|reply| reply.integer().is_some())
+    };
+    (0..).take_while(|number| is_acknowledged(number)).count() as u32
+}
+
+#[test]
+fn what_a_node_acknowledges_while_it_is_drained_is_not_lost_in_silence() {
+    let cluster = Cluster::start(4, &["--partitions", "64"]);
+    let subscribers = [0, 1, 2].map(|at| subscriber(&cluster[at], "SUBSCRIBE news"));
+    let publisher = cluster[3].client();
+    let publishing = std::thread::spawn(|| publish_until_refused(publisher));
+    change_members(&cluster[0], &["drain", "n4"]);
+    let count = publishing.join().unwrap();
+    for mut subscriber in subscribers {
+        receive(&mut subscriber, count);
+    }
+}
+
+#[test]
+fn a_node_that_joins_costs_no_subscriber_its_connection() {
+    let mut cluster = Cluster::start(1, &["--partitions", "64"]);
+    let mut staying = subscriber(&cluster[0], "SUBSCRIBE news");
+    cluster.add(&[]);
+    cluster.spawn(1);
+    cluster.wait_whole();
+    publish(&mut cluster[1].client(), 0..1, 4);
+    assert_eq!(receive(&mut staying, 1), 1);
+}
+
+/// A client subscribes at n1 while n4 is down. Then n4 starts behind a cut, acknowledges messages, and meets its `fate`.
+fn lose_messages_behind_a_cut(test: &str, fate: fn(&mut Cluster, &FarHost)) {
+    in_own_network(test, |network| {
+        let far = FarHost::new(network);
+        let mut cluster = Cluster::between(&[NEAR, NEAR, NEAR, FAR], &far);
+        cluster[3].kill();
+        if !far.cut() {
+            return kvorum_tests::say("SKIPPED: packets cannot be lost here, so a cut was not tried");
+        }
+        until_true(PATIENCE, "it is seen down", || {
+            cluster.status().is_ok_and(|status| status.state_of("n4") == "down")
+        });
+        let mut missing = subscriber(&cluster[0], "SUBSCRIBE news");
+        cluster.spawn(3);
+        until_true(PATIENCE, "it acknowledges a message", || {
+            let answer = Client::connect(cluster[3].listen, PATIENCE)
+                .and_then(|mut it| it.ask(&["PUBLISH", "news", "lost"]));
+            answer.is_ok_and(|reply| reply.integer().is_some())
+        });
+        fate(&mut cluster, &far);
+        assert_eq!(receive(&mut missing, 1), 0);
+    });
+}
+
+#[test]
+fn a_publisher_that_is_restarted_behind_a_cut_disconnects_subscribers() {
+    let test = "pubsub::a_publisher_that_is_restarted_behind_a_cut_disconnects_subscribers";
+    lose_messages_behind_a_cut(test, |cluster, far| {
+        cluster[3].terminate();
+        far.mend();
+        cluster.spawn(3);
+    });
+}
+
+#[test]
+fn a_publisher_that_is_killed_behind_a_cut_disconnects_subscribers() {
+    let test = "pubsub::a_publisher_that_is_killed_behind_a_cut_disconnects_subscribers";
+    lose_messages_behind_a_cut(test, |cluster, far| {
+        cluster[3].kill();
+        far.mend();
+        cluster.spawn(3);
+    });
+}
+
+#[test]
+fn a_publisher_that_loses_its_disk_behind_a_cut_disconnects_subscribers() {
+    let test = "pubsub::a_publisher_that_loses_its_disk_behind_a_cut_disconnects_subscribers";
+    lose_messages_behind_a_cut(test, |cluster, far| {
+        cluster[3].kill();
+        std::fs::remove_dir_all(&cluster[3].data).unwrap();
+        far.mend();
+        cluster.spawn(3);
+        cluster.wait_whole();
+    });
+}
+
+#[test]
+fn a_publisher_that_is_removed_behind_a_cut_disconnects_subscribers() {
+    let test = "pubsub::a_publisher_that_is_removed_behind_a_cut_disconnects_subscribers";
+    lose_messages_behind_a_cut(test, |cluster, _| change_members(&cluster[0], &["remove", "n4"]));
+}
+
+#[test]
+fn a_publisher_that_is_replaced_behind_a_cut_disconnects_subscribers() {
+    let test = "pubsub::a_publisher_that_is_replaced_behind_a_cut_disconnects_subscribers";
+    lose_messages_behind_a_cut(test, |cluster, _| {
+        cluster.add(&["--insecure-without-auth"]).peer.set_ip(NEAR.peers.into());
+        cluster.spawn(4);
+        change_members(&cluster[0], &["replace", "n4", "n5"]);
+    });
+}
+
+#[test]
+fn subscriptions_take_no_more_memory_than_their_limit() {
+    let cluster = Cluster::start(1, &["--memory", "128M"]);
+    let (mut client, before_mib) = (cluster[0].client(), cluster[0].peak_mib());
+    let mut is_accepted = |batch: &u32| {
+        let names: Vec<String> = (0..500).map(|number| format!("channel:{batch}:{number}")).collect();
+        send(&mut client, &format!("SUBSCRIBE {}", names.join(" ")));
+        next(&mut client) != "-ERR" && (1..500).all(|_| client.receive().is_ok())
+    };
+    let count = 500 * (0..).take_while(|batch| is_accepted(batch)).count();
+    let taken_mib = cluster[0].peak_mib() - before_mib;
+    assert!(count > 100_000 && taken_mib <= 64, "{count} subscriptions take {taken_mib} MiB");
 }

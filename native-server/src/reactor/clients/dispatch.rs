@@ -338,7 +338,7 @@ fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box
         return connection.block(Blocked::Deferred(Deferred::Task(task)));
     }
     if let Some(publication) = task.publication() {
-        let count = cx.publishing.publish(cx.shared, cx.view.as_deref(), publication.clone());
+        let count = cx.publishing.publish(cx.shared, publication.clone());
         return connection.say(&cx.shared.stats, |_, out| out.integer(count as i64));
     }
     task.set_keyspace(connection.session.keyspace);
