@@ -21,6 +21,7 @@ pub mod backup;
 pub mod access;
 pub mod budget;
 pub mod certificates;
+mod matching;
 pub mod pubsub;
 mod reloads;
 pub mod tuning;

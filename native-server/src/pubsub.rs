@@ -6,8 +6,9 @@
 //!
 //! `pubsub` knows no sockets and no other nodes.
 
+use crate::matching::{Matching, TooCostly};
 use bytes::Bytes;
-use kvorum_core::base::{DecodeError, Reader, Writer, glob_matches};
+use kvorum_core::base::{DecodeError, Reader, Writer};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
@@ -106,6 +107,8 @@ pub enum Loss {
     Gap,
     /// It does not read its messages fast enough.
     Overflow,
+    /// It took too long to find out whether a message matches its pattern.
+    Costly,
 }
 
 /// Where the connection of a subscriber is.
@@ -182,15 +185,22 @@ impl Table {
             wake(subscriber.address);
         }
     }
-    /// Who gets a message, each with the pattern that has matched.
+    /// Who gets a message, each with the pattern that has matched. `undecided` gets the subscribers of patterns that cost too much.
     fn receivers<'t>(
         &'t self,
         publication: &'t Publication,
+        mut undecided: impl FnMut(&'t Subscribers),
     ) -> impl Iterator<Item = (&'t Arc<Subscriber>, Option<&'t Bytes>)> {
         let Publication { is_sharded, channel, .. } = publication;
         let topic = if *is_sharded { Topic::Shard } else { Topic::Channel };
         let patterns = self.names[Topic::Pattern as usize].iter().filter(move |_| !is_sharded);
-        let matching = patterns.filter(|(pattern, _)| glob_matches(pattern, channel));
+        let mut work = Matching::default();
+        let matching = patterns.filter(move |(pattern, all)| {
+            work.matches(pattern, channel).unwrap_or_else(|TooCostly| {
+                undecided(all);
+                false
+            })
+        });
         let named = self.names[topic as usize].get(channel).map(|all| (all, None));
         let groups = named.into_iter().chain(matching.map(|(pattern, all)| (all, Some(pattern))));
         groups.flat_map(|(all, pattern)| all.values().map(move |subscriber| (subscriber, pattern)))
@@ -230,7 +240,8 @@ impl Channels {
         if self.waiting_bytes.load(Ordering::Relaxed) > self.bytes_max {
             table.cut_off_slowest(&mut wake);
         }
-        for (subscriber, pattern) in table.receivers(publication) {
+        let mut undecided = Vec::new();
+        for (subscriber, pattern) in table.receivers(publication, |all| undecided.extend(all.values())) {
             let waiting = waiting.get_or_insert_with(|| {
                 self.waiting_bytes.fetch_add(publication.byte_count(), Ordering::Relaxed);
                 Arc::new(Waiting { publication: publication.clone(), counted_in: self.waiting_bytes.clone() })
@@ -241,11 +252,18 @@ impl Channels {
             }
             count += 1;
         }
+        for subscriber in undecided {
+            let mut inbox = subscriber.inbox();
+            if inbox.loss.is_none() {
+                inbox.loss = Some(Loss::Costly);
+                wake(subscriber.address);
+            }
+        }
         count
     }
     /// How many subscribers a message would have now.
     pub fn receiver_count(&self, publication: &Publication) -> u64 {
-        self.table().receivers(publication).count() as u64
+        self.table().receivers(publication, |_| {}).count() as u64
     }
     /// Messages that were published `age` ago or earlier may be lost. Disconnects who subscribed before then, and returns how many.
     pub fn on_gap(&self, age: Duration, mut wake: impl FnMut(Address)) -> usize {

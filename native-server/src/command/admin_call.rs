@@ -3,10 +3,10 @@
 
 use super::arguments::CommandError;
 use crate::access::{Actor, Change, Credentials, Login, LoginError};
+use crate::matching::{Matching, TOO_COSTLY};
 use crate::pubsub::Topic;
 use crate::resp::{Protocol, Replies};
 use bytes::Bytes;
-use kvorum_core::base::glob_matches;
 use std::collections::BTreeMap;
 
 /// Work for the admin thread.
@@ -66,9 +66,10 @@ impl Census {
     pub(super) fn encode(&self, counts: &BTreeMap<Bytes, u64>, out: &mut Replies<'_>) {
         match self {
             Census::Names(_, pattern) => {
-                let matches =
-                    |name: &&Bytes| pattern.as_ref().is_none_or(|pattern| glob_matches(pattern, name));
-                let names: Vec<_> = counts.keys().filter(matches).collect();
+                let pattern = pattern.as_deref().unwrap_or(b"*");
+                let Ok(names) = Matching::default().filter(pattern, counts.keys(), |name| name) else {
+                    return out.error("ERR", TOO_COSTLY);
+                };
                 out.array(names.len());
                 names.iter().for_each(|name| out.bulk(name));
             }

@@ -1,6 +1,7 @@
 //! The errors with which Redis refuses arguments that do not fit.
 
 use super::table::Spec;
+use crate::matching::{TOO_COSTLY, TooCostly};
 use crate::resp::Args;
 use std::borrow::Cow;
 
@@ -11,6 +12,12 @@ pub struct CommandError {
     pub code: &'static str,
     /// What follows it, for people.
     pub message: Cow<'static, str>,
+}
+
+impl From<TooCostly> for CommandError {
+    fn from(_: TooCostly) -> CommandError {
+        err(TOO_COSTLY)
+    }
 }
 
 /// An `ERR` of this message.

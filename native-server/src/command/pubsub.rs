@@ -12,7 +12,8 @@ use super::rights;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::task::{Task, TaskKind};
-use crate::pubsub::{Subscriptions, Topic};
+use crate::matching;
+use crate::pubsub::{NAME_BYTES_MAX, Subscriptions, Topic};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 
@@ -82,6 +83,9 @@ fn subscribe(
 ) -> Result<(), CommandError> {
     let names = args.from(1).iter();
     names.clone().try_for_each(check_name)?;
+    if topic == Topic::Pattern && !names.clone().all(|pattern| matching::suits(pattern, NAME_BYTES_MAX)) {
+        return Err(err("not done: a pattern with ?, [ or \\ has at most 256 bytes from its first * on"));
+    }
     let address = session.info.address;
     session.change_subscriptions(|subscriptions| {
         let new = || Box::new(Subscriptions::new(node.settings().channels.clone(), address));

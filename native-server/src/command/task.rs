@@ -17,10 +17,11 @@ pub use step::{OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk, cursor_of, place_of};
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
+use crate::matching::{Matching, TOO_COSTLY, TooCostly};
 use crate::pubsub::Publication;
 use crate::resp::Replies;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, PartitionId, glob_matches};
+use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Command, Kind};
@@ -240,8 +241,8 @@ impl Task {
         let listed = |pattern: Option<&Bytes>| {
             let Reply::Page(page) = reply else { return 0 };
             let keys = page.entries.iter().map(|entry| &entry.key);
-            let matching = keys.filter(|key| pattern.is_none_or(|pattern| glob_matches(pattern, key)));
-            matching.map(|key| key.len() + LISTED_KEY_BYTES).sum()
+            let matching = matching_keys(pattern, keys).unwrap_or_default();
+            matching.iter().map(|key| key.len() + LISTED_KEY_BYTES).sum()
         };
         match &self.kind {
             TaskKind::Batch(batch) => batch.kept_bytes(number, reply, moment),
@@ -385,8 +386,10 @@ impl Task {
                 let Reply::Page(page) = reply else { return };
                 let keys =
                     walk.on_page(page).into_iter().filter(|entry| kind.is_none_or(|kind| kind == entry.kind));
-                let keys = keys.map(|entry| entry.key);
-                for key in keys.filter(|key| pattern.as_ref().is_none_or(|p| glob_matches(p, key))) {
+                let Ok(keys) = matching_keys(pattern.as_ref(), keys.map(|entry| entry.key)) else {
+                    return self.refuse(Refusal::Invalid(TOO_COSTLY));
+                };
+                for key in keys {
                     self.listed_bytes += key.len() + LISTED_KEY_BYTES;
                     found.push(key);
                 }
@@ -394,10 +397,14 @@ impl Task {
             TaskKind::Keys { walk, pattern, found, bytes } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
-                for entry in page.entries.into_iter().filter(|entry| glob_matches(pattern, &entry.key)) {
-                    *bytes += entry.key.len() + 16;
-                    self.listed_bytes += entry.key.len() + LISTED_KEY_BYTES;
-                    found.push(entry.key);
+                let Ok(keys) = matching_keys(Some(pattern), page.entries.into_iter().map(|entry| entry.key))
+                else {
+                    return self.refuse(Refusal::Invalid(TOO_COSTLY));
+                };
+                for key in keys {
+                    *bytes += key.len() + 16;
+                    self.listed_bytes += key.len() + LISTED_KEY_BYTES;
+                    found.push(key);
                 }
                 if found.len() > KEYS_COUNT_MAX || *bytes > KEYS_BYTES_MAX {
                     self.refuse(Refusal::Invalid("more keys match than KEYS may list; use SCAN"));
@@ -471,6 +478,14 @@ impl Task {
             TaskKind::Count { sum, divisor, .. } => out.integer((sum / divisor.max(&1)) as i64),
         }
     }
+}
+
+/// Those keys of one page that match, or all without a pattern.
+fn matching_keys<K: AsRef<[u8]>>(
+    pattern: Option<&Bytes>,
+    keys: impl Iterator<Item = K>,
+) -> Result<Vec<K>, TooCostly> {
+    Matching::default().filter(pattern.map_or(b"*", |pattern| pattern), keys, K::as_ref)
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ mod collections;
 mod commands;
 mod journals;
 mod keyspaces;
+mod patterns;
 mod pipelines;
 mod pubsub;
 mod reads;

@@ -5,9 +5,11 @@ use crate::command::node::NodeFacts;
 use crate::command::rights::no_member;
 use crate::command::session::Session;
 use crate::command::table::Spec;
+use crate::matching::Matching;
 use crate::resp::{Args, Replies};
 use crate::tuning::{ENCODING_COUNT, Tunables};
 use kvorum_core::ring::Keyspace;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use tracing::Level;
 
@@ -71,6 +73,9 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
     own.into_iter().chain(encodings).collect()
 }
 
+/// Most patterns of one `CONFIG GET`: several times as many as Redis has settings.
+const PATTERN_COUNT_MAX: usize = 1_024;
+
 pub fn config(
     spec: &Spec,
     args: Args<'_>,
@@ -79,11 +84,15 @@ pub fn config(
     out: &mut Replies<'_>,
 ) -> Result<(), CommandError> {
     if is(args.get(1), "get") && args.len() > 2 {
-        let fits = |name: &str| {
-            let patterns = args.from(2);
-            patterns.iter().any(|p| kvorum_core::base::glob_matches(&p.to_ascii_lowercase(), name.as_bytes()))
-        };
-        let found: Vec<_> = settings(node).into_iter().filter(|(name, _)| fits(name)).collect();
+        if args.len() - 2 > PATTERN_COUNT_MAX {
+            return Err(err(format!("not done: CONFIG GET takes at most {PATTERN_COUNT_MAX} patterns")));
+        }
+        let (mut found, mut matching, mut wanted) = (settings(node), Matching::default(), BTreeSet::new());
+        for pattern in args.from(2).iter() {
+            let names = found.iter().map(|(name, _)| *name);
+            wanted.extend(matching.filter(&pattern.to_ascii_lowercase(), names, |name| name.as_bytes())?);
+        }
+        found.retain(|(name, _)| wanted.contains(name));
         out.map(found.len());
         for (name, value) in found {
             out.bulk(name.as_bytes());

@@ -6,8 +6,8 @@ use crate::command::description::{
     Description, commands, description_in, description_of, subcommands_of, words,
 };
 use crate::command::table::Spec;
+use crate::matching::Matching;
 use crate::resp::{Args, Replies};
-use kvorum_core::base::glob_matches;
 use kvorum_core::value::{Begin, End, KeySpec};
 
 /// The mark of what is known and not done.
@@ -52,7 +52,9 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
             let filter = args.get(4).to_ascii_lowercase();
             match args.get(3) {
                 by if is(by, "pattern") => {
-                    names(|entry| glob_matches(&filter, entry.name.as_bytes()), out);
+                    let found = Matching::default().filter(&filter, all(), |entry| entry.name.as_bytes())?;
+                    out.array(found.len());
+                    found.iter().for_each(|entry| out.bulk(entry.name.as_bytes()));
                 }
                 by if is(by, "aclcat") => {
                     names(|entry| entry.categories.iter().any(|known| is(&filter, known)), out)
@@ -94,9 +96,12 @@ fn keys(args: Args<'_>, with_flags: bool, out: &mut Replies<'_>) -> Result<(), C
 }
 
 /// Names of commands and subcommands that fit.
+fn all() -> impl Iterator<Item = &'static Description> {
+    commands().flat_map(|entry| std::iter::once(entry).chain(subcommands_of(entry.name)))
+}
+
 fn names(fits: impl Fn(&Description) -> bool, out: &mut Replies<'_>) {
-    let all = commands().flat_map(|entry| std::iter::once(entry).chain(subcommands_of(entry.name)));
-    let names: Vec<_> = all.filter(|entry| fits(entry)).map(|entry| entry.name).collect();
+    let names: Vec<_> = all().filter(|entry| fits(entry)).map(|entry| entry.name).collect();
     out.array(names.len());
     names.iter().for_each(|name| out.bulk(name.as_bytes()));
 }

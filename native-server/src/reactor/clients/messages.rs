@@ -26,6 +26,11 @@ impl Dispatcher {
                 budget.bytes_max() >> 20,
             );
             budget.count_cut_off();
+        } else if loss == Loss::Costly {
+            tracing::warn!(
+                "subscriber {} is disconnected: the patterns of this node take too long to match a channel; use fewer or shorter ones",
+                connection.session.info.addr,
+            );
         }
         connection.session.change_subscriptions(Option::take);
         self.abort(connection);
