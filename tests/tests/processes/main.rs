@@ -28,6 +28,7 @@ mod users;
 mod walks;
 mod watching;
 
+mod backlogs;
 mod bad_input;
 mod beyond_memory;
 mod client_memory;

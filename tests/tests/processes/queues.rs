@@ -51,9 +51,8 @@ fn drive(mut cluster: Cluster, args: &[&str]) {
     assert_eq!(killed, [0, 1, 2]);
 }
 
-/// With no setting but the address.
-fn in_a_single_keyspace(program: &str) {
-    let cluster = Cluster::start(3, &[]);
+/// As database 2.
+pub fn create_single_keyspace(cluster: &Cluster) {
     let url = cluster[0].url();
     let created = kvorum(&["keyspace", "create", "2", "--mode", "strong", "--single", "--admin", &url]);
     assert!(created.status.success(), "{}", complaint(&created));
@@ -63,6 +62,12 @@ fn in_a_single_keyspace(program: &str) {
             client.ask(&["SELECT", "2"]).unwrap() == Reply::ok()
         });
     }
+}
+
+/// With no setting but the address.
+fn in_a_single_keyspace(program: &str) {
+    let cluster = Cluster::start(3, &[]);
+    create_single_keyspace(&cluster);
     drive(cluster, &[program, "--db", "2"]);
 }
 

@@ -1,0 +1,14 @@
+// For LD_PRELOAD: each sync takes 100 ms longer while the file that SLOW_SYNCS_SWITCH names exists.
+#define _GNU_SOURCE
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int sync_slowly(long call, int descriptor) {
+  const char *file = getenv("SLOW_SYNCS_SWITCH");
+  if (file && access(file, F_OK) == 0) usleep(100 * 1000);
+  return syscall(call, descriptor);
+}
+
+int fsync(int descriptor) { return sync_slowly(SYS_fsync, descriptor); }
+int fdatasync(int descriptor) { return sync_slowly(SYS_fdatasync, descriptor); }
