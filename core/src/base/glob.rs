@@ -1,47 +1,65 @@
 //! Glob patterns as in Redis, for keys, elements, channels and the names of settings.
 
+use core::convert::Infallible;
+
 /// Whether `text` matches a pattern as in Redis: `*`, `?`, `[a-z]`, `[^a]`, `\` before a literal.
 ///
 /// One star is remembered at a time, so the cost is at most the product of both lengths and nothing recurses.
 pub fn glob_matches(pattern: &[u8], text: &[u8]) -> bool {
-    let (mut p, mut t) = (0, 0);
+    glob_matches_charged(pattern, text, |_| Ok::<(), Infallible>(())).unwrap_or(false)
+}
+
+/// The same, telling `charge` now and then how many bytes of the pattern it has looked at. It ends if that fails.
+pub fn glob_matches_charged<E>(
+    pattern: &[u8],
+    text: &[u8],
+    mut charge: impl FnMut(usize) -> Result<(), E>,
+) -> Result<bool, E> {
+    let (mut p, mut t, mut looked_at) = (0, 0, 0);
     let mut star: Option<(usize, usize)> = None;
     while t < text.len() {
+        if looked_at >= 1 << 10 {
+            charge(core::mem::take(&mut looked_at))?;
+        }
         if pattern.get(p) == Some(&b'*') {
             star = Some((p + 1, t));
-            p += 1;
+            (p, looked_at) = (p + 1, looked_at + 1);
             continue;
         }
-        if let Some(width) = one(&pattern[p..], text[t]) {
+        let (is_match, width) = one(&pattern[p..], text[t]);
+        looked_at += width;
+        if is_match {
             p += width;
             t += 1;
             continue;
         }
-        let Some((behind, from)) = star else { return false };
+        let Some((behind, from)) = star else { return charge(looked_at).map(|()| false) };
         star = Some((behind, from + 1));
         p = behind;
         t = from + 1;
     }
-    pattern[p..].iter().all(|byte| *byte == b'*')
+    let star_count = pattern[p..].iter().take_while(|byte| **byte == b'*').count();
+    charge(looked_at + star_count).map(|()| p + star_count == pattern.len())
 }
 
-/// How much of the pattern's start stands for `byte`; `None` when it does not match.
-fn one(pattern: &[u8], byte: u8) -> Option<usize> {
+/// Whether the pattern's start stands for `byte`, and how long that part is.
+fn one(pattern: &[u8], byte: u8) -> (bool, usize) {
     match pattern {
-        [] => None,
-        [b'?', ..] => Some(1),
-        [b'\\', literal, ..] => (*literal == byte).then_some(2),
-        [b'[', rest @ ..] => class(rest, byte).map(|width| width + 1),
-        [literal, ..] => (*literal == byte).then_some(1),
+        [] => (false, 1),
+        [b'?', ..] => (true, 1),
+        [b'\\', literal, ..] => (*literal == byte, 2),
+        [b'[', rest @ ..] => class(rest, byte),
+        [literal, ..] => (*literal == byte, 1),
     }
 }
 
-fn class(rest: &[u8], byte: u8) -> Option<usize> {
+/// The same for what follows a `[`.
+fn class(rest: &[u8], byte: u8) -> (bool, usize) {
     let negated = rest.first() == Some(&b'^');
     let mut at = usize::from(negated);
     let mut found = false;
     loop {
-        match rest.get(at..)? {
+        match &rest[at..] {
             [] => break,
             [b']', ..] => {
                 at += 1;
@@ -62,7 +80,7 @@ fn class(rest: &[u8], byte: u8) -> Option<usize> {
             }
         }
     }
-    (found != negated).then_some(at)
+    (found != negated, at + 1)
 }
 
 #[cfg(test)]

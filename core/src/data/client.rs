@@ -381,6 +381,8 @@ pub enum Refusal {
     StepTooLarge,
     /// Not done: it has used up its budget of so many milliseconds.
     TooLong(u32),
+    /// Not done: it removes more members of a sorted set than a step holds. So many would fit.
+    RemovesTooMany(u32),
     /// Not done: its script needs more memory than a script may have.
     ScriptOutOfMemory,
     /// Not done: the replies would have about so many bytes, which is more than the request allows.
@@ -405,6 +407,9 @@ pub enum Refusal {
 }
 
 impl Refusal {
+    /// Of long work that was dropped.
+    pub const ABANDONED: Refusal =
+        Refusal::TryAgain("it takes long, and its client has hung up while it waited");
     /// All words of [`Refusal::code`], for those who count them.
     pub const CODES: [&'static str; 5] = ["TRYAGAIN", "CLUSTERDOWN", "NOQUORUM", "INDOUBT", "ERR"];
     /// What a client hears of a transaction that has reached a limit, if it has. `time_max` was its budget.
@@ -413,6 +418,8 @@ impl Refusal {
             Stop::TooLarge => Some(Refusal::StepTooLarge),
             Stop::AnswerTooLarge(bytes) => Some(Refusal::AnswerTooLarge(bytes)),
             Stop::TooLong => Some(Refusal::TooLong(time_max.as_millis() as u32)),
+            Stop::RemovesTooMany(count) => Some(Refusal::RemovesTooMany(count)),
+            Stop::Abandoned => Some(Refusal::ABANDONED),
             Stop::OutOfMemory => Some(Refusal::ScriptOutOfMemory),
             _ => None,
         }
@@ -513,11 +520,17 @@ impl Refusal {
             }
             Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
             Refusal::StepTooLarge | Refusal::AnswerTooLarge(_) => f.write_str(
-                "not done: a command, transaction or script on strong keys may write 17 to 64 MiB (--step-max), and answer with 64 MiB",
+                "not done: a command, transaction or script on strong keys may write 17 to 64 MiB (--step-max), and answer with 64 MiB; work on a part at a time, as with SSCAN, LRANGE or LPOP with a count",
             ),
             Refusal::TooLong(time_ms) => write!(
                 f,
                 "not done: it took more than {time_ms} ms of CPU time; raise --transaction-time, or run CONFIG SET transaction-time"
+            ),
+            Refusal::RemovesTooMany(count) => write!(
+                f,
+                "not done: the members to remove are more than --step-max holds; remove them in parts, with ZREMRANGEBYRANK of at most \
+                 {count} members (key 0 {} for the lowest), or all with DEL",
+                count.saturating_sub(1)
             ),
             Refusal::ScriptOutOfMemory => {
                 f.write_str("not done: not enough memory for the script, which may take four times --step-max")

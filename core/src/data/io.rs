@@ -2,13 +2,14 @@
 //! and its counters.
 
 use super::client::{Op, Reply, Request, RequestId};
+use super::journal::{JobDone, StepJob};
 use super::kept::{KeptDone, KeptWrite};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
 use crate::lsm;
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, Report};
 use crate::storage::{Space, Storage};
-use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 /// Who this shard is, and its limits.
@@ -91,6 +92,8 @@ pub enum Input {
         /// How.
         done: WorkDone,
     },
+    /// An [`Output::Job`] ended.
+    Job(Box<JobDone>),
     /// Control of this node wants this kept (shard 0 only).
     Persist {
         /// Comes back.
@@ -162,6 +165,8 @@ pub enum Output {
     },
     /// Call [`super::Shard::make_steps`] before anything else is taken.
     MakeSteps,
+    /// Have another thread call [`super::Shard::run_job`], and hand the end back as [`Input::Job`].
+    Job(Box<StepJob>),
     /// For the operator: something on the disk cannot be read, and this is why.
     Unreadable {
         /// Its place, where [`super::Shard::locate`] can tell the file.
@@ -357,6 +362,8 @@ pub struct Counters {
     pub crowded_puts: u64,
     /// Steps of journals that were decided under this shard's ballots.
     pub steps: u64,
+    /// Steps that were left to a job, because a transaction was long.
+    pub step_jobs: u64,
     /// Copies of whole journals that it has taken.
     pub journal_copies: u64,
     /// Records that a step or a read had to get from the tables on the data thread.

@@ -65,7 +65,7 @@ pub use io::{
     Config, Counters, DiskReport, Input, KeyCount, Output, Priority, Snapshot, Tables, ToControl, Work,
     WorkDone, wanted_by, wanted_by_input,
 };
-pub use journal::IN_PLACE_TIME;
+pub use journal::{ABANDONED_AFTER, IN_PLACE_TIME, JobDone, StepJob, Tools};
 pub use kept::{KeptDone, KeptWrite};
 pub use shard::Shard;
 pub use store::{Audit, JournalId, read_cell, version_of};

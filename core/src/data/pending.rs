@@ -67,6 +67,9 @@ impl<T> Continuations<T> {
     pub fn add(&mut self, continuation: T) -> Token {
         Token { part: self.part, index: self.waiting.insert(continuation) as u32 }
     }
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.waiting.iter().map(|(_, continuation)| continuation)
+    }
     /// Panics unless the token is one of this table's, and is used once.
     #[inline]
     pub fn take(&mut self, token: Token) -> T {
@@ -121,6 +124,10 @@ impl<T> Ops<T> {
     }
     pub fn len(&self) -> usize {
         self.0.len()
+    }
+    /// In no order, as [`Ops::ids`].
+    pub fn iter(&self) -> impl Iterator<Item = (OpId, &T)> {
+        self.0.iter().map(|(id, op)| (*id, &**op))
     }
     /// In no order: sort them before they decide anything.
     pub fn ids(&self) -> impl Iterator<Item = OpId> {

@@ -7,8 +7,8 @@ use super::inspect;
 #[cfg(feature = "std")]
 use super::inspect::backup::BackupSource;
 use super::inspect::picture::{self, Copies, HintCount, ShardPicture};
-use super::io::{Config, Counters, DiskReport, Input, Output, Snapshot, Tables, Wanted, WorkDone};
-use super::journal::Tools;
+use super::io::{Config, Counters, DiskReport, Input, Output, Snapshot, Wanted, WorkDone};
+use super::journal::{JobDone, StepJob, Tools};
 use super::parts::{IN_FLIGHT_MAX, Parts};
 use super::store::Store;
 use super::timers::Timer;
@@ -17,7 +17,6 @@ use crate::lsm::{self, BlockCache};
 use crate::message::{DataMessage, TreeSums};
 use crate::ring::ClusterView;
 use crate::storage::Storage;
-use crate::value::Interpreter;
 use crate::version::Hlc;
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -53,7 +52,11 @@ impl Shard {
         self.begin_input(now);
         match input {
             Input::Request { id, request } => return self.request(now, id, request),
-            Input::HungUp { first, last } => self.parts.available.on_hung_up(&self.cx, first, last),
+            Input::HungUp { first, last } => {
+                self.parts.available.on_hung_up(&self.cx, first, last);
+                self.parts.journals.on_hung_up(first, last);
+            }
+            Input::Job(done) => self.parts.journals.on_job_done(&mut self.cx, *done),
             Input::Message { from, partition, message } => self.on_message(from, partition, message),
             Input::View(view) => self.on_view(view),
             Input::Log(done) => self.on_durable(|store| store.on_log(done)),
@@ -73,18 +76,24 @@ impl Shard {
         self.end_input();
     }
     /// Answers an [`Output::MakeSteps`]: runs the commands and scripts that wait for journals. Only here a shard reads tables itself.
-    pub fn make_steps(&mut self, now: Now, tables: &mut dyn Tables, interpreter: &mut dyn Interpreter) {
+    pub fn make_steps(&mut self, now: Now, tools: &mut Tools<'_>) {
         self.begin_input(now);
         self.awaits_steps = false;
         while self.parts.journals.is_due() {
             self.parts.journals.begin_requests(&mut self.cx);
             self.end_input();
-            self.parts.journals.make_steps(
-                &mut self.cx,
-                &mut Tools { tables: &mut *tables, interpreter: &mut *interpreter },
-            );
+            self.parts.journals.make_steps(&mut self.cx, tools);
             self.end_input();
         }
+    }
+    /// Runs an [`Output::Job`] while its shard goes on. `lock` lends that for a moment, each time that the job needs a record. The shard
+    /// may have outputs afterwards, but none that is urgent.
+    pub fn run_job(
+        job: StepJob,
+        lock: &mut dyn FnMut(&mut dyn FnMut(&mut Shard)),
+        tools: Tools<'_>,
+    ) -> JobDone {
+        job.run(&mut |work| lock(&mut |shard| work(&mut shard.cx, &shard.parts.journals)), tools)
     }
     /// What to do next; drain until `None`.
     #[inline]
@@ -248,6 +257,7 @@ impl Shard {
                 }
                 Timer::AntiEntropy => {}
                 Timer::Steps => parts.journals.end_yielding(),
+                Timer::Contacts => parts.journals.tend_contacts(cx),
                 Timer::Waits => parts.journals.end_waits(cx),
                 Timer::Census => parts.gc.on_census_timer(cx),
                 Timer::Sweep => parts.gc.on_sweep_timer(cx),

@@ -36,8 +36,10 @@ pub enum Timer {
     Sweep,
     /// The next page of cells is put into their trees.
     Rebuild,
-    /// Scripts may run again.
+    /// Steps may be made again.
     Steps,
+    /// Peers that owe answers about journals are asked whether they are still there.
+    Contacts,
     /// The time of a blocked client is over.
     Waits,
 }

@@ -26,6 +26,10 @@ pub struct JournalMessage {
     pub since: Epoch,
     /// Of which keyspace.
     pub keyspace: KeyspaceId,
+    /// The sender's disk hangs, or it has not heard from the receiver for too long. The receiver should not wait for it.
+    pub is_unfit: bool,
+    /// How many shards the sender has.
+    pub shard_count: u8,
     /// What is said.
     pub word: Word,
 }
@@ -35,15 +39,17 @@ pub struct JournalMessage {
 #[allow(missing_docs)] // Each variant describes its fields.
 pub enum Word {
     /// To a proposer. Answered by [`Word::Answer`] or [`Word::Declined`].
-    Ask(Ask),
+    Ask(Box<Ask>),
     /// To a proposer: decide steps up to this index, empty ones if need be.
     Nudge { through: u64 },
     /// To an owner: run this outside a step. Answered as [`Word::Ask`] is.
     Read(Box<Transaction>),
     /// To an owner: list about `limit` keys from this hash on. Answered by [`Word::Keys`] or [`Word::Declined`].
     List { from: u32, limit: u32 },
-    /// Encoded [`crate::value::Answers`] of `total` bytes, or the part of them that begins at `offset`.
-    Answer { attempt: u32, offset: u32, total: u32, bytes: Bytes },
+    /// To a proposer: the clients of these transactions of that request have hung up.
+    Abandoned { stamp: Hlc, numbers: Vec<u32> },
+    /// Encoded [`crate::value::Answers`].
+    Answer { attempt: u32, bytes: Bytes },
     /// There is no answer here. Without `may_be_done`, this attempt has done nothing and never will.
     Declined { attempt: u32, why: Decline, may_be_done: bool },
 
@@ -82,6 +88,15 @@ pub enum Word {
     /// To [`Word::Inherit`].
     Inheritance(Box<Votes>),
 
+    /// To any peer: are you there, and do you still hold these questions? It is about all journals of the receiving shard.
+    Still(Vec<Awaited>),
+    /// To [`Word::Still`]: it does not hold these. It has large work ahead, and may say nothing for `busy_ms`.
+    Here { missing: Vec<Awaited>, busy_ms: u32 },
+    /// Part of a large message of `total` bytes. The operation names that message.
+    Piece { offset: u32, total: u32, bytes: Bytes },
+    /// To [`Word::Piece`]: it has all bytes before this offset.
+    Received { through: u32 },
+
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.
     Watch { hash: u64, kind: Kind },
     /// To [`Word::Watch`]: it has so many elements now.
@@ -107,8 +122,29 @@ pub struct Ask {
     pub lifetime_ms: u32,
     /// These owners have no space, and the others are no majority: nothing that adds data is to be done.
     pub full: Vec<MemberId>,
+    /// Owners that the asker cannot use: they are silent, or have declined. The receiver takes over from them.
+    pub passed_over: Vec<MemberId>,
+    /// The budget of each transaction, in milliseconds.
+    pub time_max_ms: u32,
+    /// As in [`Word::Abandoned`].
+    pub abandoned: Vec<u32>,
+    /// Scripts by name: the short ones, and all after [`Decline::LacksScript`].
+    pub scripts: Vec<(Bytes, Bytes)>,
     /// In this order.
     pub transactions: Arc<[Transaction]>,
+}
+
+/// A question that has no answer yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Awaited {
+    /// Of its journal.
+    pub partition: PartitionId,
+    /// Of its journal.
+    pub keyspace: KeyspaceId,
+    /// Under which it was asked. With 0 it is no question: the sender is at work as the journal's proposer.
+    pub op: OpId,
+    /// Counts the questions of that operation.
+    pub attempt: u32,
 }
 
 /// Why a proposer gives a request back.
@@ -126,6 +162,12 @@ pub enum Decline {
     AnswersLost,
     /// The journal has to import its registers first, and too few owners have space for that.
     NoRoomToImport,
+    /// Another owner should propose: this one hears no majority, its disk hangs, or it is behind.
+    Unable,
+    /// This member comes before it among the owners, and can propose again.
+    Prefers(MemberId),
+    /// It does not know the text of a script.
+    LacksScript,
 }
 
 /// How far an owner's journal goes.
@@ -175,6 +217,26 @@ pub enum Page {
     },
 }
 
+impl Word {
+    /// Whether its receiver owes an answer.
+    pub fn is_question(&self) -> bool {
+        use Word::*;
+        matches!(
+            self,
+            Ask(_)
+                | Read(_)
+                | List { .. }
+                | Prepare { .. }
+                | Accept { .. }
+                | Probe
+                | Fetch { .. }
+                | ListRegisters { .. }
+                | Still(_)
+                | Piece { .. }
+        )
+    }
+}
+
 impl JournalMessage {
     /// Its first byte on the wire.
     pub(super) const TAG: u8 = 61;
@@ -186,7 +248,7 @@ impl JournalMessage {
             Word::Promise(_) | Word::Accepted { .. } | Word::Rejected { .. } | Word::Refused(_) => 42,
             Word::Probe | Word::Watch { .. } => 43,
             Word::Head(_) | Word::Wake { .. } => 44,
-            Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) => 45,
+            Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) | Word::Abandoned { .. } => 45,
             Word::Answer { .. } | Word::Declined { .. } => 46,
             Word::List { .. } | Word::ListRegisters { .. } => 15,
             Word::Keys { .. } => 16,
@@ -194,16 +256,25 @@ impl JournalMessage {
             Word::Fetch { .. } | Word::Inherit { .. } => 54,
             Word::Page(_) | Word::Inheritance(_) => 55,
             Word::Compare(_) | Word::Positions { .. } => 56,
+            Word::Still(_) => 57,
+            Word::Here { .. } => 58,
+            Word::Piece { .. } => 59,
+            Word::Received { .. } => 60,
         }
     }
     /// About how many bytes it takes on a wire.
     pub fn weight(&self) -> usize {
-        let of_pairs =
-            |pairs: &[(Bytes, Bytes)]| pairs.iter().map(|(key, value)| 4 + key.len() + value.len()).sum();
+        let of_pairs = |pairs: &[(Bytes, Bytes)]| -> usize {
+            pairs.iter().map(|(key, value)| 4 + key.len() + value.len()).sum()
+        };
         96 + match &self.word {
-            Word::Ask(ask) => ask.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize,
+            Word::Ask(ask) => {
+                of_pairs(&ask.scripts)
+                    + ask.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize
+            }
+            Word::Still(awaited) | Word::Here { missing: awaited, .. } => 12 * awaited.len(),
             Word::Read(transaction) => transaction.message_bytes() as usize,
-            Word::Answer { bytes, .. } => bytes.len(),
+            Word::Answer { bytes, .. } | Word::Piece { bytes, .. } => bytes.len(),
             Word::Accept { step, .. } => step.bytes().len(),
             Word::Promise(votes) | Word::Inheritance(votes) => {
                 votes.next.as_ref().map_or(0, |(_, step)| step.bytes().len())

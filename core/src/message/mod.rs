@@ -19,8 +19,8 @@ pub use data::{
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use journal::{
-    Ask, Decline, Head, JournalMessage, Page as JournalPage, Step, StepId, StepParts, Summary, Votes,
-    Word as JournalWord,
+    Ask, Awaited, Decline, Head, JournalMessage, Page as JournalPage, Step, StepId, StepParts, Summary,
+    Votes, Word as JournalWord,
 };
 pub use vote::{Answer, Ballot, Proposal, Question};
 
@@ -46,16 +46,6 @@ pub enum PeerMessage {
 pub const DATA_KIND_FIRST: u32 = 256;
 
 impl PeerMessage {
-    /// If it is a part of a large answer: the bytes of the parts before it.
-    pub fn earlier_part_bytes(&self) -> usize {
-        match self {
-            PeerMessage::Data {
-                message: DataMessage::Journal(JournalMessage { word: JournalWord::Answer { offset, .. }, .. }),
-                ..
-            } => *offset as usize,
-            _ => 0,
-        }
-    }
     /// What trace events say of it: its kind, about how many bytes it has, and the operation that it belongs to (2).
     pub fn traced(&self) -> [u32; 4] {
         let (kind, bytes, op) = match self {

@@ -22,7 +22,7 @@ use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
 use crate::lsm;
 use crate::message::PeerMessage;
 use crate::ring::ClusterView;
-use crate::value::Interpreter;
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -69,6 +69,8 @@ pub enum Input {
     LogSync(ShardIndex, lsm::LogSyncDone),
     /// A shard's work ended.
     Work(ShardIndex, u64, WorkDone),
+    /// A shard's job ended.
+    Job(ShardIndex, Box<data::JobDone>),
     /// Time passed.
     Wake,
 }
@@ -117,6 +119,8 @@ pub enum Output {
     },
     /// Call [`Node::make_steps`] for this shard.
     MakeSteps(ShardIndex),
+    /// Call [`Node::run_job`], and hand the end back as [`Input::Job`].
+    Job(ShardIndex, Box<data::StepJob>),
     /// For the operator's log.
     Notice(Notice),
 }
@@ -155,6 +159,7 @@ impl Node {
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::Log(shard, done) => self.shard(shard, data::Input::Log(done)),
             Input::LogSync(shard, done) => self.shard(shard, data::Input::LogSync(done)),
+            Input::Job(shard, done) => self.shard(shard, data::Input::Job(done)),
             Input::Work(shard, id, done) => self.shard(shard, data::Input::Work { id, done }),
             Input::Wake => {
                 let is_due = |at: Option<Micros>| at.is_some_and(|at| at <= now.mono);
@@ -170,15 +175,19 @@ impl Node {
         }
     }
     /// See [`Shard::make_steps`].
-    pub fn make_steps(
+    pub fn make_steps(&mut self, index: ShardIndex, tools: &mut data::Tools<'_>) {
+        if let Some(shard) = self.shards.get_mut(usize::from(index.0)) {
+            shard.make_steps(self.now, tools);
+        }
+    }
+    /// [`Shard::run_job`], here and now.
+    pub fn run_job(
         &mut self,
         index: ShardIndex,
-        tables: &mut dyn data::Tables,
-        interpreter: &mut dyn Interpreter,
-    ) {
-        if let Some(shard) = self.shards.get_mut(usize::from(index.0)) {
-            shard.make_steps(self.now, tables, interpreter);
-        }
+        job: data::StepJob,
+        tools: data::Tools<'_>,
+    ) -> data::JobDone {
+        Shard::run_job(job, &mut |work| work(&mut self.shards[usize::from(index.0)]), tools)
     }
     fn shard(&mut self, index: ShardIndex, input: data::Input) {
         let now = self.now;
@@ -254,6 +263,7 @@ impl Node {
             data::Output::LogSync(sync) => self.out.push_back(Output::LogSync { shard, sync }),
             data::Output::Work { id, work } => self.out.push_back(Output::Work { shard, id, work }),
             data::Output::MakeSteps => self.out.push_back(Output::MakeSteps(shard)),
+            data::Output::Job(job) => self.out.push_back(Output::Job(shard, job)),
             // Whoever drives a node by itself sees its disk by itself.
             data::Output::Unreadable { .. } => {}
             data::Output::Control(word) => self.control.handle(self.now, told(word)),

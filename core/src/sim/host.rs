@@ -188,6 +188,19 @@ impl Host {
         self.wake = None;
         Ok(())
     }
+    /// Lends its node, if that runs, with what a shard needs to make steps.
+    pub fn with_tools<T>(
+        &mut self,
+        shard: ShardIndex,
+        work: impl FnOnce(&mut Node, data::Tools<'_>) -> T,
+    ) -> Option<T> {
+        let index = usize::from(shard.0);
+        let tables = &mut (&self.disks[index] as &dyn Storage, &mut self.caches[index]);
+        Some(work(
+            self.node.as_mut()?,
+            data::Tools { tables, interpreter: &mut super::bank::Teller, meter: None },
+        ))
+    }
     /// A random number for whoever starts on this host.
     pub fn entropy(&mut self) -> u64 {
         self.random.next_u64()

@@ -13,7 +13,7 @@
 //! `requests.rs` and `checkers/`, and at last `judge.rs`. A few violations are noticed here, where they show: a run
 //! without end (C10), a node that wants to be woken again and again (C12), a node that cannot read its own disk.
 
-use super::bank::{Banks, Teller};
+use super::bank::Banks;
 use super::checkers::bounds;
 use super::checkers::{
     AbandonedChecker, AbsentChecker, ControlChecker, HeldChecker, Needed, QuorumChecker, StaleChecker,
@@ -545,12 +545,18 @@ impl World {
                     }
                 }
                 Output::MakeSteps(shard) => {
-                    let Host { node, disks, caches, .. } = &mut self.hosts[usize::from(at.0)];
-                    let tables = &mut (
-                        &disks[usize::from(shard.0)] as &dyn crate::storage::Storage,
-                        &mut caches[usize::from(shard.0)],
-                    );
-                    node.iter_mut().for_each(|node| node.make_steps(shard, tables, &mut Teller));
+                    self.hosts[usize::from(at.0)]
+                        .with_tools(shard, |node, mut tools| node.make_steps(shard, &mut tools));
+                }
+                // It runs at once, and its end comes when its work would be done.
+                Output::Job(shard, job) => {
+                    let host = &mut self.hosts[usize::from(at.0)];
+                    if let Some(done) = host.with_tools(shard, |node, tools| node.run_job(shard, *job, tools))
+                    {
+                        let (ends_at, what) =
+                            (self.now + done.charged, Arrival::Input(Input::Job(shard, done.into())));
+                        self.queue.add(ends_at, Event::Arrives { at, life: host.life, what });
+                    }
                 }
                 Output::Send { to, message } => self.send(at, to, message),
                 Output::Log { shard, write, is_synced: false } => {

@@ -13,8 +13,8 @@ const LOOK_EVERY: u64 = 1_000;
 
 /// Tells how long work has taken.
 pub trait Meter {
-    /// The time so far, in which the work has charged for `charged`.
-    fn time(&mut self, charged: Micros) -> Micros;
+    /// The time so far.
+    fn time(&mut self) -> Micros;
 }
 
 /// See the module.
@@ -41,7 +41,7 @@ impl<'a> Budget<'a> {
     #[inline]
     pub fn time(&mut self) -> Micros {
         let charged = self.charged();
-        self.meter.as_mut().map_or(charged, |meter| meter.time(charged))
+        self.meter.as_mut().map_or(charged, |meter| meter.time())
     }
     /// The time is over when the meter shows that.
     #[inline]
@@ -52,15 +52,17 @@ impl<'a> Budget<'a> {
     pub fn left(&mut self) -> Micros {
         self.ends_at - self.time()
     }
-    /// Counts work. Large work is charged before it is done.
+    /// Counts work. Large work is charged before it is done, and refused if the time that is left would not do.
     #[inline]
     pub fn charge(&mut self, units: u64) -> Result<(), Stop> {
         self.units = self.units.saturating_add(units);
-        if self.units < self.look_at { Ok(()) } else { self.look() }
+        if self.units < self.look_at { Ok(()) } else { self.look(units) }
     }
     #[cold]
-    fn look(&mut self) -> Result<(), Stop> {
-        if self.left() == Micros(0) {
+    fn look(&mut self, units: u64) -> Result<(), Stop> {
+        // A meter does not show that work yet.
+        let ahead = Micros(if self.meter.is_some() { units / UNITS_IN_MICRO } else { 0 });
+        if self.left() <= ahead {
             return Err(Stop::TooLong);
         }
         self.look_at = self.units.saturating_add(LOOK_EVERY);

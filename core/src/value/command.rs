@@ -12,6 +12,26 @@ pub enum Command {
     Call(Arc<Call>),
     /// Answered by a [`Response::Script`] with what the [`Interpreter`] returns.
     Script(Box<Script>),
+    /// Many calls, each with a response of its own.
+    Packed(Box<Packed>),
+}
+
+/// Calls as they are encoded. They are decoded one by one while they run, so a long `MULTI` takes little more memory than its arguments.
+/// They count as writes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Packed {
+    /// The first key. The sender has checked that all others may be in one step with it, and that no argument is too long.
+    pub key: Bytes,
+    /// Of [`Call::encode`].
+    pub bytes: Bytes,
+}
+
+impl Packed {
+    /// Its calls. Their arguments share its bytes.
+    pub fn calls(&self) -> impl Iterator<Item = Result<Call, DecodeError>> {
+        let mut r = Reader::within(Some(&self.bytes), &self.bytes);
+        core::iter::from_fn(move || (r.remaining() > 0).then(|| Call::decode(&mut r)))
+    }
 }
 
 /// A call of a script. The core knows only its keys.
@@ -42,7 +62,7 @@ impl From<Call> for Command {
 }
 
 impl Command {
-    /// Its call, unless it is a script.
+    /// Its call, if it is one.
     #[inline]
     pub fn call(&self) -> Option<&Arc<Call>> {
         if let Command::Call(call) = self { Some(call) } else { None }
@@ -50,7 +70,11 @@ impl Command {
     /// The keys that it names.
     #[inline]
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        let declared = if let Command::Script(script) = self { &script.keys[..] } else { &[] };
+        let declared = match self {
+            Command::Call(_) => &[],
+            Command::Script(script) => &script.keys[..],
+            Command::Packed(packed) => core::slice::from_ref(&packed.key),
+        };
         self.call().into_iter().flat_map(|call| call.keys()).chain(declared)
     }
     /// The first of them.
@@ -59,6 +83,7 @@ impl Command {
         match self {
             Command::Call(call) => call.key(),
             Command::Script(script) => script.keys.first(),
+            Command::Packed(packed) => Some(&packed.key),
         }
     }
     /// About how many bytes it takes in a message.
@@ -68,6 +93,7 @@ impl Command {
         ITEM_BYTES
             + match self {
                 Command::Call(call) => call.message_bytes(),
+                Command::Packed(packed) => (packed.key.len() + packed.bytes.len()) as u64,
                 Command::Script(script) => script.name.len() as u64 + of(&script.keys) + of(&script.words),
             }
     }
@@ -76,7 +102,7 @@ impl Command {
     pub fn may_write(&self) -> bool {
         self.call().is_none_or(|call| call.effect != Effect::Reads)
     }
-    /// Carries it out. Without an interpreter a script stops as if a record were not in memory.
+    /// Carries it out, unless it is [packed](Packed). Without an interpreter a script stops as if a record were not in memory.
     #[inline]
     pub fn run(
         &self,
@@ -85,6 +111,7 @@ impl Command {
     ) -> Result<Response, Stop> {
         let response = match self {
             Command::Call(call) => call.run(draft),
+            Command::Packed(_) => Err(Stop::UnknownCommand),
             Command::Script(script) => interpreter
                 .map_or(Err(Stop::NotInMemory), |interpreter| run_script(draft, script, interpreter)),
         };
@@ -92,10 +119,18 @@ impl Command {
     }
     /// Appends its bytes. On the wire: add, never change.
     pub fn encode(&self, w: &mut Writer<'_>) {
-        w.u8(self.call().is_none().into());
         match self {
-            Command::Call(call) => call.encode(w),
+            Command::Call(call) => {
+                w.u8(0);
+                call.encode(w);
+            }
+            Command::Packed(packed) => {
+                w.u8(2);
+                w.bytes(&packed.key);
+                w.bytes(&packed.bytes);
+            }
             Command::Script(script) => {
+                w.u8(1);
                 w.bytes(&script.name);
                 [&script.keys, &script.words].into_iter().for_each(|words| encode_words(w, words));
             }
@@ -109,6 +144,7 @@ impl Command {
                 let (name, keys, words) = (r.owned()?, decode_words(r)?, decode_words(r)?);
                 Ok(Command::Script(Box::new(Script { keys, name, text: Bytes::new(), words })))
             }
+            2 => Ok(Command::Packed(Box::new(Packed { key: r.owned()?, bytes: r.owned()? }))),
             _ => Err(r.error("a call or a script")),
         }
     }

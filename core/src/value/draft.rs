@@ -16,9 +16,11 @@ use core::ops::Bound::{Excluded, Included};
 pub(super) const REMOVED_ONE_BY_ONE: u64 = 1_000;
 /// With more bytes, in the collection or in the step so far, a range is removed all the same.
 const ONE_BY_ONE_BYTES_MAX: u64 = 1 << 20;
+/// For so few records the limit is half a step.
+const FEW_COUNT: u64 = 32;
 /// What the lookup or the change of a record costs, and a scanned element, in units of the [`Budget`].
 const RECORD_UNITS: u64 = 5;
-const ELEMENT_UNITS: u64 = 2;
+const ELEMENT_UNITS: u64 = 1;
 /// So many copied bytes cost one unit.
 pub(super) const BYTES_IN_UNIT: usize = 1 << 10;
 /// A new end rewrites its key's record. For a longer value that needs room on the disk, as a new value does.
@@ -91,6 +93,10 @@ pub enum Stop {
     NeedsStep,
     /// Its [`Budget`] is used up.
     TooLong,
+    /// It is long, and its client has hung up while it waited.
+    Abandoned,
+    /// It is a removal of more members than a step holds. So many would fit.
+    RemovesTooMany(u32),
     /// Its script needs more memory than a script may have.
     OutOfMemory,
     /// It has a command of a later version.
@@ -454,8 +460,8 @@ impl<'a> Draft<'a> {
         self.latest.totals.last_id += 1;
         self.latest.totals.last_id
     }
-    /// Notes whether a collection has stored new data.
-    pub(super) fn note_added(&mut self, adds: bool) {
+    /// Notes whether the changes store new data.
+    pub fn note_added(&mut self, adds: bool) {
         self.latest.adds |= adds;
     }
     /// Writes or deletes the record of an element, which frees so many bytes.
@@ -465,7 +471,7 @@ impl<'a> Draft<'a> {
         element: Option<Bytes>,
         freed_bytes: usize,
     ) -> Result<(), Stop> {
-        self.charge(RECORD_UNITS)?;
+        self.charge(RECORD_UNITS + (element.as_ref().map_or(0, Bytes::len) / BYTES_IN_UNIT) as u64)?;
         if element.is_some() {
             self.gaps.on_put(&record_key);
         }
@@ -481,7 +487,9 @@ impl<'a> Draft<'a> {
     fn drop_elements(&mut self, Elements { id, count, bytes }: Elements) -> Result<(), Stop> {
         let all = Span { from: element_record(id, &[]), to: element_record(id.saturating_add(1), &[]) };
         let (mut rest, mut left) = (all.clone(), count);
-        if count > REMOVED_ONE_BY_ONE || bytes.max(self.latest.bytes) > ONE_BY_ONE_BYTES_MAX {
+        // A clean-up may delete a hundred thousand collections of a few elements, and as many ranges would slow the engine.
+        let step_bytes_max = if count <= FEW_COUNT { self.step_bytes_max / 2 } else { ONE_BY_ONE_BYTES_MAX };
+        if count > REMOVED_ONE_BY_ONE || bytes > ONE_BY_ONE_BYTES_MAX || self.latest.bytes > step_bytes_max {
             self.remove_elements(all, bytes);
             return Ok(());
         }
@@ -518,13 +526,13 @@ impl<'a> Draft<'a> {
             let mut rest = near.clone();
             let entries = records.scan(&mut rest, reverse, limit)?;
             let read = span.take_until(near.reached(&rest, reverse), reverse);
-            if sets().all(|set| set.removed.is_empty() && set.within(&read).next().is_none()) {
+            if sets().all(|set| !set.removes_in(&read) && set.within(&read).next().is_none()) {
                 return Ok(entries);
             }
             let mut merged: BTreeMap<Bytes, Option<Bytes>> =
                 entries.into_iter().map(|(key, record)| (key, Some(record))).collect();
             for set in sets() {
-                merged.retain(|record_key, _| !set.removed.iter().any(|span| span.contains(record_key)));
+                merged.retain(|record_key, _| !set.removes(record_key));
                 merged.extend(
                     set.within(&read).map(|(record_key, record)| (record_key.clone(), record.clone())),
                 );
@@ -537,7 +545,9 @@ impl<'a> Draft<'a> {
             Ok(entries)
         })?;
         let units = self.records.take_units();
-        self.charge(RECORD_UNITS + units + ELEMENT_UNITS * entries.len() as u64).map(|()| entries)
+        let bytes: usize = entries.iter().map(|(record_key, record)| record_key.len() + record.len()).sum();
+        let units = units + ELEMENT_UNITS * entries.len() as u64 + (bytes / BYTES_IN_UNIT) as u64;
+        self.charge(RECORD_UNITS + units).map(|()| entries)
     }
 
     /// Removes the keys that have expired by `through_ms`. `entries` are the first ones of the index, and `next` is the record key

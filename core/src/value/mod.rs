@@ -18,7 +18,7 @@ mod watch;
 mod write_set;
 
 pub use budget::{Budget, Meter};
-pub use command::{Command, Interpreter, Script};
+pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
     Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, Response, Shape, Split,
     Waiting, expiry_in, integer, version_text,
@@ -35,7 +35,8 @@ pub use transaction::{Answers, Transaction, Verdict};
 pub use watch::{Position, Watch};
 pub use write_set::WriteSet;
 
-use draft::{Elements, Entry, REMOVED_ONE_BY_ONE};
+use draft::{BYTES_IN_UNIT, Elements, Entry, REMOVED_ONE_BY_ONE};
+use write_set::CHANGE_BYTES;
 
 /// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.
 pub const RECORD_MARK: u8 = 2;
@@ -48,5 +49,5 @@ pub const STEP_BYTES_MAX: u64 = 64 << 20;
 pub const REQUEST_BYTES_MAX: u64 = 128 << 20;
 /// Most bytes of the answers of one transaction.
 pub const ANSWER_BYTES_MAX: u32 = 65 << 20;
-/// What a command or an answer takes beside its values, as a rule at most.
+/// What a command takes beside its values, as a rule at most.
 const ITEM_BYTES: u64 = 40;

@@ -63,7 +63,7 @@ impl Span {
         }
     }
     /// Where a scan goes on that was given `self` and has left `rest`.
-    pub(super) fn reached(&self, rest: &Span, reverse: bool) -> Bytes {
+    pub fn reached(&self, rest: &Span, reverse: bool) -> Bytes {
         if rest.is_empty() { self.ends(reverse).1.clone() } else { rest.ends(reverse).0.clone() }
     }
 }
@@ -95,25 +95,30 @@ impl Gaps {
         reverse: bool,
         read: &mut dyn FnMut(&mut Span) -> Result<Entries, Stop>,
     ) -> Result<Entries, Stop> {
-        let part = loop {
-            if span.is_empty() {
-                return Ok(Vec::new());
-            }
-            let Some(gap) = self.first_in(span, reverse) else { break span.clone() };
-            let part = span.clone().take_until(gap.ends(reverse).0.clone(), reverse);
-            if !part.is_empty() {
-                break part;
-            }
-            span.take_until(gap.ends(reverse).1.clone(), reverse);
-        };
+        let Some(part) = self.next_part(span, reverse) else { return Ok(Vec::new()) };
         let mut rest = part.clone();
         let entries = read(&mut rest)?;
-        let mut passed = span.take_until(part.reached(&rest, reverse), reverse);
-        self.add(match entries.first() {
-            Some((key, _)) => passed.take_until(Span::bound_before(key, reverse), reverse),
-            None => passed,
-        });
+        self.on_read(span.take_until(part.reached(&rest, reverse), reverse), reverse, &entries);
         Ok(entries)
+    }
+    /// Takes the gaps off the front of a span. Returns what follows up to the next gap, unless nothing is left.
+    pub fn next_part(&self, span: &mut Span, reverse: bool) -> Option<Span> {
+        while !span.is_empty() {
+            let Some(gap) = self.first_in(span, reverse) else { return Some(span.clone()) };
+            let part = span.clone().take_until(gap.ends(reverse).0.clone(), reverse);
+            if !part.is_empty() {
+                return Some(part);
+            }
+            span.take_until(gap.ends(reverse).1.clone(), reverse);
+        }
+        None
+    }
+    /// A span has had these records.
+    pub fn on_read(&mut self, mut read: Span, reverse: bool, entries: &Entries) {
+        self.add(match entries.first() {
+            Some((key, _)) => read.take_until(Span::bound_before(key, reverse), reverse),
+            None => read,
+        });
     }
     fn add(&mut self, mut gap: Span) {
         if gap.is_empty() {

@@ -1,6 +1,9 @@
 //! Commands that take effect together or not at all, and what became of them.
 
-use super::{ANSWER_BYTES_MAX, Call, Command, Draft, ITEM_BYTES, Interpreter, Response, Script, Stop, Watch};
+use super::{
+    ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Response, Script, Stop,
+    Watch,
+};
 use crate::base::{DecodeError, MemberId, Reader, Writer};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -106,14 +109,30 @@ impl Transaction {
             }
         }
         let (mut responses, mut bytes) = (SmallVec::new(), 0);
-        for command in &self.commands {
-            draft.charge(1)?;
-            let response =
-                command.run(draft, interpreter.as_mut().map(|it| &mut **it as &mut dyn Interpreter))?;
+        let mut take = |response: Response, draft: &mut Draft<'_>| {
             bytes += message_bytes(&response);
+            // Items are copies, and the others share the bytes of a record.
+            let copied_bytes = if matches!(response, Response::Items(_)) { response.byte_count() } else { 0 };
             responses.push(response);
             if bytes > u64::from(ANSWER_BYTES_MAX) || draft.latest().bytes > draft.step_bytes_max {
                 return Err(Stop::TooLarge);
+            }
+            if self.only_call().is_some() {
+                Ok(())
+            } else {
+                draft.charge((copied_bytes / BYTES_IN_UNIT) as u64)
+            }
+        };
+        for command in &self.commands {
+            if let Command::Packed(packed) = command {
+                packed
+                    .calls()
+                    .try_for_each(|call| take(call.map_err(|_| Stop::UnknownCommand)?.run(draft)?, draft))?;
+            } else {
+                take(
+                    command.run(draft, interpreter.as_mut().map(|it| &mut **it as &mut dyn Interpreter))?,
+                    draft,
+                )?;
             }
         }
         if bytes > u64::from(self.answer_bytes_max) {
@@ -146,7 +165,7 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 9] = [
+const STOPS: [Stop; 10] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -156,14 +175,23 @@ const STOPS: [Stop; 9] = [
     Stop::TooLong,
     Stop::UnknownCommand,
     Stop::OutOfMemory,
+    Stop::Abandoned,
 ];
-const FIRST_STOP: u8 = 3;
+const FIRST_STOP: u8 = 4;
 
 fn message_bytes(response: &Response) -> u64 {
-    ITEM_BYTES + response.byte_count() as u64
+    10 + response.byte_count() as u64
 }
 
 impl Verdict {
+    /// The bytes of its values.
+    pub fn byte_count(&self) -> u64 {
+        if let Verdict::Done(responses) = self {
+            responses.iter().map(|it| it.byte_count() as u64).sum()
+        } else {
+            0
+        }
+    }
     /// About how many bytes it takes in a message.
     pub fn message_bytes(&self) -> u64 {
         if let Verdict::Done(responses) = self { responses.iter().map(message_bytes).sum() } else { 8 }
@@ -173,13 +201,18 @@ impl Verdict {
 impl Answers {
     /// Its bytes.
     pub fn to_bytes(&self) -> Bytes {
+        self.first_to_bytes(self.verdicts.len())
+    }
+    /// Its bytes as if it had only so many verdicts.
+    pub fn first_to_bytes(&self, count: usize) -> Bytes {
+        let verdicts = &self.verdicts[..count];
         let mut bytes =
-            Vec::with_capacity(16 + self.verdicts.iter().map(Verdict::message_bytes).sum::<u64>() as usize);
+            Vec::with_capacity(16 + verdicts.iter().map(Verdict::message_bytes).sum::<u64>() as usize);
         let w = &mut Writer(&mut bytes);
         w.varint(self.time_ms);
         w.varint(self.full.len() as u64);
         self.full.iter().for_each(|member| w.u16(member.0));
-        for verdict in &self.verdicts {
+        for verdict in verdicts {
             match verdict {
                 Verdict::Done(responses) => {
                     w.u8(0);
@@ -190,6 +223,10 @@ impl Answers {
                 Verdict::Stopped(Stop::AnswerTooLarge(bytes)) => {
                     w.u8(2);
                     w.u32(*bytes);
+                }
+                Verdict::Stopped(Stop::RemovesTooMany(count)) => {
+                    w.u8(3);
+                    w.u32(*count);
                 }
                 Verdict::Stopped(stop) => {
                     w.u8(FIRST_STOP + STOPS.iter().take_while(|it| *it != stop).count() as u8)
@@ -216,6 +253,7 @@ impl Answers {
                 }
                 1 => Verdict::Changed,
                 2 => Verdict::Stopped(Stop::AnswerTooLarge(r.u32()?)),
+                3 => Verdict::Stopped(Stop::RemovesTooMany(r.u32()?)),
                 tag => Verdict::Stopped(
                     *STOPS.get(usize::from(tag - FIRST_STOP)).ok_or(r.error("a known verdict"))?,
                 ),

@@ -7,12 +7,12 @@ use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
 
 /// What a change takes in a step beside its key and its value, at most.
-const CHANGE_BYTES: u64 = 8;
+pub(super) const CHANGE_BYTES: u64 = 8;
 
 /// Changes of records.
 #[derive(Debug, Clone, Default)]
 pub struct WriteSet {
-    /// Spans whose records are deleted before `changes` are made.
+    /// Spans whose records are deleted before `changes` are made. They are in order, and do not overlap.
     pub removed: Vec<Span>,
     /// By record key; `None` deletes.
     pub changes: BTreeMap<Bytes, Option<Bytes>>,
@@ -45,13 +45,29 @@ impl WriteSet {
             self.bytes -= CHANGE_BYTES + (record_key.len() + record.len()) as u64;
         }
         self.bytes += CHANGE_BYTES + (span.from.len() + span.to.len()) as u64;
-        self.removed.push(span);
+        let first = self.removed.partition_point(|known| known.to <= span.from);
+        let end = self.removed.partition_point(|known| known.from < span.to);
+        let joined = self
+            .removed
+            .drain(first..end.max(first))
+            .fold(span, |all, known| Span { from: all.from.min(known.from), to: all.to.max(known.to) });
+        self.removed.insert(first, joined);
+    }
+    /// The first removed span that ends behind a record key.
+    fn removed_from(&self, record_key: &[u8]) -> Option<&Span> {
+        self.removed.get(self.removed.partition_point(|span| span.to <= *record_key))
+    }
+    #[inline]
+    pub(super) fn removes(&self, record_key: &[u8]) -> bool {
+        self.removed_from(record_key).is_some_and(|span| span.contains(record_key))
+    }
+    pub(super) fn removes_in(&self, span: &Span) -> bool {
+        self.removed_from(&span.from).is_some_and(|removed| removed.from < span.to)
     }
     /// What it makes of a record, if it changes that.
     #[inline]
     pub(super) fn get(&self, record_key: &[u8]) -> Option<Option<Bytes>> {
-        let is_removed = || self.removed.iter().any(|span| span.contains(record_key));
-        self.changes.get(record_key).cloned().or_else(|| is_removed().then_some(None))
+        self.changes.get(record_key).cloned().or_else(|| self.removes(record_key).then_some(None))
     }
     /// Its changes of single records in a span that is not reversed.
     pub(super) fn within(&self, span: &Span) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> {

@@ -23,7 +23,7 @@ use smallvec::SmallVec;
 
 /// After this, and the time for its way, an unanswered put is forwarded to the next owner too, and then again.
 const NEXT_AFTER: Micros = Micros::from_millis(60);
-/// How long after its deadline a put is still taken: by the owner's clock, which may differ from that of the stamp.
+/// How long after its deadline a put is still taken. The owner may not know yet how its clock differs from that of the stamp.
 const LATE_MS_MAX: u64 = 4_000;
 
 #[derive(Debug, Clone)]
@@ -259,7 +259,7 @@ fn accept(cx: &mut Context, head: Envelope, put: Forward) -> Result<PutSpec, For
         return Err(ForwardAnswer::Refused(RefusedWhy::NotOwner));
     }
     // A copy that sat in a paused process's socket must not come back as news.
-    let over_ms = cx.wall_ms().saturating_sub(stamp.hlc.millis() + LATE_MS_MAX);
+    let over_ms = cx.age_ms(from, stamp.hlc).saturating_sub(LATE_MS_MAX);
     if over_ms > u64::from(lifetime_ms) {
         return Err(ForwardAnswer::Expired(over_ms - u64::from(lifetime_ms)));
     }

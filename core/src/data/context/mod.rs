@@ -5,16 +5,21 @@
 //! and replies. `repair` also publishes what this node lacks, in [`Context::status`].
 
 mod cluster;
+mod contacts;
 mod garbage;
 mod merging;
 mod peers;
+mod pieces;
 mod pressure;
+mod stalls;
 mod status;
 mod trace;
 mod upkeep;
 mod wall_clock;
 
+pub use contacts::{Lane, QUIET, STILL_EVERY};
 pub use merging::{Ack, Origin, refusal_of};
+pub use stalls::DiskWait;
 
 use super::client::{Refusal, Reply, RequestId};
 use super::io::{Config, Counters, Outbox, Output, ToControl};
@@ -24,10 +29,11 @@ use super::timers::{Timer, Timers};
 use crate::base::trace::Trace;
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
 use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX};
-use crate::ring::ClusterView;
+use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
 use alloc::{collections::VecDeque, sync::Arc};
 use bytes::Bytes;
+use contacts::Contacts;
 use peers::Peers;
 use pressure::Pressures;
 use status::PartitionStatus;
@@ -76,6 +82,7 @@ pub struct Context {
     pub trace: Trace,
     pub random: Random,
     pub peers: Peers,
+    pub contacts: Contacts,
     /// Only `repair` changes it.
     pub status: PartitionStatus,
     /// For the store and the shard. Parts send and reply.
@@ -132,7 +139,23 @@ impl Context {
     /// Takes the driver's time. Returns the time before it.
     pub fn advance(&mut self, now: Now) -> Now {
         let view = self.view.as_deref().filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock));
-        core::mem::replace(&mut self.now, self.wall_clock.advance(now, view))
+        let before = core::mem::replace(&mut self.now, self.wall_clock.advance(now, view));
+        self.excuse_own_pause();
+        before
+    }
+    /// What the clock of a member shows now, in Unix milliseconds.
+    pub fn clock_of(&self, member: MemberId) -> Option<u64> {
+        if member == self.me {
+            return Some(self.wall_clock.own().wall.as_millis());
+        }
+        let clocks = &self.view().clocks;
+        let (_, offset_ms) = clocks[clocks.binary_search_by_key(&member, |(member, _)| *member).ok()?];
+        Some(self.now.mono.as_millis().saturating_add_signed(offset_ms))
+    }
+    /// How old a stamp of that member is. A clock that is a little behind does not make it older.
+    pub fn age_ms(&self, member: MemberId, stamp: Hlc) -> u64 {
+        let theirs = self.clock_of(member).filter(|ms| ms.abs_diff(self.wall_ms()) <= CLOCK_TOLERANCE_MS);
+        theirs.unwrap_or(u64::MAX).min(self.wall_ms()).saturating_sub(stamp.millis())
     }
     /// A new time of the hybrid clock, above all that this shard has seen.
     pub fn next_hlc(&mut self) -> Hlc {

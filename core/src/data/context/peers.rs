@@ -1,7 +1,7 @@
 //! What a shard knows of its peers: how near and how fast each is, so that the best one is asked first, and whose disk is full.
 
 use super::Context;
-use crate::base::{MemberId, Micros, Order, PartitionId, VecMap};
+use crate::base::{MemberId, Micros, Order, PartitionId, VecMap, VecSet};
 use crate::data::client::Refusal;
 use alloc::{format, string::String, vec::Vec};
 
@@ -13,6 +13,8 @@ pub struct Peers {
     known: VecMap<MemberId, Peer>,
     /// Members that have refused a write for lack of space, and until when that counts.
     full: Vec<(MemberId, Micros)>,
+    /// Those that have done so, and have accepted no step that adds data since.
+    was_full: VecSet<MemberId>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -57,6 +59,15 @@ impl Peers {
     pub fn note_full(&mut self, member: MemberId, now: Micros) {
         self.full.retain(|(known, until)| *known != member && now < *until);
         self.full.push((member, now + FULL_FOR));
+        self.was_full.insert(member);
+    }
+    /// A member has accepted a step that adds data.
+    pub fn note_room(&mut self, member: MemberId) {
+        self.was_full.remove(&member);
+    }
+    /// Whether its disk was full when it was last tried.
+    pub fn was_full(&self, member: MemberId) -> bool {
+        self.was_full.contains(&member)
     }
     /// Whether it has done so lately.
     pub fn is_full(&self, member: MemberId, now: Micros) -> bool {
@@ -78,6 +89,10 @@ impl Context {
     /// How long to wait for a member's answer to a read before another is asked too.
     pub fn hedge_after(&self, member: MemberId) -> Micros {
         self.peers.hedge_after(member, self.view().round_trip(member))
+    }
+    /// What the distance adds to a wait for a member.
+    pub fn trip_to(&self, member: MemberId) -> Micros {
+        with_jitter(self.view().round_trip(member))
     }
     /// What the distance adds to a wait for any owner of a partition.
     #[inline]

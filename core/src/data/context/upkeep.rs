@@ -1,6 +1,6 @@
 //! Opens a shard's store, keeps it going, and schedules the shard's regular work.
 
-use super::{Context, PartitionStatus, Peers, Pressures, WallClock};
+use super::{Contacts, Context, PartitionStatus, Peers, Pressures, WallClock};
 use crate::base::trace::Trace;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, Random, ShardIndex};
 use crate::data::io::{Config, Counters, Outbox, Output, Wanted, Work};
@@ -49,6 +49,7 @@ impl Context {
             last_op: random.next_u64() << 40 | 1,
             random,
             peers: Peers::default(),
+            contacts: Contacts::default(),
             status: PartitionStatus::default(),
             out: Outbox::default(),
             pressures: Pressures::default(),
@@ -84,6 +85,7 @@ impl Context {
             | Timer::Sweep
             | Timer::Rebuild
             | Timer::Steps
+            | Timer::Contacts
             | Timer::Waits => return,
         };
         self.timers.set(self.now.mono + every, timer);

@@ -43,6 +43,9 @@ impl Inspected {
         for id in store.journals().ids(&|_, journal| journal.applied().index > 0) {
             let State { applied, ref summary, .. } = store.journal(id).state;
             found.keys += if summary.is_imported { summary.totals.keys } else { 0 };
+            if store.journal(id).applying.is_some() {
+                continue; // The next start ends its step. Until then the records are those of no step.
+            }
             match store.verify_journal(id, storage, &mut cache) {
                 Ok(sum) => found.journals.push((id, applied, sum)),
                 Err(error) if found.damage.contains(&error) => {}

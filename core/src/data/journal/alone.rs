@@ -1,10 +1,10 @@
 //! The short way of a node that is the only owner of a partition: a transaction whose records are in memory runs as it arrives, and only
 //! its records are written. All else takes the usual way.
 
-use super::asking::{Asked, about};
-use super::expiring::time_of;
-use super::making::{Source, draft_on, purpose_of};
-use super::proposing::can_propose;
+use super::line::{Asked, Caller, about};
+use super::making::{Setting, purpose_of};
+use super::proposing::{Phase, can_propose};
+use super::records::Source;
 use super::{AfterSync, Journals, is_alone};
 use crate::base::Bug;
 use crate::base::trace::{Answered, Ended, Verb};
@@ -25,8 +25,10 @@ impl Journals {
         asked: Asked,
         may_write: bool,
     ) -> Option<Asked> {
-        // Writes keep their order.
-        let is_next = || !may_write || self.live.get(id).is_none_or(|live| live.line.is_idle());
+        // Writes keep their order, and the records stand still for a job.
+        let live = self.live.get(id);
+        let has_job = live.is_some_and(|live| matches!(live.proposer.phase(), Some(Phase::Making(_))));
+        let is_next = || !may_write || (!has_job && live.is_none_or(|live| live.line.is_idle()));
         if !is_alone(cx, id.partition)
             || !cx.store.keeps_no_steps(id)
             || cx.store.has_registers(id)
@@ -37,18 +39,19 @@ impl Journals {
         }
         let stamp = if may_write { cx.next_hlc() } else { Hlc(0) };
         let version = Version { actor: self.actor(cx), stamp, index: 0 };
-        let (time, summary) = (time_of(cx, id.partition), &cx.store.journal(id).state.summary);
-        let totals = summary.totals;
-        let mut source = Source::new(cx, id, None);
-        let mut draft = draft_on(&mut source, totals, time);
+        let (name, setting) = (self.own_ballot(cx, id), Setting::of(cx, id));
+        let totals = cx.store.journal(id).state.summary.totals;
+        let mut source = Source::new(&mut *cx, id, None);
+        let mut draft = setting.draft(&mut source, name, None);
         draft.version = version;
         let verdict = asked.transaction.run(&mut draft, None);
+        // A watch may name the step that removes its expired key.
+        let needs_changes = may_write || draft.ends_step;
         let (time_ms, set) = (draft.now_ms(), draft.finish());
-        if matches!(verdict, Verdict::Stopped(_)) {
+        if matches!(verdict, Verdict::Stopped(_)) || (has_job && needs_changes) {
             return Some(asked);
         }
-        if !set.changes.is_empty() {
-            let name = self.own_ballot(cx, id);
+        if !set.changes.is_empty() && !has_job {
             // A read that cannot remove an expired key is answered all the same.
             match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
                 Ok(()) => {
@@ -56,13 +59,19 @@ impl Journals {
                     cx.counters.expirations += set.totals.expired - totals.expired;
                     self.removed_end_ms = self.removed_end_ms.max(set.removed_end_ms);
                 }
-                Err(_) if may_write => return Some(asked),
+                Err(_) if needs_changes => return Some(asked),
                 Err(_) => {}
             }
         }
         if cx.trace.on() {
             let (op, verb) = (cx.op_id(), if may_write { Verb::Write } else { Verb::Read });
-            cx.trace_vote(op, Requester::Client(asked.client), verb, id.partition, asked.transaction.key());
+            cx.trace_vote(
+                op,
+                Requester::Client(asked.caller.client),
+                verb,
+                id.partition,
+                asked.transaction.key(),
+            );
             cx.trace_asked(op, cx.me(), false, None);
             cx.trace_answered(op, cx.me(), if may_write { Answered::Ack } else { Answered::Cell });
             cx.trace_ended(op, Ended::Done, 1, 0);
@@ -81,7 +90,7 @@ impl Journals {
         verdict: Verdict,
         facts: StepFacts,
     ) {
-        let Asked { client, deadline, reply_kind, transaction } = asked;
+        let Asked { caller: Caller { client, deadline, reply_kind, .. }, transaction } = asked;
         let until = cx.until(id.keyspace);
         match reply_kind.reply_to(verdict, facts) {
             Err(stop) => cx.refuse(client, super::refusal_of(cx, id, stop, &[])),

@@ -2,10 +2,10 @@
 //!
 //! One clock may keep a key, but may neither end one nor give it an end. The time of a step is the first of the owners' clocks, the
 //! proposer's own first, with which a majority of them agree. The readings are those of `control/clocks.rs`, which the monotonic clock
-//! moves on. The first owner that is up sweeps the index of keys that expire.
+//! moves on. The proposer sweeps the index of keys that expire.
 
-use super::{AfterPage, Journals, electorate, is_alone, proposers};
-use crate::base::{Bug, MemberId, Micros, PartitionId};
+use super::{AfterPage, Journals, electorate, is_alone};
+use crate::base::{Bug, Micros, PartitionId};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::{JournalId, PageRange, Paging};
@@ -19,16 +19,6 @@ const SWEPT_COUNT_MAX: u32 = 1_000;
 const SWEEPS_MAX: usize = 128;
 /// A journal in which keys keep expiring is swept so often.
 const SWEEP_EVERY: Micros = Micros::from_millis(1_000);
-
-/// What the clock of a member shows now, in Unix milliseconds.
-fn clock_of(cx: &Context, member: MemberId) -> Option<u64> {
-    if member == cx.me() {
-        return Some(cx.wall_clock().own().wall.as_millis());
-    }
-    let clocks = &cx.view().clocks;
-    let (_, offset_ms) = clocks[clocks.binary_search_by_key(&member, |(member, _)| *member).ok()?];
-    Some(cx.now().mono.as_millis().saturating_add_signed(offset_ms))
-}
 
 /// What the slowest clock of all members shows that this node has heard from. For a node alone, its trusted time.
 fn slowest_ms(cx: &Context) -> u64 {
@@ -62,10 +52,10 @@ pub(super) fn time_of(cx: &Context, partition: PartitionId) -> Time {
 fn agreed_ms(cx: &Context, partition: PartitionId) -> Option<u64> {
     let voters = electorate(cx, partition);
     let mut clocks =
-        core::iter::once(cx.me()).chain(voters.members()).filter_map(|member| clock_of(cx, member));
+        core::iter::once(cx.me()).chain(voters.members()).filter_map(|member| cx.clock_of(member));
     clocks.find(|time_ms| {
         voters.is_decided(|member| {
-            clock_of(cx, member).is_some_and(|ms| ms.abs_diff(*time_ms) <= CLOCK_TOLERANCE_MS)
+            cx.clock_of(member).is_some_and(|ms| ms.abs_diff(*time_ms) <= CLOCK_TOLERANCE_MS)
         })
     })
 }
@@ -106,7 +96,7 @@ impl Journals {
             journal.state.summary.totals.may_have_ended(slowest_ms)
                 && live.get(id).is_none_or(|live| live.proposer.sweep_at <= now)
                 && cx.owns(id.partition)
-                && proposers(cx, id.partition).first() == Some(&cx.me())
+                && self.proposer_of(cx, id) == Some(cx.me())
         });
         due.into_iter().take(SWEEPS_MAX).for_each(|id| self.begin_sweep(cx, id));
     }
@@ -114,7 +104,7 @@ impl Journals {
     pub(super) fn begin_sweep(&mut self, cx: &mut Context, id: JournalId) {
         self.live.get_mut(id).proposer.sweep_at = cx.now().mono + SWEEP_EVERY;
         if let Some((range, _)) = sweep_range(cx, id) {
-            cx.read_page(range, Paging::Plain, self.pages[1].add(AfterPage::Sweep(id)));
+            self.read_page(cx, 1, (range, Paging::Plain), AfterPage::Sweep(id));
         }
     }
     /// After a step that has swept: goes on at once if that was not enough by far.

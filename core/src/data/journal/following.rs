@@ -5,10 +5,11 @@
 //! (`store/copies.rs`).
 
 use super::voting::has_void_data;
-use super::{AfterPage, Asker, Journals, PART, Running, nudge, say, send};
+use super::{AfterPage, Asker, Journals, PART, Running, say, send};
 use crate::base::{Epoch, MemberId, Micros};
 use crate::data::context::Context;
 use crate::data::store::{JournalId, Paging};
+use crate::data::timers::transfer_time;
 use crate::lsm::{self, Purpose};
 use crate::message::{JournalPage as Page, JournalWord as Word, OpId, RefusedWhy, Step, StepId};
 use crate::version::{Actor, Hlc};
@@ -18,15 +19,15 @@ use smallvec::SmallVec;
 
 /// Journals that are fetched at once, beside those for which a request waits.
 const FETCH_COUNT_MAX: usize = 16;
-/// Without a page by then, a fetch is given up. It doubles up to four times, for a page may be large.
-const FETCH_TIMEOUT: Micros = Micros::from_millis(250);
+/// A fetch whose source is heard and sends nothing is given up after so long.
+const FETCH_TIMEOUT: Micros = Micros::from_secs(10);
 /// The pause after this node's disk has refused what was fetched.
 const REFUSED_FOR: Micros = Micros::from_millis(1_000);
 /// After so long without news, a step that was accepted and not applied is brought to an end.
 const UNDECIDED_FOR: Micros = Micros::from_millis(500);
 /// A step that is still proposed after so long has no majority without this owner.
 const NEEDED_AFTER: Micros = Micros::from_millis(300);
-/// How long the answers of an applied step are kept for a request that comes again.
+/// How long the answers of an applied step are kept for a request that comes again. Large ones are kept for as long as they travel, too.
 const ANSWERS_KEPT_FOR: Micros = Micros::from_secs(5);
 
 /// What an owner knows of the progress of one journal.
@@ -44,7 +45,10 @@ pub(super) struct Follower {
     fetch: OpId,
     /// The record key from which that asks for records, if it does.
     cursor: Option<Bytes>,
-    timeouts: u32,
+    /// The proposer whose ballot was last heard, and when.
+    pub led_by: Option<(MemberId, Micros)>,
+    /// Why the disk has refused to apply the next step.
+    pub refusal: Option<lsm::Error>,
     /// The steps are gone, or too large for this disk.
     needs_copy: bool,
     /// Nothing is fetched before then.
@@ -53,7 +57,7 @@ pub(super) struct Follower {
     active_at: Micros,
     /// The last step that it has not voted on for lack of space, and when that first came.
     withheld: (StepId, Micros),
-    /// The answers to the last request of each node, and when its step was applied.
+    /// The answers to the last request of each node, and until when they are kept.
     answers: Vec<(Actor, Hlc, Bytes, Micros)>,
 }
 
@@ -85,7 +89,12 @@ impl Follower {
     pub fn remember_answers(&mut self, cx: &Context, step: &Step) {
         for (actor, stamp, bytes) in &step.answers {
             self.answers.retain(|(known, ..)| known != actor);
-            self.answers.push((*actor, *stamp, bytes.clone(), cx.now().mono));
+            self.answers.push((
+                *actor,
+                *stamp,
+                bytes.clone(),
+                cx.now().mono + ANSWERS_KEPT_FOR + transfer_time(Some(bytes)),
+            ));
         }
     }
     pub fn answers_to(&self, actor: Actor, stamp: Hlc) -> Option<Bytes> {
@@ -100,16 +109,20 @@ impl Journals {
         let _ = self.use_copy(cx, id);
         let decided = self.live.get_mut(id).follower.wanted();
         let has_room = self.apply_accepted(cx, id, decided);
+        if cx.store.journal(id).applying.is_some() {
+            return;
+        }
         let (live, state, now) = (self.live.get_mut(id), &cx.store.journal(id).state, cx.now().mono);
         let (is_urgent, follower) = (live.proposer.is_busy(), &mut live.follower);
         let Some((_, source)) = follower.wanted.filter(|(wanted, _)| *wanted > state.applied) else {
-            (follower.wanted, follower.needs_copy) = (None, false);
+            (follower.wanted, follower.needs_copy, follower.refusal) = (None, false, None);
             if state.side.as_ref().is_some_and(|side| side.applied <= state.applied) {
                 let _ = cx.store.end_copy(id, false); // Else with the next step.
             }
             return;
         };
-        if !has_room && source == cx.me() {
+        // It holds the step, so a fetch would bring nothing new unless a copy has to make room.
+        if !has_room && (source == cx.me() || follower.refusal == Some(lsm::Error::Overloaded)) {
             return; // It is applied with a later tick.
         }
         if follower.fetch != 0
@@ -127,12 +140,8 @@ impl Journals {
         let bytes_max = if cx.store.lacks_space_for(0) { own_bytes } else { u64::MAX };
         (follower.fetch, follower.cursor) = (cx.op_id(), cursor.clone());
         self.fetch_count += 1;
-        self.ops.insert(follower.fetch, Running::Fetch(id));
-        cx.arm_timeout(
-            PART,
-            follower.fetch,
-            Micros(FETCH_TIMEOUT.0 << follower.timeouts.min(4)) + cx.longest_trip(id.partition),
-        );
+        self.ops.insert(follower.fetch, Running::Fetch(id, source, now));
+        cx.arm_timeout(PART, follower.fetch, FETCH_TIMEOUT);
         send(cx, id, source, follower.fetch, Word::Fetch { from, cursor, bytes_max });
     }
     /// At the source.
@@ -155,7 +164,7 @@ impl Journals {
                 // Steps are read in the foreground, because a client may wait for them. Whole copies are not.
                 let (lane, paging) =
                     if cursor.is_some() { (1, Paging::Uncached) } else { (0, Paging::Plain) };
-                cx.read_page(range, paging, self.pages[lane].add(AfterPage::Fetch(asker, read)));
+                self.read_page(cx, lane, (range, paging), AfterPage::Fetch(asker, read));
             }
             Err(page) => say(cx, asker, page.map_or(Word::Refused(RefusedWhy::NotOwner), Word::Page)),
         }
@@ -168,7 +177,6 @@ impl Journals {
     /// The source is silent or cannot help. The next owner that tells of a later step is asked.
     pub(super) fn give_up_fetch(&mut self, cx: &mut Context, id: JournalId, is_too_large: bool) {
         let follower = self.end_fetch(id);
-        follower.timeouts += 1;
         if is_too_large {
             follower.paused_until = cx.now().mono + REFUSED_FOR;
         } else {
@@ -176,12 +184,23 @@ impl Journals {
         }
         self.on_applied(cx, id);
     }
+    /// The source does not hold the fetch.
+    pub(super) fn fetch_again(&mut self, cx: &mut Context, id: JournalId) {
+        self.end_fetch(id);
+        self.catch_up(cx, id);
+    }
+    pub(super) fn expire_fetch(&mut self, cx: &mut Context, id: JournalId, source: MemberId) {
+        match cx.is_receiving(source, id.partition) {
+            true => cx.arm_timeout(PART, self.live.get_mut(id).follower.fetch, FETCH_TIMEOUT),
+            false => self.give_up_fetch(cx, id, false),
+        }
+    }
     pub(super) fn on_fetched(&mut self, cx: &mut Context, asker: Asker, page: Page) {
         let id = asker.id;
-        if !matches!(self.ops.get(asker.op), Some(Running::Fetch(_))) {
+        if !matches!(self.ops.get(asker.op), Some(Running::Fetch(..))) {
             return;
         }
-        self.end_fetch(id).timeouts = 0;
+        self.end_fetch(id);
         if has_void_data(cx) {
             return;
         }
@@ -231,7 +250,8 @@ impl Journals {
                 cx.store.copy_records(id, page, purpose(true))
             }
             Page::Steps(steps) => steps.iter().try_for_each(|step| {
-                let state = &cx.store.journal(id).state;
+                let (state, is_applying) =
+                    (&cx.store.journal(id).state, cx.store.journal(id).applying.is_some());
                 match &state.side {
                     // A page from another history than these steps must not stay.
                     Some(side) if step.id.index == side.needs.index && step.id != side.needs => {
@@ -240,8 +260,10 @@ impl Journals {
                     Some(side) if step.before() == side.applied => {
                         cx.store.copy_step(id, step, purpose(step.adds))
                     }
-                    None if step.before() == state.applied => {
-                        self.apply(cx, id, step, false, purpose(step.adds))
+                    None if step.before() == state.applied => self.apply(cx, id, step, purpose(step.adds)),
+                    // It waits behind a large one.
+                    None if is_applying && step.id.index > state.applied.index + 1 => {
+                        cx.store.hold_decided(id, step, purpose(step.adds))
                     }
                     _ => Ok(()),
                 }
@@ -288,10 +310,8 @@ impl Journals {
     /// Regular work.
     pub(super) fn tend_followers(&mut self, cx: &mut Context) {
         let now = cx.now().mono;
-        for id in self.live.ids(&|_, live| {
-            live.follower.answers.first().is_some_and(|known| known.3 + ANSWERS_KEPT_FOR <= now)
-        }) {
-            self.live.get_mut(id).follower.answers.retain(|known| now < known.3 + ANSWERS_KEPT_FOR);
+        for id in self.live.ids(&|_, live| live.follower.answers.iter().any(|known| known.3 <= now)) {
+            self.live.get_mut(id).follower.answers.retain(|known| now < known.3);
         }
         if has_void_data(cx) {
             return;
@@ -301,10 +321,13 @@ impl Journals {
         for id in
             cx.store.journals().ids(&|id, journal| !journal.accepted.is_empty() && cx.owns(id.partition))
         {
+            let is_led = self.working_proposer(cx, id).is_some();
             let follower = &mut self.live.get_mut(id).follower;
-            if follower.active_at + UNDECIDED_FOR <= now && follower.wanted.is_none() {
+            if cx.store.journal(id).applying.is_some() {
+                self.step_soon(id);
+            } else if follower.active_at + UNDECIDED_FOR <= now && follower.wanted.is_none() && !is_led {
                 follower.active_at = now;
-                nudge(cx, id, cx.store.journal(id).top());
+                self.nudge(cx, id, cx.store.journal(id).top());
             }
         }
     }

@@ -5,7 +5,7 @@
 //! owner deletes its registers (`gc/sweep.rs`).
 
 use super::making::step_of;
-use super::{AfterPage, Asker, Journals, nudge, say};
+use super::{AfterPage, Asker, Journals, say};
 use crate::base::{BTreeMap, MemberId, Micros, Order};
 use crate::data::context::Context;
 use crate::data::store::key::place_of;
@@ -56,7 +56,7 @@ pub(super) fn import_step(
         record.held().ok()?.into_iter().for_each(|held| draft.insert(key, held));
     }
     let summary = Summary { is_imported: next.is_none(), import_from: next.unwrap_or(0), ..summary };
-    Some(step_of(cx, id, name, summary, &draft.finish(), Vec::new()))
+    Some(step_of(cx.store.journal(id).applied(), name, summary, &draft.finish(), Vec::new()))
 }
 
 /// At an owner, when its registers are read. One that has ended the import meanwhile may have deleted some.
@@ -82,7 +82,7 @@ impl Journals {
         let JournalId { partition, keyspace } = asker.id;
         let range = HashRange { partition, keyspace, from, to: u32::MAX }.page(cx.page_limit());
         let range = crate::data::store::PageRange { bytes_max: 256 << 10, ..range };
-        cx.read_page(range, Paging::ByHash, self.pages[0].add(AfterPage::Registers(asker, from)));
+        self.read_page(cx, 0, (range, Paging::ByHash), AfterPage::Registers(asker, from));
     }
     /// Has the next partitions imported of which this node holds registers.
     pub(super) fn begin_imports(&mut self, cx: &mut Context) {
@@ -102,7 +102,7 @@ impl Journals {
         left.order_by_key(|(until, _)| *until);
         for (_, id) in left.into_iter().take(IMPORTS_MAX.saturating_sub(under_way)) {
             self.live.get_mut(id).proposer.sweep_at = now + IMPORT_TIMEOUT;
-            nudge(cx, id, cx.store.journal(id).applied().index + 1);
+            self.nudge(cx, id, cx.store.journal(id).applied().index + 1);
         }
     }
 }

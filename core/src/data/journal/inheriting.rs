@@ -83,7 +83,8 @@ impl Journals {
                 }
                 inherited = Inherited::Open;
                 // Also while it fetches: if the source is gone, what it had applied may be gone too.
-                if heir.asked.1 + AGAIN_AFTER <= now || heir.asked.0 == 0 {
+                let is_late = heir.asked.1 + AGAIN_AFTER <= now && !cx.is_receiving(source, partition);
+                if is_late || heir.asked.0 == 0 {
                     if heir.asked.2 >= TRIES_MAX {
                         self.heirs.0.remove(&(id, source));
                         return Inherited::Silent(source);

@@ -1,35 +1,40 @@
 //! Makes a step: runs the waiting requests on the applied records, each once, until the step is full.
+//!
+//! On the shard's own thread a transaction has [`IN_PLACE_TIME`]. One that takes longer is taken back. If it was the first, a job makes the
+//! step (`job.rs`), and there it has its whole budget. A later one begins the next step.
 
+use super::admitting::Waiting;
+use super::deciding::Made;
 use super::expiring::{sweep_page, time_of};
-use super::proposing::Waiting;
-use crate::base::{BTreeMap, Bug, MemberId};
+use super::line::wait_max;
+use super::records::{Disk, Source};
+use crate::base::{Bug, KeyspaceId, MemberId, Micros, Sabotage};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
-use crate::message::{Ballot, Step, StepId, StepParts, Summary};
+use crate::message::{Ask, Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Draft, Entries, Interpreter, Records, STEP_BYTES_MIN, Span, Stop, Time,
-    Totals, Verdict, Version, WriteSet,
+    ANSWER_BYTES_MAX, Answers, Budget, Draft, Interpreter, Meter, Records, Stop, Time, Totals, Transaction,
+    Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// How long a request is remembered. No client waits for half of that, so no node hands one on that is older.
-const REMEMBERED_MS: u64 = 120_000;
+/// A transaction that takes longer on a data thread is taken back, and begun again as a job.
+pub const IN_PLACE_TIME: Micros = Micros::from_millis(5);
+/// The same for a transaction of a job that is not its first. A job takes no further one after so long.
+const IN_JOB_TIME: Micros = Micros::from_millis(50);
+/// No step and no transaction begins in a turn that has taken so long for them.
+const TURN_TIME: Micros = Micros::from_millis(10);
 /// Most requests that are remembered, one for each node.
 const REQUESTS_MAX: usize = 64;
-/// Most bytes of answers in a step. With its changes they fit a frame.
-const REMEMBERED_BYTES_MAX: usize = 512 << 10;
 /// With so many bytes of changes or answers a step takes no further transaction.
 const FULL_BYTES: u64 = 4 << 20;
-
-/// The caches may not take a record of this size, and reading it again would cost more than a command.
-const LARGE_BYTES: usize = 16 << 10;
-/// Most bytes of such records that are kept beside the caches: two of the largest.
-const KEPT_BYTES_MAX: usize = 33 << 20;
+/// A step may store so many bytes of answers beyond what it frees, and still count as adding nothing.
+const FREE_ANSWER_BYTES: u64 = 64 << 10;
 
 /// What the driver lends for making steps.
 pub struct Tools<'a> {
@@ -37,87 +42,68 @@ pub struct Tools<'a> {
     pub tables: &'a mut dyn Tables,
     /// For scripts.
     pub interpreter: &'a mut dyn Interpreter,
+    /// It shows zero at first. Without one, time is counted in units of work.
+    pub meter: Option<&'a mut dyn Meter>,
 }
 
-/// The tables, for commands that run one after the other while their journal does not change.
-pub(super) struct Disk<'a> {
-    tables: &'a mut dyn Tables,
-    /// Large records that were read, by their record keys. So many commands on one key read it once.
-    kept: BTreeMap<Bytes, Bytes>,
-    kept_bytes: usize,
-    read_bytes: u64,
+/// Whether the driver should do its other work first.
+pub(super) fn is_turn_over(meter: &mut Option<&mut dyn Meter>) -> bool {
+    meter.as_mut().is_some_and(|meter| meter.time() >= TURN_TIME)
 }
 
-impl<'a> Disk<'a> {
-    pub fn new(tables: &'a mut dyn Tables) -> Disk<'a> {
-        Disk { tables, kept: BTreeMap::new(), kept_bytes: 0, read_bytes: 0 }
-    }
-    fn keep(&mut self, record_key: &[u8], record: &Bytes) {
-        if self.kept_bytes + record.len() > KEPT_BYTES_MAX {
-            (self.kept, self.kept_bytes) = Default::default();
-        }
-        self.kept.insert(Bytes::copy_from_slice(record_key), record.clone());
-        self.kept_bytes += record.len();
-        self.read_bytes += record.len() as u64;
-    }
+/// What a draft is told of its node and its journal.
+#[derive(Debug, Clone)]
+pub(super) struct Setting {
+    totals: Totals,
+    time: Time,
+    /// The last applied step.
+    pub last: StepId,
+    keyspace: KeyspaceId,
+    is_single: bool,
+    votes_needed: u8,
+    seed: u64,
+    key_bytes_max: u32,
+    value_bytes_max: u32,
+    step_bytes_max: u64,
 }
 
-/// The applied records of a journal.
-pub(super) struct Source<'a, 't> {
-    cx: &'a mut Context,
-    id: JournalId,
-    disk: Option<&'a mut Disk<'t>>,
-}
-
-impl<'a, 't> Source<'a, 't> {
-    /// Without `disk` it has only what is in memory.
+impl Setting {
     #[inline]
-    pub fn new(cx: &'a mut Context, id: JournalId, disk: Option<&'a mut Disk<'t>>) -> Source<'a, 't> {
-        Source { cx, id, disk }
+    pub fn of(cx: &Context, id: JournalId) -> Setting {
+        let (config, counters, state) = (cx.config(), &cx.counters, &cx.store.journal(id).state);
+        Setting {
+            totals: state.summary.totals,
+            time: time_of(cx, id.partition),
+            last: state.applied,
+            keyspace: id.keyspace,
+            is_single: cx.view().extension.is_single(id.keyspace),
+            votes_needed: cx.votes_needed(id.partition),
+            seed: config.entropy
+                ^ cx.now().mono.0.rotate_left(32)
+                ^ (counters.gets + counters.puts + counters.steps),
+            key_bytes_max: config.key_bytes_max,
+            value_bytes_max: config.value_bytes_max,
+            step_bytes_max: config.step_bytes_max,
+        }
     }
-}
-
-impl Records for Source<'_, '_> {
-    fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
-        self.cx.store.record(self.id, record_key).or_else(|miss| {
-            let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
-            if let Some(record) = disk.kept.get(record_key) {
-                return Ok(Some(record.clone()));
-            }
-            self.cx.counters.reads_in_place += 1;
-            let found = self.cx.store.read_in_place(&mut self.cx.out, miss, disk.tables)?;
-            found
-                .iter()
-                .filter(|record| record.len() >= LARGE_BYTES)
-                .for_each(|record| disk.keep(record_key, record));
-            Ok(found)
-        })
+    /// A draft whose time is [`IN_PLACE_TIME`]. Its changes would be the next step under `name`.
+    #[inline]
+    pub fn draft<'a>(
+        &self,
+        records: &'a mut dyn Records,
+        name: Ballot,
+        meter: Option<&'a mut (dyn Meter + '_)>,
+    ) -> Draft<'a> {
+        let mut draft = Draft::new(records, self.totals, self.time);
+        (draft.seed, draft.keyspace, draft.votes_needed) = (self.seed, self.keyspace, self.votes_needed);
+        (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
+        (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
+        draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
+        draft.budget = Budget::new(meter.map(|meter| meter as &mut dyn Meter));
+        let ends_at = draft.budget.time() + IN_PLACE_TIME;
+        draft.budget.end_at(ends_at);
+        draft
     }
-    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
-        let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
-        self.cx.store.scan_elements(&mut self.cx.out, (self.id, disk.tables), span, reverse, limit)
-    }
-}
-
-/// A draft with the limits of this node.
-#[inline]
-pub(super) fn draft_on<'a>(source: &'a mut Source<'_, '_>, totals: Totals, time: Time) -> Draft<'a> {
-    let config = source.cx.config();
-    let limits = (
-        config.key_bytes_max,
-        config.value_bytes_max,
-        source.cx.view().extension.is_single(source.id.keyspace),
-    );
-    let counters = &source.cx.counters;
-    let seed = config.entropy
-        ^ source.cx.now().mono.0.rotate_left(32)
-        ^ (counters.gets + counters.puts + counters.steps);
-    let (keyspace, votes_needed) = (source.id.keyspace, source.cx.votes_needed(source.id.partition));
-    let mut draft = Draft::new(source, totals, time);
-    draft.step_bytes_max = STEP_BYTES_MIN;
-    (draft.seed, draft.keyspace, draft.votes_needed) = (seed, keyspace, votes_needed);
-    (draft.key_bytes_max, draft.value_bytes_max, draft.has_all_keys) = limits;
-    draft
 }
 
 /// How much of the disk's reserve a step may use.
@@ -136,114 +122,185 @@ pub(super) fn purpose_of_vote(step: &Step, is_recovered: bool) -> Purpose {
     purpose_of(step.adds, step.freed_bytes).max(least)
 }
 
-/// A step that is not proposed yet.
-pub(super) struct Made {
-    pub step: Step,
-    /// Its requests, with their encoded answers.
-    pub answered: Vec<(Waiting, Bytes)>,
-    /// See [`WriteSet::removed_end_ms`].
-    pub removed_end_ms: u64,
-}
-
-/// The step after the last applied one.
+/// The step after `last`.
 pub(super) fn step_of(
-    cx: &Context,
-    id: JournalId,
+    last: StepId,
     name: Ballot,
     summary: Summary,
     set: &WriteSet,
     answers: Vec<(Actor, Hlc, Bytes)>,
 ) -> Step {
-    let last = cx.store.journal(id).applied();
     let (id, summary) = (StepId { name, index: last.index + 1 }, Summary { totals: set.totals, ..summary });
-    Step::new(
-        StepParts {
-            id,
-            after: last.name,
-            summary,
-            adds: set.adds,
-            freed_bytes: set.freed_bytes,
-            answers,
-            removed: set.removed.clone(),
-        },
-        set,
-    )
+    let (adds, freed_bytes, removed) = (set.adds, set.freed_bytes, set.removed.clone());
+    Step::new(StepParts { id, after: last.name, summary, adds, freed_bytes, answers, removed }, set)
 }
 
-/// Makes a step of the first of `requests`, which are new, and takes those out. With `sweeps` it first removes expired keys.
-pub(super) fn make(
+/// A step while it is made. It needs nothing of its shard.
+#[derive(Debug, Clone)]
+pub(super) struct Maker {
+    pub setting: Setting,
+    pub name: Ballot,
+    summary: Summary,
+    wall_ms: u64,
+    sabotage: Sabotage,
+    is_job: bool,
+    /// The encoded answers to each request so far, and those of them that the step stores.
+    answers: Vec<Bytes>,
+    stored: Vec<(Actor, Hlc, Bytes)>,
+    answer_bytes: u64,
+    transaction_count: usize,
+}
+
+/// What a [`Maker`] has made.
+#[derive(Debug, Clone)]
+pub(super) struct Outcome {
+    step: Step,
+    answers: Vec<Bytes>,
+    removed_end_ms: u64,
+}
+
+impl Outcome {
+    /// Takes the requests that it has answered from the front of `requests`.
+    pub fn with(self, requests: &mut Vec<Waiting>, has_swept: bool) -> Made {
+        let Outcome { step, answers, removed_end_ms } = self;
+        let answered = requests.drain(..answers.len()).zip(answers).collect();
+        Made { step, answered, removed_end_ms, is_recovered: false, has_swept }
+    }
+}
+
+/// Makes a step of the first of `requests`, which are new, and takes those out. With `sweeps` it first removes expired keys. `None` if the
+/// first transaction needs a job.
+pub(super) fn make_in_place(
     cx: &mut Context,
     id: JournalId,
     name: Ballot,
     requests: &mut Vec<Waiting>,
     sweeps: bool,
     tools: &mut Tools<'_>,
-) -> Made {
-    let (time, wall_ms, config) = (time_of(cx, id.partition), cx.wall_ms(), cx.config().sabotage);
-    let mut summary = Summary { is_imported: true, ..cx.store.journal(id).state.summary.clone() };
-    let index = cx.store.journal(id).applied().index;
+) -> Option<Made> {
+    let mut maker = Maker::new(cx, id, name, false);
     let swept = sweeps.then(|| sweep_page(cx, id, tools.tables)).flatten();
     let mut disk = Disk::new(tools.tables);
     let mut source = Source::new(cx, id, Some(&mut disk));
-    let mut draft = draft_on(&mut source, summary.totals, time);
+    let mut draft = maker.setting.draft(&mut source, name, tools.meter.as_deref_mut());
     if let Some((page, through_ms)) = swept {
         let entries = &mut page.entries.iter().map(|(key, size)| (&key[RECORD_PREFIX_BYTES..], &size[..]));
         draft.sweep(entries, page.next.as_ref().and_then(|next| next.get(RECORD_PREFIX_BYTES..)), through_ms);
     }
-    let (mut all_answers, mut remembered, mut remembered_bytes, mut answer_bytes) =
-        (Vec::new(), Vec::new(), 0, 0);
-    for request in requests.iter() {
-        let (actor, stamp) = (request.ask.actor, request.ask.stamp);
+    let taken = requests.iter().take_while(|it| maker.take(&it.ask, &mut draft, tools.interpreter)).count();
+    (taken > 0 || sweeps || requests.is_empty()).then(|| maker.finish(draft).with(requests, sweeps))
+}
+
+impl Maker {
+    pub fn new(cx: &Context, id: JournalId, name: Ballot, is_job: bool) -> Maker {
+        Maker {
+            setting: Setting::of(cx, id),
+            name,
+            summary: Summary { is_imported: true, ..cx.store.journal(id).state.summary.clone() },
+            wall_ms: cx.wall_ms(),
+            sabotage: cx.config().sabotage,
+            is_job,
+            answers: Vec::new(),
+            stored: Vec::new(),
+            answer_bytes: 0,
+            transaction_count: 0,
+        }
+    }
+    /// Runs as many transactions of a request as the step has room and time for. `false` if that is none.
+    pub fn take(&mut self, ask: &Ask, draft: &mut Draft<'_>, interpreter: &mut dyn Interpreter) -> bool {
+        let Ask { actor, stamp, .. } = *ask;
         draft.version = Version { actor, stamp, index: 0 };
-        let changes_before = draft.latest().changes.len();
         let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
-        for transaction in request.ask.transactions.iter() {
-            let is_first = all_answers.is_empty() && answers.verdicts.is_empty();
+        // The verdicts up to the last change are stored. If the others are lost, their transactions are asked again.
+        let (mut stored_count, mut unstored_bytes) = (0, 0);
+        for (number, transaction) in (0..).zip(ask.transactions.iter()) {
             let step_bytes = draft.latest().bytes;
-            if !is_first && (step_bytes.max(answer_bytes) >= FULL_BYTES) {
-                break;
-            }
-            if config.is(Bug::VersionIsIndex) {
-                draft.version = Version { index: index as u32 / 4 + 1, ..Version::default() };
-            }
-            draft.begin();
-            let verdict = judge(
-                transaction.run(&mut draft, Some(&mut *tools.interpreter)),
-                &draft,
-                &request.ask.full,
-                &mut answers,
-            );
-            let fits = !matches!(verdict, Verdict::Done(_))
-                || (step_bytes + draft.latest().bytes <= STEP_BYTES_MIN
-                    && answer_bytes + verdict.message_bytes() <= u64::from(ANSWER_BYTES_MAX));
-            draft.end(fits && matches!(verdict, Verdict::Done(_)));
+            let Some(verdict) = self.run(ask, number, transaction, draft, interpreter) else { break };
+            let (bytes, set) = (verdict.message_bytes(), draft.latest());
+            let has_changed = matches!(verdict, Verdict::Done(_)) && set.bytes > 0;
+            let fits = self.answer_bytes + bytes <= u64::from(ANSWER_BYTES_MAX)
+                && !(has_changed
+                    && (step_bytes + set.bytes > draft.step_bytes_max || unstored_bytes > FREE_ANSWER_BYTES));
+            draft.note_added(has_changed && verdict.byte_count() > set.freed_bytes + FREE_ANSWER_BYTES);
+            let verdict = judge(verdict, draft, &ask.full, &mut answers);
+            let is_done = matches!(verdict, Verdict::Done(_));
+            draft.end(fits && is_done);
             if !fits {
                 break;
             }
-            answer_bytes += verdict.message_bytes();
             answers.verdicts.push(verdict);
+            (self.answer_bytes, self.transaction_count) =
+                (self.answer_bytes + bytes, self.transaction_count + 1);
+            (stored_count, unstored_bytes) = if has_changed && is_done {
+                (answers.verdicts.len(), 0)
+            } else {
+                (stored_count, unstored_bytes + bytes)
+            };
         }
-        if answers.verdicts.is_empty() && !request.ask.transactions.is_empty() {
-            break;
+        if answers.verdicts.is_empty() && !ask.transactions.is_empty() {
+            return false;
         }
         let bytes = answers.to_bytes();
         // Also if it has changed nothing: a late copy of it might.
-        let is_idle = config.is(Bug::IdleRequestForgotten) && draft.latest().changes.len() == changes_before;
-        if request.may_write() && !is_idle && !config.is(Bug::RequestNotRemembered) {
-            remember(&mut summary, actor, stamp, wall_ms);
-            if remembered_bytes + bytes.len() <= REMEMBERED_BYTES_MAX {
-                remembered_bytes += bytes.len();
-                remembered.push((actor, stamp, bytes.clone()));
+        let is_idle = self.sabotage.is(Bug::IdleRequestForgotten) && stored_count == 0;
+        if ask.transactions.iter().any(Transaction::may_write)
+            && !is_idle
+            && !self.sabotage.is(Bug::RequestNotRemembered)
+        {
+            remember(&mut self.summary, ask, self.wall_ms);
+            let stored = if stored_count == answers.verdicts.len() {
+                bytes.clone()
+            } else {
+                answers.first_to_bytes(stored_count)
+            };
+            if stored.len() < 512 || !self.sabotage.is(Bug::LargeAnswerNotStored) {
+                self.stored.push((actor, stamp, stored));
             }
         }
-        all_answers.push(bytes);
+        self.answers.push(bytes);
+        true
     }
-    let set = draft.finish();
-    let answered = requests.drain(..all_answers.len()).zip(all_answers).collect();
-    Made {
-        step: step_of(cx, id, name, summary, &set, remembered),
-        answered,
-        removed_end_ms: set.removed_end_ms,
+    /// Runs a transaction, and leaves its [`Draft::begin`] open. `None` if it is left to another step.
+    fn run(
+        &mut self,
+        ask: &Ask,
+        number: u32,
+        transaction: &Transaction,
+        draft: &mut Draft<'_>,
+        interpreter: &mut dyn Interpreter,
+    ) -> Option<Verdict> {
+        let (is_first, time) = (self.transaction_count == 0, draft.budget.time());
+        let is_full = draft.latest().bytes.max(self.answer_bytes) >= FULL_BYTES || draft.ends_step;
+        if !is_first && (is_full || time >= if self.is_job { IN_JOB_TIME } else { TURN_TIME }) {
+            return None;
+        }
+        if self.sabotage.is(Bug::VersionIsIndex) {
+            draft.version = Version { index: self.setting.last.index as u32 / 4 + 1, ..Version::default() };
+        }
+        let (time_max, has_budget) =
+            (Micros::from_millis(u64::from(ask.time_max_ms)), self.is_job && is_first);
+        let share = if self.is_job { IN_JOB_TIME } else { IN_PLACE_TIME };
+        draft.budget.end_at(time + if has_budget { time_max } else { share.min(time_max) });
+        draft.begin();
+        let is_abandoned = || ask.abandoned.contains(&number);
+        if has_budget && is_abandoned() {
+            return Some(Verdict::Stopped(Stop::Abandoned));
+        }
+        match transaction.run(draft, Some(interpreter)) {
+            Verdict::Stopped(Stop::TooLong) if !has_budget && is_abandoned() => {
+                Some(Verdict::Stopped(Stop::Abandoned))
+            }
+            Verdict::Stopped(Stop::TooLong) if !has_budget => {
+                draft.end(false);
+                None
+            }
+            verdict => Some(verdict),
+        }
+    }
+    pub fn finish(self, draft: Draft<'_>) -> Outcome {
+        let set = draft.finish();
+        let step = step_of(self.setting.last, self.name, self.summary, &set, self.stored);
+        Outcome { step, answers: self.answers, removed_end_ms: set.removed_end_ms }
     }
 }
 
@@ -257,9 +314,11 @@ fn judge(verdict: Verdict, draft: &Draft<'_>, full: &[MemberId], answers: &mut A
 }
 
 /// Records a request for deduplication. Drops the records that have timed out, and the oldest if there are too many.
-fn remember(summary: &mut Summary, actor: Actor, stamp: Hlc, now_ms: u64) {
-    let Summary { requests, forgotten, .. } = summary;
-    let mut through = Hlc::from_millis(now_ms.saturating_sub(REMEMBERED_MS));
+fn remember(summary: &mut Summary, ask: &Ask, now_ms: u64) {
+    let (Summary { requests, forgotten, .. }, &Ask { actor, stamp, .. }) = (summary, ask);
+    // No client waits for half of that, so no node hands one on that is older.
+    let remembered_ms = 4 * wait_max(Micros::from_millis(u64::from(ask.time_max_ms))).as_millis();
+    let mut through = Hlc::from_millis(now_ms.saturating_sub(remembered_ms));
     if requests.len() >= REQUESTS_MAX {
         through = through.max(requests.iter().map(|(_, stamp)| *stamp).min().unwrap_or_default());
     }

@@ -2,12 +2,18 @@
 //! runs commands and scripts once, and a step carries only the records that they have changed. There is no election and no lease.
 //!
 //! ```text
-//!  asking      where the client is: transactions become a request, which goes to the first owner that is up
-//!  proposing   at that owner: gets promises, recovers what was accepted before, has steps decided, answers
-//!  making      runs requests on the applied records, and makes a step of their changes
+//!  line        where the client is: transactions gather into a request, and wait for as long as work goes on
+//!  asking      the request goes to the first owner that is up, and to the next one only if that is silent
+//!  admitting   at that owner: keeps requests while it works, and gives them back when it cannot
+//!  proposing   gets promises, and recovers what was accepted before
+//!  making      runs requests on the applied `records`, and makes a step of their changes; a `job` does that for a long one
+//!  deciding    has a step accepted by a majority, and answers
+//!  scripts     the texts of scripts, which requests name by their hash
 //!  alone       the short way of a sole owner
-//!  voting      at each owner: promises, accepts, and applies what is decided
-//!  reading     runs reads outside a step, once a majority has told how far the journal goes
+//!  voting      at each owner: promises and accepts
+//!  applying    applies what is decided
+//!  still       asks a peer whether it is still at work, and sends again only what it lacks
+//!  reading     runs reads outside a step, once a majority has told how far the journal goes; `forwarding` has an owner do that
 //!  following   an owner that is behind fetches steps, or copies the records
 //!  comparing   owners tell each other how far they are, and drop the steps that all have
 //!  inheriting  a new or refilled owner takes over the votes of the others
@@ -27,46 +33,59 @@
 //! Source: Multi-Paxos (Lamport, "Paxos Made Simple", §3). Differs: one undecided step at a time; reads as in Raft's thesis, §6.4,
 //! but at any owner.
 
+mod admitting;
 mod alone;
+mod applying;
 mod asking;
 mod comparing;
+mod deciding;
 mod expiring;
 mod following;
+mod forwarding;
 mod importing;
 mod inheriting;
+mod job;
+mod line;
 mod making;
 mod proposing;
 mod reading;
+mod records;
+mod scripts;
+mod still;
 mod voting;
 mod waiting;
 
+pub use asking::ABANDONED_AFTER;
 pub use expiring::ended_range;
 pub use inheriting::Inherited;
-pub use making::Tools;
+pub use job::{JobDone, StepJob};
+pub use making::{IN_PLACE_TIME, Tools};
 
 use super::calls::{is_of_slot, transaction_of};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply, RequestId};
-use super::context::{Context, Envelope, Part};
+use super::context::{Context, DiskWait, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
-use super::store::{ByJournal, JournalId, PageRead, PageResult, ReadResult};
+use super::store::{ByJournal, JournalId, PageRange, PageRead, PageResult, Paging, ReadResult, Until};
 use super::timers::Timer;
 use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random, VecMap};
-use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId, RefusedWhy};
+use crate::message::{JournalMessage, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
 use crate::value::{Stop, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{collections::VecDeque, vec::Vec};
-use asking::{Asked, Line};
 use bytes::Bytes;
 use following::Follower;
+use forwarding::Forward;
 use inheriting::Heirs;
+use line::{Asked, Caller, Line};
 use proposing::Proposer;
-use reading::{Forward, Load, Reads, Round};
+use reading::{Load, Reads, Round};
+use scripts::Scripts;
 use waiting::Waiters;
 
-/// A transaction that takes longer on a data thread is taken back, and begun again as a job.
-pub const IN_PLACE_TIME: Micros = Micros::from_millis(5);
+/// Most keys of a request that are read ahead. A request with more becomes a job, which reads the others itself.
+const LOADED_COUNT_MAX: usize = 4_096;
 
 const PART: PartId = PartId::Journal;
 
@@ -87,7 +106,8 @@ enum Running {
     /// A request, or the pause before the next one.
     Line(JournalId),
     Proposer(JournalId),
-    Fetch(JournalId),
+    /// From that member, since then.
+    Fetch(JournalId, MemberId, Micros),
     Round(Round),
     Load(Load),
     Forward(Forward),
@@ -114,7 +134,7 @@ enum AfterPage {
 
 #[derive(Debug, Clone)]
 enum AfterSync {
-    Say(Asker, Word),
+    Say(Asker, Word, DiskWait),
     /// `Refusal`: what the client hears if the write fails.
     Reply(RequestId, Reply, Refusal),
 }
@@ -139,13 +159,14 @@ pub struct Journals {
     asking: Vec<JournalId>,
     /// Journals that may have a step to make, or reads to run.
     stepping: VecDeque<JournalId>,
-    /// Scripts have used up the driver's turn.
+    /// Steps have used up the driver's turn.
     is_yielding: bool,
     /// Transactions in all lines, and reads that have no operation yet.
     waiting_count: usize,
     fetch_count: usize,
     heirs: Heirs,
     waiters: Waiters,
+    scripts: Scripts,
     /// Picks the next peer to compare with.
     turn: usize,
     /// Of the last repair round, by group.
@@ -171,6 +192,7 @@ impl Journals {
             fetch_count: 0,
             heirs: Heirs::default(),
             waiters: Waiters::default(),
+            scripts: Scripts::default(),
             turn: 0,
             targets: VecMap::new(),
             nonce: Random::named(cx.config().entropy, "journals").next_u64(),
@@ -211,7 +233,7 @@ impl Journals {
             // Its client may have given up and written something newer through another node.
             return cx.refuse(client.id, MAY_BE_OLD);
         }
-        let asked = Asked { client: client.id, deadline: client.deadline, reply_kind, transaction };
+        let asked = Asked { caller: Caller::new(cx, client, reply_kind), transaction };
         let Some(asked) = self.run_alone(cx, id, asked, may_write) else { return };
         match within_reach(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),
@@ -220,10 +242,23 @@ impl Journals {
         }
     }
     pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: JournalMessage) {
-        let JournalMessage { op, since, keyspace, word } = message;
+        cx.on_heard(head.from, head.partition, &message);
+        self.on_word(cx, head, message);
+    }
+    fn on_word(&mut self, cx: &mut Context, head: Envelope, message: JournalMessage) {
+        let JournalMessage { op, since, keyspace, word, .. } = message;
         let asker = Asker { id: JournalId { partition: head.partition, keyspace }, from: head.from, op };
         cx.saw_epoch(head.from, since);
         match word {
+            Word::Still(list) => return self.on_still(cx, asker, list),
+            Word::Here { missing, .. } => return self.on_here(cx, asker, &missing),
+            Word::Piece { offset, total, bytes } => {
+                let whole = cx.on_piece((asker.from, asker.id), op, (offset as usize, total as usize), bytes);
+                return whole.into_iter().for_each(|message| self.on_word(cx, head, message));
+            }
+            Word::Received { through } => {
+                return cx.on_received(cx.lane(asker.from, head.partition), op, through);
+            }
             Word::Compare(digest) => return self.on_compare(cx, asker, digest),
             Word::Positions { steps, wants_answer } => {
                 return self.on_positions(cx, asker, &steps, wants_answer);
@@ -233,9 +268,8 @@ impl Journals {
             Word::Answer { .. } | Word::Declined { .. } | Word::Keys { .. } if self.is_forward(op) => {
                 return self.on_forwarded(cx, asker, word);
             }
-            Word::Answer { attempt, offset, total, bytes } => {
-                return self.on_answer(cx, asker, attempt, (offset, total), bytes);
-            }
+            Word::Answer { attempt, bytes } => return self.on_answer(cx, asker, attempt, &bytes),
+            Word::Abandoned { stamp, numbers } => return self.on_abandoned(asker, stamp, numbers),
             Word::Declined { attempt, why, may_be_done } => {
                 return self.on_declined(cx, asker, attempt, why, may_be_done);
             }
@@ -286,10 +320,8 @@ impl Journals {
             cx.saw_epoch(asker.from, epoch);
         }
         match self.ops.get(asker.op) {
-            Some(Running::Proposer(id)) if why == RefusedWhy::DiskFull => {
-                self.on_voter_full(cx, *id, asker.from)
-            }
-            Some(Running::Fetch(id)) => self.give_up_fetch(cx, *id, why == RefusedWhy::DiskFull),
+            Some(Running::Proposer(id)) => self.on_voter_refused(cx, *id, asker.from, why),
+            Some(Running::Fetch(id, ..)) => self.give_up_fetch(cx, *id, why == RefusedWhy::DiskFull),
             Some(Running::Round(_)) => self.ask_heads(cx, asker.op, true),
             _ => {} // It is asked again.
         }
@@ -308,17 +340,25 @@ impl Journals {
             self.begin_round(cx, id);
         }
     }
-    /// Makes the steps and runs the reads that are due, until scripts have used up the turn.
+    /// Makes the steps, runs the reads and applies the slices that are due, until they have used up the turn.
     pub fn make_steps(&mut self, cx: &mut Context, tools: &mut Tools<'_>) {
-        while !self.is_yielding && !self.stepping.is_empty() {
-            if self.is_yielding {
-                self.is_yielding = true;
-                return cx.timers.set(cx.now().mono + Micros(1), Timer::Steps);
-            }
+        if self.is_yielding {
+            return;
+        }
+        // Those that come again meanwhile wait behind the messages of this shard to itself.
+        for _ in 0..self.stepping.len() {
             let Some(id) = self.stepping.pop_front() else { return };
             self.live.get_mut(id).is_due[1] = false;
+            self.is_yielding |= self.apply_slice(cx, id);
             self.run_loaded(cx, id, tools);
             self.propose(cx, id, tools);
+            if making::is_turn_over(&mut tools.meter) {
+                self.is_yielding = true;
+                break;
+            }
+        }
+        if self.is_yielding {
+            cx.timers.set(cx.now().mono + Micros(1), Timer::Steps);
         }
     }
     /// The driver has begun another turn.
@@ -357,9 +397,15 @@ impl Journals {
         self.waiters.on_timer(cx);
     }
 
-    /// Has the records of a transaction read that memory does not know: its keys, and once a key is known the elements that a command
+    /// Has the records of transactions read that memory does not know: their keys, and once a key is known the elements that a command
     /// names. Returns how many those are.
-    fn load(&mut self, cx: &mut Context, id: JournalId, transaction: &Transaction, after: AfterRead) -> u32 {
+    fn load(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        transactions: &[Transaction],
+        after: AfterRead,
+    ) -> u32 {
         let mut count = 0;
         let mut read = |cx: &mut Context, engine_key: Bytes| {
             let found = cx
@@ -369,28 +415,59 @@ impl Journals {
             count += u32::from(found.is_err());
             found.ok().flatten()
         };
-        for (key, _) in &transaction.watched {
-            read(cx, cx.store.engine_key_of(id, key));
-        }
-        for command in &transaction.commands {
-            for (at, key) in command.keys().enumerate() {
-                let record = read(cx, cx.store.engine_key_of(id, key));
-                if let (Some(call), Some(record), 0) = (command.call(), record, at) {
-                    call.wanted(&record)
-                        .iter()
-                        .for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
-                }
+        let keys = transactions.iter().flat_map(|transaction| {
+            let named = transaction.commands.iter().flat_map(|command| {
+                command.keys().enumerate().map(|(at, key)| (key, command.call().filter(|_| at == 0)))
+            });
+            transaction.watched.iter().map(|(key, _)| (key, None)).chain(named)
+        });
+        let mut room = LOADED_COUNT_MAX;
+        for (key, call) in keys.take(LOADED_COUNT_MAX) {
+            let record = read(cx, cx.store.engine_key_of(id, key));
+            if let Some((call, record)) = call.zip(record).filter(|_| room > 0) {
+                let wanted = call.wanted(&record);
+                room = room.saturating_sub(wanted.len());
+                wanted.iter().for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
             }
         }
+        let now = cx.now().mono;
+        cx.contacts.disk.begin(DiskWait::Read, count, now);
         count
+    }
+    /// Reads a page: in lane 0 for a client, in lane 1 in the background.
+    fn read_page(
+        &mut self,
+        cx: &mut Context,
+        lane: usize,
+        (range, paging): (PageRange, Paging),
+        after: AfterPage,
+    ) {
+        let now = cx.now().mono;
+        cx.contacts.disk.begin(DiskWait::Read, u32::from(lane == 0), now);
+        cx.read_page(range, paging, self.pages[lane].add(after));
     }
     /// Says something about applied records, once a crash cannot take them back.
     fn say_when_safe(&mut self, cx: &mut Context, asker: Asker, word: Word) {
         let until = cx.until(asker.id.keyspace);
         match cx.store.is_applied_safe(asker.id, until) {
             true => say(cx, asker, word),
-            false => cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word)), None),
+            false => self.say_after(cx, until, asker, word),
         }
+    }
+    /// Says something once all that is written now is that durable.
+    fn say_after(&mut self, cx: &mut Context, until: Until, asker: Asker, word: Word) {
+        let (wait, now) =
+            (if until == Until::Synced { DiskWait::Sync } else { DiskWait::Write }, cx.now().mono);
+        cx.contacts.disk.begin(wait, 1, now);
+        cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word, wait)), None);
+    }
+    /// The proposer that is at work, or else the first owner that is up.
+    fn proposer_of(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
+        self.working_proposer(cx, id).or_else(|| proposers(cx, id.partition).first().copied())
+    }
+    /// Asks that proposer to decide steps up to an index.
+    fn nudge(&self, cx: &mut Context, id: JournalId, through: u64) {
+        self.proposer_of(cx, id).into_iter().for_each(|to| send(cx, id, to, 0, Word::Nudge { through }));
     }
     /// In whose name this node asks. Another one after each start, for a stamp may have been lost with the power.
     fn actor(&self, cx: &Context) -> Actor {
@@ -400,12 +477,18 @@ impl Journals {
 
 impl Part for Journals {
     fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
+        let now = cx.now().mono;
+        cx.contacts.disk.end(DiskWait::Read, now);
         match self.reads.take(token) {
             AfterRead::Request(id, actor, stamp) => self.on_request_loaded(cx, id, actor, stamp),
             AfterRead::Load(op) => self.on_loaded(cx, op),
         }
     }
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
+        if token.part == PART {
+            let now = cx.now().mono;
+            cx.contacts.disk.end(DiskWait::Read, now);
+        }
         match (self.pages[usize::from(token.part != PART)].take(token), page) {
             (AfterPage::Fetch(asker, read), page) => {
                 let page = page.ok().and_then(|page| cx.store.end_page(read, page));
@@ -425,8 +508,11 @@ impl Part for Journals {
     }
     fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
         match self.syncs.take(token) {
-            AfterSync::Say(asker, word) if is_durable => say(cx, asker, word),
-            AfterSync::Say(asker, _) => say(cx, asker, Word::Refused(RefusedWhy::Storage)),
+            AfterSync::Say(asker, word, wait) => {
+                let now = cx.now().mono;
+                cx.contacts.disk.end(wait, now);
+                say(cx, asker, if is_durable { word } else { Word::Refused(RefusedWhy::Storage) });
+            }
             AfterSync::Reply(client, reply, _) if is_durable => cx.reply(client, reply),
             AfterSync::Reply(client, _, refusal) => cx.refuse(client, refusal),
         }
@@ -437,25 +523,25 @@ impl Part for Journals {
     fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
         match self.ops.get(op) {
             Some(Running::Line(id)) => self.expire_line(cx, *id),
-            Some(Running::Fetch(id)) => self.give_up_fetch(cx, *id, false),
-            Some(Running::Load(_) | Running::Forward(_)) => self.expire_read(cx, op),
+            Some(Running::Fetch(id, source, _)) => self.expire_fetch(cx, *id, *source),
+            Some(Running::Load(_)) => self.expire_load(cx, op),
+            Some(Running::Forward(_)) => self.expire_forward(cx, op),
             _ => {}
         }
     }
     fn on_hedge(&mut self, cx: &mut Context, op: OpId) {
         match self.ops.get(op) {
-            Some(Running::Line(id)) => self.hedge_request(cx, *id),
+            Some(Running::Line(id)) => self.tend_request(cx, *id),
             Some(Running::Proposer(id)) => self.tend_proposer(cx, *id),
             Some(Running::Round(_)) => self.hedge_round(cx, op),
-            Some(Running::Forward(_)) => self.hedge_forward(cx, op),
+            Some(Running::Forward(_)) => self.tend_forward(cx, op),
             _ => {}
         }
     }
 }
 
 fn send(cx: &mut Context, id: JournalId, to: MemberId, op: OpId, word: Word) {
-    let message = JournalMessage { op, since: cx.partition(id.partition).since, keyspace: id.keyspace, word };
-    cx.send(to, id.partition, DataMessage::Journal(message));
+    cx.send_word(id, to, op, word);
 }
 
 fn say(cx: &mut Context, asker: Asker, word: Word) {
@@ -498,7 +584,7 @@ fn is_heard(cx: &Context, member: MemberId) -> bool {
 }
 
 /// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
-/// other's way. A silent owner is left out while another one answers: it may carry a request out and never say so.
+/// other's way. A suspected owner is left out while another one answers: it may carry a request out and never say so.
 fn proposers(cx: &Context, partition: PartitionId) -> Members {
     let (state, now) = (cx.partition(partition), cx.now().mono);
     let new = state.next.iter().filter(|member| !state.owners.contains(member));
@@ -507,15 +593,10 @@ fn proposers(cx: &Context, partition: PartitionId) -> Members {
     if proposers.iter().any(|member| is_heard(cx, *member)) {
         proposers.retain(|member| is_heard(cx, *member));
     }
-    proposers.order_by_key(|member| (cx.peers.is_slow(*member, now), cx.peers.is_full(*member, now)));
+    proposers.order_by_key(|it| {
+        (cx.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))
+    });
     proposers
-}
-
-/// Asks the first owner that is up to decide steps up to an index.
-fn nudge(cx: &mut Context, id: JournalId, through: u64) {
-    if let Some(&first) = proposers(cx, id.partition).first() {
-        send(cx, id, first, 0, Word::Nudge { through });
-    }
 }
 
 /// What a client hears of a transaction that did nothing. `full`: the owners that have no space.

@@ -4,142 +4,167 @@
 //!  Preparing ──▶ a majority has promised ──▶ fetch what they have applied ──▶ propose again what they have accepted ──┐
 //!                                                                                                                     ▼
 //!  Voting ◀── a step of all waiting requests ◀── Ready ◀── the import of registers, if there are any ◀────────────────┘
+//!    ▲                                             │
+//!    └────── Making, for a long transaction ◀──────┘
 //! ```
 //!
 //! One promise covers all later steps. A proposer that meets a greater ballot does not compete: it gives its requests back, and names
-//! the other one.
+//! the other one. One that hears no majority does not prepare, for it would displace a proposer that does.
 
+use super::admitting::Waiting;
+use super::deciding::{Flight, Made};
 use super::expiring::time_of;
 use super::importing::{Registers, import_step};
-use super::making::{Made, Tools, make, purpose_of_vote};
+use super::job::Making;
+use super::making::{Tools, make_in_place};
 use super::voting::{has_void_data, judge};
-use super::{AfterRead, Asker, Journals, PART, Running, electorate, is_alone, is_heard, say, send};
-use crate::base::trace::{Answered, Ended, Verb};
+use super::{Asker, Journals, PART, Running, electorate, is_alone, is_heard, send};
+use crate::base::trace::Answered;
 use crate::base::{Bug, Epoch, MemberId, Members, Micros};
-use crate::data::client::Requester;
-use crate::data::context::{Context, refusal_of};
+use crate::data::context::{Context, STILL_EVERY};
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
-use crate::lsm;
-use crate::message::{Ask, Ballot, Decline, JournalWord as Word, OpId, RefusedWhy, Step, StepId, Votes};
+use crate::message::{Ballot, Decline, JournalWord as Word, OpId, RefusedWhy, Votes};
 use crate::quorum::Electorate;
-use crate::value::{Command, STEP_BYTES_MIN, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
-use bytes::Bytes;
 use smallvec::SmallVec;
 
-/// How often a busy proposer looks at its deadlines and its silent voters.
+/// How often a busy proposer looks at its requests and its voters.
 const TEND_EVERY: Micros = Micros::from_millis(20);
-/// After this a silent voter is asked again. It doubles up to three times.
-const RESEND_AFTER: Micros = Micros::from_millis(50);
 /// How long a proposer works on what no client waits for.
-const NUDGED_FOR: Micros = Micros::from_millis(1_000);
+pub(super) const NUDGED_FOR: Micros = Micros::from_millis(1_000);
 /// How long a request that needs the time waits for the owners' clocks.
 const CLOCKS_WITHIN: Micros = Micros::from_millis(150);
-/// How much later than its time is over a request is still taken: by this node's clock, which may differ from its stamp's.
-const LATE_MS_MAX: u64 = 4_000;
-/// Most nodes whose last attempt is remembered.
-const SEEN_COUNT_MAX: usize = 128;
 
 /// The work of a proposer on one journal.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Proposer {
     /// Names its questions, another one for each step; 0 while nothing is to be done.
-    op: OpId,
-    lead: Option<Lead>,
-    queue: Vec<Waiting>,
+    pub op: OpId,
+    pub lead: Option<Lead>,
+    pub queue: Vec<Waiting>,
     /// The last attempt of each node, so that a copy of one that was declined is not taken.
-    seen: SmallVec<[(Actor, Hlc, u32); 3]>,
+    pub seen: SmallVec<[(Actor, Hlc, u32); 3]>,
     /// Steps up to this index are wanted until that time, also without requests.
-    nudged: (u64, Micros),
+    pub nudged: (u64, Micros),
     /// The next step is to remove expired keys.
     sweeps: bool,
     /// No sweep begins before then.
     pub sweep_at: Micros,
+    /// Since when it has known of a decided step that it could not apply.
+    pub behind_since: Option<Micros>,
+    /// When it began to work, or was last needed in place of another owner.
+    pub needed_at: Micros,
 }
 
 /// A ballot of this node.
 #[derive(Debug, Clone)]
-struct Lead {
-    ballot: Ballot,
+pub(super) struct Lead {
+    pub ballot: Ballot,
     since: Epoch,
-    voters: Electorate,
-    phase: Phase,
+    pub voters: Electorate,
+    pub phase: Phase,
     /// Of the owners that have promised: the highest index that one holds, and whether one has registers.
-    top: u64,
+    pub top: u64,
     has_registers: bool,
     /// Voters that have refused the last step for lack of space. Their promises may show that it can be left undecided.
     awaited: Members,
     /// How many steps were decided under it.
-    step_count: u32,
-    /// When silent voters are asked again, and how often that was done.
-    resend: (Micros, u32),
+    pub step_count: u32,
+    /// When its phase began.
+    pub began: Micros,
+    /// Those of this phase, one for each voter that was asked.
+    questions: SmallVec<[Question; 3]>,
+    /// Counts its questions.
+    question_count: u32,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Question {
+    to: MemberId,
+    number: u32,
+    /// From then on the voter is asked whether it holds it.
+    doubted_at: Micros,
+    /// How often it was sent.
+    count: u32,
+    /// The voter has refused it, and not because it is busy.
+    is_refused: bool,
 }
 
 #[derive(Debug, Clone)]
-enum Phase {
+pub(super) enum Phase {
     /// The promises with what is accepted above that index.
     Preparing(u64, Vec<(MemberId, Votes)>),
     Listing(Vec<(MemberId, Registers)>),
+    Making(Making),
     Voting(Flight),
     Ready,
 }
 
-/// A step that is being voted on.
-#[derive(Debug, Clone)]
-struct Flight {
-    step: Step,
-    is_recovered: bool,
-    has_swept: bool,
-    accepted: Members,
-    full: Members,
-    answered: Vec<(Waiting, Bytes)>,
-}
-
-/// A node's request.
-#[derive(Debug, Clone)]
-pub(super) struct Waiting {
-    asker: Asker,
-    pub ask: Ask,
-    came: Micros,
-    deadline: Micros,
-    /// Its records that are still being read.
-    missing: u32,
-    /// Its keys are being read, and elements may follow.
-    loads_again: bool,
-    /// It was in a step whose end is not known.
-    may_be_done: bool,
-}
-
-impl Waiting {
-    pub fn may_write(&self) -> bool {
-        self.ask.transactions.iter().any(Transaction::may_write)
-    }
-    fn needs_time(&self) -> bool {
-        let needs = |command: &Command| command.call().is_none_or(|call| call.needs_time());
-        self.ask.transactions.iter().any(|transaction| transaction.commands.iter().any(needs))
-    }
-    fn decline(&self, cx: &mut Context, why: Decline) {
-        let may_be_done = self.may_be_done || why == Decline::AnswersLost;
-        say(cx, self.asker, Word::Declined { attempt: self.ask.attempt, why, may_be_done });
-    }
-}
-
 impl Proposer {
-    fn is_importing(&self, cx: &Context, id: JournalId) -> bool {
+    pub fn is_importing(&self, cx: &Context, id: JournalId) -> bool {
         self.lead.as_ref().is_some_and(|lead| lead.has_registers) && !cx.store.is_imported(id)
     }
     pub fn is_busy(&self) -> bool {
         self.op != 0
     }
+    #[inline]
+    pub fn phase(&self) -> Option<&Phase> {
+        self.lead.as_ref().map(|lead| &lead.phase)
+    }
+    pub fn flight_mut(&mut self) -> Option<&mut Flight> {
+        if let Some(Lead { phase: Phase::Voting(flight), .. }) = &mut self.lead { Some(flight) } else { None }
+    }
+    /// Whether it still has to answer that operation of a peer.
+    pub fn holds(&self, from: MemberId, op: OpId) -> bool {
+        let voted = if let Some(Phase::Voting(flight)) = self.phase() { &flight.answered[..] } else { &[] };
+        let mut all = self.queue.iter().chain(voted.iter().map(|(waiting, _)| waiting));
+        all.any(|waiting| (waiting.asker.from, waiting.asker.op) == (from, op) && !waiting.is_declined)
+    }
     /// Gives up the ballot. The requests of its step wait again.
-    fn drop_lead(&mut self) {
+    pub fn drop_lead(&mut self) {
         if let Some(Lead { phase: Phase::Voting(flight), .. }) = self.lead.take() {
-            let again =
-                flight.answered.into_iter().map(|(waiting, _)| Waiting { may_be_done: true, ..waiting });
-            self.queue = again.chain(core::mem::take(&mut self.queue)).collect();
+            let again = flight.answered.into_iter().map(|(waiting, _)| waiting).filter(|it| !it.is_declined);
+            // A node that has asked again since has only its later request.
+            let is_last = |it: &Waiting| self.queue.iter().all(|later| later.ask.actor != it.ask.actor);
+            let again: Vec<Waiting> = again.filter(is_last).collect();
+            self.queue.splice(..0, again);
         }
+    }
+}
+
+/// Whether a voter can be expected to answer.
+pub(super) fn is_answering(cx: &Context, id: JournalId, voter: MemberId) -> bool {
+    // This node's own disk is judged apart.
+    voter == cx.me() || !cx.is_silent(voter, id.partition) || cx.has_bug(Bug::ProposesWithoutMajority)
+}
+
+impl Lead {
+    pub fn hears_majority(&self, cx: &Context, id: JournalId) -> bool {
+        self.voters.is_decided(|voter| is_answering(cx, id, voter))
+    }
+    fn has_refused(&self, voter: MemberId) -> bool {
+        self.questions.iter().any(|question| question.to == voter && question.is_refused)
+    }
+    /// Whether refusals leave it without a majority in this phase.
+    pub fn is_refused(&self, cx: &Context, id: JournalId) -> bool {
+        !matches!(self.phase, Phase::Ready | Phase::Making(_))
+            && !self.voters.is_decided(|voter| !self.has_refused(voter) && is_answering(cx, id, voter))
+    }
+    fn has_answered(&self, voter: MemberId) -> bool {
+        match &self.phase {
+            Phase::Preparing(_, promises) => promises.iter().any(|(member, _)| *member == voter),
+            Phase::Listing(pages) => pages.iter().any(|(member, _)| *member == voter),
+            Phase::Voting(flight) => flight.accepted.contains(&voter),
+            Phase::Making(_) | Phase::Ready => true,
+        }
+    }
+    /// The voters that are to be asked whether they hold their questions, with the numbers of those.
+    pub fn doubted(&self, now: Micros) -> impl Iterator<Item = (MemberId, u32)> {
+        let doubted =
+            self.questions.iter().filter(move |it| it.doubted_at <= now && !self.has_answered(it.to));
+        doubted.map(|question| (question.to, question.number))
     }
 }
 
@@ -159,71 +184,11 @@ pub(super) fn can_propose(cx: &Context, id: JournalId) -> Result<(), RefusedWhy>
 }
 
 impl Journals {
-    pub(super) fn on_ask(
-        &mut self,
-        cx: &mut Context,
-        asker: Asker,
-        ask: Ask,
-        judged: Result<(), RefusedWhy>,
-    ) {
-        let (id, now, &Ask { actor, stamp, attempt, .. }) = (asker.id, cx.now().mono, &ask);
-        let proposer = &mut self.live.get_mut(id).proposer;
-        match proposer.seen.iter_mut().find(|(known, ..)| *known == actor) {
-            Some(seen) if (seen.1, seen.2) >= (stamp, attempt) => return,
-            Some(seen) => *seen = (actor, stamp, attempt),
-            None => {
-                proposer.seen.insert(0, (actor, stamp, attempt));
-                proposer.seen.truncate(SEEN_COUNT_MAX);
-            }
-        }
-        // A copy that sat in a paused process's socket must not come back as news.
-        let (over_ms, lifetime_ms) =
-            (cx.wall_ms().saturating_sub(stamp.millis()), u64::from(ask.lifetime_ms));
-        let is_past = over_ms > lifetime_ms + LATE_MS_MAX;
-        let deadline = now + Micros::from_millis(lifetime_ms.saturating_sub(over_ms.min(LATE_MS_MAX)));
-        let mut waiting =
-            Waiting { asker, ask, came: now, deadline, missing: 0, loads_again: true, may_be_done: false };
-        if let Err(why) = judged.and_then(|()| can_propose(cx, id)).and(if is_past {
-            Err(RefusedWhy::Past)
-        } else {
-            Ok(())
-        }) {
-            return waiting.decline(cx, Decline::Refused(why));
-        }
-        if cx.ahead_ms(asker.from, stamp).is_none() {
-            cx.observe(stamp);
-        }
-        // A node has one request under way. Its earlier attempts stay unanswered, so it counts them as possibly done.
-        proposer.queue.retain(|known| known.ask.actor != actor);
-        if let Some(Lead { phase: Phase::Voting(flight), .. }) = &mut proposer.lead
-            && let Some((twin, _)) =
-                flight.answered.iter_mut().find(|(it, _)| (it.ask.actor, it.ask.stamp) == (actor, stamp))
-        {
-            return *twin = waiting;
-        }
-        for transaction in waiting.ask.transactions.iter() {
-            waiting.missing += self.load(cx, id, transaction, AfterRead::Request(id, actor, stamp));
-        }
-        self.live.get_mut(id).proposer.queue.push(waiting);
-        self.wake_proposer(cx, id);
-    }
-    pub(super) fn on_request_loaded(&mut self, cx: &mut Context, id: JournalId, actor: Actor, stamp: Hlc) {
-        let queue = &mut self.live.get_mut(id).proposer.queue;
-        let Some(at) = queue.iter().position(|it| (it.ask.actor, it.ask.stamp) == (actor, stamp)) else {
-            return;
-        };
-        let waiting = &mut queue[at];
-        waiting.missing = waiting.missing.saturating_sub(1);
-        if waiting.missing == 0 && core::mem::take(&mut waiting.loads_again) {
-            for transaction in waiting.ask.transactions.clone().iter().filter(|it| it.wants_elements()) {
-                let count = self.load(cx, id, transaction, AfterRead::Request(id, actor, stamp));
-                self.live.get_mut(id).proposer.queue[at].missing += count;
-            }
-        }
-        self.step_soon(id);
-    }
-    /// Asks the proposer to decide steps up to that index, also without requests.
+    /// Asks the proposer to decide steps up to that index, also without requests. Another one that is at work will do that anyway.
     pub(super) fn nudge_proposer(&mut self, cx: &mut Context, id: JournalId, through: u64) {
+        if self.working_proposer(cx, id).is_some_and(|member| member != cx.me()) {
+            return;
+        }
         let proposer = &mut self.live.get_mut(id).proposer;
         let known = if cx.now().mono < proposer.nudged.1 { proposer.nudged.0 } else { 0 };
         proposer.nudged = (known.max(through), cx.now().mono + NUDGED_FOR);
@@ -233,34 +198,35 @@ impl Journals {
         self.live.get_mut(id).proposer.sweeps = true;
         self.nudge_proposer(cx, id, 0);
     }
-    fn wake_proposer(&mut self, cx: &mut Context, id: JournalId) {
+    pub(super) fn wake_proposer(&mut self, cx: &mut Context, id: JournalId) {
         if !self.live.get_mut(id).proposer.is_busy() {
             self.renew_op(cx, id);
         }
         self.step_soon(id);
     }
-    fn renew_op(&mut self, cx: &mut Context, id: JournalId) {
+    pub(super) fn renew_op(&mut self, cx: &mut Context, id: JournalId) {
         let op = cx.op_id();
         self.ops.remove(core::mem::replace(&mut self.live.get_mut(id).proposer.op, op));
         self.ops.insert(op, Running::Proposer(id));
         cx.arm_hedge(PART, op, cx.now().mono + TEND_EVERY);
     }
+    /// Has nothing to do for now.
+    pub(super) fn rest(&mut self, id: JournalId) {
+        let proposer = &mut self.live.get_mut(id).proposer;
+        proposer.behind_since = None;
+        self.ops.remove(core::mem::take(&mut proposer.op));
+    }
     /// Gives all requests back, and rests.
-    fn give_up(&mut self, cx: &mut Context, id: JournalId, why: Decline) {
+    pub(super) fn give_up(&mut self, cx: &mut Context, id: JournalId, why: Decline) {
         let proposer = &mut self.live.get_mut(id).proposer;
         proposer.drop_lead();
-        proposer.queue.drain(..).for_each(|waiting| waiting.decline(cx, why));
+        proposer.queue.drain(..).for_each(|mut waiting| waiting.decline(cx, why));
         (proposer.nudged, proposer.sweeps) = Default::default();
-        self.ops.remove(core::mem::take(&mut proposer.op));
+        self.rest(id);
     }
     /// Another node proposes under a ballot that this one has seen.
     pub(super) fn give_way(&mut self, cx: &mut Context, id: JournalId, ballot: Ballot) {
-        if self
-            .live
-            .get(id)
-            .and_then(|live| live.proposer.lead.as_ref())
-            .is_some_and(|lead| lead.ballot < ballot)
-        {
+        if self.live.get_mut(id).proposer.lead.as_ref().is_some_and(|lead| lead.ballot < ballot) {
             self.give_up(cx, id, Decline::Elsewhere(MemberId(ballot.member)));
         }
     }
@@ -268,7 +234,22 @@ impl Journals {
         cx.observe(Hlc(promised.round));
         if self.lead_under(asker.id, ballot).is_some() {
             cx.trace_answered(asker.op, asker.from, Answered::Refused);
+            self.live.get_mut(asker.id).follower.led_by = Some((MemberId(promised.member), cx.now().mono));
             self.give_up(cx, asker.id, Decline::Elsewhere(MemberId(promised.member)));
+        }
+    }
+    /// A voter cannot answer now. It is asked again.
+    pub(super) fn on_voter_refused(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        voter: MemberId,
+        why: RefusedWhy,
+    ) {
+        let questions = self.live.get_mut(id).proposer.lead.iter_mut().flat_map(|lead| &mut lead.questions);
+        questions.filter(|it| it.to == voter).for_each(|it| it.is_refused = why != RefusedWhy::Overloaded);
+        if why == RefusedWhy::DiskFull {
+            self.on_voter_full(cx, id, voter);
         }
     }
     /// Owners may have changed: then the votes of the former ones are void.
@@ -282,7 +263,7 @@ impl Journals {
             }
         }
     }
-    fn lead_under(&mut self, id: JournalId, ballot: Ballot) -> Option<&mut Lead> {
+    pub(super) fn lead_under(&mut self, id: JournalId, ballot: Ballot) -> Option<&mut Lead> {
         self.live.get_mut(id).proposer.lead.as_mut().filter(|lead| lead.ballot == ballot)
     }
     /// A ballot of this start that is at least as great as all that this node has promised.
@@ -310,10 +291,11 @@ impl Journals {
             return self.give_up(cx, id, Decline::Refused(why));
         }
         self.answer_repeated(cx, id);
+        self.end_stale_job(cx, id);
         let (journal, now) = (cx.store.journal(id), cx.now().mono);
         let live = self.live.get_mut(id);
         let (proposer, applied) = (&mut live.proposer, journal.applied());
-        if let Some(Lead { phase: Phase::Voting(flight), .. }) = &proposer.lead {
+        if let Some(Phase::Voting(flight)) = proposer.phase() {
             if flight.step.before() == applied {
                 return;
             }
@@ -325,7 +307,10 @@ impl Journals {
             now < proposer.nudged.1 && (applied.index < proposer.nudged.0 || proposer.sweeps || is_importing);
         if proposer.queue.is_empty() && !is_nudged {
             proposer.lead.take_if(|lead| !matches!(lead.phase, Phase::Ready));
-            return drop(self.ops.remove(core::mem::take(&mut proposer.op)));
+            return self.rest(id);
+        }
+        if journal.applying.is_some() {
+            return;
         }
         if live.follower.wanted() > applied && !cx.has_bug(Bug::ProposerDoesNotCatchUp) {
             if journal.state.side.is_some() || live.follower.is_stuck(now) {
@@ -336,59 +321,29 @@ impl Journals {
         // Silent voters may accept a step and never say so, which leaves its clients in doubt. While most are silent they are asked for a
         // promise first, which changes no value.
         proposer.lead.take_if(|lead| {
-            matches!(lead.phase, Phase::Ready) && !lead.voters.is_decided(|member| is_heard(cx, member))
+            matches!(lead.phase, Phase::Ready)
+                && !lead.voters.is_decided(|member| is_heard(cx, member) && is_answering(cx, id, member))
         });
-        match proposer.lead.as_ref().map(|lead| &lead.phase) {
+        match proposer.phase() {
             None => self.prepare(cx, id, Members::new()),
             Some(Phase::Preparing(..)) => self.recover(cx, id),
             Some(Phase::Listing(_)) => self.import(cx, id),
             Some(Phase::Ready) => self.make_step(cx, id, is_nudged, tools),
-            Some(Phase::Voting(_)) => {}
+            Some(Phase::Making(_) | Phase::Voting(_)) => {}
         }
     }
-    /// Answers the requests that an applied step has carried out already.
-    fn answer_repeated(&mut self, cx: &mut Context, id: JournalId) {
-        let mut at = 0;
-        while let Some(waiting) = self.live.get_mut(id).proposer.queue.get(at) {
-            let (summary, &Ask { actor, stamp, .. }) = (&cx.store.journal(id).state.summary, &waiting.ask);
-            let (last, forgotten) = (
-                summary.requests.iter().find(|(known, _)| *known == actor).map(|(_, last)| *last),
-                summary.forgotten,
-            );
-            if last.unwrap_or(forgotten) < stamp || !waiting.may_write() {
-                at += 1;
-                continue;
-            }
-            let live = self.live.get_mut(id);
-            let waiting = live.proposer.queue.remove(at);
-            match live.follower.answers_to(actor, stamp) {
-                Some(answers) if last == Some(stamp) => self.answer(cx, &waiting, &answers),
-                _ => waiting.decline(
-                    cx,
-                    if last.is_some() { Decline::AnswersLost } else { Decline::Forgotten(forgotten) },
-                ),
-            }
-        }
-    }
-    fn answer(&mut self, cx: &mut Context, waiting: &Waiting, answers: &Bytes) {
-        let part_bytes = if waiting.asker.from == cx.me() { answers.len() } else { STEP_BYTES_MIN as usize };
-        for offset in (0..answers.len()).step_by(part_bytes.max(1)) {
-            let (attempt, bytes) =
-                (waiting.ask.attempt, answers.slice(offset..answers.len().min(offset + part_bytes)));
-            self.say_when_safe(
-                cx,
-                waiting.asker,
-                Word::Answer { attempt, offset: offset as u32, total: answers.len() as u32, bytes },
-            );
-        }
-    }
-    fn prepare(&mut self, cx: &mut Context, id: JournalId, awaited: Members) {
+    pub(super) fn prepare(&mut self, cx: &mut Context, id: JournalId, awaited: Members) {
         let (since, voters) = (cx.partition(id.partition).since, electorate(cx, id.partition));
+        if !voters.is_decided(|voter| is_answering(cx, id, voter)) {
+            return self.give_up(cx, id, Decline::Unable);
+        }
         // Nobody else proposes to the only owner, and its own proposer does not outlive it.
         let is_ready = is_alone(cx, id.partition) && cx.store.journal(id).accepted.is_empty();
         let ballot = if is_ready { self.own_ballot(cx, id) } else { self.new_ballot(cx, id) };
         let has_registers = is_ready && cx.store.has_registers(id);
-        let lead = Lead {
+        let (proposer, began) = (&mut self.live.get_mut(id).proposer, cx.now().mono);
+        proposer.needed_at = began;
+        proposer.lead = Some(Lead {
             ballot,
             since,
             voters,
@@ -397,9 +352,10 @@ impl Journals {
             has_registers,
             awaited,
             step_count: 0,
-            resend: Default::default(),
-        };
-        self.live.get_mut(id).proposer.lead = Some(lead);
+            began,
+            questions: SmallVec::new(),
+            question_count: 0,
+        });
         match is_ready {
             true => self.step_soon(id),
             false => {
@@ -407,47 +363,61 @@ impl Journals {
             }
         }
     }
-    fn begin_phase(&mut self, cx: &mut Context, id: JournalId, phase: Phase) {
+    pub(super) fn begin_phase(&mut self, cx: &mut Context, id: JournalId, phase: Phase) {
         if let Some(lead) = &mut self.live.get_mut(id).proposer.lead {
-            (lead.phase, lead.resend) = (phase, Default::default());
+            (lead.phase, lead.began) = (phase, cx.now().mono);
+            lead.questions.clear();
+            cx.tend_contacts_soon();
             self.ask_voters(cx, id);
         }
     }
-    /// Asks the voters that have not answered in this phase.
-    fn ask_voters(&mut self, cx: &mut Context, id: JournalId) {
+    /// Asks the voters whose turn has come, and that were not asked in this phase.
+    pub(super) fn ask_voters(&mut self, cx: &mut Context, id: JournalId) {
+        let Some(lead) = &self.live.get_mut(id).proposer.lead else { return };
+        let mut due: Members = match &lead.phase {
+            Phase::Ready | Phase::Making(_) => return,
+            Phase::Voting(flight) => flight.due_voters(cx, id, lead),
+            _ => lead.voters.members().collect(),
+        };
+        due.retain(|voter| lead.questions.iter().all(|question| question.to != *voter));
+        due.into_iter().for_each(|voter| self.ask_voter(cx, id, voter));
+    }
+    fn ask_voter(&mut self, cx: &mut Context, id: JournalId, to: MemberId) {
         let live = self.live.get_mut(id);
         let (op, Some(lead)) = (live.proposer.op, &mut live.proposer.lead) else { return };
-        let (ballot, mut patience) =
-            (lead.ballot, Micros(RESEND_AFTER.0 << lead.resend.1.min(3)) + cx.longest_trip(id.partition));
-        let (word, answered): (Word, Members) = match &lead.phase {
-            Phase::Ready => return,
-            Phase::Preparing(after, promises) => {
-                (Word::Prepare { ballot, after: *after }, promises.iter().map(|it| it.0).collect())
-            }
-            Phase::Listing(pages) => {
-                let from = cx.store.journal(id).state.summary.import_from;
-                (Word::ListRegisters { from }, pages.iter().map(|it| it.0).collect())
-            }
-            Phase::Voting(Flight { step, is_recovered, accepted, .. }) => {
-                patience = patience + transfer_time(Some(step.bytes()));
-                cx.trace_balloted(op, ballot, lead.step_count);
-                (
-                    Word::Accept {
-                        ballot,
-                        step: step.clone(),
-                        is_recovered: *is_recovered,
-                        floor: live.follower.floor,
-                    },
-                    accepted.clone(),
-                )
+        let (ballot, mut again_after) = (lead.ballot, STILL_EVERY);
+        let word = match &lead.phase {
+            Phase::Ready | Phase::Making(_) => return,
+            Phase::Preparing(after, _) => Word::Prepare { ballot, after: *after },
+            Phase::Listing(_) => Word::ListRegisters { from: cx.store.journal(id).state.summary.import_from },
+            Phase::Voting(Flight { step, is_recovered, .. }) => {
+                again_after = again_after + transfer_time(Some(step.bytes()));
+                if lead.questions.is_empty() {
+                    cx.trace_balloted(op, ballot, lead.step_count);
+                }
+                cx.trace_asked(op, to, false, None);
+                Word::Accept {
+                    ballot,
+                    step: step.clone(),
+                    is_recovered: *is_recovered,
+                    floor: live.follower.floor,
+                }
             }
         };
-        lead.resend = (cx.now().mono + patience, lead.resend.1 + 1);
-        for voter in lead.voters.members().filter(|voter| !answered.contains(voter)) {
-            if matches!(word, Word::Accept { .. }) {
-                cx.trace_asked(op, voter, false, None);
-            }
-            send(cx, id, voter, op, word.clone());
+        let earlier = lead.questions.iter().position(|it| it.to == to).map(|at| lead.questions.remove(at));
+        let (count, is_refused) = earlier.map_or((0, false), |earlier| (earlier.count, earlier.is_refused));
+        // A voter that keeps refusing is asked less often.
+        let wait = if count == 0 { STILL_EVERY } else { Micros(again_after.0 << (count - 1).min(2)) };
+        lead.question_count = lead.question_count.wrapping_add(1);
+        let (number, doubted_at) = (lead.question_count, cx.now().mono + wait + cx.trip_to(to));
+        lead.questions.push(Question { to, number, doubted_at, count: count + 1, is_refused });
+        send(cx, id, to, op, word);
+    }
+    /// A voter does not hold a question.
+    pub(super) fn on_question_lost(&mut self, cx: &mut Context, id: JournalId, voter: MemberId, number: u32) {
+        let lead = self.live.get_mut(id).proposer.lead.as_ref();
+        if lead.is_some_and(|lead| lead.doubted(cx.now().mono).any(|it| it == (voter, number))) {
+            self.ask_voter(cx, id, voter);
         }
     }
     pub(super) fn on_promise(&mut self, cx: &mut Context, asker: Asker, votes: Votes) {
@@ -469,7 +439,9 @@ impl Journals {
         let Some(lead) = &mut self.live.get_mut(id).proposer.lead else { return };
         let Phase::Preparing(after, promises) = &lead.phase else { return };
         let votes_of = |member| promises.iter().find(|(from, _)| *from == member).map(|(_, votes)| votes);
-        let is_awaited = lead.resend.1 < 2 && lead.awaited.iter().any(|member| votes_of(*member).is_none());
+        let is_awaited = lead.awaited.iter().any(|member| {
+            votes_of(*member).is_none() && !lead.has_refused(*member) && is_answering(cx, id, *member)
+        });
         if is_awaited || !lead.voters.is_decided(|member| votes_of(member).is_some()) {
             return;
         }
@@ -480,6 +452,7 @@ impl Journals {
             && !cx.has_bug(Bug::ProposerDoesNotCatchUp);
         if is_behind {
             // Its fetch has failed. Those who answer the next time are asked.
+            lead.questions.clear();
             return lead.phase = Phase::Preparing(applied.index, Vec::new());
         }
         if *after != applied.index && lead.top > applied.index {
@@ -497,9 +470,7 @@ impl Journals {
         match chosen.filter(|_| {
             !lead.voters.is_decided(|member| votes_of(member).is_some_and(|votes| held(votes).is_none()))
         }) {
-            Some((_, step)) => {
-                self.begin_vote(cx, id, Made { step, answered: Vec::new(), removed_end_ms: 0 }, true, false)
-            }
+            Some((_, step)) => self.begin_vote(cx, id, Made::recovered(step)),
             None => {
                 lead.phase = Phase::Ready;
                 self.step_soon(id);
@@ -531,13 +502,12 @@ impl Journals {
             voters.counts(*member) && (*member == cx.me() || !cx.has_bug(Bug::OwnRegistersImported))
         });
         match import_step(cx, id, *ballot, pages) {
-            Some(step) => {
-                self.begin_vote(cx, id, Made { step, answered: Vec::new(), removed_end_ms: 0 }, true, false)
-            }
+            Some(step) => self.begin_vote(cx, id, Made::recovered(step)),
             None => self.give_up(cx, id, Decline::Refused(RefusedWhy::Storage)),
         }
     }
     fn make_step(&mut self, cx: &mut Context, id: JournalId, is_nudged: bool, tools: &mut Tools<'_>) {
+        self.hand_back(cx, id);
         let (journal, now) = (cx.store.journal(id), cx.now().mono);
         let proposer = &mut self.live.get_mut(id).proposer;
         let Some(Lead { ballot, has_registers, .. }) = proposer.lead else { return };
@@ -554,194 +524,30 @@ impl Journals {
         }
         let sweeps = core::mem::take(&mut proposer.sweeps);
         let ballot = if is_alone(cx, id.partition) { self.own_ballot(cx, id).max(ballot) } else { ballot };
-        let made = make(cx, id, ballot, &mut ready, sweeps, tools);
-        let queue = &mut self.live.get_mut(id).proposer.queue;
-        ready.append(queue);
-        *queue = ready;
-        if made.step.adds && cx.store.lacks_space_for(made.step.bytes().len() as u64) {
-            return self.on_own_disk_full(cx, id, made.answered);
+        let made = make_in_place(cx, id, ballot, &mut ready, sweeps, tools);
+        self.live.get_mut(id).proposer.queue.splice(..0, ready);
+        match made {
+            Some(made) => self.begin_vote(cx, id, made),
+            None => self.begin_job(cx, id, ballot),
         }
-        self.begin_vote(cx, id, made, false, sweeps);
-    }
-    /// This node has no space for what these requests add. Another owner may have, unless their nodes know better.
-    fn on_own_disk_full(&mut self, cx: &mut Context, id: JournalId, answered: Vec<(Waiting, Bytes)>) {
-        for (waiting, _) in answered {
-            match waiting.ask.full.is_empty() {
-                true => waiting.decline(cx, Decline::Refused(RefusedWhy::DiskFull)),
-                false => self.live.get_mut(id).proposer.queue.push(waiting),
-            }
-        }
-        self.step_soon(id);
-    }
-    fn begin_vote(
-        &mut self,
-        cx: &mut Context,
-        id: JournalId,
-        made: Made,
-        is_recovered: bool,
-        has_swept: bool,
-    ) {
-        let Made { step, answered, removed_end_ms } = made;
-        self.removed_end_ms = self.removed_end_ms.max(removed_end_ms);
-        let op = self.live.get_mut(id).proposer.op;
-        for (Waiting { asker, ask, .. }, _) in answered.iter().filter(|_| cx.trace.on()).collect::<Vec<_>>() {
-            let key = ask.transactions.first().map(Transaction::key).cloned().unwrap_or_default();
-            cx.trace_vote(op, Requester::Peer(asker.from, asker.op), Verb::Write, id.partition, &key);
-        }
-        let mut flight = Flight {
-            step,
-            is_recovered,
-            has_swept,
-            accepted: Members::new(),
-            full: Members::new(),
-            answered,
-        };
-        if cx.has_bug(Bug::AnsweredBeforeDecision) {
-            core::mem::take(&mut flight.answered)
-                .iter()
-                .for_each(|(waiting, answers)| self.answer(cx, waiting, answers));
-        }
-        if !is_alone(cx, id.partition) {
-            return self.begin_phase(cx, id, Phase::Voting(flight));
-        }
-        match self.apply(cx, id, &flight.step, true, purpose_of_vote(&flight.step, is_recovered)) {
-            Ok(()) => {
-                cx.trace_asked(op, cx.me(), false, None);
-                cx.trace_answered(op, cx.me(), Answered::Ack);
-                self.finish_step(cx, id, flight);
-            }
-            Err(error) => {
-                flight
-                    .answered
-                    .iter()
-                    .for_each(|(waiting, _)| waiting.decline(cx, Decline::Refused(refusal_of(&error))));
-                let why = match refusal_of(&error) {
-                    RefusedWhy::DiskFull if self.live.get_mut(id).proposer.is_importing(cx, id) => {
-                        Decline::NoRoomToImport
-                    }
-                    why => Decline::Refused(why),
-                };
-                self.give_up(cx, id, why);
-            }
-        }
-    }
-    pub(super) fn on_accepted(
-        &mut self,
-        cx: &mut Context,
-        asker: Asker,
-        (ballot, index): (Ballot, u64),
-        is_stored: bool,
-        applied: StepId,
-    ) {
-        let Asker { id, from, op } = asker;
-        self.note_position(cx, id, from, applied);
-        if !is_stored {
-            return self.on_decided(cx, asker, applied, 0);
-        }
-        let Some(lead) = self.lead_under(id, ballot) else { return };
-        let Phase::Voting(flight) = &mut lead.phase else { return };
-        if flight.step.id.index != index || flight.accepted.contains(&from) {
-            return;
-        }
-        cx.trace_answered(op, from, Answered::Ack);
-        flight.accepted.push(from);
-        if !lead.voters.is_decided(|member| flight.accepted.contains(&member)) {
-            return;
-        }
-        let Phase::Voting(flight) = core::mem::replace(&mut lead.phase, Phase::Ready) else { return };
-        let (decided, voters) = (flight.step.id, lead.voters.members().collect::<Members>());
-        let follower = &mut self.live.get_mut(id).follower;
-        follower.learn(decided, from, 0);
-        let floor = follower.floor;
-        let is_next = cx.store.journal(id).applied() == flight.step.before();
-        if !is_next || self.apply(cx, id, &flight.step, false, lsm::Purpose::Removal).is_err() {
-            // One ballot must never make two steps for one index.
-            self.live.get_mut(id).proposer.lead = None;
-        }
-        // The next step tells it too, but a read at a node that has just got its answer should not wait for that.
-        for voter in voters.into_iter().filter(|voter| *voter != cx.me()).collect::<Members>() {
-            send(cx, id, voter, 0, Word::Decided { id: decided, floor });
-        }
-        self.finish_step(cx, id, flight);
-    }
-    /// A step is decided: answers, and goes on.
-    fn finish_step(&mut self, cx: &mut Context, id: JournalId, flight: Flight) {
-        cx.counters.steps += 1;
-        let proposer = &mut self.live.get_mut(id).proposer;
-        if !flight.answered.is_empty() {
-            cx.trace_ended(proposer.op, Ended::Done, cx.votes_needed(id.partition), 0);
-        }
-        if !flight.step.summary.is_imported {
-            proposer.nudged.1 = cx.now().mono + NUDGED_FOR;
-        }
-        let index = flight.step.id.index;
-        let is_recovering =
-            proposer.lead.as_ref().is_some_and(|lead| flight.is_recovered && lead.top > index);
-        if let Some(lead) = &mut proposer.lead {
-            (lead.phase, lead.step_count) = (Phase::Ready, lead.step_count.saturating_add(1));
-        }
-        flight.answered.iter().for_each(|(waiting, answers)| self.answer(cx, waiting, answers));
-        if is_recovering {
-            self.begin_phase(cx, id, Phase::Preparing(index, Vec::new()));
-        }
-        if flight.has_swept {
-            self.sweep_on(cx, id);
-        }
-        let proposer = &mut self.live.get_mut(id).proposer;
-        if proposer.queue.is_empty() && proposer.nudged.1 <= cx.now().mono && !is_recovering {
-            return drop(self.ops.remove(core::mem::take(&mut proposer.op)));
-        }
-        self.renew_op(cx, id);
-        self.step_soon(id);
-    }
-    /// A voter has no space. If the others are no majority, the step is given up, and its requests run again without adding data.
-    pub(super) fn on_voter_full(&mut self, cx: &mut Context, id: JournalId, voter: MemberId) {
-        cx.peers.note_full(voter, cx.now().mono);
-        let proposer = &mut self.live.get_mut(id).proposer;
-        let Some(Lead { phase: Phase::Voting(flight), voters, .. }) = &mut proposer.lead else { return };
-        if !flight.full.contains(&voter) {
-            flight.full.push(voter);
-        }
-        let has_space = |member| !flight.full.contains(&member) && cx.view().is_usable(member);
-        if !flight.step.adds || flight.is_recovered || voters.is_decided(has_space) {
-            return;
-        }
-        let full = flight.full.clone();
-        flight.answered.iter_mut().for_each(|(waiting, _)| waiting.ask.full = full.to_vec());
-        proposer.drop_lead();
-        self.renew_op(cx, id);
-        self.prepare(cx, id, full);
     }
     /// Time passes for a busy proposer.
     pub(super) fn tend_proposer(&mut self, cx: &mut Context, id: JournalId) {
         let (proposer, now) = (&mut self.live.get_mut(id).proposer, cx.now().mono);
         cx.arm_hedge(PART, proposer.op, now + TEND_EVERY);
         if let Some(Lead { phase: Phase::Voting(flight), voters, .. }) = &proposer.lead
-            && !flight.full.is_empty()
-            && !voters.is_decided(|member| !flight.full.contains(&member) && cx.view().is_usable(member))
+            && flight.lacks_space(cx, voters)
             && proposer.is_importing(cx, id)
         {
-            proposer.queue.drain(..).for_each(|waiting| waiting.decline(cx, Decline::NoRoomToImport));
+            proposer.queue.drain(..).for_each(|mut waiting| waiting.decline(cx, Decline::NoRoomToImport));
         }
-        // Those in a vote are answered when it ends. If nobody waits for that any more, it is given up.
-        if let Some(Lead { phase: Phase::Voting(flight), .. }) = &proposer.lead
-            && flight
-                .answered
-                .iter()
-                .map(|(waiting, _)| waiting)
-                .chain(&proposer.queue)
-                .all(|it| it.deadline + NUDGED_FOR <= now)
-            && proposer.nudged.1 <= now
-        {
-            proposer.drop_lead();
+        if cx.has_bug(Bug::ResentByTimer) {
+            let late: Members =
+                proposer.lead.iter().flat_map(|lead| lead.doubted(now)).map(|it| it.0).collect();
+            late.into_iter().for_each(|voter| self.ask_voter(cx, id, voter));
         }
-        proposer
-            .queue
-            .extract_if(.., |waiting| waiting.deadline <= now)
-            .for_each(|waiting| waiting.decline(cx, Decline::TimedOut));
-        if proposer.lead.as_ref().is_some_and(|lead| lead.resend.0 <= now) {
-            self.ask_voters(cx, id);
-        }
+        self.tend_waiting(cx, id);
+        self.ask_voters(cx, id);
         self.step_soon(id);
     }
 }

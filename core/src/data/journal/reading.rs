@@ -1,38 +1,29 @@
 //! Reads and lists keys without a step, at any owner. A majority of the owners tells the highest index that it has applied or accepted. Once
 //! this owner has applied that, its records show every write that was acknowledged before.
 //!
-//! The reads of a turn share that round. A transaction whose round takes too long, or that meets an expired key, goes into a step.
+//! The reads of a turn share that round. A transaction whose round takes too long, that meets an expired key, or that is long, goes into a step.
 
-use super::asking::Asked;
-use super::expiring::time_of;
-use super::making::{Disk, Source, Tools, draft_on};
+use super::line::Asked;
+use super::making::{Setting, Tools, is_turn_over};
+use super::records::{Disk, Source};
 use super::voting::judge;
-use super::{
-    AfterPage, AfterRead, Asker, Journals, PART, Running, electorate, nudge, refusal_of, say, send,
-    within_reach,
-};
+use super::{AfterPage, AfterRead, Asker, Journals, PART, Running, electorate, say, send};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order};
 use crate::data::calls::StepFacts;
-use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, RequestId, Requester};
+use crate::data::client::{Refusal, Requester};
 use crate::data::context::Context;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
 use crate::message::{Decline, Head, JournalWord as Word, OpId, RefusedWhy};
 use crate::quorum::Electorate;
-use crate::value::{
-    Answers, BEHIND_KEYS, Held, Kind, STEP_BYTES_MIN, Stop, Transaction, Verdict, hash_of, key_in, key_record,
-};
-use alloc::{boxed::Box, vec::Vec};
+use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, Verdict, key_in, key_record};
+use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
 /// After this the owners that were not asked are asked too, or the proposer is nudged. After the same again a round is given up.
 const PATIENCE: Micros = Micros::from_millis(40);
-/// After this a read that another owner was to run goes into a step, and a list is asked of the next owner.
-const FORWARD_PATIENCE: Micros = Micros::from_millis(200);
-/// The same after that owner has declined.
-const AGAIN_AFTER: Micros = Micros::from_millis(5);
 
 /// A read at the owner that runs it.
 #[derive(Debug, Clone)]
@@ -51,7 +42,21 @@ pub(super) struct Reads {
     /// Rounds that wait until this owner has applied enough.
     rounds: Vec<OpId>,
     /// Their records have been read.
-    loaded: Vec<Reader>,
+    loaded: VecDeque<Reader>,
+}
+
+impl Reader {
+    /// The peer that waits for it.
+    pub fn asker(&self) -> Option<Asker> {
+        if let Reader::Peer(asker, _) | Reader::List(asker, ..) = self { Some(*asker) } else { None }
+    }
+}
+
+impl Reads {
+    /// Whether that operation of a peer is among them.
+    pub fn holds(&self, from: MemberId, op: OpId) -> bool {
+        self.new.iter().chain(&self.loaded).filter_map(Reader::asker).any(|it| (it.from, it.op) == (from, op))
+    }
 }
 
 /// Reads that wait for a majority, and then for steps.
@@ -63,7 +68,7 @@ pub(super) struct Round {
     heads: SmallVec<[(MemberId, Head); 2]>,
     /// Once a majority has answered: the index that has to be applied, and whether the import has to end.
     through: Option<(u64, bool)>,
-    readers: Vec<Reader>,
+    pub readers: Vec<Reader>,
     is_late: bool,
     /// The earliest of its clients.
     deadline: Micros,
@@ -88,26 +93,10 @@ impl Round {
 #[derive(Debug, Clone)]
 pub(super) struct Load {
     id: JournalId,
-    reader: Reader,
+    pub reader: Reader,
     missing: u32,
     /// Its keys are being read, and elements may follow.
     loads_again: bool,
-}
-
-/// A read that an owner is to run for this node.
-#[derive(Debug, Clone)]
-pub(super) struct Forward {
-    id: JournalId,
-    query: Query,
-    /// Counts the owners that were asked.
-    tries: usize,
-    next_at: Micros,
-}
-
-#[derive(Debug, Clone)]
-enum Query {
-    Read(Asked),
-    List(RequestId, u32, u32),
 }
 
 /// The usable voters, this node first and then the nearest.
@@ -123,28 +112,7 @@ impl Journals {
         if judge(cx, id, cx.partition(id.partition).since).is_ok() && !cx.is_refilling() && !is_copying {
             return self.add_reader(id, Reader::Client(asked));
         }
-        if asked.transaction.message_bytes() > STEP_BYTES_MIN {
-            return cx.refuse(asked.client, Refusal::StepTooLarge);
-        }
-        let deadline = asked.deadline;
-        self.forward(cx, id, Query::Read(asked), deadline);
-    }
-    pub(super) fn start_list(
-        &mut self,
-        cx: &mut Context,
-        client: Client,
-        id: JournalId,
-        from: u32,
-        limit: u32,
-    ) {
-        if super::is_unused(cx, id) {
-            return cx
-                .reply(client.id, Reply::Page(Page { entries: Vec::new(), next_hash: None, looked_at: 0 }));
-        }
-        match within_reach(cx, id.partition) {
-            Ok(()) => self.forward(cx, id, Query::List(client.id, from, limit), client.deadline),
-            Err(refusal) => cx.refuse(client.id, refusal),
-        }
+        self.forward_read(cx, id, asked);
     }
     fn add_reader(&mut self, id: JournalId, reader: Reader) {
         self.live.get_mut(id).reads.new.push(reader);
@@ -171,8 +139,6 @@ impl Journals {
         }
     }
 
-    // --- at the owner ---
-
     pub(super) fn begin_round(&mut self, cx: &mut Context, id: JournalId) {
         let readers = core::mem::take(&mut self.live.get_mut(id).reads.new);
         if readers.is_empty() {
@@ -182,7 +148,7 @@ impl Journals {
         let (op, me, head) = (cx.op_id(), cx.me(), cx.store.head(id));
         for reader in readers.iter().filter(|_| cx.trace.on()).collect::<Vec<_>>() {
             let (requester, transaction) = match reader {
-                Reader::Client(asked) => (Requester::Client(asked.client), &asked.transaction),
+                Reader::Client(asked) => (Requester::Client(asked.caller.client), &asked.transaction),
                 Reader::Peer(asker, transaction) => (Requester::Peer(asker.from, asker.op), &**transaction),
                 Reader::List(..) => continue,
             };
@@ -191,7 +157,7 @@ impl Journals {
         let (voters, asked, heads) =
             (electorate(cx, id.partition), Members::from_slice(&[me]), SmallVec::new());
         let deadline_of = |reader: &Reader| {
-            if let Reader::Client(asked) = reader { asked.deadline } else { Micros(u64::MAX) }
+            if let Reader::Client(asked) = reader { asked.caller.deadline } else { Micros(u64::MAX) }
         };
         let deadline = readers.iter().map(deadline_of).min().unwrap_or_default();
         self.ops.insert(
@@ -238,12 +204,12 @@ impl Journals {
         round.heads.push((from, head));
         cx.trace_answered(op, from, if head.top == 0 { Answered::Absent } else { Answered::Cell });
         if let Some((through, imports)) = round.least_through(cx) {
-            let state = &cx.store.journal(id).state;
-            if imports && !state.summary.is_imported && through <= state.applied.index {
-                nudge(cx, id, through + 1);
-            }
             if round.through.replace((through, imports)).is_none() {
                 self.live.get_mut(id).reads.rounds.push(op);
+            }
+            let state = &cx.store.journal(id).state;
+            if imports && !state.summary.is_imported && through <= state.applied.index {
+                self.nudge(cx, id, through + 1);
             }
         }
         if from != cx.me() {
@@ -272,7 +238,7 @@ impl Journals {
             }
             waits
         });
-        readers.into_iter().for_each(|reader| self.run_reader(cx, id, reader, None));
+        readers.into_iter().for_each(|reader| self.run_reader(cx, id, reader, None, None));
     }
     pub(super) fn hedge_round(&mut self, cx: &mut Context, op: OpId) {
         let Some(Running::Round(round)) = self.ops.get_mut(op) else { return };
@@ -281,12 +247,12 @@ impl Journals {
         }
         let (id, now) = (round.id, cx.now().mono);
         cx.arm_hedge(PART, op, round.deadline.min(now + PATIENCE + cx.longest_trip(id.partition)));
-        if let Some((through, _)) = round.through {
-            nudge(cx, id, through);
-        }
         let silent =
             round.asked.iter().filter(|asked| round.heads.iter().all(|(member, _)| member != *asked));
         silent.for_each(|member| cx.peers.missed(*member, now));
+        if let Some((through, _)) = round.through {
+            self.nudge(cx, id, through);
+        }
         self.ask_heads(cx, op, true);
     }
     fn give_up_round(&mut self, cx: &mut Context, op: OpId) {
@@ -303,9 +269,16 @@ impl Journals {
         }
     }
     /// Runs a read on the applied records. Without `disk` it has those read first that are not in memory.
-    fn run_reader(&mut self, cx: &mut Context, id: JournalId, reader: Reader, disk: Option<&mut Disk<'_>>) {
-        if !cx.owns(id.partition) || cx.is_refilling() {
-            return self.pass_on(cx, id, reader); // The records may have been dropped.
+    fn run_reader(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        reader: Reader,
+        disk: Option<&mut Disk<'_>>,
+        meter: Option<&mut (dyn Meter + '_)>,
+    ) {
+        if !cx.owns(id.partition) || cx.is_refilling() || cx.store.journal(id).applying.is_some() {
+            return self.pass_on(cx, id, reader); // The records may have been dropped, or show a part of a step.
         }
         let transaction = match &reader {
             Reader::Client(asked) => &asked.transaction,
@@ -320,45 +293,40 @@ impl Journals {
                     bytes_max: 1 << 20,
                 };
                 let after = AfterPage::List(*asker, *from, cx.store.generation_of(id));
-                return cx.read_page(range, Paging::ByHash, self.pages[0].add(after));
+                return self.read_page(cx, 0, (range, Paging::ByHash), after);
             }
         };
-        let (time, totals, has_disk) =
-            (time_of(cx, id.partition), cx.store.journal(id).state.summary.totals, disk.is_some());
-        let mut source = Source::new(cx, id, disk);
-        let mut draft = draft_on(&mut source, totals, time);
+        let (setting, has_disk) = (Setting::of(cx, id), disk.is_some());
+        let mut source = Source::new(&mut *cx, id, disk);
+        let mut draft = setting.draft(&mut source, setting.last.name, meter);
         draft.only_reads = true;
         let (verdict, time_ms) = (transaction.run(&mut draft, None), draft.now_ms());
         match (verdict, reader) {
             (Verdict::Stopped(Stop::NotInMemory), reader) if !has_disk => self.load_for(cx, id, reader, true),
-            (Verdict::Stopped(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable), reader) => {
-                self.pass_on(cx, id, reader)
-            }
+            (
+                Verdict::Stopped(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable | Stop::TooLong),
+                reader,
+            ) => self.pass_on(cx, id, reader),
             (verdict, Reader::Client(asked)) => {
                 self.reply_when_safe(cx, id, asked, verdict, StepFacts::of_read(time_ms))
             }
-            (verdict, Reader::Peer(asker, _)) if verdict.message_bytes() <= STEP_BYTES_MIN => {
+            (verdict, Reader::Peer(asker, _) | Reader::List(asker, ..)) => {
                 let bytes = Answers { time_ms, verdicts: alloc::vec![verdict], full: Vec::new() }.to_bytes();
-                self.say_when_safe(
-                    cx,
-                    asker,
-                    Word::Answer { attempt: 0, offset: 0, total: bytes.len() as u32, bytes },
-                );
+                self.say_when_safe(cx, asker, Word::Answer { attempt: 0, bytes });
             }
-            (_, reader) => self.pass_on(cx, id, reader),
         }
     }
     fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader, is_first: bool) {
         let op = cx.op_id();
         let transaction = match &reader {
             Reader::Client(asked) => {
-                cx.arm_deadline(PART, op, asked.deadline);
+                cx.arm_deadline(PART, op, asked.caller.deadline);
                 &asked.transaction
             }
             Reader::Peer(_, transaction) => transaction,
             Reader::List(..) => return,
         };
-        let missing = self.load(cx, id, transaction, AfterRead::Load(op));
+        let missing = self.load(cx, id, core::slice::from_ref(transaction), AfterRead::Load(op));
         let loads_again = is_first && missing > 0 && transaction.wants_elements();
         self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_again }));
         self.on_loaded(cx, op);
@@ -373,14 +341,17 @@ impl Journals {
             if loads_again {
                 return self.load_for(cx, id, reader, false);
             }
-            self.live.get_mut(id).reads.loaded.push(reader);
+            self.live.get_mut(id).reads.loaded.push_back(reader);
             self.step_soon(id);
         }
     }
     pub(super) fn run_loaded(&mut self, cx: &mut Context, id: JournalId, tools: &mut Tools<'_>) {
         let mut disk = Disk::new(tools.tables);
-        for reader in core::mem::take(&mut self.live.get_mut(id).reads.loaded) {
-            self.run_reader(cx, id, reader, Some(&mut disk));
+        while let Some(reader) = self.live.get_mut(id).reads.loaded.pop_front() {
+            self.run_reader(cx, id, reader, Some(&mut disk), tools.meter.as_deref_mut());
+            if is_turn_over(&mut tools.meter) && !self.live.get_mut(id).reads.loaded.is_empty() {
+                return self.step_soon(id);
+            }
         }
     }
     pub(super) fn list_keys(
@@ -407,104 +378,19 @@ impl Journals {
         let (next, looked_at) = (page.next.map(|next| next.hash), page.entries.len() as u32);
         self.say_when_safe(cx, asker, Word::Keys { from, entries, next, looked_at });
     }
-
-    // --- where the client is ---
-
-    fn forward(&mut self, cx: &mut Context, id: JournalId, query: Query, deadline: Micros) {
-        let op = cx.op_id();
-        if let Query::Read(asked) = &query
-            && cx.trace.on()
-        {
-            cx.trace_vote(
-                op,
-                Requester::Client(asked.client),
-                Verb::Forward,
-                id.partition,
-                asked.transaction.key(),
-            );
-        }
-        cx.arm_deadline(PART, op, deadline);
-        self.ops.insert(op, Running::Forward(Forward { id, query, tries: 0, next_at: Micros(0) }));
-        self.hedge_forward(cx, op);
-    }
-    pub(super) fn is_forward(&self, op: OpId) -> bool {
-        matches!(self.ops.get(op), Some(Running::Forward(_)))
-    }
-    fn end_forward(&mut self, op: OpId) -> Option<Forward> {
-        if let Running::Forward(forward) = *self.ops.remove(op)? { Some(forward) } else { None }
-    }
-    pub(super) fn hedge_forward(&mut self, cx: &mut Context, op: OpId) {
-        let Some(Running::Forward(forward)) = self.ops.get_mut(op) else { return };
-        let (id, now) = (forward.id, cx.now().mono);
-        if now < forward.next_at {
+    /// The time of a client whose read waits for the disk may be over. It is not while the disk goes on.
+    pub(super) fn expire_load(&mut self, cx: &mut Context, op: OpId) {
+        let Some(Running::Load(Load { id, reader: Reader::Client(Asked { caller, .. }), .. })) =
+            self.ops.get_mut(op)
+        else {
             return;
-        }
-        let mut owners = nearest(cx, &electorate(cx, id.partition));
-        let word = match &forward.query {
-            Query::List(_, from, limit) => Word::List { from: *from, limit: *limit },
-            Query::Read(asked) if forward.tries == 0 => {
-                owners.retain(|owner| *owner != cx.me());
-                Word::Read(Box::new(asked.transaction.clone()))
-            }
-            Query::Read(_) => {
-                let Some(Forward { query: Query::Read(asked), .. }) = self.end_forward(op) else { return };
-                return self.queue(cx, id, asked);
-            }
         };
-        let to = owners.get(forward.tries % owners.len().max(1)).copied();
-        (forward.tries, forward.next_at) =
-            (forward.tries + 1, now + FORWARD_PATIENCE + cx.longest_trip(id.partition));
-        cx.arm_hedge(PART, op, forward.next_at);
-        if let Some(to) = to {
-            cx.trace_asked(op, to, false, None);
-            send(cx, id, to, op, word);
+        caller.renew(cx, cx.heard_at(cx.me(), id.partition));
+        if cx.now().mono < caller.deadline {
+            return cx.arm_deadline(PART, op, caller.deadline);
         }
-    }
-    pub(super) fn on_forwarded(&mut self, cx: &mut Context, asker: Asker, word: Word) {
-        let Asker { id, from, op } = asker;
-        let Some(Running::Forward(forward)) = self.ops.get_mut(op) else { return };
-        match (word, &forward.query) {
-            (Word::Keys { entries, next, looked_at, .. }, &Query::List(client, ..)) => {
-                let kind_in = |kind: Bytes| kind.first().and_then(|kind| Kind::of(*kind)).unwrap_or_default();
-                let entry =
-                    |(key, kind): (Bytes, Bytes)| PageEntry { hash: hash_of(&key), key, kind: kind_in(kind) };
-                let entries = entries.into_iter().map(entry).collect();
-                self.ops.remove(op);
-                cx.reply(client, Reply::Page(Page { entries, next_hash: next, looked_at }));
-            }
-            (Word::Answer { bytes, .. }, Query::Read(_)) => {
-                let Some((time_ms, verdict)) =
-                    Answers::decode(&bytes).ok().and_then(|mut it| Some((it.time_ms, it.verdicts.pop()?)))
-                else {
-                    return;
-                };
-                let Some(Forward { query: Query::Read(asked), .. }) = self.end_forward(op) else { return };
-                cx.trace_answered(op, from, Answered::Ack);
-                cx.trace_ended(op, Ended::Done, cx.votes_needed(id.partition), 0);
-                match asked.reply_kind.reply_to(verdict, StepFacts::of_read(time_ms)) {
-                    Ok(reply) => cx.reply(asked.client, reply),
-                    Err(stop) => cx.refuse(asked.client, refusal_of(cx, id, stop, &[])),
-                }
-            }
-            (_, query) => {
-                forward.next_at =
-                    cx.now().mono + if matches!(query, Query::Read(_)) { Micros(0) } else { AGAIN_AFTER };
-                cx.arm_hedge(PART, op, forward.next_at);
-                self.hedge_forward(cx, op);
-            }
-        }
-    }
-    /// The time of a client is over.
-    pub(super) fn expire_read(&mut self, cx: &mut Context, op: OpId) {
-        let (id, client) = match self.ops.remove(op).map(|op| *op) {
-            Some(
-                Running::Load(Load { id, reader: Reader::Client(asked), .. })
-                | Running::Forward(Forward { id, query: Query::Read(asked), .. }),
-            ) => (id, asked.client),
-            Some(Running::Forward(Forward { id, query: Query::List(client, ..), .. })) => (id, client),
-            _ => return,
-        };
-        cx.refuse(client, Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
+        cx.refuse(caller.client, Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
+        self.ops.remove(op);
     }
 }
 

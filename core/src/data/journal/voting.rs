@@ -1,12 +1,12 @@
-//! An owner's part: it promises, accepts, and applies what is decided. No vote leaves before it is as durable as the keyspace asks,
+//! An owner's part: it promises, accepts, and learns what is decided. No vote leaves before it is as durable as the keyspace asks,
 //! and no promise before it is synced.
 
 use super::making::purpose_of_vote;
-use super::{AfterSync, Asker, Journals, say};
+use super::{Asker, Journals, say};
 use crate::base::{Bug, Epoch};
 use crate::data::context::{Context, refusal_of};
-use crate::data::store::{JournalId, Until};
-use crate::lsm::{self, Purpose};
+use crate::data::store::{JournalId, Until, is_sliced};
+use crate::lsm::Purpose;
 use crate::message::{Ballot, JournalWord as Word, RefusedWhy, Step, StepId, Votes};
 use alloc::boxed::Box;
 
@@ -24,7 +24,7 @@ pub(super) fn judge(cx: &Context, id: JournalId, since: Epoch) -> Result<(), Ref
     if !cx.owns(id.partition) {
         return Err(RefusedWhy::NotOwner);
     }
-    if has_void_data(cx) { Err(RefusedWhy::Overloaded) } else { Ok(()) }
+    if has_void_data(cx) { Err(RefusedWhy::Refilling) } else { Ok(()) }
 }
 
 /// Whether this node's data is about to be deleted.
@@ -47,7 +47,7 @@ impl Journals {
         if cx.store.is_journal_durable(asker.id, until) || cx.has_bug(Bug::VoteBeforeSync) {
             say(cx, asker, word);
         } else {
-            cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word)), None);
+            self.say_after(cx, until, asker, word);
         }
     }
     /// Whether this node may vote under a ballot. A greater one than its own ends its proposer's lead.
@@ -55,10 +55,13 @@ impl Journals {
         let promised = cx.store.journal(asker.id).state.promised;
         if ballot < promised {
             say(cx, asker, Word::Rejected { ballot, promised });
-        } else if asker.from != cx.me() {
+            return false;
+        }
+        self.live.get_mut(asker.id).follower.led_by = Some((asker.from, cx.now().mono));
+        if asker.from != cx.me() {
             self.give_way(cx, asker.id, ballot);
         }
-        ballot >= promised
+        true
     }
     pub(super) fn on_prepare(&mut self, cx: &mut Context, asker: Asker, ballot: Ballot, after: u64) {
         if !self.admits(cx, asker, ballot) {
@@ -101,6 +104,14 @@ impl Journals {
                 purpose = purpose.min(Purpose::WriteBack);
             }
         }
+        // Once it is begun, no read of the journal is answered before its end.
+        let is_new = cx.store.journal(id).accepted.get(&index).is_none_or(|(_, held)| held.id != step.id);
+        if is_new
+            && is_sliced(step, cx.config().slice_changes)
+            && cx.store.lacks_space_to_slice(step, purpose)
+        {
+            return say(cx, asker, Word::Refused(RefusedWhy::DiskFull));
+        }
         match cx.store.accept(id, ballot, step, purpose) {
             Ok(()) => {
                 self.live.get_mut(id).follower.note_activity(cx);
@@ -115,53 +126,6 @@ impl Journals {
         {
             self.live.get_mut(asker.id).follower.learn(decided, asker.from, floor);
             self.catch_up(cx, asker.id);
-        }
-    }
-    /// Applies the accepted steps that are known to be decided. `false` if the disk has refused one.
-    pub(super) fn apply_accepted(&mut self, cx: &mut Context, id: JournalId, decided: StepId) -> bool {
-        loop {
-            let journal = cx.store.journal(id);
-            let applied = journal.applied();
-            let [step, later] =
-                [1, 2].map(|ahead| journal.accepted.get(&(applied.index + ahead)).map(|(_, step)| step));
-            let Some(step) = step.filter(|step| step.before() == applied) else {
-                return true;
-            };
-            let is_decided = step.id == decided
-                || later.is_some_and(|later| later.before() == step.id)
-                || (cx.has_bug(Bug::AppliedByIndex) && step.id.index <= decided.index);
-            if !is_decided {
-                return true;
-            }
-            // The disk had room for it when it was accepted.
-            if self.apply(cx, id, &step.clone(), false, Purpose::Removal).is_err() {
-                return false;
-            }
-        }
-    }
-    /// Applies the step after the last applied one, which is decided. `is_lone`: this node is the only owner.
-    pub(super) fn apply(
-        &mut self,
-        cx: &mut Context,
-        id: JournalId,
-        step: &Step,
-        is_lone: bool,
-        purpose: Purpose,
-    ) -> Result<(), lsm::Error> {
-        let (follower, expired) =
-            (&mut self.live.get_mut(id).follower, cx.store.journal(id).state.summary.totals.expired);
-        cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.floor }, is_lone, purpose)?;
-        cx.counters.expirations += step.summary.totals.expired.saturating_sub(expired);
-        follower.remember_answers(cx, step);
-        self.waiters.on_changes(cx, id, step.changes());
-        self.on_applied(cx, id);
-        Ok(())
-    }
-    /// The applied records have changed.
-    pub(super) fn on_applied(&mut self, cx: &mut Context, id: JournalId) {
-        self.release_rounds(cx, id);
-        if self.live.get_mut(id).proposer.is_busy() {
-            self.step_soon(id);
         }
     }
 }

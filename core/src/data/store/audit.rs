@@ -94,18 +94,23 @@ impl Audit {
         for (id, journal) in read_journals(&mut db, storage, &mut cache)?.iter() {
             let root = audit.roots.entry(id.partition).or_default();
             *root = root.wrapping_add(journal.root());
-            verify((&mut db, storage, &mut cache), id, &journal.state, &mut |record_key, record| {
-                if let Some((_, key)) = key_in(&record_key) {
+            let verified =
+                verify((&mut db, storage, &mut cache), id, &journal.state, &mut |record_key, record| {
+                    if let Some((_, key)) = key_in(&record_key) {
+                        audit
+                            .cells
+                            .insert((id.partition, id.keyspace, record_key.slice_ref(key)), record.clone());
+                    }
                     audit
-                        .cells
-                        .insert((id.partition, id.keyspace, record_key.slice_ref(key)), record.clone());
-                }
-                audit
-                    .journals
-                    .entry((id.partition, id.keyspace))
-                    .or_default()
-                    .insert(record_key, record.clone());
-            })?;
+                        .journals
+                        .entry((id.partition, id.keyspace))
+                        .or_default()
+                        .insert(record_key, record.clone());
+                });
+            // The totals are those of whole steps.
+            if journal.applying.is_none() {
+                verified?;
+            }
         }
         Ok(audit)
     }

@@ -4,8 +4,9 @@
 //! copier stores the page and then applies those steps to it. A step overwrites whole records, so it does no harm where the page shows
 //! it already.
 
+use super::deletions::Deletions;
 use super::journal::{Side, State, stored_step, verify};
-use super::key::{JournalId, RECORD_PREFIX_BYTES, records_range, step_key};
+use super::key::{JournalId, RECORD_PREFIX_BYTES, marker_key, records_range, step_key};
 use super::{PageRange, Store};
 use crate::lsm::{self, BlockCache, Purpose, ScanPage};
 use crate::message::{JournalPage as Page, Step, StepId, Summary};
@@ -13,7 +14,7 @@ use crate::storage::Storage;
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
-/// A page ends with the record that reaches this size. With one of the largest size it still fits a frame.
+/// A page ends with the record that reaches this size.
 const PAGE_BYTES: u32 = 256 << 10;
 
 /// A page that is being read.
@@ -39,18 +40,19 @@ impl Store {
     ) -> Result<(PageRead, PageRange), Option<Box<Page>>> {
         let applied = self.head(id).applied;
         let journal = self.journal(id);
+        let newest = journal.newest();
         let (first, summary, (from, to)) = match cursor {
-            Some(cursor) if from <= applied => {
+            Some(cursor) if from <= newest => {
                 let end = records_range(id, journal.state.copy).1;
                 (applied, Some(journal.state.summary.clone()), (self.record_key(id, cursor), end))
             }
-            _ if from >= applied => return Err(None),
-            _ if from.index >= applied.index || from.index + journal.state.kept_count < applied.index => {
+            _ if from >= newest => return Err(None),
+            _ if from.index >= newest.index || from.index + journal.state.kept_count < applied.index => {
                 return Err(Some(Box::new(Page::Gone)));
             }
             _ => {
                 let [first, end] =
-                    [from, applied].map(|id_| Bytes::copy_from_slice(&step_key(id, id_.index + 1)));
+                    [from, newest].map(|id_| Bytes::copy_from_slice(&step_key(id, id_.index + 1)));
                 (from, None, (first, end))
             }
         };
@@ -80,7 +82,7 @@ impl Store {
         Some(Page::Records {
             first,
             summary,
-            last: self.head(id).applied,
+            last: self.head(id).applied.max(self.journal(id).newest()),
             records,
             next: page.next.map(record_key),
         })
@@ -114,7 +116,7 @@ impl Store {
         (side.needs, side.cursor) = (last, next);
         self.push_changes(
             id,
-            state.last_copy,
+            (state.last_copy, None),
             &[],
             &mut records.iter().map(|(key, record)| (&key[..], Some(&record[..]))),
         );
@@ -126,7 +128,7 @@ impl Store {
         let Some(side) = &mut state.side else { return Ok(()) };
         (side.applied, side.summary) = (step.id, step.summary.clone());
         if !self.sabotage.is(crate::base::Bug::CopyWithoutSteps) {
-            self.push_changes(id, state.last_copy, &step.removed, &mut step.changes());
+            self.push_changes(id, (state.last_copy, None), &step.removed, &mut step.changes());
         }
         self.write_state(id, state, purpose)
     }
@@ -148,6 +150,7 @@ impl Store {
             self.batch.delete_range(&from, &to);
         }
         self.push_steps_deleted(id, steps.0, steps.1);
+        self.batch.delete(&marker_key(id));
         let (Side { applied, summary, .. }, copy) = (*side, state.last_copy);
         let promised = state.promised.max(applied.name);
         self.write_state(
@@ -161,6 +164,7 @@ impl Store {
         self.journals.accepted_bytes -= journal.accepted_bytes();
         journal.accepted.retain(|index, _| *index >= end);
         self.journals.accepted_bytes += journal.accepted_bytes();
+        (journal.applying, journal.deletions) = (None, Deletions::after(applied.position()));
         (journal.generation, journal.pinned) = (self.journals.generation, None);
         Ok(())
     }

@@ -4,13 +4,16 @@
 //!  state:  ├ promised ┼ last applied step ┼ summary ┼ copy u8 ┼ last copy u8 ┼ kept steps ┼ their bytes ┼ [copy under way] ┤
 //!  copy under way:  ├ step ┼ summary ┼ step that it needs ┼ [cursor…] ┤
 //!  step:   ├ ballot under which it was accepted ┼ the step… ┤
+//!  marker:  no bytes; see `slices.rs`
 //! ```
 //!
 //! `key.rs` has their engine keys. On disk: add, never change.
 
+use super::deletions::Deletions;
 use super::key::{
-    JournalId, RECORD_PREFIX_BYTES, journal_of, records_range, state_key, states_range, step_key,
+    JournalId, RECORD_PREFIX_BYTES, journal_of, marker_key, records_range, state_key, states_range, step_key,
 };
+use super::slices::Applying;
 use super::unreadable;
 use crate::base::{
     BTreeMap, DecodeError, KeyspaceId, Micros, PartitionId, Reader, Writer, checksum, checksum_seeded,
@@ -63,6 +66,9 @@ pub struct Journal {
     pub state: State,
     /// Steps above the last applied one, by index and with gaps. Any of them may be decided, so none is dropped.
     pub accepted: BTreeMap<u64, (Ballot, Step)>,
+    /// The step after the last applied one, while its slices are applied. It is among the accepted ones.
+    pub applying: Option<Applying>,
+    pub(super) deletions: Deletions,
     /// Its last write.
     pub(super) ticket: Ticket,
     /// Its last write that only the log makes safe, for no other owner has accepted it.
@@ -81,6 +87,10 @@ impl Journal {
     #[inline]
     pub fn applied(&self) -> StepId {
         self.state.applied
+    }
+    /// The last step of which its records may show anything.
+    pub fn newest(&self) -> StepId {
+        self.applying.as_ref().map_or(self.state.applied, |applying| applying.step.id)
     }
     /// The highest index that it has applied or accepted.
     pub fn top(&self) -> u64 {
@@ -135,9 +145,18 @@ impl State {
 }
 
 /// Reads the record of a step.
-pub(super) fn stored_step(record: &[u8]) -> Result<(Ballot, Step), DecodeError> {
+pub(super) fn stored_step(record: &Bytes) -> Result<(Ballot, Step), DecodeError> {
     let mut r = Reader::new(record);
-    Ok((Ballot::decode(&mut r)?, Step::decode(Bytes::copy_from_slice(&record[r.offset()..]))?))
+    let (ballot, bytes) = (Ballot::decode(&mut r)?, &record[r.offset()..]);
+    // A small record may share a block of a table, which must not be kept alive.
+    Ok((
+        ballot,
+        Step::decode(if bytes.len() < 1 << 20 {
+            Bytes::copy_from_slice(bytes)
+        } else {
+            record.slice_ref(bytes)
+        })?,
+    ))
 }
 
 /// Something for each journal that has any, by keyspace and partition.
@@ -228,7 +247,8 @@ pub(super) fn read_journals(
         let mut r = Reader::new(value);
         let journal = journals.get_mut(journal_of(engine_key).ok_or(r.error("the key of a journal"))?);
         journal.state = State::decode(&mut r)?;
-        journal.stored = journal.state.applied;
+        (journal.stored, journal.deletions) =
+            (journal.applied(), Deletions::after(journal.applied().position()));
         Ok(())
     })?;
     for id in journals.ids(&|_, _| true) {
@@ -240,6 +260,11 @@ pub(super) fn read_journals(
             journal.accepted.insert(step.id.index, (ballot, step));
             Ok(())
         })?;
+        if let Some((_, step)) = journal.accepted.get(&(journal.applied().index + 1))
+            && db.peek(&marker_key(id), storage, cache)?.is_some()
+        {
+            journal.applying = Some(Applying { step: step.clone(), offset: None, is_resumed: true });
+        }
     }
     Ok(journals)
 }

@@ -71,6 +71,11 @@ pub fn step_key(id: JournalId, index: u64) -> [u8; 13] {
     key
 }
 
+/// Says that the step after the last applied one is applied in part. No step has this index.
+pub fn marker_key(id: JournalId) -> [u8; 13] {
+    step_key(id, 0)
+}
+
 /// The states of all journals.
 pub fn states_range() -> KeyRange {
     (Bytes::from_static(&[JOURNALS, 0]), Bytes::from_static(&[JOURNALS, 1]))

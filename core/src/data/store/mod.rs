@@ -24,7 +24,10 @@ mod prefetch;
 mod reads;
 
 mod copies;
+mod deletions;
 mod journal;
+mod journal_reads;
+mod slices;
 mod steps;
 
 mod engine;
@@ -59,6 +62,7 @@ pub use page::{HashPage, HashRange, PageRange, PageResult, Paging};
 pub use reads::{Miss, ReadResult, Unreadable};
 pub use record::Record;
 pub use reshard::{OldShard, ShardFacts, ShardRecord};
+pub use slices::is_sliced;
 pub use stored::{Stored, StoredCell, cell_of, read_cell, read_collection, version_of};
 pub use tree::{branch_of, leaves_range};
 

@@ -125,7 +125,7 @@ impl Store {
         Some(FinishedRead { engine_key, waiters, value, last: self.last })
     }
     /// Tells the operator why a read has failed.
-    pub(super) fn on_unreadable(&mut self, out: &mut Outbox, error: lsm::Error) -> Unreadable {
+    pub fn on_unreadable(&mut self, out: &mut Outbox, error: lsm::Error) -> Unreadable {
         if matches!(error, lsm::Error::Corruption { .. }) {
             self.checkpoints.give_up();
         }

@@ -2,15 +2,13 @@
 //! or absent. Which steps are decided, the part `journal` knows.
 
 use super::journal::{ByJournal, Journal, State};
-use super::key::{JournalId, RECORD_PREFIX_BYTES, push_record_key, records_range, state_key, step_key};
-use super::{Miss, Store, Until};
-use crate::base::{Bug, Micros, PartitionId, Writer};
-use crate::data::io::{Outbox, Tables};
-use crate::lsm::{self, Purpose, ScanPage, ScanRange};
+use super::key::{JournalId, marker_key, push_record_key, records_range, state_key, step_key};
+use super::{Store, Until};
+use crate::base::{Bug, Micros, Order, PartitionId, Writer};
+use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Head, Step, StepId};
-use crate::value::{Entries, Gaps, Span, Stop, WriteSet, after, element_in, hash_of, key_record};
+use crate::value::{Gaps, Span, WriteSet, element_in, key_in};
 use alloc::vec::Vec;
-use bytes::Bytes;
 
 /// Up to so many steps are deleted one by one. Removing a range walks the memtable.
 const DELETED_ONE_BY_ONE: u64 = 256;
@@ -24,9 +22,6 @@ const BACKLOG_PART: u64 = 32;
 /// And this part for applied steps that other owners lack. Half of that covers the backlogs of two of them.
 const KEPT_PART: u64 = 8;
 
-/// A page of elements ends with the one that reaches this size.
-const PAGE_BYTES: u32 = 256 << 10;
-
 /// The journals of a shard. Ground state, as the engine has it.
 #[derive(Debug, Clone, Default)]
 pub struct Journals {
@@ -37,9 +32,11 @@ pub struct Journals {
     /// The last [`Journal::generation`] given.
     pub(super) generation: u64,
     /// Derived: engine keys at which scans have found no elements.
-    gaps: Gaps,
+    pub(super) gaps: Gaps,
+    /// At least the length of all their lists of deletions.
+    pub(super) deletion_count: usize,
     /// Keys and values are put together here.
-    scratch: Vec<u8>,
+    pub(super) scratch: Vec<u8>,
 }
 
 impl Journals {
@@ -93,87 +90,6 @@ impl Store {
         self.journal(id).lone_ticket <= self.durable(until)
     }
 
-    /// The engine key of a record.
-    pub fn record_key(&self, id: JournalId, record_key: &[u8]) -> Bytes {
-        let mut bytes = Vec::new();
-        push_record_key(&mut bytes, id, self.journal(id).state.copy, record_key);
-        Bytes::from(bytes)
-    }
-    /// The engine key of the record of a user key.
-    pub fn engine_key_of(&self, id: JournalId, key: &[u8]) -> Bytes {
-        self.record_key(id, &key_record(hash_of(key), key))
-    }
-    /// A record, if memory knows it.
-    #[inline]
-    pub fn record(&mut self, id: JournalId, record_key: &[u8]) -> Result<Option<Bytes>, Miss> {
-        let mut key = core::mem::take(&mut self.journals.scratch);
-        push_record_key(&mut key, id, self.journal(id).state.copy, record_key);
-        let found = self.peek(&key);
-        key.clear();
-        self.journals.scratch = key;
-        found
-    }
-    /// Reads a record here and now that memory does not know.
-    pub fn read_in_place(
-        &mut self,
-        out: &mut Outbox,
-        miss: Miss,
-        tables: &mut dyn Tables,
-    ) -> Result<Option<Bytes>, Stop> {
-        let Miss(Some(read)) = miss else { return Err(Stop::NotInMemory) };
-        let found = tables.read(&read).result.map_err(|error| self.on_unreadable(out, error));
-        if let Ok(Some(value)) = &found {
-            self.db.remember(read.key(), value);
-        }
-        found.map_err(|_| Stop::Unreadable)
-    }
-    /// The same for a page.
-    pub fn scan_in_place(
-        &mut self,
-        out: &mut Outbox,
-        range: super::PageRange,
-        tables: &mut dyn Tables,
-    ) -> Option<ScanPage> {
-        let super::PageRange { from, to, limit, bytes_max } = range;
-        match tables.scan(&self.scan(from, to, limit, bytes_max)) {
-            Err(lsm::Error::Superseded) => None,
-            page => page.map_err(|error| self.on_unreadable(out, error)).ok(),
-        }
-    }
-    /// [`crate::value::Records::scan`] for the elements of a journal, here and now.
-    pub fn scan_elements(
-        &mut self,
-        out: &mut Outbox,
-        (id, tables): (JournalId, &mut dyn Tables),
-        span: &mut Span,
-        reverse: bool,
-        limit: u32,
-    ) -> Result<Entries, Stop> {
-        let (mut rest, mut failure) = (span.behind(&self.record_key(id, &[])), None);
-        let read = &mut |span: &mut Span| {
-            // The record that was popped last is often still in front.
-            let (Span { from, to }, limit) = (core::mem::take(span), limit + 1);
-            let range = ScanRange { from, to, limit, bytes_max: PAGE_BYTES, reverse };
-            let page = tables.scan(&self.db.scan(range.clone())).map_err(|error| failure = Some(error));
-            let ScanPage { entries, next } = page.map_err(|()| Stop::Unreadable)?;
-            match next {
-                Some(next) if reverse => *span = Span { from: range.from, to: after(&next) },
-                Some(next) => *span = Span { from: next, to: range.to },
-                None => {}
-            }
-            Ok(entries)
-        };
-        let found = self.journals.gaps.scan(&mut rest, reverse, read);
-        if let Some(error) = failure.filter(|error| *error != lsm::Error::Superseded) {
-            self.on_unreadable(out, error);
-        }
-        let mut entries = found?;
-        let keys = entries.iter_mut().map(|(key, _)| key).chain([&mut rest.from, &mut rest.to]);
-        keys.for_each(|key| bytes::Buf::advance(key, RECORD_PREFIX_BYTES));
-        *span = rest;
-        Ok(entries)
-    }
-
     /// Takes no smaller ballot from now on.
     pub fn promise(&mut self, id: JournalId, ballot: Ballot) -> Result<(), lsm::Error> {
         let state = &self.journal(id).state;
@@ -195,9 +111,22 @@ impl Store {
             return Ok(());
         }
         // The next step is always taken, for no gap keeps it from being applied.
-        if self.journals.accepted_bytes > ACCEPTED_BYTES_MAX && index > journal.applied().index + 2 {
+        let is_over =
+            self.journals.accepted_bytes > ACCEPTED_BYTES_MAX && index > journal.applied().index + 2;
+        // A start needs the step that is applied in part.
+        if is_over || (index == journal.newest().index && step.id != journal.newest()) {
             return Err(lsm::Error::Overloaded);
         }
+        self.hold(id, ballot, step, purpose)
+    }
+    pub(super) fn hold(
+        &mut self,
+        id: JournalId,
+        ballot: Ballot,
+        step: &Step,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
+        let index = step.id.index;
         self.promise(id, ballot)?;
         self.push_step(id, ballot, step);
         let ticket = self.write(|| purpose)?;
@@ -218,7 +147,7 @@ impl Store {
             && disk.space.is_some()
             && bytes > disk.reserve_bytes / BACKLOG_PART
     }
-    /// Applies the step after the last applied one. Steps up to `floor` need not be kept. `is_lone`: no other owner has it.
+    /// Applies the step after the last applied one, or ends it after its slices. Steps up to `floor` need not be kept. `is_lone`: no other owner has it.
     pub fn apply(
         &mut self,
         id: JournalId,
@@ -231,6 +160,7 @@ impl Store {
         let floor = journal.pinned.map_or(floor, |(needed, _)| floor.min(needed));
         let (mut state, held) =
             (journal.state.clone(), journal.accepted.get(&index).map(|(_, held)| held.id));
+        let was_sliced = journal.applying.is_some();
         let mut freed_bytes = step.freed_bytes + self.push_dropped(id, &mut state, floor);
         if floor < index {
             if held != Some(step.id) {
@@ -243,11 +173,15 @@ impl Store {
             freed_bytes +=
                 Some(step.bytes().len() as u64).filter(|bytes| *bytes >= FLUSHED_BYTES_MIN).unwrap_or(0);
         }
-        self.push_changes(id, state.copy, &step.removed, &mut step.changes());
+        match was_sliced {
+            true => self.batch.delete(&marker_key(id)),
+            false => self.push_changes(id, (state.copy, Some(step.id)), &step.removed, &mut step.changes()),
+        }
         (state.applied, state.promised) = (step.id, state.promised.max(step.id.name));
         state.summary.clone_from(&step.summary);
         self.write_state(id, state, purpose)?;
         let journal = self.journals.all.get_mut(id);
+        journal.applying = None;
         if is_lone {
             journal.lone_ticket = journal.ticket;
         }
@@ -276,8 +210,10 @@ impl Store {
         let applied = StepId { name, index: journal.applied().index + 1 };
         let is_same = journal.is_private
             && journal.applied().name == name
-            && journal.state.summary.totals == set.totals;
-        self.push_changes(id, journal.state.copy, &set.removed, &mut set.records());
+            && journal.state.summary.totals == set.totals
+            // A start takes the list of deletions for complete after the stored step.
+            && set.records().all(|(_, record)| record.is_some());
+        self.push_changes(id, (journal.state.copy, Some(applied)), &set.removed, &mut set.records());
         if is_same {
             self.write(|| purpose)?;
         } else {
@@ -309,7 +245,8 @@ impl Store {
             *pinned = Some((pinned.map_or(index, |(known, _)| known.min(index)), until));
         }
     }
-    /// Regular work: kept steps may take `bytes_max`, and little of a low disk. Beyond that each journal loses its older half.
+    /// Regular work: kept steps may take `bytes_max`, and little of a low disk. Beyond that the journals that keep most lose their older
+    /// half, so a busy one does not cost an idle one its steps.
     pub fn tend_steps(&mut self, now: Micros, bytes_max: u64) {
         let all = &self.journals.all;
         let bytes_max = match self.disk() {
@@ -317,19 +254,25 @@ impl Store {
             disk if disk.state == lsm::DiskState::Low => bytes_max.min(disk.reserve_bytes / KEPT_PART),
             disk => disk.space.map_or(bytes_max, |_| bytes_max.min(disk.reserve_bytes / 2)),
         };
-        let is_over = all.iter().map(|(_, journal)| journal.state.kept_bytes).sum::<u64>() > bytes_max;
-        for id in all.ids(&|_, journal| journal.pinned.is_some() || (is_over && journal.state.kept_count > 0))
+        let mut kept: Vec<(u64, JournalId)> = all.iter().map(|(id, it)| (it.state.kept_bytes, id)).collect();
+        let mut excess = kept.iter().map(|(bytes, _)| bytes).sum::<u64>().saturating_sub(bytes_max);
+        for id in all.ids(&|_, journal| journal.pinned.is_some_and(|(_, until)| until <= now)) {
+            self.journals.all.get_mut(id).pinned = None;
+        }
+        kept.retain(|(bytes, _)| excess > 0 && *bytes > 0);
+        kept.order();
+        let most = kept.last().map_or(0, |(bytes, _)| *bytes);
+        // Those that keep far less have their turn once the others have shrunk.
+        for (bytes, id) in
+            kept.into_iter().rev().take_while(|(bytes, _)| bytes_max == 0 || *bytes >= most / 4)
         {
             let journal = self.journals.all.get_mut(id);
             let floor = journal.applied().index - journal.state.kept_count / 2;
-            journal.pinned.take_if(|(_, until)| *until <= now);
-            journal
-                .pinned
-                .iter_mut()
-                .filter(|_| is_over)
-                .for_each(|(needed, _)| *needed = floor.max(*needed));
-            if is_over {
-                self.drop_steps(id, floor);
+            journal.pinned.iter_mut().for_each(|(needed, _)| *needed = floor.max(*needed));
+            self.drop_steps(id, floor);
+            excess = excess.saturating_sub(bytes / 2);
+            if excess == 0 {
+                return;
             }
         }
     }
@@ -382,14 +325,15 @@ impl Store {
         record.extend_from_slice(step.bytes());
         self.batch.put(&step_key(id, step.id.index), &record, false);
     }
+    /// `step` is that of the changes, if they are made to the records in use.
     pub(super) fn push_changes(
         &mut self,
         id: JournalId,
-        copy: u8,
+        (copy, step): (u8, Option<StepId>),
         removed: &[Span],
         changes: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
     ) {
-        let key = &mut self.journals.scratch;
+        let key = &mut core::mem::take(&mut self.journals.scratch);
         for span in removed.iter() {
             push_record_key(key, id, copy, &[]);
             let Span { from, to } = span.behind(key);
@@ -406,8 +350,12 @@ impl Store {
                 Some(record) => self.batch.put(key, record, false),
                 None => self.batch.delete(key),
             }
+            if let (None, Some(step), Some((hash, _))) = (record, step, key_in(record_key)) {
+                self.note_deleted(id, step.position(), hash);
+            }
             key.clear();
         }
+        self.journals.scratch = core::mem::take(key);
     }
     /// Writes the batch together with a new state.
     pub(super) fn write_state(

@@ -2,6 +2,7 @@
 //! chance. A test says who is away and which messages are lost.
 
 use crate::base::{BTreeMap, KeyspaceId, MemberId, Micros, Now, PartitionId, hash_key};
+use crate::data::Tools;
 use crate::data::store::Record;
 use crate::data::{
     Config, Expiry, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work, WorkDone,
@@ -250,11 +251,17 @@ impl World {
                     let done: WorkDone = Work::run(work, disk, cache);
                     shard.handle(now, Input::Work { id, done });
                 }
-                Output::MakeSteps => shard.make_steps(
-                    now,
-                    &mut (&*disk as &dyn crate::storage::Storage, &mut *cache),
-                    &mut crate::sim::Teller,
-                ),
+                Output::MakeSteps | Output::Job(_) => {
+                    let tables = &mut (&*disk as &dyn crate::storage::Storage, &mut *cache);
+                    let mut tools = Tools { tables, interpreter: &mut crate::sim::Teller, meter: None };
+                    match output {
+                        Output::Job(job) => {
+                            let done = Shard::run_job(*job, &mut |work| work(shard), tools);
+                            shard.handle(now, Input::Job(done.into()));
+                        }
+                        _ => shard.make_steps(now, &mut tools),
+                    }
+                }
                 Output::Control(ToControl::Report(report)) => self.reports.push((me, report)),
                 Output::Control(_) => {}
                 Output::Unreadable { error, .. } => panic!("{me} cannot read its disk: {error}"),

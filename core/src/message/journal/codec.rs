@@ -1,6 +1,6 @@
 //! The bytes of the messages about journals. On the wire: add, never change.
 
-use super::{Ask, Decline, Head, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
+use super::{Ask, Awaited, Decline, Head, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
 use crate::message::data::{read_members, write_members};
@@ -15,15 +15,26 @@ type Decoded<T> = Result<T, DecodeError>;
 impl JournalMessage {
     /// Appends its bytes behind the first.
     pub(in crate::message) fn encode(&self, w: &mut Writer<'_>) {
+        let tail = self.encode_head(w);
+        w.raw(tail.map_or(&[], |tail| tail));
+    }
+    /// The same bytes in two parts. The second one is the step or the answers that it carries, which are not copied.
+    pub fn to_parts(&self) -> [Bytes; 2] {
+        let mut head = Vec::new();
+        let tail = self.encode_head(&mut Writer(&mut head)).cloned();
+        [head.into(), tail.unwrap_or_default()]
+    }
+    fn encode_head(&self, w: &mut Writer<'_>) -> Option<&Bytes> {
         w.u64(self.op);
         w.varint(self.since.0);
-        w.u8(self.keyspace.0);
-        self.word.encode(w);
+        w.raw(&[self.keyspace.0, self.shard_count << 1 | u8::from(self.is_unfit)]);
+        self.word.encode_head(w).inspect(|tail| w.varint(tail.len() as u64))
     }
     /// Reads on behind the first byte, from bytes that may be anything.
-    pub(in crate::message) fn decode(r: &mut Reader<'_>) -> Decoded<JournalMessage> {
-        let (op, since, keyspace) = (r.u64()?, Epoch(r.varint()?), KeyspaceId(r.u8()?));
-        Ok(JournalMessage { op, since, keyspace, word: Word::decode(r)? })
+    pub fn decode(r: &mut Reader<'_>) -> Decoded<JournalMessage> {
+        let (op, since, keyspace, sender) = (r.u64()?, Epoch(r.varint()?), KeyspaceId(r.u8()?), r.u8()?);
+        let (is_unfit, shard_count) = (sender & 1 != 0, sender >> 1);
+        Ok(JournalMessage { op, since, keyspace, is_unfit, shard_count, word: Word::decode(r)? })
     }
 }
 
@@ -34,23 +45,46 @@ fn numbers(w: &mut Writer<'_>, tag: u8, numbers: &[u64]) {
 }
 
 impl Word {
-    fn encode(&self, w: &mut Writer<'_>) {
+    /// Returns the bytes that follow behind their length, if it ends with such.
+    fn encode_head(&self, w: &mut Writer<'_>) -> Option<&Bytes> {
         match self {
-            Word::Ask(Ask { actor, stamp, attempt, lifetime_ms, full, transactions }) => {
-                numbers(w, 0, &[actor.0, stamp.0, u64::from(*attempt), u64::from(*lifetime_ms)]);
-                write_members(w, full);
-                w.varint(transactions.len() as u64);
-                transactions.iter().for_each(|transaction| transaction.encode(w));
+            Word::Ask(ask) => {
+                let [attempt, lifetime_ms, time_max_ms] =
+                    [ask.attempt, ask.lifetime_ms, ask.time_max_ms].map(u64::from);
+                numbers(w, 0, &[ask.actor.0, ask.stamp.0, attempt, lifetime_ms, time_max_ms]);
+                write_members(w, &ask.full);
+                write_members(w, &ask.passed_over);
+                write_numbers(w, &ask.abandoned);
+                write_pairs(w, &ask.scripts);
+                w.varint(ask.transactions.len() as u64);
+                ask.transactions.iter().for_each(|transaction| transaction.encode(w));
             }
+            Word::Abandoned { stamp, numbers: abandoned } => {
+                numbers(w, 25, &[stamp.0]);
+                write_numbers(w, abandoned);
+            }
+            Word::Still(awaited) => {
+                w.u8(26);
+                write_awaited(w, awaited);
+            }
+            Word::Here { missing, busy_ms } => {
+                numbers(w, 27, &[u64::from(*busy_ms)]);
+                write_awaited(w, missing);
+            }
+            Word::Piece { offset, total, bytes } => {
+                numbers(w, 28, &[*offset, *total].map(u64::from));
+                return Some(bytes);
+            }
+            Word::Received { through } => numbers(w, 29, &[u64::from(*through)]),
             Word::Nudge { through } => numbers(w, 1, &[*through]),
             Word::Read(transaction) => {
                 w.u8(2);
                 transaction.encode(w);
             }
             Word::List { from, limit } => numbers(w, 3, &[u64::from(*from), u64::from(*limit)]),
-            Word::Answer { attempt, offset, total, bytes } => {
-                numbers(w, 4, &[*attempt, *offset, *total].map(u64::from));
-                w.bytes(bytes);
+            Word::Answer { attempt, bytes } => {
+                numbers(w, 4, &[u64::from(*attempt)]);
+                return Some(bytes);
             }
             Word::Declined { attempt, why, may_be_done } => {
                 numbers(w, 5, &[u64::from(*attempt), u64::from(*may_be_done)]);
@@ -64,17 +98,20 @@ impl Word {
                     Decline::Forgotten(stamp) => numbers(w, 3, &[stamp.0]),
                     Decline::AnswersLost => w.u8(4),
                     Decline::NoRoomToImport => w.u8(5),
+                    Decline::Unable => w.u8(6),
+                    Decline::LacksScript => w.u8(7),
+                    Decline::Prefers(member) => numbers(w, 8, &[u64::from(member.0)]),
                 }
             }
             Word::Prepare { ballot, after } => {
                 numbers(w, 6, &[*after]);
                 ballot.encode(w);
             }
-            Word::Promise(votes) => votes.encode(w, 7),
+            Word::Promise(votes) => return votes.encode_head(w, 7),
             Word::Accept { ballot, step, is_recovered, floor } => {
                 numbers(w, 8, &[u64::from(*is_recovered), *floor]);
                 ballot.encode(w);
-                w.bytes(step.bytes());
+                return Some(step.bytes());
             }
             Word::Accepted { ballot, index, is_stored, applied } => {
                 numbers(w, 9, &[*index, u64::from(*is_stored)]);
@@ -108,7 +145,7 @@ impl Word {
             }
             Word::Page(page) => {
                 w.u8(16);
-                page.encode(w);
+                return page.encode_head(w);
             }
             Word::Compare(digest) => {
                 w.u8(17);
@@ -123,7 +160,7 @@ impl Word {
                 }
             }
             Word::Inherit { after } => numbers(w, 19, &[*after]),
-            Word::Inheritance(votes) => votes.encode(w, 20),
+            Word::Inheritance(votes) => return votes.encode_head(w, 20),
             Word::ListRegisters { from } => numbers(w, 21, &[u64::from(*from)]),
             Word::Keys { from, entries, next, looked_at } => {
                 numbers(
@@ -134,27 +171,41 @@ impl Word {
                 write_pairs(w, entries);
             }
         }
+        None
     }
     fn decode(r: &mut Reader<'_>) -> Decoded<Word> {
         Ok(match r.u8()? {
             0 => {
                 let (actor, stamp) = (Actor(r.varint()?), Hlc(r.varint()?));
-                let (attempt, lifetime_ms, full) = (r.varint_u32()?, r.varint_u32()?, read_members(r)?);
-                let mut transactions = Vec::new();
+                let (attempt, lifetime_ms, time_max_ms) = (r.varint_u32()?, r.varint_u32()?, r.varint_u32()?);
+                let (full, passed_over) = (read_members(r)?, read_members(r)?);
+                let (abandoned, scripts, mut transactions) = (read_numbers(r)?, read_pairs(r)?, Vec::new());
                 for _ in 0..r.count(3)? {
                     transactions.push(Transaction::decode(r)?);
                 }
-                Word::Ask(Ask { actor, stamp, attempt, lifetime_ms, full, transactions: transactions.into() })
+                let transactions = transactions.into();
+                Word::Ask(Box::new(Ask {
+                    actor,
+                    stamp,
+                    attempt,
+                    lifetime_ms,
+                    full,
+                    passed_over,
+                    time_max_ms,
+                    abandoned,
+                    scripts,
+                    transactions,
+                }))
             }
+            25 => Word::Abandoned { stamp: Hlc(r.varint()?), numbers: read_numbers(r)? },
+            26 => Word::Still(read_awaited(r)?),
+            27 => Word::Here { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
+            28 => Word::Piece { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
+            29 => Word::Received { through: r.varint_u32()? },
             1 => Word::Nudge { through: r.varint()? },
             2 => Word::Read(Box::new(Transaction::decode(r)?)),
             3 => Word::List { from: r.varint_u32()?, limit: r.varint_u32()? },
-            4 => Word::Answer {
-                attempt: r.varint_u32()?,
-                offset: r.varint_u32()?,
-                total: r.varint_u32()?,
-                bytes: r.owned()?,
-            },
+            4 => Word::Answer { attempt: r.varint_u32()?, bytes: r.owned()? },
             5 => {
                 let (attempt, may_be_done) = (r.varint_u32()?, r.u8()? != 0);
                 let why = match r.u8()? {
@@ -164,6 +215,9 @@ impl Word {
                     3 => Decline::Forgotten(Hlc(r.varint()?)),
                     4 => Decline::AnswersLost,
                     5 => Decline::NoRoomToImport,
+                    6 => Decline::Unable,
+                    7 => Decline::LacksScript,
+                    8 => Decline::Prefers(MemberId(r.varint()? as u16)),
                     _ => return Err(r.error("a known refusal")),
                 };
                 Word::Declined { attempt, why, may_be_done }
@@ -230,14 +284,13 @@ impl Head {
 }
 
 impl Votes {
-    fn encode(&self, w: &mut Writer<'_>, tag: u8) {
+    fn encode_head(&self, w: &mut Writer<'_>, tag: u8) -> Option<&Bytes> {
         numbers(w, tag, &[self.after, u64::from(self.next.is_some())]);
         self.promised.encode(w);
         self.head.encode(w);
-        if let Some((ballot, step)) = &self.next {
-            ballot.encode(w);
-            w.bytes(step.bytes());
-        }
+        let (ballot, step) = self.next.as_ref()?;
+        ballot.encode(w);
+        Some(step.bytes())
     }
     fn decode(r: &mut Reader<'_>) -> Decoded<Box<Votes>> {
         let (after, has_next, promised, head) =
@@ -250,10 +303,15 @@ impl Votes {
 impl Page {
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
+        self.encode_head(w).into_iter().for_each(|tail| w.bytes(tail));
+    }
+    fn encode_head(&self, w: &mut Writer<'_>) -> Option<&Bytes> {
         match self {
             Page::Steps(steps) => {
                 numbers(w, 0, &[steps.len() as u64]);
-                steps.iter().for_each(|step| w.bytes(step.bytes()));
+                let (last, before) = steps.split_last()?;
+                before.iter().for_each(|step| w.bytes(step.bytes()));
+                return Some(last.bytes());
             }
             Page::Gone => w.u8(1),
             Page::Records { first, summary, last, records, next } => {
@@ -265,6 +323,7 @@ impl Page {
                 write_cursor(w, next);
             }
         }
+        None
     }
     /// Reads what [`Page::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Decoded<Page> {
@@ -286,9 +345,35 @@ impl Page {
     }
 }
 
-/// A copy, for a step may be kept for long.
 fn read_step(r: &mut Reader<'_>) -> Decoded<Step> {
-    Step::decode(Bytes::copy_from_slice(r.bytes()?))
+    Step::decode(super::step::kept_part(r)?)
+}
+
+fn write_numbers(w: &mut Writer<'_>, numbers: &[u32]) {
+    w.varint(numbers.len() as u64);
+    numbers.iter().for_each(|number| w.varint(u64::from(*number)));
+}
+
+fn read_numbers(r: &mut Reader<'_>) -> Decoded<Vec<u32>> {
+    (0..r.count(1)?).map(|_| r.varint_u32()).collect()
+}
+
+fn write_awaited(w: &mut Writer<'_>, awaited: &[Awaited]) {
+    w.varint(awaited.len() as u64);
+    for Awaited { partition, keyspace, op, attempt } in awaited {
+        w.u16(partition.0);
+        w.u8(keyspace.0);
+        w.u64(*op);
+        w.varint(u64::from(*attempt));
+    }
+}
+
+fn read_awaited(r: &mut Reader<'_>) -> Decoded<Vec<Awaited>> {
+    let read = |r: &mut Reader<'_>| {
+        let (partition, keyspace) = (PartitionId(r.u16()?), KeyspaceId(r.u8()?));
+        Ok(Awaited { partition, keyspace, op: r.u64()?, attempt: r.varint_u32()? })
+    };
+    (0..r.count(12)?).map(|_| read(r)).collect()
 }
 
 fn write_cursor(w: &mut Writer<'_>, cursor: &Option<Bytes>) {

@@ -12,7 +12,7 @@
 
 use crate::base::{DecodeError, Reader, Writer};
 use crate::message::Ballot;
-use crate::value::{Span, Totals, WriteSet};
+use crate::value::{Position, Span, Totals, WriteSet};
 use crate::version::{Actor, Hlc};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -44,9 +44,19 @@ pub struct Summary {
     pub requests: SmallVec<[(Actor, Hlc); 3]>,
 }
 
+type Change<'a> = (&'a [u8], Option<&'a [u8]>);
+
 /// A step with its bytes. Cheap to clone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Step(Arc<(StepParts, Bytes, usize)>);
+pub struct Step(Arc<Encoded>);
+
+#[derive(Debug, PartialEq, Eq)]
+struct Encoded {
+    parts: StepParts,
+    bytes: Bytes,
+    changes_at: usize,
+    change_count: usize,
+}
 
 /// What a step says beside its changes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -61,13 +71,18 @@ pub struct StepParts {
     pub adds: bool,
     /// By how many bytes records shrink or go.
     pub freed_bytes: u64,
-    /// The encoded answers to its requests, as far as they fit.
+    /// The encoded answers to its requests, each up to its last transaction that has changed something.
     pub answers: Vec<(Actor, Hlc, Bytes)>,
     /// The records of these spans are deleted before its changes are made.
     pub removed: Vec<Span>,
 }
 
 impl StepId {
+    /// As a watch names it.
+    #[inline]
+    pub fn position(self) -> Position {
+        Position { round: self.name.round, index: self.index }
+    }
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
         self.name.encode(w);
@@ -137,18 +152,18 @@ impl Step {
             w.varint(record.as_ref().map_or(0, |record| 1 + record.len() as u64));
             w.raw(record.as_deref().unwrap_or_default());
         }
-        Step(Arc::new((parts, Bytes::from(bytes), changes_at)))
+        Step(Arc::new(Encoded { parts, bytes: bytes.into(), changes_at, change_count: set.changes.len() }))
     }
     /// Reads a step from bytes that may be anything.
     pub fn decode(bytes: Bytes) -> Result<Step, DecodeError> {
-        let r = &mut Reader::new(&bytes);
+        let r = &mut Reader::within(Some(&bytes), &bytes);
         let (id, after, summary) = (StepId::decode(r)?, Ballot::decode(r)?, Summary::decode(r)?);
         let (adds, freed_bytes, mut answers) = (r.u8()? != 0, r.varint()?, Vec::new());
         if id.index == 0 {
             return Err(r.error("the index of a step"));
         }
         for _ in 0..r.count(17)? {
-            answers.push((Actor(r.u64()?), Hlc(r.u64()?), r.owned()?));
+            answers.push((Actor(r.u64()?), Hlc(r.u64()?), kept_part(r)?));
         }
         let mut removed = Vec::new();
         for _ in 0..r.count(2)? {
@@ -158,29 +173,37 @@ impl Step {
             }
             removed.push(span);
         }
-        let changes_at = r.offset();
+        let (changes_at, mut change_count) = (r.offset(), 0);
         while r.remaining() > 0 {
             read_change(r)?;
+            change_count += 1;
         }
-        Ok(Step(Arc::new((
-            StepParts { id, after, summary, adds, freed_bytes, answers, removed },
-            bytes,
-            changes_at,
-        ))))
+        let parts = StepParts { id, after, summary, adds, freed_bytes, answers, removed };
+        Ok(Step(Arc::new(Encoded { parts, bytes, changes_at, change_count })))
     }
     /// Its bytes.
     pub fn bytes(&self) -> &Bytes {
-        &self.0.1
+        &self.0.bytes
+    }
+    /// How many records it changes one by one, and how many bytes those changes take.
+    pub fn change_size(&self) -> (usize, usize) {
+        (self.0.change_count, self.0.bytes.len() - self.0.changes_at)
     }
     /// The step before it.
     pub fn before(&self) -> StepId {
         StepId { name: self.after, index: self.id.index - 1 }
     }
     /// Record keys with their new records; `None` deletes.
-    pub fn changes(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
-        let (_, bytes, changes_at) = &*self.0;
-        let mut r = Reader::new(&bytes[*changes_at..]);
-        core::iter::from_fn(move || if r.remaining() > 0 { read_change(&mut r).ok() } else { None })
+    pub fn changes(&self) -> impl Iterator<Item = Change<'_>> {
+        self.changes_from(0).map(|(change, _)| change)
+    }
+    /// The changes behind so many of their bytes, each with the number of bytes up to its end.
+    pub fn changes_from(&self, offset: usize) -> impl Iterator<Item = (Change<'_>, usize)> {
+        let mut r = Reader::new(&self.0.bytes[self.0.changes_at + offset..]);
+        core::iter::from_fn(move || {
+            let change = if r.remaining() > 0 { read_change(&mut r).ok()? } else { return None };
+            Some((change, offset + r.offset()))
+        })
     }
 }
 
@@ -188,11 +211,17 @@ impl Deref for Step {
     type Target = StepParts;
 
     fn deref(&self) -> &StepParts {
-        &self.0.0
+        &self.0.parts
     }
 }
 
-fn read_change<'a>(r: &mut Reader<'a>) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
+/// Reads bytes that may be kept for long. They are copied unless they are large, so that they do not keep a larger buffer alive.
+pub(super) fn kept_part(r: &mut Reader<'_>) -> Result<Bytes, DecodeError> {
+    let part = r.owned()?;
+    Ok(if part.len() < 1 << 20 { Bytes::copy_from_slice(&part) } else { part })
+}
+
+fn read_change<'a>(r: &mut Reader<'a>) -> Result<Change<'a>, DecodeError> {
     let record_key = r.bytes()?;
     let length = r.varint_u32()?.checked_sub(1);
     Ok((record_key, length.map(|length| r.raw(length as usize)).transpose()?))

@@ -59,19 +59,29 @@ fn samples() -> Vec<DataMessage> {
     let head = Head { applied: id, top: 302, has_registers: true };
     let votes = |next| Box::new(Votes { promised: ballot, head, after: 300, next });
     let pairs = vec![(text("\x01hasha"), text("record"))];
+    let awaited = vec![Awaited { partition: PartitionId(9), keyspace: KeyspaceId(1), op: 4, attempt: 2 }];
     let mut words = vec![
-        Word::Ask(Ask {
+        Word::Ask(Box::new(Ask {
             actor,
             stamp,
             attempt: 1,
             lifetime_ms: 900,
             full: vec![MemberId(4)],
+            passed_over: vec![MemberId(1)],
+            time_max_ms: 5_000,
+            abandoned: vec![0],
+            scripts: vec![(text("e0"), text("return 1"))],
             transactions: [transaction()].into(),
-        }),
+        })),
+        Word::Abandoned { stamp, numbers: vec![3, 300] },
+        Word::Still(awaited.clone()),
+        Word::Here { missing: awaited, busy_ms: 200 },
+        Word::Piece { offset: 2, total: 9, bytes: text("part") },
+        Word::Received { through: 6 },
         Word::Nudge { through: 5 },
         Word::Read(Box::new(transaction())),
         Word::List { from: 6, limit: 10 },
-        Word::Answer { attempt: 1, offset: 2, total: 9, bytes: text("part") },
+        Word::Answer { attempt: 1, bytes: text("answers") },
         Word::Prepare { ballot, after: 4 },
         Word::Promise(votes(Some((ballot, step.clone())))),
         Word::Accept { ballot, step: step.clone(), is_recovered: true, floor: 2 },
@@ -109,12 +119,22 @@ fn samples() -> Vec<DataMessage> {
         Decline::Forgotten(stamp),
         Decline::AnswersLost,
         Decline::NoRoomToImport,
+        Decline::Unable,
+        Decline::Prefers(MemberId(1)),
+        Decline::LacksScript,
     ];
     words.extend(declines.map(|why| Word::Declined { attempt: 2, why, may_be_done: true }));
     words
         .into_iter()
         .map(|word| {
-            DataMessage::Journal(JournalMessage { op: 9, since: Epoch(4), keyspace: KeyspaceId(1), word })
+            DataMessage::Journal(JournalMessage {
+                op: 9,
+                since: Epoch(4),
+                keyspace: KeyspaceId(1),
+                is_unfit: true,
+                shard_count: 16,
+                word,
+            })
         })
         .collect()
 }

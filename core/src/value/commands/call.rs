@@ -8,7 +8,7 @@ use super::response::{Builder, Response};
 use super::run::{Args, Fail, Run};
 use super::{list, named, stream, string};
 use crate::base::{DecodeError, KeyspaceId, Reader, Writer};
-use crate::value::{Draft, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
+use crate::value::{BYTES_IN_UNIT, Draft, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
 use crate::version::Expiry;
 use alloc::{borrow::Cow, string::ToString, vec::Vec};
 use bytes::Bytes;
@@ -138,6 +138,7 @@ impl Call {
     #[inline]
     fn run_function(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
         let (args, out) = (self.args(), Builder::new(draft.answer_bytes_max));
+        draft.charge(args.len() as u64 + self.message_bytes / BYTES_IN_UNIT as u64)?;
         let mut run = Run { draft, args, out };
         let done = match self.definition.takes(args.len() + 1) {
             true => (self.definition.function)(&mut run),

@@ -141,9 +141,14 @@ impl<'k> Collection<'k> {
     pub fn is_inline(&self) -> bool {
         self.shape.id == 0
     }
+    /// What it costs to go through the elements in its key's record.
+    fn inline_units(&self) -> u64 {
+        1 + self.shape.record_count / 16
+    }
     #[inline]
     pub fn get(&self, draft: &mut Draft<'_>, key: &[u8]) -> Done<Option<Bytes>> {
         if self.is_inline() {
+            draft.charge(self.inline_units())?;
             return Ok(unpack(&self.inline).find(|it| it.0 == key).map(|it| self.inline.slice_ref(it.1)));
         }
         Ok(draft.record(&element_record(self.shape.id, key))?)
@@ -175,7 +180,7 @@ impl<'k> Collection<'k> {
         }
         if self.is_inline() {
             self.splice(key, old_bytes.is_some(), Some(element));
-            return Ok(());
+            return Ok(draft.charge(self.inline_units())?);
         }
         let (record_key, freed) =
             (element_record(self.shape.id, key), old_bytes.unwrap_or(0).saturating_sub(element.len()));
@@ -186,7 +191,7 @@ impl<'k> Collection<'k> {
         self.count_out(key, Some(old_bytes));
         if self.is_inline() {
             self.splice(key, true, None);
-            return Ok(());
+            return Ok(draft.charge(self.inline_units())?);
         }
         let record_key = element_record(self.shape.id, key);
         let freed = record_key.len() + old_bytes;
@@ -239,11 +244,15 @@ impl<'k> Collection<'k> {
         }
         let bytes = (u128::from(self.shape.bytes) * u128::from(count)
             / u128::from(self.shape.record_count.max(count))) as u64;
+        self.drop_records(draft, &span, count, bytes);
+        Ok(())
+    }
+    /// Removes all records of a span of a spread collection at once. They are `count`, of about so many bytes. The caller counts the length.
+    pub fn drop_records(&mut self, draft: &mut Draft<'_>, span: &Span, count: u64, bytes: u64) {
         draft.remove_elements(span.behind(&element_record(self.shape.id, &[])), bytes);
         (self.shape.record_count, self.shape.bytes) =
-            (self.shape.record_count.saturating_sub(count), self.shape.bytes - bytes);
+            (self.shape.record_count.saturating_sub(count), self.shape.bytes.saturating_sub(bytes));
         self.is_changed = true;
-        Ok(())
     }
     /// Removes all elements.
     pub fn clear(&mut self) {
@@ -327,6 +336,7 @@ impl Walk {
             self.limit = (self.limit * 4).min(PAGE_COUNT_MAX);
         }
         self.left -= 1;
+        draft.charge(1)?;
         Ok(self.page.pop())
     }
     /// Passes so many elements. Returns how many there were.

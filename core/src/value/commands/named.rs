@@ -11,7 +11,7 @@ use super::collection::{Collection, Walk};
 use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX};
 use super::score::Score;
-use crate::base::{BTreeMap, Reader, Writer, glob_matches, hash128};
+use crate::base::{BTreeMap, Reader, Writer, glob_matches_charged, hash128};
 use crate::value::{Draft, Entries, Kind, Span, Stop, hash_of};
 use alloc::{borrow::Cow, format, vec::Vec};
 use bytes::Bytes;
@@ -206,6 +206,7 @@ pub(super) fn random(run: &mut Run<'_, '_>, kind: Kind, option: Option<&str>) ->
         true => Vec::new(),
     };
     for at in 0..count as usize {
+        run.draft.charge(1)?;
         let chosen = if repeats { run.draft.random().pick(&known) } else { known.get(at) };
         let (name, value) = chosen.cloned().map_or_else(|| collection.any(run.draft), Ok)?;
         if has_values {
@@ -255,7 +256,8 @@ pub(super) fn scan(run: &mut Run<'_, '_>, kind: Kind) -> Done {
             break;
         }
         (seen, bytes, last) = (seen + 1, bytes + name.len() + value.len(), hash);
-        if pattern.is_none_or(|pattern| glob_matches(pattern, &name)) {
+        let charge = |bytes: usize| run.draft.charge(bytes as u64 / 32);
+        if pattern.map_or(Ok(true), |pattern| glob_matches_charged(pattern, &name, charge))? {
             found.push((name, value));
         }
     }

@@ -5,7 +5,7 @@
 use super::collection::Collection;
 use super::response::Builder;
 use super::score::Score;
-use crate::value::{Draft, Entry, Held, Kind, Stop};
+use crate::value::{BYTES_IN_UNIT, Draft, Entry, Held, Kind, Stop};
 use alloc::{borrow::Cow, format};
 use bytes::Bytes;
 use core::ops::Range;
@@ -158,6 +158,8 @@ impl<'a> Run<'a, '_> {
     #[inline]
     pub fn open_string(&mut self, at: usize) -> Done<Entry<'a>> {
         let entry = self.draft.find(self.args.get(at))?;
+        // Most commands go through a part of it only. This has the meter asked after those that do not.
+        self.draft.charge((entry.record.len() / (4 * BYTES_IN_UNIT)) as u64)?;
         if entry.live.as_ref().is_some_and(|held| held.kind != Kind::String) {
             Err(WRONG_TYPE)
         } else {

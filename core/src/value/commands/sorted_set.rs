@@ -10,6 +10,7 @@
 
 mod combining;
 mod ranges;
+mod removal;
 
 use super::collection::Collection;
 use super::definition::Effect::{Adds, Reads, Removes, Takes};
@@ -114,6 +115,18 @@ impl<'k> SortedSet<'k> {
     }
     fn span(&self) -> Span {
         span_of(Score(self.0.shape.marks[LEAST]), Score(self.0.shape.marks[GREATEST]))
+    }
+    /// The keys of its scores from one through another.
+    fn span_between(&self, least: Score, greatest: Score) -> Span {
+        let marks = self.0.shape.marks;
+        span_of(least.max(Score(marks[LEAST])), greatest.min(Score(marks[GREATEST])))
+    }
+    /// The score of its members, if they all have the same.
+    fn only_score(&self, draft: &mut Draft<'_>) -> Done<Option<Score>> {
+        let mut score_at =
+            |reverse| self.0.walk(self.span(), reverse, 1).next(draft)?.map(member_in).transpose();
+        let ends = score_at(false)?.zip(score_at(true)?);
+        Ok(ends.filter(|(least, greatest)| least.0 == greatest.0).map(|((score, _), _)| score))
     }
     fn score_of(&self, draft: &mut Draft<'_>, member: &[u8]) -> Done<Option<Score>> {
         Ok(self.0.value_of(draft, member)?.map(|value| Score::decode(&value)))

@@ -5,8 +5,8 @@ use super::super::named::{NAME_BYTES_MAX, within_memory};
 use super::super::response::Item;
 use super::super::run::{Args, Done, Fail, Run, SYNTAX, indexes};
 use super::super::score::Score;
-use super::{GREATEST, LEAST, SortedSet, head_of, member_in, span_of};
-use crate::value::{Draft, Span, after};
+use super::{GREATEST, LEAST, SortedSet, head_of, member_in, removal, span_of};
+use crate::value::{Draft, REMOVED_ONE_BY_ONE, Span, after};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::cmp::Ordering;
@@ -113,22 +113,32 @@ impl<'a> Range<'a> {
                     span.take_until(Span::bound_before(&key, reverse), reverse);
                 }
             }
-            Range::Scores(least, greatest) => {
-                let marks = set.0.shape.marks;
-                span = span_of(least.max(Score(marks[LEAST])), greatest.min(Score(marks[GREATEST])));
-            }
+            Range::Scores(least, greatest) => span = set.span_between(least, greatest),
             Range::Members(lower, upper) => {
-                let mut score_at =
-                    |reverse| set.0.walk(span.clone(), reverse, 1).next(draft)?.map(member_in).transpose();
-                if let (Some((least, _)), Some((greatest, _))) = (score_at(false)?, score_at(true)?)
-                    && least == greatest
-                {
-                    span = Span { from: lower.key(least, false), to: upper.key(least, true) };
+                if let Some(score) = set.only_score(draft)? {
+                    span = Span { from: lower.key(score, false), to: upper.key(score, true) };
                 }
                 (limits, count) = (Some((lower, upper, reverse)), u64::MAX);
             }
         }
         Ok(Members { walk: set.0.walk(span, reverse, count), limits })
+    }
+    /// The span that has its members and no others, if there is one. It must have members.
+    fn exact_span(self, set: &SortedSet<'_>, draft: &mut Draft<'_>) -> Done<Option<Span>> {
+        let is_long =
+            |limit| matches!(limit, Limit::Before(it) | Limit::After(it) if it.len() >= NAME_BYTES_MAX);
+        Ok(match self {
+            Range::Ranks(start, stop) => {
+                let (first, count) = indexes(start, stop, set.0.length());
+                let mut key_at = |rank| set.0.key_at(draft, set.span(), set.0.length(), rank);
+                Some(Span { from: key_at(first)?, to: after(&key_at(first + count - 1)?) })
+            }
+            Range::Scores(least, greatest) => Some(set.span_between(least, greatest)),
+            Range::Members(lower, upper) if is_long(lower) || is_long(upper) => None,
+            Range::Members(lower, upper) => set
+                .only_score(draft)?
+                .map(|score| Span { from: lower.key(score, false), to: upper.key(score, true) }),
+        })
     }
     /// Whether it has every member of a set.
     fn has_all(self, set: &SortedSet<'_>) -> bool {
@@ -283,11 +293,22 @@ pub(super) fn remove(run: &mut Run<'_, '_>, by: By) -> Done {
     let before = set.0.length();
     if before > 0 && range.has_all(&set) {
         set.0.clear();
-    } else {
-        let mut members = range.members(&set, run.draft, false, u64::MAX)?;
-        while let Some((score, member)) = members.next(run.draft)? {
-            set.remove(run.draft, &member, score)?;
-        }
+        return run.save(set.0, before);
+    }
+    let (mut members, mut first) = (range.members(&set, run.draft, false, u64::MAX)?, Vec::new());
+    while first.len() as u64 <= REMOVED_ONE_BY_ONE
+        && let Some(member) = members.next(run.draft)?
+    {
+        first.push(member);
+    }
+    if first.len() as u64 > REMOVED_ONE_BY_ONE
+        && let Some(span) = range.exact_span(&set, run.draft)?
+    {
+        return removal::remove_span(run, set, span);
+    }
+    first.iter().try_for_each(|(score, member)| set.remove(run.draft, member, *score))?;
+    while let Some((score, member)) = members.next(run.draft)? {
+        set.remove(run.draft, &member, score)?;
     }
     let count = before - set.0.length();
     run.save(set.0, count)

@@ -1,0 +1,239 @@
+//! Whether the peers of a shard's journals are silent. Slow is not silent: a peer that works answers the question `Still`.
+//!
+//! A peer is *overdue* if it owes an answer, and no message about any journal has come from it for [`QUIET`] and the round trip. It is
+//! *silent* if it is overdue, or calls itself unfit: its disk hangs, or this shard is overdue there. That mark is how a node that can send
+//! but not hear keeps others from waiting for it. A shard of the peer may stall alone, so each has a contact of its own.
+
+use super::Context;
+use super::pieces::{Incoming, Outgoing};
+use super::stalls::Stalls;
+use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId};
+use crate::data::store::JournalId;
+use crate::data::timers::Timer;
+use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId};
+use crate::ring::Liveness;
+use alloc::vec::Vec;
+
+/// After so long without a message, a peer that owes an answer is overdue.
+pub const QUIET: Micros = Micros::from_millis(200);
+/// A peer is asked `Still` after so long, and then so often.
+pub const STILL_EVERY: Micros = Micros::from_millis(40);
+/// How often that is looked at while anything is awaited.
+const TEND_EVERY: Micros = Micros::from_millis(20);
+/// A peer that is unfit only because this shard was paused stops saying so within this time.
+const UNFIT_FOR: Micros = Micros::from_millis(50);
+/// The pieces for a peer are dropped when it has been overdue for so long.
+const PIECES_KEPT_FOR: Micros = Micros::from_secs(2);
+/// A peer has a microsecond more for each so many bytes that it is sent, or that it has to store at once.
+const BYTES_IN_MICRO: u64 = 32;
+
+/// A member, and the lowest partition that its shard shares with this one.
+pub type Lane = (MemberId, PartitionId);
+
+#[derive(Debug, Clone, Default)]
+pub struct Contacts {
+    /// By member: its number of shards, or this node's if that is greater.
+    lane_counts: BTreeMap<MemberId, u8>,
+    all: BTreeMap<Lane, Contact>,
+    pub disk: Stalls,
+    /// This shard has large work until then, and tells its peers.
+    busy_until: Micros,
+    /// When [`Timer::Contacts`] is due, if it is set.
+    tend_at: Option<Micros>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Contact {
+    /// The oldest question since its last message.
+    asked_at: Option<Micros>,
+    /// Its last message that did not call it unfit.
+    heard_at: Micros,
+    unfit_since: Option<Micros>,
+    /// Silence before then does not count.
+    excused_until: Micros,
+    /// It has announced large work until then.
+    busy_until: Micros,
+    still_at: Micros,
+    /// The `Still` whose list is not answered yet.
+    listed: Option<OpId>,
+    pub outgoing: Outgoing,
+    pub incoming: Incoming,
+}
+
+fn time_for(bytes: usize) -> Micros {
+    Micros(bytes as u64 / BYTES_IN_MICRO)
+}
+
+impl Context {
+    pub fn lane(&self, member: MemberId, partition: PartitionId) -> Lane {
+        let count = self.contacts.lane_counts.get(&member).copied().unwrap_or(self.config.shard_count);
+        (member, PartitionId(partition.0 % u16::from(count)))
+    }
+    pub(super) fn contact(&mut self, lane: Lane) -> &mut Contact {
+        self.contacts.all.entry(lane).or_default()
+    }
+    pub(super) fn known_contact(&self, member: MemberId, partition: PartitionId) -> Option<&Contact> {
+        self.contacts.all.get(&self.lane(member, partition))
+    }
+    /// Whether this shard's disk has kept a request waiting for much longer than it has lately.
+    pub fn is_disk_hung(&self) -> bool {
+        self.contacts.disk.hangs(self.now.mono) && !self.has_bug(Bug::HungDiskOverlooked)
+    }
+    /// How long a wait that began then has lasted, without the way there and back.
+    pub fn waited(&self, member: MemberId, since: Micros) -> Micros {
+        self.now.mono.since(since + self.trip_to(member))
+    }
+    /// By how much a peer is overdue.
+    fn overdue(&self, member: MemberId, contact: &Contact) -> Option<Micros> {
+        let waited = self.waited(member, contact.asked_at?.max(contact.excused_until));
+        (waited >= QUIET).then(|| waited - QUIET)
+    }
+    /// Whether the view says that nothing reaches a member.
+    fn is_gone(&self, member: MemberId) -> bool {
+        self.view().liveness_of(member) == Liveness::Down || self.view().unreachable.contains(&member)
+    }
+    /// See the module. This node is silent while its disk hangs.
+    pub fn is_silent(&self, member: MemberId, partition: PartitionId) -> bool {
+        if member == self.me {
+            return self.is_disk_hung();
+        }
+        let is_silent = |contact: &Contact| {
+            contact.unfit_since.is_some_and(|since| self.waited(member, since) >= UNFIT_FOR)
+                || self.overdue(member, contact).is_some()
+        };
+        self.is_gone(member) || self.known_contact(member, partition).is_some_and(is_silent)
+    }
+    /// When a member last showed that it is fit. One that has announced large work counts as heard until that is over.
+    pub fn heard_at(&self, member: MemberId, partition: PartitionId) -> Micros {
+        match self.known_contact(member, partition) {
+            _ if member == self.me && !self.is_disk_hung() => self.now.mono,
+            contact => contact.map_or(Micros(0), |it| it.heard_at.max(it.busy_until.min(self.now.mono))),
+        }
+    }
+    /// This shard is about to store or apply so many bytes at once.
+    pub fn note_large_work(&mut self, bytes: usize) {
+        let now = self.now.mono;
+        self.contacts.busy_until = self.contacts.busy_until.max(now + time_for(bytes));
+        self.contacts.disk.excuse_until(now + Micros(4 * time_for(bytes).0));
+    }
+    /// For [`Word::Here`].
+    pub fn busy_ms(&self) -> u32 {
+        self.contacts.busy_until.since(self.now.mono).as_millis() as u32
+    }
+
+    /// Sends a word about a journal: at once, or in pieces.
+    pub fn send_word(&mut self, id: JournalId, to: MemberId, op: OpId, word: Word) {
+        let (JournalId { partition, keyspace }, now) = (id, self.now.mono);
+        let (since, shard_count) = (self.partition(partition).since, self.config.shard_count);
+        let mut message = JournalMessage { op, since, keyspace, is_unfit: false, shard_count, word };
+        if to != self.me {
+            let lane = self.lane(to, partition);
+            let is_overdue = self.contacts.all.get(&lane).is_some_and(|it| self.overdue(to, it).is_some());
+            message.is_unfit = is_overdue || self.is_disk_hung();
+            let weight = message.weight();
+            if message.word.is_question() {
+                let contact = self.contact(lane);
+                if contact.asked_at.is_none() {
+                    contact.asked_at = Some(now);
+                    contact.excuse_for(now, weight);
+                }
+                self.tend_contacts_soon();
+            }
+            let Some(at_once) = self.queue_behind_pieces(lane, partition, message, weight) else { return };
+            message = at_once;
+        }
+        self.send(to, partition, DataMessage::Journal(message));
+    }
+    /// A peer has said something about a journal.
+    #[inline]
+    pub fn on_heard(&mut self, from: MemberId, partition: PartitionId, message: &JournalMessage) {
+        if from == self.me && !matches!(message.word, Word::Here { .. }) {
+            return;
+        }
+        let (now, count) = (self.now.mono, message.shard_count.max(self.config.shard_count));
+        if self.contacts.lane_counts.insert(from, count).unwrap_or(self.config.shard_count) != count {
+            self.contacts.all.retain(|(member, _), _| *member != from);
+        }
+        let contact = self.contact(self.lane(from, partition));
+        contact.asked_at = None;
+        if let Word::Here { busy_ms, .. } = message.word {
+            if busy_ms > 0 && !message.is_unfit {
+                contact.busy_until = now + Micros::from_millis(u64::from(busy_ms));
+                contact.excuse(contact.busy_until);
+            }
+            contact.listed.take_if(|listed| *listed <= message.op);
+        }
+        if message.is_unfit {
+            contact.unfit_since.get_or_insert(now);
+            self.tend_contacts_soon();
+        } else {
+            (contact.heard_at, contact.unfit_since) = (now, None);
+        }
+    }
+    /// Sets [`Timer::Contacts`], unless it is set.
+    #[inline]
+    pub fn tend_contacts_soon(&mut self) {
+        if self.contacts.tend_at.is_none() {
+            self.contacts.tend_at = Some(self.now.mono + TEND_EVERY);
+            self.timers.set(self.now.mono + TEND_EVERY, Timer::Contacts);
+        }
+    }
+    /// Time has passed. After a pause of its own, a shard reads its input before it calls anyone overdue.
+    #[inline]
+    pub(super) fn excuse_own_pause(&mut self) {
+        let now = self.now.mono;
+        if self.contacts.tend_at.is_some_and(|at| at + STILL_EVERY < now) {
+            self.contacts.disk.excuse_until(now - Micros(QUIET.0 / 2));
+            for contact in self.contacts.all.values_mut() {
+                contact.excuse(now - Micros(QUIET.0 / 2));
+                contact.unfit_since = contact.unfit_since.map(|_| now);
+            }
+        }
+    }
+    /// For [`Timer::Contacts`]: returns the peers that are to be asked `Still` now, each with its operation, and whether that may have a
+    /// list. Those in `awaited` hold questions.
+    pub fn due_stills(&mut self, awaited: impl Iterator<Item = Lane>) -> Vec<(Lane, OpId, bool)> {
+        let (now, mut due) = (self.now.mono, Vec::new());
+        self.contacts.tend_at = None;
+        let awaited: Vec<Lane> = awaited.collect();
+        awaited.iter().for_each(|lane| _ = self.contact(*lane));
+        for lane in self.contacts.all.keys().copied().collect::<Vec<_>>() {
+            let (member, contact) = (lane.0, &self.contacts.all[&lane]);
+            if self.view().topology.member(member).is_none() || (member != self.me && self.is_gone(member)) {
+                self.contacts.all.remove(&lane);
+                continue;
+            }
+            let is_in_doubt = contact.asked_at.is_some_and(|at| self.waited(member, at) >= STILL_EVERY)
+                || contact.unfit_since.is_some()
+                || contact.outgoing.is_busy();
+            let is_due = (is_in_doubt || awaited.binary_search(&lane).is_ok())
+                && contact.still_at + STILL_EVERY <= now;
+            let is_lost = self.overdue(member, contact).is_some_and(|overdue| overdue >= PIECES_KEPT_FOR);
+            if is_in_doubt || contact.asked_at.is_some() || contact.incoming.is_busy() {
+                self.tend_contacts_soon();
+            }
+            let op = if is_due { self.op_id() } else { 0 };
+            let contact = self.contact(lane);
+            if is_lost {
+                contact.outgoing = Outgoing::default();
+            }
+            contact.incoming.forget_old(now);
+            if is_due {
+                contact.still_at = now;
+                contact.outgoing.on_still(op);
+                due.push((lane, op, *contact.listed.get_or_insert(op) == op));
+            }
+        }
+        due
+    }
+}
+
+impl Contact {
+    fn excuse(&mut self, until: Micros) {
+        self.excused_until = self.excused_until.max(until);
+    }
+    /// The peer is to take a message of so many bytes.
+    pub(super) fn excuse_for(&mut self, now: Micros, bytes: usize) {
+        self.excuse(now + time_for(bytes));
+    }
+}

@@ -1,0 +1,80 @@
+//! Whether the disk hangs for journals. A slow disk does not: the limit follows how long it has taken lately.
+
+use super::contacts::QUIET;
+use crate::base::Micros;
+
+/// However slow a disk has been, it hangs after so long.
+const LIMIT_MAX: Micros = Micros::from_secs(5);
+
+/// What a request waits for. Each goes on by itself, so progress of one says nothing of another.
+#[derive(Debug, Clone, Copy)]
+pub enum DiskWait {
+    Write,
+    Sync,
+    Read,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Stalls([Queue; 3]);
+
+#[derive(Debug, Clone, Default)]
+struct Queue {
+    count: u32,
+    /// When the first wait began, or the last one ended.
+    since: Micros,
+    /// The last times between two ends, newest first.
+    recent: [Micros; 8],
+}
+
+impl Stalls {
+    /// So many waits begin.
+    #[inline]
+    pub fn begin(&mut self, wait: DiskWait, count: u32, now: Micros) {
+        let queue = &mut self.0[wait as usize];
+        if queue.count == 0 {
+            queue.since = queue.since.max(now);
+        }
+        queue.count += count;
+    }
+    /// One ends.
+    #[inline]
+    pub fn end(&mut self, wait: DiskWait, now: Micros) {
+        let queue = &mut self.0[wait as usize];
+        queue.count -= 1;
+        if queue.since < now {
+            queue.recent.rotate_right(1);
+            (queue.recent[0], queue.since) = (now - queue.since, now);
+        }
+    }
+    /// No time before then counts.
+    pub fn excuse_until(&mut self, until: Micros) {
+        self.0.iter_mut().for_each(|queue| queue.since = queue.since.max(until));
+    }
+    #[inline]
+    pub fn hangs(&self, now: Micros) -> bool {
+        let limit =
+            |queue: &Queue| QUIET + Micros(4 * queue.recent.iter().max().map_or(0, |slowest| slowest.0));
+        self.0.iter().any(|queue| {
+            queue.count > 0 && queue.since + QUIET < now && queue.since + limit(queue).min(LIMIT_MAX) < now
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_that_has_been_slow_has_longer() {
+        let (mut stalls, ms) = (Stalls::default(), Micros::from_millis);
+        stalls.begin(DiskWait::Sync, 2, ms(1_000));
+        assert_eq!([1_200, 1_201].map(|now| stalls.hangs(ms(now))), [false, true]);
+        stalls.end(DiskWait::Sync, ms(1_300));
+        assert_eq!([2_700, 2_701].map(|now| stalls.hangs(ms(now))), [false, true]);
+        stalls.begin(DiskWait::Write, 1, ms(2_800));
+        stalls.end(DiskWait::Write, ms(2_801));
+        assert!(stalls.hangs(ms(2_802)), "a write that ends says nothing of a sync");
+        stalls.end(DiskWait::Sync, ms(3_000));
+        assert!(!stalls.hangs(ms(60_000)));
+    }
+}

@@ -1,0 +1,264 @@
+//! Where the client is: gathers the transactions for a journal into requests, and ends those whose time is over.
+//!
+//! A journal has one request under way from here; what arrives meanwhile becomes the next one. Clients of a busy journal come back right
+//! after their answer. So after a large request the next one waits a moment for them: otherwise the first to come back would get a step of
+//! its own, and the others would wait for its end.
+//!
+//! The request time counts silence, not work. It begins again for the whole line with each answer, and whenever a proposer that has had
+//! the request for a while is heard.
+
+use super::asking::Request;
+use super::{Journals, PART, Running};
+use crate::base::trace::{Ended, Verb};
+use crate::base::{Bug, MemberId, Micros};
+use crate::data::calls::ReplyKind;
+use crate::data::client::{Client, Refusal, RequestId, Requester};
+use crate::data::context::Context;
+use crate::data::store::JournalId;
+use crate::message::OpId;
+use crate::value::{REQUEST_BYTES_MAX, Transaction};
+use alloc::{collections::VecDeque, vec::Vec};
+
+/// Most transactions of one request, and their bytes unless it has only one.
+const TRANSACTIONS_MAX: usize = 1_000;
+const GATHERED_BYTES_MAX: u64 = 1 << 20;
+/// After a request with so many transactions the journal counts as busy.
+const BUSY_COUNT: usize = 8;
+/// The longest that the next request of a busy journal waits for more.
+const GATHER_MAX: Micros = Micros::from_millis(1);
+
+/// The longest that work renews a request, if a transaction has that budget.
+pub(super) fn wait_max(transaction_time: Micros) -> Micros {
+    Micros(6 * transaction_time.0).max(Micros::from_secs(30))
+}
+
+/// A client that waits.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Caller {
+    pub client: RequestId,
+    pub reply_kind: ReplyKind,
+    pub came: Micros,
+    pub deadline: Micros,
+    /// Its request time.
+    patience: Micros,
+    /// It has hung up.
+    pub is_gone: bool,
+}
+
+/// A transaction of a client.
+#[derive(Debug, Clone)]
+pub(super) struct Asked {
+    pub caller: Caller,
+    pub transaction: Transaction,
+}
+
+/// The transactions of this node for one journal.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Line {
+    /// Of the request, or of the wait for the next one; 0 while there is nothing.
+    pub op: OpId,
+    /// The earliest deadline for which that has a timer.
+    armed: Option<Micros>,
+    waiting: VecDeque<Asked>,
+    pub request: Option<Request>,
+    /// During a pause: with so many transactions it is over.
+    pub expected: usize,
+    /// A proposer that is at work, and until when it is asked first.
+    pub named: Option<(MemberId, Micros)>,
+    /// The last sign of work.
+    pub renewed_at: Micros,
+}
+
+impl Caller {
+    #[inline]
+    pub fn new(cx: &Context, client: Client, reply_kind: ReplyKind) -> Caller {
+        let (came, deadline) = (cx.now().mono, client.deadline);
+        Caller {
+            client: client.id,
+            reply_kind,
+            came,
+            deadline,
+            patience: deadline - came,
+            is_gone: client.since.is_some(),
+        }
+    }
+    /// Its time begins again at that moment.
+    pub fn renew(&mut self, cx: &Context, at: Micros) {
+        if self.deadline < at + self.patience && !cx.has_bug(Bug::RequestTimeCountsWork) {
+            let cap = self.came + wait_max(cx.config().transaction_time);
+            self.deadline = self.deadline.max((at + self.patience).min(cap));
+        }
+    }
+}
+
+impl Line {
+    #[inline]
+    pub fn is_idle(&self) -> bool {
+        self.op == 0
+    }
+}
+
+impl Journals {
+    /// A client changes keys, or reads them in a step.
+    pub(super) fn queue(&mut self, cx: &mut Context, id: JournalId, asked: Asked) {
+        if asked.transaction.message_bytes() > REQUEST_BYTES_MAX {
+            return cx.refuse(asked.caller.client, Refusal::StepTooLarge);
+        }
+        let (line, deadline) = (&mut self.live.get_mut(id).line, asked.caller.deadline);
+        line.waiting.push_back(asked);
+        self.waiting_count += 1;
+        if line.op == 0 {
+            line.op = cx.op_id();
+            self.ops.insert(line.op, Running::Line(id));
+        }
+        if line.request.is_none() && line.waiting.len() >= line.expected {
+            self.ask_soon(id);
+        } else if line.armed.is_none_or(|armed| deadline < armed) {
+            line.armed = Some(deadline);
+            cx.arm_deadline(PART, line.op, deadline);
+        }
+    }
+    /// Makes the next request of the transactions that wait.
+    pub(super) fn begin_request(&mut self, cx: &mut Context, id: JournalId) {
+        let line = &mut self.live.get_mut(id).line;
+        if line.op == 0 || line.request.is_some() || line.waiting.len() < line.expected {
+            return;
+        }
+        let (mut transactions, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
+        while let Some(next) = line.waiting.front().map(|asked| asked.transaction.message_bytes())
+            && (callers.is_empty()
+                || (callers.len() < TRANSACTIONS_MAX && bytes + next <= GATHERED_BYTES_MAX))
+            && let Some(Asked { mut caller, transaction }) = line.waiting.pop_front()
+        {
+            if cx.trace.on() {
+                cx.trace_vote(
+                    line.op,
+                    Requester::Client(caller.client),
+                    Verb::Forward,
+                    id.partition,
+                    transaction.key(),
+                );
+            }
+            bytes += next;
+            caller.renew(cx, line.renewed_at);
+            callers.push(Some(caller));
+            transactions.push(transaction);
+        }
+        self.waiting_count -= callers.len();
+        if callers.is_empty() {
+            self.ops.remove(line.op);
+            *line = Line { named: line.named, ..Line::default() };
+            return;
+        }
+        line.expected = 0;
+        line.request = Some(Request::new(cx, transactions, callers, bytes));
+        self.arm_line(cx, id);
+        self.tend_request(cx, id);
+    }
+    fn arm_line(&mut self, cx: &mut Context, id: JournalId) {
+        let line = &mut self.live.get_mut(id).line;
+        let waiting = line.waiting.iter().map(|asked| asked.caller.deadline);
+        line.armed = waiting.chain(line.request.as_ref().and_then(Request::deadline)).min();
+        line.armed.into_iter().for_each(|deadline| cx.arm_deadline(PART, line.op, deadline));
+    }
+    /// The request is over. Those of its transactions from `again` on that a client waits for go first into the next one.
+    pub(super) fn end_request(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        again: usize,
+        ended: Ended,
+    ) -> Option<Request> {
+        let line = &mut self.live.get_mut(id).line;
+        let mut request = line.request.take()?;
+        cx.trace_ended(
+            line.op,
+            ended,
+            if ended == Ended::Done { cx.votes_needed(id.partition) } else { 0 },
+            0,
+        );
+        while request.callers.len() > again {
+            if let Some(caller) = request.callers.pop().flatten() {
+                let transaction = request.transactions[request.callers.len()].clone();
+                line.waiting.push_front(Asked { caller, transaction });
+                self.waiting_count += 1;
+            }
+        }
+        // Late answers and timers of this request meet no operation.
+        self.ops.remove(line.op);
+        let answered = request.callers.len();
+        let is_busy = answered >= BUSY_COUNT && line.waiting.len() < TRANSACTIONS_MAX;
+        if line.waiting.is_empty() && !is_busy {
+            *line = Line { named: line.named, ..Line::default() };
+            return Some(request);
+        }
+        (line.op, line.armed) = (cx.op_id(), None);
+        self.ops.insert(line.op, Running::Line(id));
+        if is_busy {
+            line.expected = (line.waiting.len() + answered - answered / 8).min(TRANSACTIONS_MAX);
+            cx.arm_hedge(PART, line.op, cx.now().mono + GATHER_MAX);
+        } else {
+            self.ask_soon(id);
+        }
+        Some(request)
+    }
+    /// The time of some clients may be over.
+    pub(super) fn expire_line(&mut self, cx: &mut Context, id: JournalId) {
+        let (now, line) = (cx.now().mono, &mut self.live.get_mut(id).line);
+        if line.armed.is_none_or(|armed| now < armed) {
+            return;
+        }
+        line.renew(cx, id);
+        line.waiting.retain_mut(|Asked { caller, .. }| {
+            // A client that has hung up may have written something newer through another node.
+            if !caller.is_gone {
+                caller.renew(cx, line.renewed_at);
+            }
+            if caller.deadline <= now {
+                self.waiting_count -= 1;
+                cx.refuse(
+                    caller.client,
+                    Refusal::TryAgain("the requests for its partition before it took too long"),
+                );
+            }
+            caller.deadline > now
+        });
+        if let Some(request) = line.request.as_mut().filter(|request| request.deadline() <= Some(now)) {
+            let (is_surely_not, refusal) =
+                (request.is_surely_not_done(), request.refusal_at_deadline(cx, id));
+            for (caller, transaction) in request.callers.iter_mut().zip(request.transactions.iter()) {
+                if let Some(caller) = caller.take_if(|caller| caller.deadline <= now) {
+                    cx.refuse(caller.client, about(transaction, refusal.clone()));
+                }
+            }
+            // What a client was told is not done, no owner may get later.
+            if is_surely_not || request.deadline().is_none() {
+                self.end_request(cx, id, 0, if is_surely_not { Ended::NotDone } else { Ended::Unknown });
+            }
+        }
+        self.arm_line(cx, id);
+    }
+    /// The client of these requests is gone. They are carried out all the same, unless they are long and have to wait.
+    pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
+        let line_of =
+            |(_, running): (OpId, &Running)| if let Running::Line(id) = running { Some(*id) } else { None };
+        for id in self.ops.iter().filter_map(line_of) {
+            let Line { waiting, request, .. } = &mut self.live.get_mut(id).line;
+            let asked = request.iter_mut().flat_map(|request| request.callers.iter_mut().flatten());
+            for caller in asked.chain(waiting.iter_mut().map(|asked| &mut asked.caller)) {
+                caller.is_gone |= (first..=last).contains(&caller.client);
+            }
+        }
+    }
+}
+
+/// A refusal in words that fit the transaction: of one that changes nothing there is no doubt.
+pub(super) fn about(transaction: &Transaction, refusal: Refusal) -> Refusal {
+    match refusal {
+        Refusal::InDoubt { acks: answered, needed } if !transaction.may_write() => {
+            Refusal::NoQuorum { answered, needed }
+        }
+        Refusal::PartlyStored { full, .. } if !transaction.may_write() => Refusal::DiskFull(full),
+        refusal => refusal,
+    }
+}

@@ -1,0 +1,128 @@
+//! The applied records of a journal, as a transaction reads them: on the shard's own thread, or from a job.
+
+use crate::base::BTreeMap;
+use crate::data::context::Context;
+use crate::data::io::Tables;
+use crate::data::store::JournalId;
+use crate::lsm;
+use crate::value::{Entries, Position, Records, Span, Stop};
+use bytes::Bytes;
+
+/// The caches may not take a record of this size, and reading it again would cost more than a command.
+const LARGE_BYTES: usize = 16 << 10;
+/// Most bytes of such records that are kept beside the caches: two of the largest.
+const KEPT_BYTES_MAX: usize = 33 << 20;
+/// What a read of tables costs, in units of the budget.
+const READ_UNITS: u64 = 1_000;
+
+/// The way to a shard's state.
+pub(super) trait Access {
+    /// Whether the shard goes on between two pieces of work.
+    const IS_JOB: bool;
+    /// Does a short piece of work. It fails if the journal's records have changed since the transaction began.
+    fn with<T>(&mut self, work: impl FnOnce(&mut Context) -> T) -> Result<T, Stop>;
+}
+
+impl Access for &mut Context {
+    const IS_JOB: bool = false;
+    #[inline]
+    fn with<T>(&mut self, work: impl FnOnce(&mut Context) -> T) -> Result<T, Stop> {
+        Ok(work(self))
+    }
+}
+
+/// The tables, for commands that run one after the other while their journal does not change.
+pub(super) struct Disk<'a> {
+    tables: &'a mut dyn Tables,
+    /// Large records that were read, by their record keys. So many commands on one key read it once.
+    kept: BTreeMap<Bytes, Bytes>,
+    kept_bytes: usize,
+}
+
+impl<'a> Disk<'a> {
+    pub fn new(tables: &'a mut dyn Tables) -> Disk<'a> {
+        Disk { tables, kept: BTreeMap::new(), kept_bytes: 0 }
+    }
+    fn keep(&mut self, record_key: &[u8], record: &Bytes) {
+        if self.kept_bytes + record.len() > KEPT_BYTES_MAX {
+            (self.kept, self.kept_bytes) = Default::default();
+        }
+        self.kept.insert(Bytes::copy_from_slice(record_key), record.clone());
+        self.kept_bytes += record.len();
+    }
+}
+
+/// See the module. Tables are read outside [`Access::with`].
+pub(super) struct Source<'a, 't, A> {
+    shard: A,
+    id: JournalId,
+    disk: Option<&'a mut Disk<'t>>,
+    units: u64,
+}
+
+impl<'a, 't, A: Access> Source<'a, 't, A> {
+    /// Without `disk` it has only what is in memory.
+    #[inline]
+    pub fn new(shard: A, id: JournalId, disk: Option<&'a mut Disk<'t>>) -> Source<'a, 't, A> {
+        Source { shard, id, disk, units: 0 }
+    }
+    fn unreadable(&mut self, error: lsm::Error) -> Stop {
+        self.shard.with(|cx| cx.store.on_unreadable(&mut cx.out, error)).err().unwrap_or(Stop::Unreadable)
+    }
+}
+
+impl<A: Access> Records for Source<'_, '_, A> {
+    fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
+        loop {
+            let miss = match self.shard.with(|cx| cx.store.record(self.id, record_key))? {
+                Ok(found) => return Ok(found),
+                Err(miss) => miss,
+            };
+            let (disk, read) = self.disk.as_deref_mut().zip(miss.into_read()).ok_or(Stop::NotInMemory)?;
+            if let Some(record) = disk.kept.get(record_key) {
+                return Ok(Some(record.clone()));
+            }
+            self.units += READ_UNITS;
+            let found = match disk.tables.read(&read).result {
+                Ok(found) => found,
+                // A compaction has replaced its tables. Only a job can wait until the shard has heard of that.
+                Err(lsm::Error::Superseded) if A::IS_JOB => continue,
+                Err(lsm::Error::Superseded) => return Err(Stop::TooLong),
+                Err(error) => return Err(self.unreadable(error)),
+            };
+            found
+                .iter()
+                .filter(|it| it.len() >= LARGE_BYTES)
+                .for_each(|record| disk.keep(record_key, record));
+            self.shard.with(|cx| {
+                cx.counters.reads_in_place += u64::from(!A::IS_JOB);
+                found.iter().for_each(|record| cx.store.remember(&read, record));
+            })?;
+            return Ok(found);
+        }
+    }
+    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+        let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
+        let Some(scan) = self.shard.with(|cx| cx.store.begin_scan(self.id, span, reverse, limit))? else {
+            *span = Span::default();
+            return Ok(Entries::new());
+        };
+        let entries;
+        (entries, *span) = match disk.tables.scan(&scan.scan) {
+            Ok(page) => self.shard.with(|cx| cx.store.end_scan(scan, page))?,
+            Err(lsm::Error::Superseded) if A::IS_JOB => return Ok(Entries::new()),
+            Err(lsm::Error::Superseded) => return Err(Stop::TooLong),
+            Err(error) => return Err(self.unreadable(error)),
+        };
+        Ok(entries)
+    }
+    fn may_be_deleted(&mut self, hash: u32, since: Position) -> Result<bool, Stop> {
+        let (may_be, count) = self.shard.with(|cx| cx.store.may_be_deleted(self.id, hash, since))?;
+        self.units += count as u64 / 64;
+        Ok(may_be)
+    }
+    #[inline]
+    fn take_units(&mut self) -> u64 {
+        core::mem::take(&mut self.units)
+    }
+}
