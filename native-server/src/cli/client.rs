@@ -15,7 +15,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 /// No answer takes longer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Longest answer: a status of many partitions, a value.
-const ANSWER_BYTES_MAX: u64 = 128 << 20;
+const ANSWER_BYTES_MAX: u64 = 192 << 20;
 
 /// A page that may be tried again is, this often.
 const TRIES: u32 = 8;

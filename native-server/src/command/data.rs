@@ -7,10 +7,10 @@ use super::answer::{Answer, SiblingsOf};
 use super::arguments::{CommandError, err};
 use super::node::NodeFacts;
 use super::plan::Plan;
-use super::scope::{KEY_COUNT_MAX, Scope, needs_strong};
+use super::scope::{Scope, needs_strong};
 use super::session::Session;
 use super::table::Spec;
-use super::task::{Blocking, KeyByKey, OneStep, Rename, Task, TaskKind};
+use super::task::{Blocking, Fallback, KeyByKey, OneStep, Rename, Task, TaskKind};
 use crate::resp::Args;
 use bytes::Bytes;
 use kvorum_core::data::Op;
@@ -61,23 +61,16 @@ pub fn plan(
         }
         _ if scope == Scope::Nothing => available(call, key.unwrap_or_default(), session, now_ms),
         None => check_arguments(&call, session, now_ms).and(Err(err("syntax error"))),
-        _ if key_count == 1 && waiting.is_none() && !call.takes_many() => {
-            let is_read = call.effect == Effect::Reads;
-            let mut transaction = Box::new(Transaction::of([Command::Call(call)]));
-            if is_read {
-                transaction.answer_bytes_max = READ_ANSWER_BYTES;
-            }
-            Ok(Plan::Ask { op: Op::Run(transaction), answer: Answer::Response })
-        }
+        _ if key_count == 1 && waiting.is_none() && !call.takes_many() => Ok(of_one_key(call)),
         _ => {
             let checked = scope.check(call.keys().map(|key| &key[..]));
             if call.definition.is_basic && (checked.is_err() || call.definition.split.is_some()) {
                 check_arguments(&call, session, now_ms)?;
             }
-            let (is_one_step, parts) = (checked.is_ok(), in_parts(&call, true));
+            let is_one_step = checked.is_ok();
             let waiting = waiting.map(|it| if may_wait { it } else { it.at_once() });
-            Ok(Plan::Run(match (waiting, parts) {
-                (Some(waiting), _) if waiting.timeout_ms != Some(0) || !is_one_step => {
+            Ok(Plan::Run(match waiting {
+                Some(waiting) if waiting.timeout_ms != Some(0) || !is_one_step => {
                     // Only a pop can go through its keys one at a time.
                     if call.effect != Effect::Takes || waiting.key_count < key_count {
                         checked?;
@@ -85,11 +78,41 @@ pub fn plan(
                     let blocking = Blocking::new(call, waiting, is_one_step, session, node)?;
                     Task::boxed(TaskKind::Blocking(Box::new(blocking)))
                 }
-                (_, Some(parts)) if is_one_step && key_count <= KEY_COUNT_MAX => step_of(call).or_else(parts),
-                (_, Some(parts)) => parts,
-                _ => checked.map(|()| step_of(call))?,
+                _ if is_one_step => step_or_parts(call),
+                _ => in_parts(&call, true).map_or_else(|| checked.map(|()| step_of(call)), Ok)?,
             }))
         }
+    }
+}
+
+/// [`plan`] for a basic command of a strong keyspace, whose arguments are right and whose keys can change in one step.
+pub fn plan_basic(call: Arc<Call>) -> Plan {
+    match call.key().cloned() {
+        Some(key) if call.definition.name == "get" => {
+            Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Value }
+        }
+        _ if call.keys().len() == 1 => of_one_key(call),
+        _ => Plan::Run(step_or_parts(call)),
+    }
+}
+
+#[inline]
+fn of_one_key(call: Arc<Call>) -> Plan {
+    let is_read = call.effect == Effect::Reads;
+    let mut transaction = Box::new(Transaction::of([Command::Call(call)]));
+    if is_read {
+        transaction.answer_bytes_max = READ_ANSWER_BYTES;
+    }
+    Plan::Ask { op: Op::Run(transaction), answer: Answer::Response }
+}
+
+/// One step, and key by key if that is too large or too long and the command allows it.
+fn step_or_parts(call: Arc<Call>) -> Box<Task> {
+    let step = step_of(call.clone());
+    if call.definition.split.is_some() {
+        step.or_else(Fallback::new(move || in_parts(&call, true)))
+    } else {
+        step
     }
 }
 

@@ -5,9 +5,6 @@ use super::node::NodeFacts;
 use super::session::Session;
 use kvorum_core::ring::{Keyspace, Mode, slot_of};
 
-/// A command or a `MULTI` that names more keys runs key by key, if it can.
-pub const KEY_COUNT_MAX: usize = 10_000;
-
 const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
  /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes";
 

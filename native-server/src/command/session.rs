@@ -3,7 +3,7 @@
 
 mod queue;
 
-pub use queue::{COMMAND_BYTES, QUEUE_BYTES_MAX, Queue, Queued, Watched};
+pub use queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
 
 use super::client::ClientInfo;
 use crate::access::{Access, DEFAULT, Login};

@@ -51,8 +51,22 @@ pub struct Task {
     refusal: Option<Refusal>,
     /// Memory of the keys that `SCAN` or `KEYS` has found.
     listed_bytes: usize,
-    /// Takes its place if it is more than a step can hold.
-    fallback: Option<Box<Task>>,
+    fallback: Option<Fallback>,
+}
+
+/// Makes the task that takes the place of a step that is too large or too long.
+pub(super) struct Fallback(Box<dyn FnOnce() -> Option<Box<Task>> + Send>);
+
+impl Fallback {
+    pub(super) fn new(make: impl FnOnce() -> Option<Box<Task>> + Send + 'static) -> Fallback {
+        Fallback(Box::new(make))
+    }
+}
+
+impl std::fmt::Debug for Fallback {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Fallback")
+    }
 }
 
 /// What is done.
@@ -153,8 +167,8 @@ impl Task {
     pub(super) fn of_step(step: OneStep) -> Box<Task> {
         Task::boxed(TaskKind::Step(Box::new(step)))
     }
-    /// The same, with what is done instead if it is more than a step can hold.
-    pub(super) fn or_else(mut self: Box<Task>, fallback: Box<Task>) -> Box<Task> {
+    /// The same, with what is done instead if it is refused for a limit.
+    pub(super) fn or_else(mut self: Box<Task>, fallback: Fallback) -> Box<Task> {
         self.fallback = Some(fallback);
         self
     }
@@ -359,7 +373,9 @@ impl Task {
         }
         if let TaskKind::Step(step) = &mut self.kind {
             let Err(refusal) = step.on_reply(reply, moment) else { return };
-            return match self.fallback.take_if(|_| refusal == Refusal::StepTooLarge) {
+            let fallback =
+                self.fallback.take_if(|_| matches!(refusal, Refusal::StepTooLarge | Refusal::TooLong(_)));
+            return match fallback.and_then(|fallback| fallback.0()) {
                 Some(fallback) => *self = Task { keyspace: self.keyspace, ..*fallback },
                 None => self.refuse(refusal),
             };

@@ -4,21 +4,23 @@
 //! `EXEC`.
 //!
 //! If all keys are of one slot of a strong keyspace, all commands are one step, and `WATCH` makes that depend on nothing having changed.
-//! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order.
+//! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order. That is also the way of
+//! unwatched basic commands that turn out to be too large or too long for a step. Scripts and collections are refused then.
 
 use super::answer::Answer;
 use super::arguments::{CommandError, err, is};
 use super::node::NodeFacts;
 use super::plan::Plan;
-use super::scope::{KEY_COUNT_MAX, Scope};
-use super::session::{COMMAND_BYTES, QUEUE_BYTES_MAX, Queue, Queued, Session, Watched};
+use super::scope::Scope;
+use super::session::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Session, Watched};
 use super::table::{Spec, Verb, find};
-use super::task::{Batch, OneStep, Part, Shape, Step, Task, TaskKind};
+use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
 use super::{data, route};
-use crate::resp::{Args, OwnedArgs, Replies};
+use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::Op;
-use kvorum_core::value::{Call, Command};
+use kvorum_core::value::{Call, Command, Packed};
 use std::sync::Arc;
 
 /// Most bytes that a client may watch: its keys, each with [`COMMAND_BYTES`].
@@ -156,6 +158,8 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
 /// A queued command at `EXEC`.
 enum Due {
     Call(Arc<Call>),
+    /// What is known of them, and their bytes.
+    Calls(Box<Calls>, Packed),
     Planned(Step),
 }
 
@@ -168,6 +172,11 @@ impl Due {
     ) -> Result<Due, CommandError> {
         let command = match queued {
             Queued::Call(call) => return Ok(Due::Call(call)),
+            Queued::Calls(mut calls) => {
+                let packed =
+                    Packed { key: calls.keys[0].clone(), bytes: std::mem::take(&mut calls.bytes).into() };
+                return Ok(Due::Calls(calls, packed));
+            }
             Queued::Encoded(encoded) => return Ok(Due::Planned(Step::Encoded(encoded))),
             Queued::Command(command) => command,
         };
@@ -175,13 +184,22 @@ impl Due {
         let out = &mut Replies::new(&mut encoded, session.protocol);
         let spec = route::admit(find(args.get(0)), args, session, node);
         let plan = spec.and_then(|spec| route::plan(spec, args, session, node, now_ms, out));
-        step_of(plan, encoded, session).map(Due::Planned)
+        step_of(plan, encoded, session.keyspace).map(Due::Planned)
     }
     /// `None` if it is about all keys.
     fn keys(&self) -> Option<Vec<&[u8]>> {
         match self {
             Due::Call(call) => Some(call.keys().map(|key| &key[..]).collect()),
+            Due::Calls(calls, _) => Some(calls.keys.iter().map(|key| &key[..]).collect()),
             Due::Planned(step) => step.keys(),
+        }
+    }
+    /// Whether it may run by itself when the step is refused.
+    fn is_basic(&self) -> bool {
+        match self {
+            Due::Call(call) => call.definition.is_basic,
+            Due::Calls(calls, _) => calls.are_basic,
+            Due::Planned(_) => !self.asks(),
         }
     }
     fn asks(&self) -> bool {
@@ -193,7 +211,7 @@ impl Due {
 fn step_of(
     plan: Result<Plan, CommandError>,
     encoded: Vec<u8>,
-    session: &Session,
+    keyspace: KeyspaceId,
 ) -> Result<Step, CommandError> {
     // Its script was flushed since, for example.
     let refused = |CommandError { code, message }| {
@@ -207,7 +225,7 @@ fn step_of(
         Plan::Run(task) => task,
         _ => return Ok(Step::Encoded(encoded)),
     };
-    task.set_keyspace(session.keyspace);
+    task.set_keyspace(keyspace);
     Ok(task.publication().cloned().map_or(Step::Run(task), Step::Publish))
 }
 
@@ -232,6 +250,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         commands.push(due);
     }
     let scope = Scope::of(session, node);
+    let of_client = (session.keyspace, session.protocol, scope);
     let Some((calls, parts)) = as_one_step(&commands, &watched, scope) else {
         if !watched.is_empty() {
             return Err(abort("after WATCH all commands must name keys of the watched keys' slot"));
@@ -242,30 +261,39 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
                 "a command about all keys, such as DBSIZE or FLUSHDB, cannot be part of a step: send it by itself",
             ));
         }
-        return batch_of(commands, session, node, now_ms).map(Plan::Run);
+        return batch_of(commands, of_client, &|call| data::plan(call, false, session, node, now_ms))
+            .map(Plan::Run);
     };
-    // Earlier versions did transactions on strings key by key, at any size.
+    // Released versions did transactions on several strings key by key, at any size.
     let first = calls.iter().find_map(Command::key);
-    let may_split = watched.is_empty()
-        && calls.iter().flat_map(Command::keys).any(|key| Some(key) != first)
-        && calls.iter().filter_map(Command::call).all(|call| call.definition.is_basic);
+    let has_other_key =
+        |command: &Command| command.call().is_none() || command.keys().any(|key| Some(key) != first);
+    let may_split =
+        watched.is_empty() && commands.iter().all(Due::is_basic) && calls.iter().any(has_other_key);
     let step = Task::of_step(OneStep::new(calls, watched, Shape::Exec(parts)));
-    Ok(Plan::Run(if may_split { step.or_else(batch_of(commands, session, node, now_ms)?) } else { step }))
+    let in_parts = move || batch_of(commands, of_client, &|call| Ok(data::plan_basic(call))).ok();
+    Ok(Plan::Run(if may_split { step.or_else(Fallback::new(in_parts)) } else { step }))
 }
 
 /// Runs each command by itself.
 fn batch_of(
     commands: Vec<Due>,
-    session: &Session,
-    node: &dyn NodeFacts,
-    now_ms: u64,
+    (keyspace, protocol, scope): (KeyspaceId, Protocol, Scope),
+    plan: &dyn Fn(Arc<Call>) -> Result<Plan, CommandError>,
 ) -> Result<Box<Task>, CommandError> {
-    let step = |due| match due {
-        Due::Call(call) => step_of(data::plan(call, false, session, node, now_ms), Vec::new(), session),
-        Due::Planned(step) => Ok(step),
-    };
-    let steps = commands.into_iter().map(step).collect::<Result<_, _>>()?;
-    Ok(Task::boxed(TaskKind::Batch(Box::new(Batch::new(steps, session.protocol)))))
+    let mut steps = Vec::new();
+    for due in commands {
+        match due {
+            Due::Call(call) => steps.push(step_of(plan(call), Vec::new(), keyspace)?),
+            Due::Calls(_, packed) => {
+                for call in packed.calls().map_while(Result::ok) {
+                    steps.push(step_of(plan(Arc::new(call)), Vec::new(), keyspace)?);
+                }
+            }
+            Due::Planned(step) => steps.push(step),
+        }
+    }
+    Ok(Task::boxed(TaskKind::Batch(Box::new(Batch::new(steps, protocol, scope == Scope::Keyspace)))))
 }
 
 /// The commands of the step and the parts of its answer, if they can be one step.
@@ -275,17 +303,17 @@ fn as_one_step(commands: &[Due], watched: &[Watched], scope: Scope) -> Option<(V
         keys.extend(due.keys()?);
     }
     let has_place = !keys.is_empty() || (scope == Scope::Keyspace && commands.iter().any(Due::asks));
-    if !has_place
-        || (watched.is_empty() && keys.len() > KEY_COUNT_MAX)
-        || scope.check(keys.into_iter()).is_err()
-    {
+    if !has_place || scope.check(keys.into_iter()).is_err() {
         return None;
     }
     let (mut calls, mut parts) = (Vec::new(), Vec::new());
     for due in commands {
         let (call, part) = match due {
-            Due::Call(call) => (Some(Command::Call(call.clone())), Part::Response),
-            Due::Planned(Step::Run(script)) => (Some(script.only_command()?.clone()), Part::Response),
+            Due::Call(call) => (Some(Command::Call(call.clone())), Part::Responses(1)),
+            Due::Calls(calls, packed) => {
+                (Some(Command::Packed(Box::new(packed.clone()))), Part::Responses(calls.count))
+            }
+            Due::Planned(Step::Run(script)) => (Some(script.only_command()?.clone()), Part::Responses(1)),
             Due::Planned(Step::Encoded(encoded)) => (None, Part::Encoded(encoded.clone())),
             Due::Planned(Step::Publish(publication)) => (None, Part::Publish(publication.clone())),
             Due::Planned(_) => return None,

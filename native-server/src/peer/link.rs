@@ -223,27 +223,24 @@ impl Link {
     }
     /// Queues a message; false when there is no room.
     pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage) -> bool {
-        // The parts of one answer come all at once.
-        if !self.make_room(now, message.earlier_part_bytes()) {
+        if !self.make_room(now) {
             return false;
         }
         Frame::encode(&mut self.out, id, |bytes| message.encode(bytes));
         true
     }
-    /// Whether the queue takes more, if `spared_bytes` of it do not count.
+    /// Whether the queue takes more.
     #[inline]
-    fn make_room(&mut self, now: Micros, spared_bytes: usize) -> bool {
+    fn make_room(&mut self, now: Micros) -> bool {
         let queued = self.out.len() - self.out_at;
         if queued == 0 {
             self.progress_at = now;
         }
-        queued
-            <= spared_bytes
-                + if self.is_up() || self.is_renewing { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
+        queued <= if self.is_up() || self.is_renewing { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
     }
     /// Queues the frame of a broadcast; false when it is dropped.
     pub fn push_broadcast(&mut self, now: Micros, frame: &[u8]) -> bool {
-        if (self.is_up() && !self.is_to_member()) || !self.make_room(now, 0) {
+        if (self.is_up() && !self.is_to_member()) || !self.make_room(now) {
             self.broadcasts.on_dropped(now);
             return false;
         }
@@ -580,7 +577,7 @@ impl Link {
     }
     /// Writes what the socket takes.
     pub fn flush(&mut self, now: Micros) -> Change {
-        if self.broadcasts.has_gap() && self.make_room(now, 0) {
+        if self.broadcasts.has_gap() && self.make_room(now) {
             self.report_gap(now, self.out.len());
         }
         self.close_if_outdated(now);

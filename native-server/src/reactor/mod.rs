@@ -15,8 +15,8 @@
 //! | `control_driver` | the control plane, on thread 0 | no |
 //!
 //! All parts get a `context`, whose outbox takes what they have for each other. `shared` is what all threads see, and
-//! `mailbox` is how other threads reach a data thread. `disk_workers` has the threads that write a shard's files, and
-//! `readers` those that read tables.
+//! `mailbox` is how other threads reach a data thread. `disk_workers` has the threads that write a shard's files,
+//! `readers` those that read tables, and `workers` those that run long transactions.
 
 mod context;
 mod thread;
@@ -30,11 +30,13 @@ mod shards;
 mod tasks;
 
 mod disk_workers;
+mod in_place;
 mod mailbox;
 mod readers;
 mod scheduling;
 mod shared;
 mod shared_shard;
+mod workers;
 
 mod disconnect;
 mod ids;

@@ -6,11 +6,13 @@
 
 use super::context::Context;
 use super::ids::{Waiter, thread_of, waiter_of};
+use super::in_place::InPlace;
 use super::mailbox::Mail;
 use super::readers::{Query, Read};
 use super::shared_shard::{ShardDriver, ShardMail, SharedShard};
 use super::transit::COUNTED_BYTES;
-use crate::command::{Lua, reply_bytes};
+use super::workers::{Job, Workers};
+use crate::command::reply_bytes;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
     Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
@@ -78,7 +80,7 @@ impl Shards {
             }) {
                 let mut turn = ShardTurn { shards: self, cx, outputs };
                 turn.feed(index, shard, &mut driver);
-                turn.perform(&mut driver);
+                turn.perform(index, &mut driver);
                 publish(cx, index, shard, &mut driver);
                 drop(driver);
                 if !shard.needs_owner() {
@@ -112,6 +114,7 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
     /// Gives a shard its inbox, what this thread has for it, and its timer.
     fn feed(&mut self, index: usize, shard: &SharedShard, driver: &mut ShardDriver) {
         let (now, mut mail) = (self.cx.now, std::mem::take(&mut self.shards.spare_mail));
+        driver.shard.set_transaction_time(self.cx.shared.settings.tuning.transaction_time());
         shard.take(&mut mail);
         self.feed_mail(driver, &mut mail);
         self.shards.spare_mail = mail;
@@ -200,10 +203,8 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
     }
 
     /// Performs all outputs of a shard.
-    fn perform(&mut self, driver: &mut ShardDriver) {
-        let (now, access) = (self.cx.now, &self.cx.shared.settings.access);
-        let users = |name: &[u8]| access.user(name);
-        let mut lua = Lua { users: &users, channels: &self.cx.shared.settings.channels };
+    fn perform(&mut self, index: usize, driver: &mut ShardDriver) {
+        let (now, mut in_place) = (self.cx.now, None);
         loop {
             self.send_ready(driver);
             let Some(output) = driver.shard.poll() else { break };
@@ -227,7 +228,13 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                         self.cx.shared.is_damaged.store(true, Ordering::Relaxed);
                     }
                 }
-                Output::MakeSteps => driver.shard.make_steps(now, &mut &*driver.tables, &mut lua),
+                Output::MakeSteps => {
+                    let in_place = in_place.get_or_insert_with(InPlace::start);
+                    in_place.make_steps(self.cx.shared, now, &mut driver.shard, &driver.tables);
+                }
+                Output::Job(job) => {
+                    Workers::submit(self.cx.shared, Job::Step(index, job, driver.tables.clone()))
+                }
                 Output::LogSync(sync) => driver.workers.sync(sync),
                 Output::Work { id, work: Work::Job(job) } => driver.workers.run(id, job),
                 Output::Work { id, work: Work::Keep(write) } => driver.workers.keep(id, write),

@@ -2,6 +2,7 @@
 //! the list of clients, and whether the node is stopping.
 
 use super::transit::Transit;
+use super::workers::Workers;
 use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, SharedShard, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, HotKeys, NodeSettings, specs};
@@ -86,6 +87,8 @@ pub struct Shared {
     pub mailboxes: Vec<Mailbox>,
     /// One for each data thread, by its number.
     pub counters: Vec<ThreadCounters>,
+    /// For long transactions.
+    pub workers: Workers,
     /// A sample of the commands of all data threads.
     pub hot_keys: HotKeys,
     /// Where the other members were last heard from.
@@ -151,6 +154,7 @@ impl Shared {
             shards: OnceLock::new(),
             mailboxes,
             counters,
+            workers: Workers::default(),
             hot_keys: HotKeys::default(),
             admin_calls,
             transit: Transit::default(),

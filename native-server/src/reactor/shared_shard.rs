@@ -1,5 +1,5 @@
 //! A shard that all data threads can use. Its machine lies behind a lock, with all that it is driven with, and the thread
-//! that holds the lock drives it. No thread waits for the lock: if it is taken, requests go into the shard's inbox.
+//! that holds the lock drives it. No data thread waits for the lock: if it is taken, requests go into the shard's inbox.
 
 use super::notices::ShardNotices;
 use super::{DiskWorkers, Readers, ShardTables};
@@ -91,6 +91,10 @@ impl SharedShard {
             Err(TryLockError::Poisoned(_)) => std::process::abort(),
             Err(TryLockError::WouldBlock) => None,
         }
+    }
+    /// The driver, for a thread that may wait, and does not drive the shard.
+    pub fn lock(&self) -> MutexGuard<'_, ShardDriver> {
+        self.driver.lock().unwrap_or_else(|_| std::process::abort())
     }
     /// Leaves something for the thread that drives next. Whoever leaves mail must then try to lock the shard, or wake the
     /// owner: a thread looks at the inbox after it has let go of the lock, so between them they cannot miss it.

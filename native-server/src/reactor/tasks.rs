@@ -12,11 +12,12 @@ use super::clients::Clients;
 use super::connection::{Connection, Effect};
 use super::context::{Context, TaskEvent, TaskOrigin};
 use super::disconnect::Disconnect;
-use super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, next_generation};
+use super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, next_generation, pack};
 use super::mailbox::Calls;
 use super::read_turns::{ReadSize, Reader};
 use super::transit::is_repeatable;
 use super::work_list::WorkList;
+use super::workers::{Job, Workers};
 use crate::command::{Interruption, Task, reply_bytes};
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::{Op, Refusal, Reply};
@@ -25,6 +26,7 @@ use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// The work that all tasks of a thread may request in one turn, in keys looked at. It takes a few milliseconds.
@@ -67,6 +69,8 @@ struct Entry {
     requests: TaskRequests,
     /// Shards were told that nobody waits for the requests of this generation.
     is_hung_up: bool,
+    /// Tells a worker that its client has hung up.
+    is_abandoned: Option<Arc<AtomicBool>>,
     /// It has written while shards were behind, and neither goes on nor ends before then.
     throttled_until: Option<Micros>,
 }
@@ -157,6 +161,7 @@ impl Tasks {
             request_count: 0,
             requests: TaskRequests::default(),
             is_hung_up: false,
+            is_abandoned: None,
             throttled_until: None,
         });
         self.pull(cx, clients, place as u32);
@@ -195,6 +200,7 @@ impl Tasks {
                 && *connection == client
             {
                 cx.hang_up(entry.waiter(place as u32, 0), entry.waiter(place as u32, NUMBER_MAX));
+                entry.is_abandoned.get_or_insert_default().store(true, Ordering::Relaxed);
                 if task.respects_newer() {
                     entry.origin.disconnect = Some(disconnect.clone());
                     entry.is_hung_up = true;
@@ -339,6 +345,7 @@ impl Entry {
             if is_script_due && turn.script_time >= TURN_SCRIPT_TIME_MAX {
                 return Stop::ScriptYields;
             }
+            let job = self.running.task().filter(|_| is_script_due).and_then(|task| task.job());
             let script_began = is_script_due.then(Instant::now);
             let next = self.running.pull();
             turn.script_time += script_began.map_or(Duration::ZERO, |began| began.elapsed());
@@ -365,7 +372,17 @@ impl Entry {
                 self.throttled_until = cx.throttled.book(cx.shared, cx.now.mono, Reader::Task(place), &op);
             }
             let index = self.requests.add(number, keyspace, &op);
-            if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
+            if let Some(job) = job {
+                let (id, is_abandoned) = (
+                    pack(cx.thread, self.waiter(place, index)),
+                    self.is_abandoned.get_or_insert_default().clone(),
+                );
+                is_abandoned.fetch_or(self.origin.disconnect.is_some(), Ordering::Relaxed);
+                Workers::submit(
+                    cx.shared,
+                    Job::Local { job: Box::new(job), id, came: cx.now.mono, is_abandoned },
+                );
+            } else if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
                 self.requests.defer(index, 0);
             } else {
                 cx.request(self.waiter(place, index), (keyspace, op), since);

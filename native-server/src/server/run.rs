@@ -511,12 +511,20 @@ fn start_serving(shared: &Shared, shards: Vec<SharedShard>, control: ControlStar
 /// Notes on the disk where each log ends. What is still out is waited for a while: without the note nothing is lost, only
 /// the next start cannot tell a damaged end of the log from one that a crash tore.
 fn close_shards(shared: &Arc<Shared>) {
+    shared.workers.close();
     let until = Instant::now() + CLOSE_TIMEOUT;
     for (index, shared_shard) in shared.shards().iter().enumerate() {
         let mut mail = Vec::new();
         loop {
             shared_shard.take(&mut mail);
-            let Some(mut driver) = shared_shard.try_lock() else { break };
+            let Some(mut driver) = shared_shard.try_lock() else {
+                // A worker may be in its last lookup.
+                if Instant::now() >= until {
+                    break;
+                }
+                std::thread::sleep(CLOSE_PAUSE);
+                continue;
+            };
             for mail in mail.drain(..) {
                 if let ShardMail::Input(
                     input @ (ShardInput::Log(_) | ShardInput::LogSync(_) | ShardInput::Work { .. }),

@@ -63,4 +63,8 @@ export const MESSAGE_KINDS = Object.freeze({
   310: "Fetch",
   311: "Page",
   312: "Compare",
+  313: "Still",
+  314: "StillHere",
+  315: "Piece",
+  316: "PieceReceived",
 });

@@ -59,7 +59,7 @@ const REPAIR = look("probe", "flight.repair");
 
 const LOOKS: ReadonlyMap<string, Look> = new Map([
   ...["Join", "Welcome", "Refused", "Who", "Here", "Gossip", "Start", "StartKnown", "PutBack", "AcceptLoss"].map((name) => [name, GOSSIP] as const),
-  ...["Probe", "Ack", "Clock", "ProbeFor", "ProbedFor"].map((name) => [name, PROBE] as const),
+  ...["Probe", "Ack", "Clock", "ProbeFor", "ProbedFor", "Still", "StillHere"].map((name) => [name, PROBE] as const),
   ...["Fetch", "Topology", "Prepare", "Promise", "Accept", "Accepted", "Reject", "Reports", "Joining"].map((name) => [name, GOSSIP] as const),
   ["Write", look("request", "flight.write")],
   ["WriteAnswer", look("ack", "flight.ack")],
@@ -79,6 +79,8 @@ const LOOKS: ReadonlyMap<string, Look> = new Map([
   ["Changed", look("ack", "flight.answer")],
   ["Pull", look("request", "flight.repair")],
   ["PullPage", look("answer", "flight.repair")],
+  ["Piece", look("request", "flight.request")],
+  ["PieceReceived", look("ack", "flight.answer")],
   ["Scan", look("request", "flight.request")],
   ["ScanPage", look("answer", "flight.answer")],
   ["Count", look("request", "flight.request")],

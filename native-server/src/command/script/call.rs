@@ -13,7 +13,8 @@ use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::data::{Refusal, call_from_script};
-use kvorum_core::value::{self, Call, Command, Draft, Interpreter, Item, Response, Stop};
+use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop, Transaction};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,10 +74,13 @@ pub fn compilation_of(script: &Script) -> value::Script {
     call_of(script, Vec::new(), vec![Bytes::from_static(&[ONLY_COMPILES])])
 }
 
-/// Whether a command is a script that names `PUBLISH` or `SPUBLISH`, in its text or in an argument.
-pub fn may_publish(command: &Command) -> bool {
+/// Whether a transaction has a script that names `PUBLISH` or `SPUBLISH`, in its text or in an argument.
+pub fn may_publish(transaction: &Transaction) -> bool {
     let names_it = |word: &Bytes| word.windows(7).any(|part| is(part, "publish"));
-    matches!(command, Command::Script(script) if script.words.iter().chain([&script.text]).any(names_it))
+    let mut read = HashSet::new();
+    transaction.scripts().any(|script| {
+        script.words.iter().any(names_it) || (read.insert(&script.name) && names_it(&script.text))
+    })
 }
 
 /// Lua, on the thread that calls it.

@@ -33,28 +33,22 @@ pub struct CpuMeter {
     began: Duration,
     /// The last reading of the CPU clock, and when that was. For a millisecond after it, the monotonic clock stands in.
     reading: (Duration, Instant),
-    counts_charges: bool,
 }
 
 impl CpuMeter {
-    /// For a worker thread.
-    pub fn for_job() -> CpuMeter {
-        CpuMeter { began: cpu_time(), reading: (Duration::ZERO, Instant::now()), counts_charges: false }
-    }
-    /// For a data thread. What was charged counts too, so large work is refused there before it is done.
-    pub fn in_place() -> CpuMeter {
-        CpuMeter { counts_charges: true, ..CpuMeter::for_job() }
+    /// One that shows zero.
+    pub fn start() -> CpuMeter {
+        CpuMeter { began: cpu_time(), reading: (Duration::ZERO, Instant::now()) }
     }
 }
 
 impl Meter for CpuMeter {
-    fn time(&mut self, charged: Micros) -> Micros {
+    fn time(&mut self) -> Micros {
         let mut passed = self.reading.1.elapsed();
         if passed >= Duration::from_millis(1) {
             (self.reading, passed) = ((cpu_time() - self.began, Instant::now()), Duration::ZERO);
         }
-        let used = Micros((self.reading.0 + passed).as_micros() as u64);
-        if self.counts_charges { used.max(charged) } else { used }
+        Micros((self.reading.0 + passed).as_micros() as u64)
     }
 }
 

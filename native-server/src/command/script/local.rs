@@ -31,7 +31,7 @@ pub struct LocalRun {
 
 /// What a [`LocalRun`] does next.
 pub enum Next {
-    /// It asks a shard, or waits for its [`LocalJob`] under this request.
+    /// It asks a shard, or waits for its [`LocalJob`] under this request, which is empty then.
     Ask(Op),
     /// It has a [`LocalJob`] now.
     Job,
@@ -45,7 +45,7 @@ pub struct LocalJob(LocalRun, Transaction);
 impl LocalJob {
     /// Runs it with that budget.
     pub fn run(self, time_max: Micros) -> Reply {
-        self.0.run(&self.1, time_max, &mut CpuMeter::for_job())
+        self.0.run(&self.1, time_max, &mut CpuMeter::start())
     }
 }
 
@@ -66,9 +66,9 @@ impl LocalRun {
             return Next::Ask(Op::Get { key: key.clone(), r: None });
         }
         if self.is_long {
-            return Next::Ask(Op::Run(Box::new(transaction.clone())));
+            return Next::Ask(Op::Run(Box::new(Transaction::of([]))));
         }
-        match self.run(transaction, IN_PLACE_TIME, &mut CpuMeter::in_place()) {
+        match self.run(transaction, IN_PLACE_TIME, &mut CpuMeter::start()) {
             Reply::Refused(Refusal::TooLong(_)) => {
                 self.is_long = true;
                 Next::Job

@@ -3,13 +3,19 @@
 use crate::command::arguments::{CommandError, err};
 use crate::resp::{Args, OwnedArgs};
 use bytes::Bytes;
+use kvorum_core::base::Writer;
+use kvorum_core::ring::slot_of;
 use kvorum_core::value::{Call, Watch};
 use std::sync::{Arc, OnceLock};
 
-/// Most commands of a transaction.
-const COMMANDS_MAX: usize = 10_000;
-/// Most bytes of their arguments, and of the answers that are known before `EXEC`.
+/// Most bytes of the arguments of a transaction, and of the answers that are known before `EXEC`.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
+/// Each command counts as at least so many bytes, and each argument as so many more than it has.
+const COUNTED_BYTES_MIN: usize = 64;
+const ARGUMENT_BYTES: usize = 4;
+/// The calls behind so many commands are packed, unless an argument is longer than a key may be.
+const UNPACKED_COUNT_MAX: usize = 1_024;
+const PACKED_ARGUMENT_BYTES_MAX: usize = 64 << 10;
 /// Memory for a queued command, beside its arguments.
 pub const COMMAND_BYTES: usize = 128;
 
@@ -17,7 +23,7 @@ pub const COMMAND_BYTES: usize = 128;
 #[derive(Debug, Default)]
 pub struct Queue {
     commands: Vec<Queued>,
-    /// Of their arguments.
+    /// As they count toward [`QUEUE_BYTES_MAX`].
     bytes: usize,
     /// Memory of those that are not answered.
     held_bytes: usize,
@@ -47,6 +53,32 @@ pub enum Queued {
     Call(Arc<Call>),
     /// Any other command about data, or one about the state of the node, such as `TIME`. It is planned again at `EXEC`.
     Command(OwnedArgs),
+    /// Many commands of the core.
+    Calls(Box<Calls>),
+}
+
+/// Calls that follow each other, encoded as they are sent to a proposer.
+#[derive(Debug)]
+pub struct Calls {
+    /// Their first key, and one of another slot if they have any.
+    pub keys: Vec<Bytes>,
+    /// How many they are.
+    pub count: usize,
+    /// Whether all are basic commands, which can run key by key.
+    pub are_basic: bool,
+    /// Of [`Call::encode`].
+    pub bytes: Vec<u8>,
+}
+
+impl Calls {
+    fn push(&mut self, call: &Call) {
+        if let [first] = &self.keys[..] {
+            let slot = slot_of(first);
+            self.keys.extend(call.keys().find(|key| slot_of(key) != slot).cloned());
+        }
+        (self.count, self.are_basic) = (self.count + 1, self.are_basic && call.definition.is_basic);
+        call.encode(&mut Writer(&mut self.bytes));
+    }
 }
 
 impl Queue {
@@ -65,15 +97,33 @@ impl Queue {
     /// Adds what a command with these arguments has become. Beyond the limits it drops all commands.
     pub(in crate::command) fn push(&mut self, command: Queued, args: Args<'_>) -> Result<(), CommandError> {
         let bytes = args.iter().map(<[u8]>::len).sum::<usize>();
-        self.bytes += bytes;
-        if self.commands.len() >= COMMANDS_MAX || self.bytes.max(self.answer_bytes) > QUEUE_BYTES_MAX {
+        self.bytes += COUNTED_BYTES_MIN.max(bytes + args.len() * ARGUMENT_BYTES);
+        if self.bytes.max(self.answer_bytes) > QUEUE_BYTES_MAX {
             *self = Queue { bytes: self.bytes, ..Queue::refused() };
-            return Err(err("a transaction is limited to 10000 commands and 64 MiB"));
+            return Err(err(
+                "a transaction is limited to 64 MiB, and each command counts as at least 64 bytes",
+            ));
+        }
+        if let Queued::Call(call) = &command
+            && let Some(key) = call.key()
+            && self.commands.len() >= UNPACKED_COUNT_MAX
+            && call.value_bytes() <= PACKED_ARGUMENT_BYTES_MAX
+        {
+            if !matches!(self.commands.last(), Some(Queued::Calls(_))) {
+                let calls = Calls { keys: vec![key.clone()], count: 0, are_basic: true, bytes: Vec::new() };
+                self.commands.push(Queued::Calls(Box::new(calls)));
+                self.held_bytes += 2 * COMMAND_BYTES;
+            }
+            if let Some(Queued::Calls(calls)) = self.commands.last_mut() {
+                calls.push(call);
+            }
+            self.held_bytes += bytes + args.len() * ARGUMENT_BYTES;
+            return Ok(());
         }
         self.held_bytes += COMMAND_BYTES;
         match &command {
             Queued::Encoded(encoded) => self.answer_bytes += encoded.len(),
-            Queued::Call(_) => self.held_bytes += bytes + args.len() * size_of::<Bytes>(),
+            Queued::Call(_) | Queued::Calls(_) => self.held_bytes += bytes + args.len() * size_of::<Bytes>(),
             Queued::Command(_) => self.held_bytes += bytes + args.len() * size_of::<u64>(),
         }
         self.commands.push(command);

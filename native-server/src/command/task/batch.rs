@@ -79,9 +79,9 @@ struct Request {
 }
 
 impl Batch {
-    /// One that has asked nothing yet.
-    pub fn new(steps: Vec<Step>, protocol: Protocol) -> Batch {
-        let order = Order::new(steps.iter().map(Step::keys));
+    /// One that has asked nothing yet. `is_single`: all keys share one journal.
+    pub fn new(steps: Vec<Step>, protocol: Protocol, is_single: bool) -> Batch {
+        let order = Order::new(steps.iter().map(|step| step.keys().filter(|_| !is_single)));
         Batch {
             answer_bytes: steps.iter().map(Step::encoded_bytes).sum(),
             ready: order.first().collect(),

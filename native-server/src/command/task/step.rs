@@ -22,8 +22,8 @@ const COMMAND_ANSWER_BYTES: u32 = 128;
 pub enum Part {
     /// It is known already.
     Encoded(Vec<u8>),
-    /// It is the next response.
-    Response,
+    /// The answers to so many commands are the next responses.
+    Responses(usize),
     /// The number of receivers of a message, which goes out when the step is done.
     Publish(Publication),
 }
@@ -64,12 +64,17 @@ enum State {
     Changed,
 }
 
+fn answer_count(parts: &[Part]) -> usize {
+    parts.iter().map(|part| if let Part::Responses(count) = part { *count } else { 1 }).sum()
+}
+
 impl OneStep {
     /// One that has asked nothing yet.
     pub fn new(commands: impl IntoIterator<Item = Command>, watched: Vec<Watched>, shape: Shape) -> OneStep {
         let mut transaction = Transaction::of(commands);
-        transaction.answer_bytes_max =
-            ANSWER_BYTES + COMMAND_ANSWER_BYTES * transaction.commands.len() as u32;
+        let count =
+            if let Shape::Exec(parts) = &shape { answer_count(parts) } else { transaction.commands.len() };
+        transaction.answer_bytes_max = ANSWER_BYTES + COMMAND_ANSWER_BYTES * count as u32;
         OneStep { transaction, watched, shape, local: None, state: State::Due, room_bytes: 0 }
     }
     /// One command.
@@ -174,22 +179,25 @@ impl OneStep {
     }
     /// Whether it may have messages to send when it is done.
     pub fn may_publish(&self) -> bool {
-        self.parts().iter().any(|part| matches!(part, Part::Publish(_)))
-            || self.transaction.commands.iter().any(may_publish)
+        self.parts().iter().any(|part| matches!(part, Part::Publish(_))) || may_publish(&self.transaction)
     }
     /// Sends its messages in order, if it is done.
     pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) {
         let State::Done(responses) = &mut self.state else { return };
         let parts =
-            if let Shape::Exec(parts) = &mut self.shape { &mut parts[..] } else { &mut [Part::Response] };
+            if let Shape::Exec(parts) = &mut self.shape { &mut parts[..] } else { &mut [Part::Responses(1)] };
         let mut responses = responses.iter_mut();
         for part in parts {
             match part {
                 Part::Encoded(_) => {}
                 Part::Publish(publication) => *part = Part::Encoded(encoded_count(send(publication.clone()))),
-                Part::Response => {
-                    if let Some(Response::Script(answer)) = responses.next() {
-                        take_publications(answer).into_iter().for_each(|publication| _ = send(publication));
+                Part::Responses(count) => {
+                    for response in responses.by_ref().take(*count) {
+                        if let Response::Script(answer) = response {
+                            take_publications(answer)
+                                .into_iter()
+                                .for_each(|publication| _ = send(publication));
+                        }
                     }
                 }
             }
@@ -202,11 +210,14 @@ impl OneStep {
         match &self.shape {
             Shape::Bare => responses.for_each(|response| encode(response, out)),
             Shape::Exec(parts) => {
-                out.array(parts.len());
+                out.array(answer_count(parts));
                 for part in parts {
                     match part {
                         Part::Encoded(bytes) => out.raw(bytes),
-                        Part::Response => encode(responses.next().unwrap_or(&Response::Null), out),
+                        Part::Responses(count) => {
+                            (0..*count)
+                                .for_each(|_| encode(responses.next().unwrap_or(&Response::Null), out));
+                        }
                         Part::Publish(_) => out.error("ERR", "internal error: the message was not sent"),
                     }
                 }

@@ -88,11 +88,13 @@ pub fn is_plain(pattern: &[u8]) -> bool {
 
 impl Matcher<'_> {
     fn step(&mut self) -> Found<()> {
-        self.steps += 1;
-        if self.steps.is_multiple_of(LOOK_EVERY) && (self.is_late)() {
-            return Err("the script took too long");
+        // A step may go through a class that is as long as the pattern.
+        self.steps += 1 + (self.pattern.len() / 64) as u32;
+        if self.steps < LOOK_EVERY {
+            return Ok(());
         }
-        Ok(())
+        self.steps = 0;
+        if (self.is_late)() { Err("the script took too long") } else { Ok(()) }
     }
     /// The same a level deeper.
     fn deeper(&mut self, at: usize, part: usize) -> Found<Option<usize>> {

@@ -1,0 +1,61 @@
+//! Makes steps on a data thread, and measures how long that holds the thread up: its CPU time, and its waits for the disk.
+
+use super::readers::ShardTables;
+use super::shared::Shared;
+use crate::command::{CpuMeter, Lua};
+use kvorum_core::base::{Micros, Now};
+use kvorum_core::data::{Shard, Tables, Tools};
+use kvorum_core::lsm::{Error, ReadDone, Scan, ScanPage, TableRead};
+use kvorum_core::value::Meter;
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+/// A read that takes longer has waited for the disk.
+const CACHED_READ_TIME: Duration = Duration::from_micros(100);
+
+/// The steps of one turn.
+pub struct InPlace {
+    meter: CpuMeter,
+    waited: Cell<Duration>,
+}
+
+struct TimedTables<'a>(&'a ShardTables, &'a Cell<Duration>);
+
+struct TurnMeter<'a>(&'a mut CpuMeter, &'a Cell<Duration>);
+
+impl InPlace {
+    pub fn start() -> InPlace {
+        InPlace { meter: CpuMeter::start(), waited: Cell::default() }
+    }
+    /// See [`Shard::make_steps`].
+    pub fn make_steps(&mut self, node: &Shared, now: Now, shard: &mut Shard, tables: &ShardTables) {
+        let (settings, meter) = (&node.settings, &mut TurnMeter(&mut self.meter, &self.waited));
+        let interpreter =
+            &mut Lua { users: &|name| settings.access.user(name), channels: &settings.channels };
+        let tables = &mut TimedTables(tables, &self.waited);
+        shard.make_steps(now, &mut Tools { tables, interpreter, meter: Some(meter) });
+    }
+}
+
+impl TimedTables<'_> {
+    fn timed<T>(&mut self, read: impl FnOnce(&mut dyn Tables) -> T) -> T {
+        let (began, result) = (Instant::now(), read(&mut self.0));
+        self.1.set(self.1.get() + began.elapsed().saturating_sub(CACHED_READ_TIME));
+        result
+    }
+}
+
+impl Tables for TimedTables<'_> {
+    fn read(&mut self, read: &TableRead) -> ReadDone {
+        self.timed(|tables| tables.read(read))
+    }
+    fn scan(&mut self, scan: &Scan) -> Result<ScanPage, Error> {
+        self.timed(|tables| tables.scan(scan))
+    }
+}
+
+impl Meter for TurnMeter<'_> {
+    fn time(&mut self) -> Micros {
+        self.0.time() + Micros(self.1.get().as_micros() as u64)
+    }
+}
