@@ -138,6 +138,10 @@ impl<'k> Collection<'k> {
     pub fn length(&self) -> u64 {
         self.shape.length
     }
+    /// What it takes in a list that grows by doubling.
+    pub fn memory_bytes(&self) -> usize {
+        1_024 + self.entry.record.len()
+    }
     pub fn is_inline(&self) -> bool {
         self.shape.id == 0
     }

@@ -111,12 +111,22 @@ fn for_each_member(
     keys: Range<usize>,
     visit: &mut dyn FnMut(&mut Run<'_, '_>, Bytes) -> Done<bool>,
 ) -> Done {
-    let mut sets = keys.map(|at| run.open(at, Set)).collect::<Done<Vec<_>>>()?;
+    let (mut sets, mut named, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+    for at in keys.clone() {
+        // The first set of a difference also counts among the others.
+        if (at == keys.start && operation == Operation::Difference) || named.insert(run.args.get(at)) {
+            let set = run.open(at, Set)?;
+            if set.exists() || sets.is_empty() || operation == Operation::Intersection {
+                within_memory(&mut bytes, set.memory_bytes())?;
+                sets.push(set);
+            }
+        }
+    }
     if operation == Operation::Intersection {
         sets.sort_by_key(Collection::length);
     }
     let walked = if operation == Operation::Union { sets.len() } else { sets.len().min(1) };
-    let ((walked, others), mut seen, mut bytes) = (sets.split_at(walked), BTreeSet::new(), 0);
+    let ((walked, others), mut seen) = (sets.split_at(walked), BTreeSet::new());
     for set in walked {
         let mut members = set.names();
         'members: while let Some((member, _)) = members.next(run.draft)? {

@@ -102,12 +102,13 @@ pub(super) fn combine(run: &mut Run<'_, '_>, operation: Operation, output: Outpu
         count if count as u64 > args.from(first).len() as u64 => return Err(SYNTAX),
         count => count as usize,
     };
-    let mut sources = Vec::new();
+    let (mut sources, mut bytes) = (Vec::new(), 0);
     for key in args.from(first).take(count) {
         let set = Collection::of(run.draft.find(key)?, KIND)?;
         if !matches!(set.kind(), KIND | Kind::Set) {
             return Err(WRONG_TYPE);
         }
+        within_memory(&mut bytes, set.memory_bytes())?;
         sources.push(Source { set, weight: Score::ONE });
     }
     let options = options(args, first + count, &mut sources, operation, output)?;
