@@ -60,12 +60,23 @@ fn balance_of(value: &[u8]) -> i64 {
     crate::value::integer(value).unwrap_or(0)
 }
 
-/// The one script of the simulator: a transfer, if the account covers it. It declares only the ledger, and answers with the length of that,
-/// or with nothing.
+/// A script that works for so many milliseconds, and then counts a key up.
+pub(super) fn long_script(key: Bytes, work_ms: u32) -> Op {
+    let script = Script { keys: vec![key], words: vec![work_ms.to_le_bytes().to_vec().into()] };
+    Op::Run(Transaction::of([Command::Script(script.into())]).into())
+}
+
+/// Runs the two scripts of the simulator. One is [`long_script`]. The other is a transfer, if the account covers it. That declares only the
+/// ledger, and answers with the length of that, or with nothing.
 pub struct Teller;
 
 impl Interpreter for Teller {
     fn run(&mut self, script: &Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
+        if let ([key], Some(&[_, _, _, _])) = (&script.keys[..], script.words.first().map(|word| &word[..])) {
+            return call_from_script(script, draft, Call::of("incr", &[key]))
+                .map(|_| Bytes::new())
+                .map_err(|_| Bytes::new());
+        }
         let Some(&[bank, from, to, amount, a, b, c, d]) = script.words.first().map(|word| &word[..]) else {
             return Err(Bytes::new());
         };

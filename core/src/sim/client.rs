@@ -65,6 +65,11 @@ impl Habits {
         (self.is_hasty, self.read_permille, self.delete_permille, self.expire_permille) = (true, 100, 0, 0);
         self
     }
+    /// Clients that wait for their answers.
+    pub fn patient(mut self) -> Habits {
+        self.is_hasty = false;
+        self
+    }
     /// How long a node is told to try.
     pub fn request_time(&self) -> Micros {
         if self.is_hasty { LONG_PATIENCE } else { PATIENCE }

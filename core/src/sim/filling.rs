@@ -75,6 +75,15 @@ impl Filling {
     }
 }
 
+/// Another program leaves little more of these disks than the part of the reserve that write-backs may not use.
+pub(super) fn leave_little(disks: &mut [MemoryDisk]) {
+    let free_bytes = reserve_bytes(DISK_BYTES, disks.len() as u8) / 32 * 25;
+    for disk in disks {
+        disk.faults_mut().capacity_bytes = Some(DISK_BYTES);
+        disk.leave_free(free_bytes);
+    }
+}
+
 /// In a run without other faults, most disks become low one after the other, and stay so until `until`. Returns whether it is one.
 pub(super) fn fill_all(options: &Options, script: &mut Script, (from, until): (Micros, Micros)) -> bool {
     if options.faults != ONLY_FULL_DISKS {

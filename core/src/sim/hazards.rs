@@ -25,6 +25,8 @@ pub(super) enum Hazard {
     Away,
     OldFolders,
     LostDisks,
+    /// Faults that last. `slow.rs` draws these runs.
+    Slow,
 }
 
 impl Hazard {
@@ -61,6 +63,7 @@ impl Hazard {
         }
         let collect_after = Some(Micros::from_millis([100, 400, 1_500][(seed % 3) as usize]));
         match self {
+            Hazard::Slow => super::slow::options(seed),
             Hazard::Clocks if seed.is_multiple_of(4) => {
                 let faults = FaultLevels { kills: options.faults.kills, ..FaultLevels::NONE };
                 Options { nodes: 1, joiners: 0, n: 1, r: 1, w: 1, faults, collect_after, ..options }
@@ -104,6 +107,7 @@ impl Hazard {
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
             Hazard::LostDisks => draft.lost_disks(),
+            Hazard::Slow => return super::slow::script(options),
         }
         draft.script.sort();
         draft.script

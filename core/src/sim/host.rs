@@ -5,6 +5,7 @@
 use super::filling::Filling;
 use super::operator::Leaving;
 use super::script::{DiskMood, NodeIndex};
+use super::strain::Strains;
 use super::swarm::Options;
 use crate::base::BTreeMap;
 use crate::base::{Micros, Now, Order, Random, ShardIndex};
@@ -78,6 +79,7 @@ pub(super) struct Host {
     pub troubled_at: Micros,
     pub offset_ms: i32,
     pub mood: DiskMood,
+    pub strains: Strains,
     filling: Filling,
     /// False in an interactive simulation, such as that of the page.
     has_late_reads: bool,
@@ -111,6 +113,7 @@ impl Host {
             troubled_at: Micros(0),
             offset_ms: 0,
             mood: DiskMood::Ok,
+            strains: Strains::default(),
             filling,
             has_late_reads: options.events_max.is_some(),
             wake: None,

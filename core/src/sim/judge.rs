@@ -10,7 +10,7 @@ use super::world::World;
 use crate::base::{KeyspaceId, Micros, PartitionId, Sabotage};
 use crate::data::{Audit, read_cell};
 use crate::node::{Code, Problem};
-use crate::ring::{ClusterView, Durability, Liveness, Mode, partition_of_key};
+use crate::ring::{ClusterView, Durability, Liveness, Mode};
 use crate::storage::MemoryDisk;
 use crate::version::Cell;
 use alloc::format;
@@ -84,7 +84,7 @@ impl World {
         self.violations.push(Violation { checker, at, text });
     }
     /// What is not yet at rest, as the nodes see it; `None` if everything is.
-    fn unsettled(&self) -> Option<String> {
+    pub(super) fn unsettled(&self) -> Option<String> {
         let mut views: Vec<(NodeIndex, &Arc<ClusterView>)> = Vec::new();
         for host in &self.hosts {
             let index = host.index;
@@ -258,7 +258,7 @@ impl World {
         let mut whole: Option<Cell> = None;
         let mut disagreement = None;
         for (index, view, audit) in audits {
-            let partition = partition_of_key(&name, view.topology.partition_count());
+            let partition = view.partition_of(self.history.keyspace_of(key), &name);
             if !view.owns(partition) {
                 continue;
             }

@@ -3,6 +3,7 @@
 
 use super::host::{Arrival, Host};
 use super::script::{Action, Line, NodeIndex};
+use super::strain::Strain;
 use super::swarm::Options;
 use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
@@ -12,6 +13,7 @@ use crate::control::{self, Birth, Start};
 use crate::data::Audit;
 use crate::lsm;
 use crate::node::Input;
+use crate::ring::Mode;
 use crate::storage::MemoryDisk;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
@@ -27,7 +29,9 @@ impl World {
     pub(super) fn birth(&self) -> Birth {
         let Options { seed, partitions, n, r, w, resolve, durability, mode, keyspaces, .. } = self.options;
         let lineage = checksum(&seed.to_le_bytes()) | 1;
-        Birth { is_single: false, lineage, partitions, n, r, w, resolve, durability, mode, keyspaces }
+        let is_single = mode == Mode::Strong
+            && self.script.lines.iter().any(|line| line.action == Action::Strain(Strain::Single));
+        Birth { is_single, lineage, partitions, n, r, w, resolve, durability, mode, keyspaces }
     }
     pub(super) fn start(&mut self, node: NodeIndex) {
         let options = self.options.clone();
@@ -66,6 +70,7 @@ impl World {
         let Some(host) = self.host(node) else { return };
         match host.start(now, config, &engine, &options) {
             Ok(()) => {
+                host.strains.started_at = now;
                 self.emit(node, Kind::Restarted, &[]);
                 self.tell_links(node, true);
                 self.drive(node);
@@ -158,6 +163,7 @@ impl World {
         }
         let was_paused = host.is_paused;
         host.crash(is_power_cut);
+        self.progress.iter_mut().for_each(|progress| progress.on_crash(node));
         self.emit(node, Kind::Crashed, &[u32::from(is_power_cut)]);
         if !is_power_cut && !was_paused {
             self.tell_links(node, false);

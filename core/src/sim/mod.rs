@@ -7,9 +7,9 @@
 //! - `world` is the loop; `host` is a computer, `network` the links between them, `queue` the events to come, `lives` starts
 //!   and ends the hosts, and `operator` lets nodes leave and says where they stand, and `rescue` follows the list of problems;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
-//!   adds the faults that destroy data, and `profile` names the kinds of runs;
+//!   adds the faults that destroy data, `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
-//!   `bank` has clients with transactions, and `workers` those of job queues;
+//!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
 //!   `rest` and `run` lead a world to its judgement;
 //! - `picture` shows a world to the page.
@@ -26,6 +26,8 @@ mod hazards;
 mod nemesis;
 mod profile;
 mod script;
+mod slow;
+mod strain;
 mod swarm;
 mod upgrade;
 mod word;
@@ -36,6 +38,7 @@ mod filling;
 mod guest;
 mod history;
 mod requests;
+mod steady;
 mod workers;
 
 mod checkers;
@@ -66,6 +69,7 @@ pub use script::{
     Action, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex, SCRIPT_LINES_MAX,
     SLOW_MS_MAX, Script, ScriptError, ScriptProblem,
 };
+pub use strain::Strain;
 pub use swarm::{FaultLevels, Level, Options};
 pub use verdict::{Checker, Verdict, Violation, ViolationPicture, checker_of};
 pub use world::World;

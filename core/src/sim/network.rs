@@ -37,6 +37,10 @@ pub(super) struct Network {
     lossy: VecMap<NodeIndex, u16>,
     /// When the last message of a link arrives, so that the next does not overtake it unless reordering is on.
     last: VecMap<(NodeIndex, NodeIndex), Micros>,
+    /// How many bytes a node receives in a millisecond; 0 for any number.
+    pub rate: u32,
+    /// Until when each node receives what was sent to it so far.
+    busy: VecMap<NodeIndex, Micros>,
 }
 
 impl Network {
@@ -48,6 +52,8 @@ impl Network {
             slow: VecMap::new(),
             lossy: VecMap::new(),
             last: VecMap::new(),
+            rate: 0,
+            busy: VecMap::new(),
         }
     }
     pub fn set_rates(&mut self, rates: NetworkRates) {
@@ -89,7 +95,14 @@ impl Network {
         self.cuts.clear();
         self.slow.clear();
         self.lossy.clear();
+        self.rate = 0;
         self.rates = NetworkRates::default();
+    }
+    /// When a message of so many bytes has passed the narrow link to a node, behind all that was sent to it before.
+    pub fn pass(&mut self, now: Micros, to: NodeIndex, bytes: u64) -> Micros {
+        let busy = self.busy.entry(to).or_insert(now);
+        *busy = now.max(*busy) + Micros(bytes * 1_000 / u64::from(self.rate.max(1)));
+        *busy
     }
     /// Decides about one message.
     pub fn send(&mut self, now: Micros, from: NodeIndex, to: NodeIndex) -> Fate {

@@ -52,6 +52,11 @@ impl Profile {
             summary: "job queues of lists and hashes, with blocking pops",
             source: Source::Queues,
         },
+        Profile::with(
+            "slow",
+            "a strong keyspace that has to make progress under lasting faults",
+            Hazard::Slow,
+        ),
     ];
 
     const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {

@@ -22,6 +22,8 @@ use alloc::vec::Vec;
 
 /// How much later than its deadline an answer may come.
 const ANSWER_SLACK: Micros = Micros::from_millis(250);
+/// The time of a request for a strong key counts silence only, so it may last this long while owners work on it.
+const RENEWED_MAX: Micros = Micros::from_secs(30);
 /// So long after the last trouble all nodes know that all are there.
 const QUIET: Micros = Micros::from_millis(1_000);
 /// How long a request is on its way to its node.
@@ -56,6 +58,7 @@ impl World {
             if self.options.mode == Mode::Strong && !self.clients.is_empty() {
                 self.begin_banking();
                 self.start_workers();
+                self.start_steady();
             }
         }
     }
@@ -265,6 +268,12 @@ impl World {
             let host = &self.hosts[usize::from(open.node.0)];
             let began = self.history.get(number).map_or(self.now, |record| record.started);
             let is_steady = host.life == open.life && !host.is_paused && host.unsteady_at < began;
+            if is_steady && self.options.mode == Mode::Strong && self.now < began + RENEWED_MAX + ANSWER_SLACK
+            {
+                return self
+                    .queue
+                    .add(self.now + ANSWER_SLACK, Event::ClientGivesUp { requester, op: number });
+            }
             if is_steady {
                 self.violations.push(bounds::silence(number, open.node, self.now));
             }

@@ -31,8 +31,19 @@
 //! at TIME heal                           every fault ends, every stopped node starts
 //! at TIME operator                       from now on an operator runs the commands that the lists of problems name. It says
 //!                                        that the run loses more than its quorums tolerate
+//! at TIME sync NODE MILLISECONDS         each of its syncs takes so much longer; 0 ends it
+//! at TIME hang NODE log|reads            its writes and syncs, or its reads of tables, do not end before healing
+//! at TIME disk NODE low                  its disk has little more than three quarters of its reserve left
+//! at TIME narrow BYTES                   each node receives so many bytes a millisecond, in order; 0 ends it
+//! at TIME progress MILLISECONDS          until healing, requests with a majority have to succeed within that time.
+//!                                        A strong keyspace has steady clients if its script has this line
+//! at TIME journals N                     the steady clients spread their keys over so many hash tags
+//! at TIME burst N                        they send so many writes at once
+//! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
+//! at 0s single                           the cluster is founded with a single keyspace
 //! ```
 
+use super::strain::Strain;
 use super::word::{bytes_of, word_of};
 use crate::base::{Micros, Order};
 use alloc::{format, string::String, vec::Vec};
@@ -173,6 +184,8 @@ pub enum Action {
     Restore(NodeIndex),
     /// From now on an operator accepts the loss of data, or recovers the cluster, if a list of problems says so.
     Operator,
+    /// A lasting condition begins, or a demand.
+    Strain(Strain),
 }
 
 impl Action {
@@ -319,6 +332,7 @@ impl Script {
             Action::Slow(_, ms) => *ms != 0,
             Action::Lose(_, permille) => *permille != 0,
             Action::Load(ops) => *ops != 0,
+            Action::Strain(strain) => strain.is_fault(),
             Action::Start(_)
             | Action::Resume(_)
             | Action::Join(..)
@@ -365,7 +379,7 @@ impl Script {
 }
 
 /// What is wrong, and with which words.
-struct Wrong(ScriptProblem, String);
+pub(super) struct Wrong(ScriptProblem, String);
 
 fn wrong(kind: ScriptProblem, found: &str) -> Wrong {
     Wrong(kind, found.into())
@@ -418,7 +432,10 @@ fn parse_line(words: &[&str]) -> Result<Line, Wrong> {
         ("snapshot", [node]) => Action::Snapshot(parse_node(node)?),
         ("restore", [node]) => Action::Restore(parse_node(node)?),
         ("operator", []) => Action::Operator,
-        _ => return Err(Wrong(ScriptProblem::NoAction, words[2..].join(" "))),
+        _ => match Strain::parse(verb, arguments)? {
+            Some(strain) => Action::Strain(strain),
+            None => return Err(Wrong(ScriptProblem::NoAction, words[2..].join(" "))),
+        },
     };
     Ok(Line { at, action })
 }
@@ -432,7 +449,7 @@ const PERMILLE_MAX: u16 = 1000;
 /// Longest that a message can be held back by [`Action::Slow`]: beyond any patience already.
 pub const SLOW_MS_MAX: u32 = 60_000;
 
-fn parse_bounded<T>(text: &str, max: T) -> Result<T, Wrong>
+pub(super) fn parse_bounded<T>(text: &str, max: T) -> Result<T, Wrong>
 where
     T: core::str::FromStr + PartialOrd + Copy + Into<u32>,
 {
@@ -469,7 +486,7 @@ fn parse_options(words: &[&str], known: &[&str]) -> Result<AskOptions, Wrong> {
     Ok(options)
 }
 
-fn parse_node(text: &str) -> Result<NodeIndex, Wrong> {
+pub(super) fn parse_node(text: &str) -> Result<NodeIndex, Wrong> {
     let index = text.strip_prefix('n').and_then(|index| index.parse().ok());
     match index {
         Some(index) if index < NODE_COUNT_MAX => Ok(NodeIndex(index)),
@@ -550,6 +567,7 @@ impl fmt::Display for Line {
             Action::Ask(node, ask) => write_ask(f, *node, ask),
             Action::PowerAll => f.write_str("power"),
             Action::Heal => f.write_str("heal"),
+            Action::Strain(strain) => strain.fmt(f),
         }
     }
 }
@@ -625,6 +643,16 @@ at 4.1s put n0 a%20b '' seen=2 w=1 ttl=500
 at 4.2s get n1 k3 r=3
 at 4.2s get n1 ''
 at 4.3s del n2 k3 seen=3 w=2
+at 4.5s sync n1 80
+at 4.5s hang n1 log
+at 4.5s hang n1 reads
+at 4.5s disk n1 low
+at 4.5s narrow 125
+at 4.5s progress 1500
+at 4.5s journals 12
+at 4.5s burst 480
+at 4.5s work 400
+at 4.5s single
 at 5s power
 at 6s heal
 ";
@@ -633,7 +661,7 @@ at 6s heal
     fn a_script_reads_back_as_it_was_printed() {
         let script = Script::parse(ALL).unwrap();
         assert_eq!(script.to_string(), ALL);
-        assert_eq!(script.lines.len(), 28);
+        assert_eq!(script.lines.len(), 38);
         assert_eq!(script.end(), Micros::from_secs(6));
     }
 

@@ -32,6 +32,8 @@ pub enum Checker {
     C12,
     /// The machines' own invariants.
     Invariant,
+    /// Under lasting faults, the requests that have a majority succeed.
+    Progress,
 }
 
 impl fmt::Display for Checker {

@@ -282,6 +282,8 @@ impl Workers {
             // Too many for the record of a key, and too large.
             0 => (140, 0),
             1..4 => (4, 600),
+            // The answers of pops are some KiB then, and steps go in pieces and slices.
+            4..30 if world.progress.is_some() => (2, world.options.value_bytes_max as usize / 4),
             _ => (1, 20),
         };
         let first = self.jobs.count();

@@ -16,7 +16,8 @@
 use super::bank::{Banks, Teller};
 use super::checkers::bounds;
 use super::checkers::{
-    AbandonedChecker, AbsentChecker, ControlChecker, HeldChecker, Needed, QuorumChecker, StaleChecker,
+    AbandonedChecker, AbsentChecker, ControlChecker, HeldChecker, Needed, Progress, QuorumChecker,
+    StaleChecker,
 };
 use super::client::{Client, Habits};
 use super::guest::Guest;
@@ -28,6 +29,7 @@ use super::queue::Queue;
 use super::requests::{OpenRequest, Requester};
 use super::rescue::Rescue;
 use super::script::{Action, DiskMood, Line, NodeIndex, Script};
+use super::steady::Steady;
 use super::swarm::Options;
 use super::verdict::{Checker, Violation};
 use super::workers::Workers;
@@ -47,6 +49,8 @@ use alloc::vec::Vec;
 const WAKES_MAX: u32 = 10_000;
 /// How long after its disk has room again a node may still refuse writes.
 const FULL_AFTER: Micros = Micros::from_millis(2_000);
+/// What a frame adds to a message on a narrow link, about.
+const FRAME_BYTES: u64 = 20;
 /// Words of events that are gathered before they are folded into the hash.
 const FOLD_WORDS: usize = 1 << 14;
 
@@ -71,6 +75,8 @@ pub(super) enum Event {
     BankAsked,
     /// The clients of the job queues take a turn.
     WorkersAct,
+    /// The steady clients do.
+    SteadyActs,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -106,6 +112,9 @@ pub struct World {
     pub(super) clients: Vec<Client>,
     pub(super) banks: Banks,
     pub(super) workers: Option<Box<Workers>>,
+    pub(super) steady: Steady,
+    /// If the script demands progress.
+    pub(super) progress: Option<Progress>,
     pub(super) habits: Habits,
     /// Operations a second, all clients together.
     pub(super) load: u32,
@@ -170,6 +179,7 @@ impl World {
         let is_wild =
             |line: &Line| matches!(line.action, Action::Clock(_, ms) if ms.unsigned_abs() >= 3_600_000);
         let has_wild_clocks = script.lines.iter().any(is_wild);
+        let progress = Progress::of(&script);
         let mut world = World {
             rescue: Rescue::new(&script),
             network: Network::new(options.seed),
@@ -177,7 +187,9 @@ impl World {
             clients: clients.collect(),
             banks: Banks::new(options.seed),
             workers: None,
+            steady: Steady::new(options.seed),
             habits: match () {
+                () if progress.is_some() => habits.patient(),
                 () if is_stubborn => habits.stubborn(),
                 () if is_hasty => habits.hasty(),
                 () if options.sabotage.is(Bug::RepeatedPutAddsSibling) => habits.repeating(),
@@ -185,6 +197,7 @@ impl World {
                 () if is_deleting => habits.deleting(),
                 () => habits,
             },
+            progress,
             options,
             script,
             next_line: 0,
@@ -380,6 +393,7 @@ impl World {
                 }
             }
             Action::Heal => self.heal(),
+            Action::Strain(strain) => self.strain(strain),
         }
     }
     /// A node does not hear everything for a while, or hears again, or is taken for gone.
@@ -406,6 +420,7 @@ impl World {
     }
     fn heal(&mut self) {
         self.healed_at = Some(self.now);
+        self.end_strains();
         self.network.heal();
         for index in 0..self.hosts.len() {
             let node = NodeIndex(index as u8);
@@ -465,6 +480,7 @@ impl World {
             Event::Watch => self.watch(),
             Event::BankAsked => self.begin_banking(),
             Event::WorkersAct => self.let_workers_act(),
+            Event::SteadyActs => self.let_steady_act(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
             Event::ClientGivesUp { requester, op } => self.give_up(requester, op),
@@ -484,7 +500,12 @@ impl World {
     }
     pub(super) fn arrive(&mut self, at: NodeIndex, what: Arrival) {
         match what {
-            Arrival::Input(input) => self.handle(at, input),
+            Arrival::Input(input) => {
+                if let Input::Request { id, request } = &input {
+                    self.watch_progress(at, *id, request);
+                }
+                self.handle(at, input);
+            }
             Arrival::Disk(call) => {
                 if let Some(input) = self.host(at).and_then(|host| host.perform(call)) {
                     self.handle(at, input);
@@ -538,7 +559,9 @@ impl World {
         {
             match output {
                 Output::Reply { id, reply } => {
+                    self.progress.iter_mut().for_each(|progress| progress.on_reply(id, &reply, self.now));
                     if let Some(reply) = self.on_bank_reply(id, reply)
+                        && let Some(reply) = self.on_steady_reply(id, reply)
                         && let Some(reply) = self.on_worker_reply(id, reply)
                     {
                         self.on_reply(id, reply);
@@ -583,8 +606,11 @@ impl World {
         let now = self.now;
         let Some(host) = self.host(at) else { return };
         let (number, takes) = host.call(call);
+        let Some(delay) = host.calls.get(&number).and_then(|call| host.strains.delay(number, call)) else {
+            return;
+        };
         let life = host.life;
-        self.queue.add(now + takes, Event::Arrives { at, life, what: Arrival::Disk(number) });
+        self.queue.add(now + takes + delay, Event::Arrives { at, life, what: Arrival::Disk(number) });
     }
     fn schedule(&mut self, node: NodeIndex) {
         let now = self.now;
@@ -607,7 +633,13 @@ impl World {
         self.judge_vote(from, &message);
         self.violations.extend(self.control_checker.on_sent(from, &message, self.now));
         self.emit(from, Kind::Sent, &received(id, from, to, &message));
-        match self.network.send(self.now, from, to) {
+        let mut leaves = self.now;
+        if self.network.rate > 0 && !self.network.is_cut(from, to) {
+            let mut bytes = Vec::new();
+            message.encode(&mut bytes);
+            leaves = self.network.pass(leaves, to, bytes.len() as u64 + FRAME_BYTES);
+        }
+        match self.network.send(leaves, from, to) {
             Fate::Cut => self.emit(from, Kind::Lost, &lost(id, from, to, 1)),
             Fate::Lost => self.emit(from, Kind::Lost, &lost(id, from, to, 0)),
             Fate::Arrives(times) => {

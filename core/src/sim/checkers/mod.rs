@@ -10,6 +10,7 @@ mod jobs;
 mod ledger;
 mod linear;
 mod lost;
+mod progress;
 mod quorum;
 mod stale;
 mod voters;
@@ -28,6 +29,7 @@ pub(super) use jobs::{Heard, Interval, Jobs, Judged, LIST_COUNT, Places, Taking}
 pub(super) use ledger::{ACCOUNT_COUNT, Ledger, Transfer};
 pub use linear::{Act, Call, Order, order_of};
 pub use lost::lost_acks;
+pub(super) use progress::Progress;
 pub use quorum::{Needed, QuorumChecker};
 pub use stale::{Quorum, StaleChecker};
 pub use voters::Voters;

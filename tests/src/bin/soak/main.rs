@@ -1,8 +1,8 @@
 //! Runs many seeds of the simulator on all cores, and proves that its checkers catch the bugs that they are for.
 //!
 //! ```text
-//! soak seeds A..B [--twice EVERY] [KIND]
-//!                                       seeds from A up to B (B excluded)
+//! soak seeds A..B [--twice EVERY] [--only-progress] [KIND]
+//!                                       seeds from A up to B (B excluded), judged by all checkers or by `Progress` alone
 //! soak seed S [BUG | KIND]              one seed, what happened in it, and how long it took
 //! soak story S KEY [KIND]               what befell one key in a seed, by all members
 //! soak sabotage [NAME…] [--within N]   each bug (all without names): the first seed of 0..N whose checker catches it
@@ -22,7 +22,7 @@ mod sabotage;
 
 use kvorum_core::base::Bug;
 use kvorum_core::sim::{
-    OpNumber, Options, Profile, RunReport, default_script, run, run_script_twice, trace_of_script,
+    Checker, OpNumber, Options, Profile, RunReport, default_script, run, run_script_twice, trace_of_script,
 };
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -38,7 +38,8 @@ fn main() -> ExitCode {
     let outcome =
         match words.as_slice() {
             ["seeds", range, rest @ ..] => {
-                parse_range(range).map(|range| soak(range, profiles(rest), option(rest, "--twice", 50)))
+                let judged_by = rest.contains(&"--only-progress").then_some(Checker::Progress);
+                parse_range(range).map(|range| soak(range, profiles(rest), option(rest, "--twice", 50), judged_by))
             }
             ["seed", seed, rest @ ..] => one(seed, rest.first().copied()),
             ["story", seed, key, rest @ ..] => {
@@ -197,7 +198,12 @@ fn on_all_cores(range: std::ops::Range<u64>, each: impl Fn(u64) -> bool + Sync) 
     });
 }
 
-fn soak(range: std::ops::Range<u64>, profiles: &[Profile], twice_every: u64) -> bool {
+fn soak(
+    range: std::ops::Range<u64>,
+    profiles: &[Profile],
+    twice_every: u64,
+    judged_by: Option<Checker>,
+) -> bool {
     let begun = Instant::now();
     let failed: Mutex<Vec<RunReport>> = Mutex::new(Vec::new());
     let (events, operations, micros) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
@@ -206,6 +212,7 @@ fn soak(range: std::ops::Range<u64>, profiles: &[Profile], twice_every: u64) -> 
         let count = profiles.len() as u64;
         let (profile, seed) = (profiles[(seed % count) as usize], seed / count);
         let (options, script) = profile.draw(seed);
+        let options = Options { judged_by, ..options };
         let report =
             if seed % twice_every == 0 { run_script_twice(options, script) } else { run(options, script) };
         events.fetch_add(report.events, Ordering::Relaxed);

@@ -1,0 +1,152 @@
+//! The lines of a script that put a lasting strain on a cluster and demand progress under it. `script.rs` lists their words.
+//!
+//! The network and the steady clients keep their own part of it. What it does to disks is here.
+
+use super::filling::leave_little;
+use super::host::{Arrival, DiskCall};
+use super::script::{DiskMood, NodeIndex, SLOW_MS_MAX, Wrong, parse_bounded, parse_node};
+use super::world::{Event, World};
+use crate::base::Micros;
+use crate::data::Work;
+use alloc::vec::Vec;
+use core::fmt;
+
+/// Most writes of a burst, and most journals of the steady clients.
+const COUNT_MAX: u32 = 10_000;
+
+/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single` and `Journals`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Strain {
+    /// Each sync of a node takes so many milliseconds longer.
+    Sync(NodeIndex, u32),
+    /// No write or sync of a node ends.
+    HungLog(NodeIndex),
+    /// No read of a node's tables ends.
+    HungReads(NodeIndex),
+    /// A node's disk has little more than three quarters of its reserve left.
+    Low(NodeIndex),
+    /// Each node receives so many bytes a millisecond; 0 for any number.
+    Narrow(u32),
+    /// The steady clients send so many writes at once.
+    Burst(u32),
+    /// One of them runs scripts that work for so many milliseconds.
+    Work(u32),
+    /// They spread their keys over so many hash tags.
+    Journals(u32),
+    /// The cluster is founded with a single keyspace.
+    Single,
+    /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.
+    Progress(u32),
+}
+
+impl Strain {
+    /// `None` if the words are those of no strain.
+    pub(super) fn parse(verb: &str, arguments: &[&str]) -> Result<Option<Strain>, Wrong> {
+        Ok(Some(match (verb, arguments) {
+            ("sync", [node, ms]) => Strain::Sync(parse_node(node)?, parse_bounded(ms, SLOW_MS_MAX)?),
+            ("hang", [node, "log"]) => Strain::HungLog(parse_node(node)?),
+            ("hang", [node, "reads"]) => Strain::HungReads(parse_node(node)?),
+            ("disk", [node, "low"]) => Strain::Low(parse_node(node)?),
+            ("narrow", [rate]) => Strain::Narrow(parse_bounded(rate, u32::MAX)?),
+            ("burst", [count]) => Strain::Burst(parse_bounded(count, COUNT_MAX)?),
+            ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
+            ("journals", [count]) => Strain::Journals(parse_bounded(count, COUNT_MAX)?),
+            ("single", []) => Strain::Single,
+            ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
+            _ => return Ok(None),
+        }))
+    }
+    /// Whether it leaves something to heal.
+    pub(super) fn is_fault(self) -> bool {
+        match self {
+            Strain::Sync(_, amount) | Strain::Narrow(amount) => amount > 0,
+            Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) => true,
+            _ => false,
+        }
+    }
+}
+
+impl fmt::Display for Strain {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Strain::Sync(node, ms) => write!(f, "sync {node} {ms}"),
+            Strain::HungLog(node) => write!(f, "hang {node} log"),
+            Strain::HungReads(node) => write!(f, "hang {node} reads"),
+            Strain::Low(node) => write!(f, "disk {node} low"),
+            Strain::Narrow(rate) => write!(f, "narrow {rate}"),
+            Strain::Burst(count) => write!(f, "burst {count}"),
+            Strain::Work(ms) => write!(f, "work {ms}"),
+            Strain::Journals(count) => write!(f, "journals {count}"),
+            Strain::Single => f.write_str("single"),
+            Strain::Progress(ms) => write!(f, "progress {ms}"),
+        }
+    }
+}
+
+/// What the strains do to one host.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Strains {
+    sync: Micros,
+    is_log_hung: bool,
+    are_reads_hung: bool,
+    /// The numbers of the disk calls that hang.
+    hanging: Vec<u64>,
+    /// When its node last started.
+    pub started_at: Micros,
+}
+
+impl Strains {
+    pub fn hangs(&self) -> bool {
+        self.is_log_hung || self.are_reads_hung
+    }
+    /// How much longer the disk call of that number takes; `None` if it hangs.
+    pub fn delay(&mut self, number: u64, call: &DiskCall) -> Option<Micros> {
+        let (hangs, delay) = match call {
+            DiskCall::Log(..) | DiskCall::Sync(..) | DiskCall::Work(_, _, Work::Keep(_)) => {
+                (self.is_log_hung, self.sync)
+            }
+            DiskCall::Late(..) | DiskCall::Work(_, _, Work::Read(..) | Work::Scan(..)) => {
+                (self.are_reads_hung, Micros(0))
+            }
+            _ => (false, Micros(0)),
+        };
+        self.hanging.extend(hangs.then_some(number));
+        (!hangs).then_some(delay)
+    }
+}
+
+impl World {
+    pub(super) fn strain(&mut self, strain: Strain) {
+        let (now, span) = (self.now, |ms| Micros::from_millis(u64::from(ms)));
+        match strain {
+            Strain::Sync(node, ms) if let Some(host) = self.host(node) => host.strains.sync = span(ms),
+            Strain::HungLog(node) if let Some(host) = self.host(node) => host.strains.is_log_hung = true,
+            Strain::HungReads(node) if let Some(host) = self.host(node) => host.strains.are_reads_hung = true,
+            Strain::Low(node) if let Some(host) = self.host(node) => {
+                host.mood = DiskMood::Full;
+                leave_little(&mut host.disks);
+            }
+            Strain::Narrow(rate) => self.network.rate = rate,
+            Strain::Burst(count) => self.burst(count),
+            Strain::Work(ms) => self.steady.work_ms = ms,
+            Strain::Journals(count) => self.steady.journals = count,
+            Strain::Progress(ms) if let Some(progress) = &mut self.progress => progress.demand(now, span(ms)),
+            _ => {} // `Single` counts at the founding, and a script may name a node that the run does not have.
+        }
+    }
+    /// Judges the progress so far, and lets the disk calls end that hang.
+    pub(super) fn end_strains(&mut self) {
+        self.judge_progress();
+        self.steady.work_ms = 0;
+        for host in &mut self.hosts {
+            let healed = Strains { started_at: host.strains.started_at, ..Strains::default() };
+            for number in core::mem::replace(&mut host.strains, healed).hanging {
+                self.queue.add(
+                    self.now,
+                    Event::Arrives { at: host.index, life: host.life, what: Arrival::Disk(number) },
+                );
+            }
+        }
+    }
+}
