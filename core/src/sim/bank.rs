@@ -20,6 +20,9 @@ const FIRST_ID: u64 = 1 << 32;
 /// A script moves nothing out of an account that would fall below this.
 const BALANCE_MIN: i64 = -4;
 
+/// Without a driver's meter a unit is 100 ns of work.
+const UNITS_IN_MS: u64 = 10_000;
+
 /// The banks of a run.
 #[derive(Debug, Clone)]
 pub(super) struct Banks {
@@ -62,8 +65,18 @@ fn balance_of(value: &[u8]) -> i64 {
 
 /// A script that works for so many milliseconds, and then counts a key up.
 pub(super) fn long_script(key: Bytes, work_ms: u32) -> Op {
-    let script = Script { keys: vec![key], words: vec![work_ms.to_le_bytes().to_vec().into()] };
+    script_on(key, &work_ms.to_le_bytes())
+}
+
+fn script_on(key: Bytes, word: &[u8]) -> Op {
+    let (name, text) = (Bytes::from_static(b"teller"), Bytes::from_static(b"the text of the teller"));
+    let script = Script { keys: vec![key], name, text, words: vec![Bytes::copy_from_slice(word)] };
     Op::Run(Transaction::of([Command::Script(script.into())]).into())
+}
+
+/// Charges so many milliseconds of work, one at a time, as an interpreter's hook does.
+fn work(draft: &mut Draft<'_>, ms: u32) -> Result<(), Bytes> {
+    (0..ms).try_for_each(|_| draft.charge(UNITS_IN_MS)).map_err(|_| Bytes::new())
 }
 
 /// Runs the two scripts of the simulator. One is [`long_script`]. The other is a transfer, if the account covers it. That declares only the
@@ -72,10 +85,10 @@ pub struct Teller;
 
 impl Interpreter for Teller {
     fn run(&mut self, script: &Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
-        if let ([key], Some(&[_, _, _, _])) = (&script.keys[..], script.words.first().map(|word| &word[..])) {
-            return call_from_script(script, draft, Call::of("incr", &[key]))
-                .map(|_| Bytes::new())
-                .map_err(|_| Bytes::new());
+        if let ([key], Some(&[a, b, c, d])) = (&script.keys[..], script.words.first().map(|word| &word[..])) {
+            // The change comes first, so that it has to be taken back when the script becomes a job.
+            call_from_script(script, draft, Call::of("incr", &[key])).map(drop).map_err(|_| Bytes::new())?;
+            return work(draft, u32::from_le_bytes([a, b, c, d])).map(|()| Bytes::new());
         }
         let Some(&[bank, from, to, amount, a, b, c, d]) = script.words.first().map(|word| &word[..]) else {
             return Err(Bytes::new());
@@ -93,7 +106,8 @@ impl Interpreter for Teller {
                 }
             }
         }
-        Ok(answer)
+        // Some transfers become jobs, so that jobs meet every fault and the ledger judges them.
+        work(draft, if a % 16 == 7 { u32::from(a / 2) } else { 0 }).map(|()| answer)
     }
 }
 
@@ -139,12 +153,7 @@ impl Banks {
             _ => {
                 let (number, Transfer { from, to, amount }) = self.new_transfer(bank);
                 let word = [[bank as u8, from as u8, to as u8, amount as u8], number.to_le_bytes()].concat();
-                let script =
-                    Script { keys: vec![key(bank, None)], words: vec![word.into()], ..Script::default() };
-                (
-                    Asked::Transfer(number, None),
-                    Op::Run(Transaction::of([Command::Script(script.into())]).into()),
-                )
+                (Asked::Transfer(number, None), script_on(key(bank, None), &word))
             }
         }
     }

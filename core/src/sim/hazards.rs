@@ -7,6 +7,7 @@ use super::checkers::bounds::HEALED_GRACE;
 use super::nemesis::{FAULTS_AT, usual_script};
 use super::network::LATE_MAX;
 use super::script::{Action, NetworkRates, NodeIndex, Script};
+use super::slow::SCENE_COUNT;
 use super::swarm::{FaultLevels, Level, Options};
 use crate::base::{Bug, Micros, Random};
 use crate::ring::Mode;
@@ -42,6 +43,14 @@ impl Hazard {
             Bug::StepTrustsOneClock => (Hazard::Clocks, 2, 1),
             Bug::LossNotNoticed => (Hazard::LostDisks, 4, 1),
             Bug::RecoverKeepsOneCopy => (Hazard::LostDisks, 4, 2),
+            Bug::OldRequestHandedOn | Bug::RequestTimeCountsWork => (Hazard::Slow, SCENE_COUNT, 0),
+            Bug::HungDiskOverlooked => (Hazard::Slow, SCENE_COUNT, 2),
+            Bug::WatchOverlooksDeletion => (Hazard::Slow, SCENE_COUNT, 6),
+            Bug::ResentByTimer => (Hazard::Slow, SCENE_COUNT, 7),
+            Bug::FullVoterNotAskedFirst => (Hazard::Slow, SCENE_COUNT, 9),
+            Bug::PartlyAppliedStepForgotten | Bug::LargeAnswerNotStored => (Hazard::Slow, SCENE_COUNT, 10),
+            Bug::ProposesWithoutMajority => (Hazard::Slow, SCENE_COUNT, 12),
+            Bug::WorkingProposerDisplaced => (Hazard::Slow, SCENE_COUNT, 17),
             _ => return None,
         })
     }

@@ -12,7 +12,7 @@ use super::world::{Event, World};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::{Op, Reply, Request, RequestId};
 use crate::node::Input;
-use crate::value::{Call, Command, Item, Response, Transaction, Version};
+use crate::value::{Call, Command, Item, Response, Transaction, Watch};
 use alloc::{format, vec};
 use bytes::Bytes;
 
@@ -43,8 +43,8 @@ enum Asked {
     Job,
     /// The stages of a watcher, in their order.
     Watch(Bytes),
-    Come(Bytes, Version),
-    Go(Bytes, Version),
+    Come(Bytes, Watch),
+    Go(Bytes, Watch),
     Commit(Bytes),
 }
 
@@ -148,7 +148,7 @@ impl World {
                     1 => op("set", &[&key, b"job"]),
                     _ => op("rpush", &[&key, b"job"]),
                 };
-                self.ask_steadily(Some(Asked::Come(key, Version::parse(text)?)), come, 0);
+                self.ask_steadily(Some(Asked::Come(key, Watch::parse(text)?)), come, 0);
             }
             // The key has changed since the watch, unless it was of another type. So the commit fails, whatever else happens.
             (Asked::Come(key, watch), _)
@@ -176,7 +176,7 @@ impl World {
         }
         None
     }
-    fn commit(&mut self, key: Bytes, watch: Version, pause_ms: u64) {
+    fn commit(&mut self, key: Bytes, watch: Watch, pause_ms: u64) {
         let mut transaction = Transaction::of([Command::from(Call::of("del", &[&key]))]);
         transaction.watched.push((key.clone(), watch));
         self.ask_steadily(Some(Asked::Commit(key)), Op::Run(transaction.into()), pause_ms);

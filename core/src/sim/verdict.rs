@@ -119,7 +119,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::WorkingProposerDisplaced
         | Bug::RequestTimeCountsWork
         | Bug::LargeAnswerNotStored
-        | Bug::FullVoterNotAskedFirst => Checker::C12,
+        | Bug::FullVoterNotAskedFirst => Checker::Progress,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
         Bug::WaiterDoesNotPoll => Checker::C12,
     }
