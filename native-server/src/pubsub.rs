@@ -6,8 +6,9 @@
 //!
 //! `pubsub` knows no sockets and no other nodes.
 
+use crate::matching::{Matching, TooCostly};
 use bytes::Bytes;
-use kvorum_core::base::{DecodeError, Reader, Writer, glob_matches};
+use kvorum_core::base::{DecodeError, Reader, Writer};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
@@ -15,8 +16,11 @@ use std::time::{Duration, Instant};
 
 /// Longest name of a channel or a pattern.
 pub const NAME_BYTES_MAX: usize = 64 << 10;
-/// Memory of a subscription or of a message beside its bytes.
+/// Memory of a message beside its bytes.
 const ENTRY_BYTES: usize = 128;
+/// Memory of a subscription beside its name, if it is the only one of that name: a place in the table of names (up to 280 bytes,
+/// while that grows), a table of subscribers (96), a place among its connection's names (70), and the name's own header (48).
+const SUBSCRIPTION_BYTES: usize = 512;
 /// An inbox that holds more takes no further message.
 const INBOX_BYTES_MAX: usize = 32 << 20;
 
@@ -103,6 +107,8 @@ pub enum Loss {
     Gap,
     /// It does not read its messages fast enough.
     Overflow,
+    /// It took too long to find out whether a message matches its pattern.
+    Costly,
 }
 
 /// Where the connection of a subscriber is.
@@ -179,18 +185,32 @@ impl Table {
             wake(subscriber.address);
         }
     }
-    /// Who gets a message, each with the pattern that has matched.
+    /// Who gets a message, each with the pattern that has matched. `undecided` gets the subscribers of patterns that cost too much.
     fn receivers<'t>(
         &'t self,
         publication: &'t Publication,
+        mut undecided: impl FnMut(&'t Subscribers),
     ) -> impl Iterator<Item = (&'t Arc<Subscriber>, Option<&'t Bytes>)> {
         let Publication { is_sharded, channel, .. } = publication;
         let topic = if *is_sharded { Topic::Shard } else { Topic::Channel };
         let patterns = self.names[Topic::Pattern as usize].iter().filter(move |_| !is_sharded);
-        let matching = patterns.filter(|(pattern, _)| glob_matches(pattern, channel));
+        let mut work = Matching::default();
+        let matching = patterns.filter(move |(pattern, all)| {
+            work.matches(pattern, channel).unwrap_or_else(|TooCostly| {
+                undecided(all);
+                false
+            })
+        });
         let named = self.names[topic as usize].get(channel).map(|all| (all, None));
         let groups = named.into_iter().chain(matching.map(|(pattern, all)| (all, Some(pattern))));
         groups.flat_map(|(all, pattern)| all.values().map(move |subscriber| (subscriber, pattern)))
+    }
+}
+
+/// Gives back the memory of a map that is mostly empty, because nothing counts it any more.
+fn shrink<K: Eq + std::hash::Hash, V>(map: &mut HashMap<K, V>) {
+    if map.len() < map.capacity() / 4 {
+        map.shrink_to_fit();
     }
 }
 
@@ -220,7 +240,8 @@ impl Channels {
         if self.waiting_bytes.load(Ordering::Relaxed) > self.bytes_max {
             table.cut_off_slowest(&mut wake);
         }
-        for (subscriber, pattern) in table.receivers(publication) {
+        let mut undecided = Vec::new();
+        for (subscriber, pattern) in table.receivers(publication, |all| undecided.extend(all.values())) {
             let waiting = waiting.get_or_insert_with(|| {
                 self.waiting_bytes.fetch_add(publication.byte_count(), Ordering::Relaxed);
                 Arc::new(Waiting { publication: publication.clone(), counted_in: self.waiting_bytes.clone() })
@@ -231,11 +252,18 @@ impl Channels {
             }
             count += 1;
         }
+        for subscriber in undecided {
+            let mut inbox = subscriber.inbox();
+            if inbox.loss.is_none() {
+                inbox.loss = Some(Loss::Costly);
+                wake(subscriber.address);
+            }
+        }
         count
     }
     /// How many subscribers a message would have now.
     pub fn receiver_count(&self, publication: &Publication) -> u64 {
-        self.table().receivers(publication).count() as u64
+        self.table().receivers(publication, |_| {}).count() as u64
     }
     /// Messages that were published `age` ago or earlier may be lost. Disconnects who subscribed before then, and returns how many.
     pub fn on_gap(&self, age: Duration, mut wake: impl FnMut(Address)) -> usize {
@@ -286,31 +314,35 @@ impl Subscriptions {
     /// Whether the node has room for these too.
     pub fn has_room<'n>(&self, topic: Topic, names: impl Iterator<Item = &'n [u8]>) -> bool {
         let new = names.filter(|name| !self.names(topic).contains(*name));
-        self.channels.table().bytes + new.map(|name| name.len() + ENTRY_BYTES).sum::<usize>()
+        self.channels.table().bytes + new.map(|name| name.len() + SUBSCRIPTION_BYTES).sum::<usize>()
             <= self.channels.bytes_max
     }
     /// Subscribes, unless it has already.
     pub fn add(&mut self, topic: Topic, name: &[u8]) {
-        let name = Bytes::copy_from_slice(name);
-        if self.names[topic as usize].insert(name.clone()) {
-            self.channels.change(|table| {
-                table.bytes += name.len() + ENTRY_BYTES;
-                let all = table.names[topic as usize].entry(name).or_default();
-                all.insert(self.subscriber.address.id, self.subscriber.clone());
-            });
+        if self.names(topic).contains(name) {
+            return;
         }
+        self.channels.change(|table| {
+            table.bytes += name.len() + SUBSCRIPTION_BYTES;
+            let entry = table.names[topic as usize].entry(Bytes::copy_from_slice(name));
+            // All share the table's copy, which may outlive its first subscriber.
+            self.names[topic as usize].insert(entry.key().clone());
+            entry.or_default().insert(self.subscriber.address.id, self.subscriber.clone());
+        });
     }
     /// Unsubscribes, if it has subscribed.
     pub fn remove(&mut self, topic: Topic, name: &[u8]) {
         if self.names[topic as usize].remove(name) {
             self.channels.change(|table| {
-                table.bytes -= name.len() + ENTRY_BYTES;
+                table.bytes -= name.len() + SUBSCRIPTION_BYTES;
                 let names = &mut table.names[topic as usize];
-                if names
-                    .get_mut(name)
-                    .is_some_and(|all| all.remove(&self.subscriber.address.id).is_some() && all.is_empty())
-                {
+                let Some(all) = names.get_mut(name) else { return };
+                all.remove(&self.subscriber.address.id);
+                if all.is_empty() {
                     names.remove(name);
+                    shrink(names);
+                } else {
+                    shrink(all);
                 }
             });
         }

@@ -17,10 +17,11 @@ pub use step::{OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk, cursor_of, place_of};
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
+use crate::matching::{Matching, TOO_COSTLY, TooCostly};
 use crate::pubsub::Publication;
 use crate::resp::Replies;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, PartitionId, glob_matches};
+use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Command, Kind};
@@ -50,8 +51,22 @@ pub struct Task {
     refusal: Option<Refusal>,
     /// Memory of the keys that `SCAN` or `KEYS` has found.
     listed_bytes: usize,
-    /// Takes its place if it is more than a step can hold.
-    fallback: Option<Box<Task>>,
+    fallback: Option<Fallback>,
+}
+
+/// Makes the task that takes the place of a step that is too large or too long.
+pub(super) struct Fallback(Box<dyn FnOnce() -> Option<Box<Task>> + Send>);
+
+impl Fallback {
+    pub(super) fn new(make: impl FnOnce() -> Option<Box<Task>> + Send + 'static) -> Fallback {
+        Fallback(Box::new(make))
+    }
+}
+
+impl std::fmt::Debug for Fallback {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Fallback")
+    }
 }
 
 /// What is done.
@@ -152,8 +167,8 @@ impl Task {
     pub(super) fn of_step(step: OneStep) -> Box<Task> {
         Task::boxed(TaskKind::Step(Box::new(step)))
     }
-    /// The same, with what is done instead if it is more than a step can hold.
-    pub(super) fn or_else(mut self: Box<Task>, fallback: Box<Task>) -> Box<Task> {
+    /// The same, with what is done instead if it is refused for a limit.
+    pub(super) fn or_else(mut self: Box<Task>, fallback: Fallback) -> Box<Task> {
         self.fallback = Some(fallback);
         self
     }
@@ -240,8 +255,8 @@ impl Task {
         let listed = |pattern: Option<&Bytes>| {
             let Reply::Page(page) = reply else { return 0 };
             let keys = page.entries.iter().map(|entry| &entry.key);
-            let matching = keys.filter(|key| pattern.is_none_or(|pattern| glob_matches(pattern, key)));
-            matching.map(|key| key.len() + LISTED_KEY_BYTES).sum()
+            let matching = matching_keys(pattern, keys).unwrap_or_default();
+            matching.iter().map(|key| key.len() + LISTED_KEY_BYTES).sum()
         };
         match &self.kind {
             TaskKind::Batch(batch) => batch.kept_bytes(number, reply, moment),
@@ -358,7 +373,9 @@ impl Task {
         }
         if let TaskKind::Step(step) = &mut self.kind {
             let Err(refusal) = step.on_reply(reply, moment) else { return };
-            return match self.fallback.take_if(|_| refusal == Refusal::StepTooLarge) {
+            let fallback =
+                self.fallback.take_if(|_| matches!(refusal, Refusal::StepTooLarge | Refusal::TooLong(_)));
+            return match fallback.and_then(|fallback| fallback.0()) {
                 Some(fallback) => *self = Task { keyspace: self.keyspace, ..*fallback },
                 None => self.refuse(refusal),
             };
@@ -393,8 +410,10 @@ impl Task {
                 let Reply::Page(page) = reply else { return };
                 let keys =
                     walk.on_page(page).into_iter().filter(|entry| kind.is_none_or(|kind| kind == entry.kind));
-                let keys = keys.map(|entry| entry.key);
-                for key in keys.filter(|key| pattern.as_ref().is_none_or(|p| glob_matches(p, key))) {
+                let Ok(keys) = matching_keys(pattern.as_ref(), keys.map(|entry| entry.key)) else {
+                    return self.refuse(Refusal::Invalid(TOO_COSTLY));
+                };
+                for key in keys {
                     self.listed_bytes += key.len() + LISTED_KEY_BYTES;
                     found.push(key);
                 }
@@ -402,10 +421,14 @@ impl Task {
             TaskKind::Keys { walk, pattern, found, bytes } => {
                 let Reply::Page(page) = reply else { return };
                 walk.on_page(number, &page);
-                for entry in page.entries.into_iter().filter(|entry| glob_matches(pattern, &entry.key)) {
-                    *bytes += entry.key.len() + 16;
-                    self.listed_bytes += entry.key.len() + LISTED_KEY_BYTES;
-                    found.push(entry.key);
+                let Ok(keys) = matching_keys(Some(pattern), page.entries.into_iter().map(|entry| entry.key))
+                else {
+                    return self.refuse(Refusal::Invalid(TOO_COSTLY));
+                };
+                for key in keys {
+                    *bytes += key.len() + 16;
+                    self.listed_bytes += key.len() + LISTED_KEY_BYTES;
+                    found.push(key);
                 }
                 if found.len() > KEYS_COUNT_MAX || *bytes > KEYS_BYTES_MAX {
                     self.refuse(Refusal::Invalid("more keys match than KEYS may list; use SCAN"));
@@ -479,6 +502,14 @@ impl Task {
             TaskKind::Count { sum, divisor, .. } => out.integer((sum / divisor.max(&1)) as i64),
         }
     }
+}
+
+/// Those keys of one page that match, or all without a pattern.
+fn matching_keys<K: AsRef<[u8]>>(
+    pattern: Option<&Bytes>,
+    keys: impl Iterator<Item = K>,
+) -> Result<Vec<K>, TooCostly> {
+    Matching::default().filter(pattern.map_or(b"*", |pattern| pattern), keys, K::as_ref)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! the list of clients, and whether the node is stopping.
 
 use super::transit::Transit;
+use super::workers::Workers;
 use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, SharedShard, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, HotKeys, NodeSettings, specs};
@@ -86,6 +87,8 @@ pub struct Shared {
     pub mailboxes: Vec<Mailbox>,
     /// One for each data thread, by its number.
     pub counters: Vec<ThreadCounters>,
+    /// For long transactions.
+    pub workers: Workers,
     /// A sample of the commands of all data threads.
     pub hot_keys: HotKeys,
     /// Where the other members were last heard from.
@@ -117,6 +120,8 @@ pub struct Shared {
     /// Why the node cannot go on, if it cannot.
     fatal: Mutex<Option<String>>,
     has_left: AtomicBool,
+    /// An earlier process was a member with this data folder. Set before the shards are.
+    pub was_member: AtomicBool,
     /// The disk has returned damaged data.
     pub is_damaged: AtomicBool,
     /// This process has thrown its data away for that reason.
@@ -149,6 +154,7 @@ impl Shared {
             shards: OnceLock::new(),
             mailboxes,
             counters,
+            workers: Workers::default(),
             hot_keys: HotKeys::default(),
             admin_calls,
             transit: Transit::default(),
@@ -165,6 +171,7 @@ impl Shared {
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
+            was_member: AtomicBool::new(false),
             is_damaged: AtomicBool::new(false),
             has_discarded: AtomicBool::new(false),
             connection_count: AtomicUsize::new(0),

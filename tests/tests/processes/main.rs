@@ -17,6 +17,7 @@ mod collections;
 mod commands;
 mod journals;
 mod keyspaces;
+mod patterns;
 mod pipelines;
 mod pubsub;
 mod reads;
@@ -27,6 +28,7 @@ mod users;
 mod walks;
 mod watching;
 
+mod backlogs;
 mod bad_input;
 mod beyond_memory;
 mod client_memory;
