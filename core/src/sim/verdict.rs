@@ -77,6 +77,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::FenceSkipped => Checker::C3,
         Bug::TreeKeepsOldHash
         | Bug::AwayLeavesTwoVoters
+        | Bug::PartlyAppliedStepForgotten
         | Bug::PullForgetsKeyspace
         | Bug::OnlyFirstKeyspaceCompared => Checker::C4,
         Bug::ReporterCountedTwice => Checker::C8,
@@ -109,7 +110,6 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RegistersNotTransferred
         | Bug::RemovedKeyTakesAnything
         | Bug::RemovedRequestsForgotten
-        | Bug::PartlyAppliedStepForgotten
         | Bug::WatchOverlooksDeletion
         | Bug::OwnRegistersImported => Checker::C1,
         Bug::OldRequestHandedOn
