@@ -42,7 +42,8 @@ impl Store {
         let journal = self.journal(id);
         let newest = journal.newest();
         let (first, summary, (from, to)) = match cursor {
-            Some(cursor) if from <= newest => {
+            // An asker that has the step which is applied here in part would take records from before it for current ones.
+            Some(cursor) if from <= applied => {
                 let end = records_range(id, journal.state.copy).1;
                 (applied, Some(journal.state.summary.clone()), (self.record_key(id, cursor), end))
             }
