@@ -7,6 +7,7 @@ use super::checkers::bounds::HEALED_GRACE;
 use super::nemesis::{FAULTS_AT, usual_script};
 use super::network::LATE_MAX;
 use super::script::{Action, NetworkRates, NodeIndex, Script};
+use super::slow::SCENE_COUNT;
 use super::swarm::{FaultLevels, Level, Options};
 use crate::base::{Bug, Micros, Random};
 use crate::ring::Mode;
@@ -25,6 +26,8 @@ pub(super) enum Hazard {
     Away,
     OldFolders,
     LostDisks,
+    /// Faults that last. `slow.rs` draws these runs.
+    Slow,
 }
 
 impl Hazard {
@@ -40,6 +43,14 @@ impl Hazard {
             Bug::StepTrustsOneClock => (Hazard::Clocks, 2, 1),
             Bug::LossNotNoticed => (Hazard::LostDisks, 4, 1),
             Bug::RecoverKeepsOneCopy => (Hazard::LostDisks, 4, 2),
+            Bug::OldRequestHandedOn | Bug::RequestTimeCountsWork => (Hazard::Slow, SCENE_COUNT, 0),
+            Bug::HungDiskOverlooked => (Hazard::Slow, SCENE_COUNT, 3),
+            Bug::WatchOverlooksDeletion => (Hazard::Slow, SCENE_COUNT, 6),
+            Bug::ResentByTimer => (Hazard::Slow, SCENE_COUNT, 7),
+            Bug::FullVoterNotAskedFirst => (Hazard::Slow, SCENE_COUNT, 9),
+            Bug::PartlyAppliedStepForgotten | Bug::LargeAnswerNotStored => (Hazard::Slow, SCENE_COUNT, 10),
+            Bug::ProposesWithoutMajority => (Hazard::Slow, SCENE_COUNT, 11),
+            Bug::WorkingProposerDisplaced => (Hazard::Slow, SCENE_COUNT, 17),
             _ => return None,
         })
     }
@@ -61,6 +72,7 @@ impl Hazard {
         }
         let collect_after = Some(Micros::from_millis([100, 400, 1_500][(seed % 3) as usize]));
         match self {
+            Hazard::Slow => super::slow::options(seed),
             Hazard::Clocks if seed.is_multiple_of(4) => {
                 let faults = FaultLevels { kills: options.faults.kills, ..FaultLevels::NONE };
                 Options { nodes: 1, joiners: 0, n: 1, r: 1, w: 1, faults, collect_after, ..options }
@@ -104,6 +116,7 @@ impl Hazard {
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
             Hazard::LostDisks => draft.lost_disks(),
+            Hazard::Slow => return super::slow::script(options),
         }
         draft.script.sort();
         draft.script

@@ -32,6 +32,8 @@ pub enum Checker {
     C12,
     /// The machines' own invariants.
     Invariant,
+    /// Under lasting faults, the requests that have a majority succeed.
+    Progress,
 }
 
 impl fmt::Display for Checker {
@@ -75,6 +77,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::FenceSkipped => Checker::C3,
         Bug::TreeKeepsOldHash
         | Bug::AwayLeavesTwoVoters
+        | Bug::PartlyAppliedStepForgotten
         | Bug::PullForgetsKeyspace
         | Bug::OnlyFirstKeyspaceCompared => Checker::C4,
         Bug::ReporterCountedTwice => Checker::C8,
@@ -107,7 +110,6 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RegistersNotTransferred
         | Bug::RemovedKeyTakesAnything
         | Bug::RemovedRequestsForgotten
-        | Bug::PartlyAppliedStepForgotten
         | Bug::WatchOverlooksDeletion
         | Bug::OwnRegistersImported => Checker::C1,
         Bug::OldRequestHandedOn
@@ -117,7 +119,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::WorkingProposerDisplaced
         | Bug::RequestTimeCountsWork
         | Bug::LargeAnswerNotStored
-        | Bug::FullVoterNotAskedFirst => Checker::C12,
+        | Bug::FullVoterNotAskedFirst => Checker::Progress,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
         Bug::WaiterDoesNotPoll => Checker::C12,
     }
