@@ -208,9 +208,12 @@ async fn own_journal_page(
     loop {
         let cursor = cursor.clone();
         let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
-            (shard.begin_page(id, from, cursor.as_deref()), disk.clone())
+            (!shard.is_applying(id)).then(|| (shard.begin_page(id, from, cursor.as_deref()), disk.clone()))
         };
-        let (_, (read, mut disk)) = at_shard(admin, index, begin).await?;
+        let Some((read, mut disk)) = at_shard(admin, index, begin).await?.1 else {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            continue;
+        };
         let read = match read {
             Ok(read) => read,
             Err(page) => return Ok(page.map(|page| *page)),

@@ -73,7 +73,7 @@ fn load(
 ) -> Result<Plan, CommandError> {
     let script = scripts.load(text, false)?;
     script.is_read_only()?;
-    if text.len() as u64 > COMPILED_BYTES_IN_PLACE {
+    if text.len() > COMPILED_BYTES_IN_PLACE {
         let step = OneStep::of(Command::Script(Box::new(compilation_of(&script))));
         return Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))));
     }

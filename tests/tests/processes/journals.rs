@@ -135,7 +135,10 @@ fn a_watch_counts_when_its_transaction_comes_in_the_same_write() {
 #[test]
 fn what_is_larger_than_a_step_runs_key_by_key_and_large_answers_travel_in_parts() {
     // One of the two is the only owner, and the other has to ask it.
-    let cluster = Cluster::start(2, &["--request-time", "30000", "--n", "1", "--r", "1", "--w", "1"]);
+    let cluster = Cluster::start(
+        2,
+        &["--request-time", "30000", "--step-max", "17M", "--n", "1", "--r", "1", "--w", "1"],
+    );
     let value = vec![b'v'; 9 << 20];
     for node in &cluster.nodes {
         let mut client = client(node, "1");
@@ -146,7 +149,7 @@ fn what_is_larger_than_a_step_runs_key_by_key_and_large_answers_travel_in_parts(
             answer.items().iter().flat_map(Reply::items).map(|item| item.text().map(|text| text.len()));
         assert!(lengths.eq([Some(value.len()); 4]), "{}", answer.error());
         let refused = client.ask_bytes(&[b"MSETNX", b"{t}c", &value, b"{t}d", &value]).unwrap();
-        assert!(refused.error().contains("16 MiB"), "{refused:?}");
+        assert!(refused.error().contains("--step-max"), "{refused:?}");
         converse(
             &mut client,
             "EVAL redis.call('copy','{t}a','{t}c')~redis.pcall('copy','{t}b','{t}d') 1 {t} => -ERR

@@ -17,6 +17,7 @@ mod collections;
 mod commands;
 mod journals;
 mod keyspaces;
+mod long_work;
 mod patterns;
 mod pipelines;
 mod pubsub;

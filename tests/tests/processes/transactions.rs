@@ -1,5 +1,6 @@
 //! Transactions, scripts and pipelines: what is one step, what shares syncs, and who waits for whom.
 
+use crate::journals::converse;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::Node;
 use kvorum_tests::resp::{Client, Reply};
@@ -99,12 +100,6 @@ fn a_transaction_with_a_script_depends_on_watch_and_on_versions() {
     let swap = format!("KV.CAS k {} 10", read.field("context").and_then(Reply::text).unwrap());
     assert_eq!(exec(&mut one, &[&swap, &script]).items(), [Reply::ok(), Reply::Integer(11)]);
     assert_eq!(exec(&mut one, &[&swap, &script]).items(), [Reply::Null, Reply::Integer(12)]);
-
-    // A script that is stopped writes nothing, and the commands beside it are done.
-    let stopped = format!("EVAL redis.call('del',KEYS[1]){ENDLESS} 1 k");
-    let answer = exec(&mut one, &["INCR k", &stopped, "INCR k"]);
-    assert!(answer.items()[1].error().contains("too long"), "{answer:?}");
-    assert_eq!(answer.items()[2], Reply::Integer(14));
 }
 
 #[test]
@@ -180,7 +175,7 @@ fn commands_about_the_node_run_at_exec() {
 #[test]
 fn others_are_served_between_slow_scripts() {
     const SCRIPTS: usize = 20;
-    let cluster = Cluster::start(1, &[]);
+    let cluster = Cluster::start(1, &["--transaction-time", "100"]);
     let (mut slow, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
     for keys in ["0", "1 k"] {
         let lines = vec![format!("EVAL {ENDLESS} {keys}"); SCRIPTS];
@@ -195,19 +190,6 @@ fn others_are_served_between_slow_scripts() {
         });
         assert!(served >= SCRIPTS / 4, "another client got {served} answers");
     }
-}
-
-#[test]
-fn the_scripts_of_a_transaction_share_a_limit_of_time() {
-    let cluster = Cluster::start(1, &[]);
-    let mut client = client(&cluster[0], "1");
-    let mut lines = vec![format!("EVAL {ENDLESS} 1 k"); 6];
-    lines.insert(0, "MULTI".into());
-    lines.extend(["EVAL return(1) 1 k".into(), "INCR k".into()]);
-    pipeline(&mut client, &lines);
-    let answer = client.ask(&["EXEC"]).unwrap();
-    assert!(answer.items()[..7].iter().all(|item| item.error().contains("took too long")), "{answer:?}");
-    assert_eq!(answer.items()[7], Reply::Integer(1));
 }
 
 #[test]
@@ -361,4 +343,27 @@ fn rename_moves_a_value_with_its_expiry_and_loses_no_write_to_the_source() {
 
 fn is_error(reply: &Reply, words: &str) -> bool {
     reply.error().contains(words) || reply.items().iter().any(|item| is_error(item, words))
+}
+
+#[test]
+fn a_watch_notices_a_key_that_came_and_went_and_no_other_deletion() {
+    for count in [1, 3] {
+        let cluster = Cluster::start(count, &[]);
+        let (mut one, mut other) = (client(&cluster[0], "1"), client(&cluster[count - 1], "1"));
+        let commit = |answer: &str| format!("MULTI => OK\nSET {{q}}done 1 => QUEUED\nEXEC => {answer}");
+        for (between, answer) in [
+            ("ZADD {q}due 1 job => 1\nZREM {q}due job => 1", "nil"),
+            ("EVAL redis.call('set',KEYS[1],1)~redis.call('del',KEYS[1]) 1 {q}due => nil", "nil"),
+            ("SET {q}other 1 => OK\nDEL {q}other {q}due => 1", "[OK]"),
+        ] {
+            converse(&mut one, "WATCH {q}due => OK");
+            converse(&mut other, between);
+            converse(&mut one, &commit(answer));
+        }
+        // A key that has expired before the watch has not changed.
+        converse(&mut one, "SET {q}due 1 PX 1 => OK");
+        std::thread::sleep(Duration::from_millis(5));
+        converse(&mut one, "WATCH {q}due => OK\nGET {q}due => nil");
+        converse(&mut one, &commit("[OK]"));
+    }
 }

@@ -6,7 +6,7 @@
 
 use super::Context;
 use super::pieces::{Incoming, Outgoing};
-use super::stalls::Stalls;
+use super::stalls::{DiskWait, Stalls};
 use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId};
 use crate::data::store::JournalId;
 use crate::data::timers::Timer;
@@ -27,15 +27,27 @@ const PIECES_KEPT_FOR: Micros = Micros::from_secs(2);
 /// A peer has a microsecond more for each so many bytes that it is sent, or that it has to store at once.
 const BYTES_IN_MICRO: u64 = 32;
 
+/// The time that a `Still` has taken counts for so long, and up to this much.
+const DELAY_KEPT_FOR: Micros = Micros::from_secs(2);
+
 /// A member, and the lowest partition that its shard shares with this one.
 pub type Lane = (MemberId, PartitionId);
+
+/// A `Still` that is due.
+pub struct Still {
+    pub lane: Lane,
+    pub op: OpId,
+    /// Whether it may have a list, and whether that may have questions. It has none while an earlier list is not answered.
+    pub may_list: bool,
+    pub may_ask: bool,
+}
 
 #[derive(Debug, Clone, Default)]
 pub struct Contacts {
     /// By member: its number of shards, or this node's if that is greater.
     lane_counts: BTreeMap<MemberId, u8>,
     all: BTreeMap<Lane, Contact>,
-    pub disk: Stalls,
+    disk: Stalls,
     /// This shard has large work until then, and tells its peers.
     busy_until: Micros,
     /// When [`Timer::Contacts`] is due, if it is set.
@@ -54,8 +66,12 @@ pub(super) struct Contact {
     /// It has announced large work until then.
     busy_until: Micros,
     still_at: Micros,
+    /// How long the last `Still` took that it has answered, and when that was. A link with a long queue delays all its messages so much.
+    delay: (Micros, Micros),
     /// The `Still` whose list is not answered yet.
     listed: Option<OpId>,
+    /// No list is sent before then.
+    list_at: Micros,
     pub outgoing: Outgoing,
     pub incoming: Incoming,
 }
@@ -79,6 +95,16 @@ impl Context {
     pub fn is_disk_hung(&self) -> bool {
         self.contacts.disk.hangs(self.now.mono) && !self.has_bug(Bug::HungDiskOverlooked)
     }
+    /// So many waits for the disk begin.
+    #[inline]
+    pub fn begin_waits(&mut self, wait: DiskWait, count: u32) {
+        self.contacts.disk.begin(wait, count, self.now.mono);
+    }
+    /// One ends. Without `is_done` it was given up, which says nothing of the disk.
+    #[inline]
+    pub fn end_wait(&mut self, wait: DiskWait, is_done: bool) {
+        self.contacts.disk.end(wait, is_done.then_some(self.now.mono));
+    }
     /// How long a wait that began then has lasted, without the way there and back.
     pub fn waited(&self, member: MemberId, since: Micros) -> Micros {
         self.now.mono.since(since + self.trip_to(member))
@@ -86,7 +112,14 @@ impl Context {
     /// By how much a peer is overdue.
     fn overdue(&self, member: MemberId, contact: &Contact) -> Option<Micros> {
         let waited = self.waited(member, contact.asked_at?.max(contact.excused_until));
-        (waited >= QUIET).then(|| waited - QUIET)
+        let limit = contact.quiet_max(self.now.mono);
+        (waited >= limit).then(|| waited - limit)
+    }
+    /// Whether a member that was heard then has not yet been quiet for too long.
+    pub fn is_recent(&self, member: MemberId, partition: PartitionId, heard_at: Micros) -> bool {
+        let waited = self.waited(member, heard_at);
+        waited < QUIET
+            || self.known_contact(member, partition).is_some_and(|it| waited < it.quiet_max(self.now.mono))
     }
     /// Whether the view says that nothing reaches a member.
     fn is_gone(&self, member: MemberId) -> bool {
@@ -103,11 +136,14 @@ impl Context {
         };
         self.is_gone(member) || self.known_contact(member, partition).is_some_and(is_silent)
     }
-    /// When a member last showed that it is fit. One that has announced large work counts as heard until that is over.
+    /// When a member last showed that it is fit. One that has announced large work counts as heard until that is over, and one
+    /// behind a long queue for as long as that may delay it.
     pub fn heard_at(&self, member: MemberId, partition: PartitionId) -> Micros {
         match self.known_contact(member, partition) {
             _ if member == self.me && !self.is_disk_hung() => self.now.mono,
-            contact => contact.map_or(Micros(0), |it| it.heard_at.max(it.busy_until.min(self.now.mono))),
+            contact => contact.map_or(Micros(0), |it| {
+                (it.heard_at + (it.quiet_max(self.now.mono) - QUIET)).max(it.busy_until).min(self.now.mono)
+            }),
         }
     }
     /// This shard is about to store or apply so many bytes at once.
@@ -162,6 +198,9 @@ impl Context {
                 contact.excuse(contact.busy_until);
             }
             contact.listed.take_if(|listed| *listed <= message.op);
+            if message.op != 0 && !message.is_unfit {
+                contact.delay = (now.since(Micros(message.op) + STILL_EVERY).min(DELAY_KEPT_FOR), now);
+            }
         }
         if message.is_unfit {
             contact.unfit_since.get_or_insert(now);
@@ -190,9 +229,14 @@ impl Context {
             }
         }
     }
-    /// For [`Timer::Contacts`]: returns the peers that are to be asked `Still` now, each with its operation, and whether that may have a
-    /// list. Those in `awaited` hold questions.
-    pub fn due_stills(&mut self, awaited: impl Iterator<Item = Lane>) -> Vec<(Lane, OpId, bool)> {
+    /// A `Still` has a list, and the next one has to wait for so long.
+    pub fn note_listed(&mut self, lane: Lane, op: OpId, pause: Micros) {
+        let (now, contact) = (self.now.mono, self.contact(lane));
+        contact.listed.get_or_insert(op);
+        contact.list_at = now + pause;
+    }
+    /// For [`Timer::Contacts`]: the peers that are to be asked now. Those in `awaited`, which is in order, hold questions.
+    pub fn due_stills(&mut self, awaited: impl Iterator<Item = Lane>) -> Vec<Still> {
         let (now, mut due) = (self.now.mono, Vec::new());
         self.contacts.tend_at = None;
         let awaited: Vec<Lane> = awaited.collect();
@@ -212,7 +256,8 @@ impl Context {
             if is_in_doubt || contact.asked_at.is_some() || contact.incoming.is_busy() {
                 self.tend_contacts_soon();
             }
-            let op = if is_due { self.op_id() } else { 0 };
+            // A `Still` is named by its time.
+            let op = now.0.max(1);
             let contact = self.contact(lane);
             if is_lost {
                 contact.outgoing = Outgoing::default();
@@ -221,7 +266,12 @@ impl Context {
             if is_due {
                 contact.still_at = now;
                 contact.outgoing.on_still(op);
-                due.push((lane, op, *contact.listed.get_or_insert(op) == op));
+                due.push(Still {
+                    lane,
+                    op,
+                    may_list: contact.list_at <= now,
+                    may_ask: contact.listed.is_none(),
+                });
             }
         }
         due
@@ -229,6 +279,11 @@ impl Context {
 }
 
 impl Contact {
+    /// For how long it may be quiet.
+    fn quiet_max(&self, now: Micros) -> Micros {
+        let (delay, measured_at) = self.delay;
+        QUIET + Micros(if now < measured_at + DELAY_KEPT_FOR { 2 * delay.0 } else { 0 })
+    }
     fn excuse(&mut self, until: Micros) {
         self.excused_until = self.excused_until.max(until);
     }

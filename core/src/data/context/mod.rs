@@ -17,7 +17,7 @@ mod trace;
 mod upkeep;
 mod wall_clock;
 
-pub use contacts::{Lane, QUIET, STILL_EVERY};
+pub use contacts::{Lane, QUIET, STILL_EVERY, Still};
 pub use merging::{Ack, Origin, refusal_of};
 pub use stalls::DiskWait;
 
@@ -82,11 +82,11 @@ pub struct Context {
     pub trace: Trace,
     pub random: Random,
     pub peers: Peers,
-    pub contacts: Contacts,
     /// Only `repair` changes it.
     pub status: PartitionStatus,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,
+    contacts: Contacts,
     pressures: Pressures,
     config: Config,
     /// Its wall time is the majority's if the node's own clock is wrong.

@@ -2,6 +2,7 @@
 
 use super::contacts::QUIET;
 use crate::base::Micros;
+use crate::data::store::Until;
 
 /// However slow a disk has been, it hangs after so long.
 const LIMIT_MAX: Micros = Micros::from_secs(5);
@@ -12,6 +13,13 @@ pub enum DiskWait {
     Write,
     Sync,
     Read,
+}
+
+impl From<Until> for DiskWait {
+    #[inline]
+    fn from(until: Until) -> DiskWait {
+        if until == Until::Synced { DiskWait::Sync } else { DiskWait::Write }
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -36,12 +44,12 @@ impl Stalls {
         }
         queue.count += count;
     }
-    /// One ends.
+    /// One ends: the disk has done it at that time, or it is given up.
     #[inline]
-    pub fn end(&mut self, wait: DiskWait, now: Micros) {
+    pub fn end(&mut self, wait: DiskWait, done_at: Option<Micros>) {
         let queue = &mut self.0[wait as usize];
         queue.count -= 1;
-        if queue.since < now {
+        if let Some(now) = done_at.filter(|now| queue.since < *now) {
             queue.recent.rotate_right(1);
             (queue.recent[0], queue.since) = (now - queue.since, now);
         }
@@ -69,12 +77,12 @@ mod tests {
         let (mut stalls, ms) = (Stalls::default(), Micros::from_millis);
         stalls.begin(DiskWait::Sync, 2, ms(1_000));
         assert_eq!([1_200, 1_201].map(|now| stalls.hangs(ms(now))), [false, true]);
-        stalls.end(DiskWait::Sync, ms(1_300));
+        stalls.end(DiskWait::Sync, Some(ms(1_300)));
         assert_eq!([2_700, 2_701].map(|now| stalls.hangs(ms(now))), [false, true]);
         stalls.begin(DiskWait::Write, 1, ms(2_800));
-        stalls.end(DiskWait::Write, ms(2_801));
+        stalls.end(DiskWait::Write, Some(ms(2_801)));
         assert!(stalls.hangs(ms(2_802)), "a write that ends says nothing of a sync");
-        stalls.end(DiskWait::Sync, ms(3_000));
+        stalls.end(DiskWait::Sync, Some(ms(3_000)));
         assert!(!stalls.hangs(ms(60_000)));
     }
 }

@@ -95,6 +95,10 @@ impl BackupSource<'_> {
         heads.retain(|(_, head)| head.top > 0);
         heads
     }
+    /// Whether a large step of a journal is applied only in part. A page should wait for its end.
+    pub fn is_applying(&self, id: JournalId) -> bool {
+        self.0.store.journal(id).applying.is_some()
+    }
     /// The read of a journal's page, as [`crate::message::JournalWord::Fetch`] asks for it. The steps after `from` are kept for a while.
     pub fn begin_page(
         &mut self,

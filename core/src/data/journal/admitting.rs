@@ -6,7 +6,7 @@ use super::line::wait_max;
 use super::proposing::{NUDGED_FOR, Phase, can_propose};
 use super::{AfterRead, Asker, Journals, proposers, say};
 use crate::base::{Bug, MemberId, Micros};
-use crate::data::context::{Context, QUIET};
+use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::lsm;
 use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
@@ -107,7 +107,8 @@ impl Journals {
             asker,
             ask,
             came: now,
-            deadline: now + Micros::from_millis(lifetime_ms.saturating_sub(age_ms.min(LATE_MS_MAX))),
+            // Its node may have renewed it while it was on its way.
+            deadline: now + left.max(Micros::from_millis(lifetime_ms).min(PATIENCE_MIN)),
             patience: left.max(PATIENCE_MIN),
             missing: 0,
             loads_again: true,
@@ -152,7 +153,7 @@ impl Journals {
     /// The proposer of the promised ballot, if it has just been at work.
     pub(super) fn working_proposer(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         let (member, at) = self.live.get(id)?.follower.led_by?;
-        let is_working = cx.waited(member, at) < QUIET && cx.view().is_usable(member);
+        let is_working = cx.is_recent(member, id.partition, at) && cx.view().is_usable(member);
         (is_working && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(member)
     }
     pub(super) fn on_abandoned(&mut self, asker: Asker, stamp: Hlc, numbers: Vec<u32>) {

@@ -90,7 +90,7 @@ impl Journals {
         verdict: Verdict,
         facts: StepFacts,
     ) {
-        let Asked { caller: Caller { client, deadline, reply_kind, .. }, transaction } = asked;
+        let Asked { caller: caller @ Caller { client, deadline, reply_kind, .. }, transaction } = asked;
         let until = cx.until(id.keyspace);
         match reply_kind.reply_to(verdict, facts) {
             Err(stop) => cx.refuse(client, super::refusal_of(cx, id, stop, &[])),
@@ -99,9 +99,10 @@ impl Journals {
             }
             Ok(reply) => {
                 let refusal = about(&transaction, Refusal::InDoubt { acks: 0, needed: 1 });
+                cx.begin_waits(until.into(), 1);
                 cx.store.wait(
                     until,
-                    self.syncs.add(AfterSync::Reply(client, reply, refusal)),
+                    self.syncs.add(AfterSync::Reply(caller, reply, refusal, until)),
                     Some(deadline),
                 );
             }

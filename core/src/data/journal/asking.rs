@@ -319,8 +319,13 @@ impl Journals {
         request.next_at =
             if is_at_once { now } else { now + least + Micros(cx.random.between(1_000, AGAIN_AFTER.0)) };
         cx.arm_hedge(PART, op, request.next_at);
+        // A way that is slow would be no faster to another owner. But this one's clock may be why it is late again.
+        let is_late_once = why == Decline::Refused(RefusedWhy::Past)
+            && request.attempts.iter().filter(|it| (it.to, it.state) == (from, State::Declined(why))).count()
+                == 1;
         let line = &mut self.live.get_mut(id).line;
         line.named = match why {
+            _ if is_late_once => Some((from, now + NAMED_FOR + least)),
             Decline::Elsewhere(named) | Decline::Prefers(named) => Some((named, now + NAMED_FOR + least)),
             Decline::LacksScript => Some((from, now + NAMED_FOR)),
             _ => line.named.filter(|(named, _)| *named != from),

@@ -7,6 +7,7 @@ use crate::base::{KeyspaceId, MemberId, PartitionId, Writer, hash128};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::{JournalId, group_of};
 use crate::message::{JournalWord as Word, OpId, StepId};
+use crate::ring::Liveness;
 use alloc::vec::Vec;
 
 type Positions = Vec<(PartitionId, KeyspaceId, StepId)>;
@@ -59,7 +60,8 @@ impl Journals {
             cx.store.drop_steps(id, u64::MAX);
         }
         let members = cx.view().topology.members.iter().map(|member| member.id);
-        let others: Vec<MemberId> = members.filter(|id| *id != cx.me() && super::is_heard(cx, *id)).collect();
+        let others: Vec<MemberId> =
+            members.filter(|id| *id != cx.me() && cx.view().liveness_of(*id) == Liveness::Up).collect();
         self.turn += 1;
         let Some(&peer) = others.get(self.turn % others.len().max(1)) else { return };
         for group in cx.groups() {

@@ -9,7 +9,7 @@ use super::making::{Maker, Outcome, Tools};
 use super::proposing::Phase;
 use super::records::{Access, Disk, Source};
 use crate::base::Micros;
-use crate::data::context::Context;
+use crate::data::context::{Context, DiskWait};
 use crate::data::io::Output;
 use crate::data::store::JournalId;
 use crate::message::{Ask, Ballot, OpId, StepId};
@@ -67,6 +67,12 @@ impl Access for Locked<'_, '_> {
                 .map(|work| work(cx));
         });
         result.ok_or(Stop::Abandoned)
+    }
+    fn wait_for<T>(&mut self, read: impl FnOnce() -> T) -> T {
+        (self.lock)(&mut |cx, _| cx.begin_waits(DiskWait::Read, 1));
+        let result = read();
+        (self.lock)(&mut |cx, _| cx.end_wait(DiskWait::Read, true));
+        result
     }
 }
 

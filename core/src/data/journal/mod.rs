@@ -62,7 +62,7 @@ pub use job::{JobDone, StepJob};
 pub use making::{IN_PLACE_TIME, Tools};
 
 use super::calls::{is_of_slot, transaction_of};
-use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply, RequestId};
+use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply};
 use super::context::{Context, DiskWait, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRange, PageRead, PageResult, Paging, ReadResult, Until};
@@ -134,9 +134,9 @@ enum AfterPage {
 
 #[derive(Debug, Clone)]
 enum AfterSync {
-    Say(Asker, Word, DiskWait),
+    Say(Asker, Word, Until),
     /// `Refusal`: what the client hears if the write fails.
-    Reply(RequestId, Reply, Refusal),
+    Reply(Caller, Reply, Refusal, Until),
 }
 
 /// The sender of a message, with its journal and its operation.
@@ -430,8 +430,7 @@ impl Journals {
                 wanted.iter().for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
             }
         }
-        let now = cx.now().mono;
-        cx.contacts.disk.begin(DiskWait::Read, count, now);
+        cx.begin_waits(DiskWait::Read, count);
         count
     }
     /// Reads a page: in lane 0 for a client, in lane 1 in the background.
@@ -442,8 +441,7 @@ impl Journals {
         (range, paging): (PageRange, Paging),
         after: AfterPage,
     ) {
-        let now = cx.now().mono;
-        cx.contacts.disk.begin(DiskWait::Read, u32::from(lane == 0), now);
+        cx.begin_waits(DiskWait::Read, u32::from(lane == 0));
         cx.read_page(range, paging, self.pages[lane].add(after));
     }
     /// Says something about applied records, once a crash cannot take them back.
@@ -456,10 +454,8 @@ impl Journals {
     }
     /// Says something once all that is written now is that durable.
     fn say_after(&mut self, cx: &mut Context, until: Until, asker: Asker, word: Word) {
-        let (wait, now) =
-            (if until == Until::Synced { DiskWait::Sync } else { DiskWait::Write }, cx.now().mono);
-        cx.contacts.disk.begin(wait, 1, now);
-        cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word, wait)), None);
+        cx.begin_waits(until.into(), 1);
+        cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word, until)), None);
     }
     /// The proposer that is at work, or else the first owner that is up.
     fn proposer_of(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
@@ -477,8 +473,7 @@ impl Journals {
 
 impl Part for Journals {
     fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
-        let now = cx.now().mono;
-        cx.contacts.disk.end(DiskWait::Read, now);
+        cx.end_wait(DiskWait::Read, true);
         match self.reads.take(token) {
             AfterRead::Request(id, actor, stamp) => self.on_request_loaded(cx, id, actor, stamp),
             AfterRead::Load(op) => self.on_loaded(cx, op),
@@ -486,8 +481,7 @@ impl Part for Journals {
     }
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
         if token.part == PART {
-            let now = cx.now().mono;
-            cx.contacts.disk.end(DiskWait::Read, now);
+            cx.end_wait(DiskWait::Read, true);
         }
         match (self.pages[usize::from(token.part != PART)].take(token), page) {
             (AfterPage::Fetch(asker, read), page) => {
@@ -508,13 +502,27 @@ impl Part for Journals {
     }
     fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
         match self.syncs.take(token) {
-            AfterSync::Say(asker, word, wait) => {
-                let now = cx.now().mono;
-                cx.contacts.disk.end(wait, now);
+            AfterSync::Say(asker, word, until) => {
+                cx.end_wait(until.into(), true);
                 say(cx, asker, if is_durable { word } else { Word::Refused(RefusedWhy::Storage) });
             }
-            AfterSync::Reply(client, reply, _) if is_durable => cx.reply(client, reply),
-            AfterSync::Reply(client, _, refusal) => cx.refuse(client, refusal),
+            AfterSync::Reply(caller, reply, _, until) if is_durable => {
+                cx.end_wait(until.into(), true);
+                cx.reply(caller.client, reply);
+            }
+            AfterSync::Reply(mut caller, reply, refusal, until) => {
+                let (now, deadline) = (cx.now().mono, caller.deadline);
+                // Its time begins again while the disk goes on.
+                if deadline <= now && !cx.is_disk_hung() && !cx.store.has_log_failed() {
+                    caller.renew(cx, now);
+                }
+                if deadline < caller.deadline && now < caller.deadline {
+                    let token = self.syncs.add(AfterSync::Reply(caller, reply, refusal, until));
+                    return cx.store.wait(until, token, Some(caller.deadline));
+                }
+                cx.end_wait(until.into(), false);
+                cx.refuse(caller.client, refusal);
+            }
         }
     }
     fn has_op(&self, op: OpId) -> bool {
@@ -578,9 +586,14 @@ fn within_reach(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
     if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
 }
 
-/// Whether a member answers, as far as this node knows.
-fn is_heard(cx: &Context, member: MemberId) -> bool {
-    member == cx.me() || cx.view().liveness_of(member) == Liveness::Up
+/// Whether a member answers, as far as this node knows. Gossip may suspect one whose probes wait in a long queue.
+fn is_heard(cx: &Context, member: MemberId, partition: PartitionId) -> bool {
+    match cx.view().liveness_of(member) {
+        _ if member == cx.me() => true,
+        Liveness::Up => true,
+        Liveness::Down => false,
+        _ => cx.is_recent(member, partition, cx.heard_at(member, partition)),
+    }
 }
 
 /// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
@@ -590,8 +603,8 @@ fn proposers(cx: &Context, partition: PartitionId) -> Members {
     let new = state.next.iter().filter(|member| !state.owners.contains(member));
     let mut proposers: Members =
         state.owners.iter().chain(new).copied().filter(|owner| cx.view().is_usable(*owner)).collect();
-    if proposers.iter().any(|member| is_heard(cx, *member)) {
-        proposers.retain(|member| is_heard(cx, *member));
+    if proposers.iter().any(|member| is_heard(cx, *member, partition)) {
+        proposers.retain(|member| is_heard(cx, *member, partition));
     }
     proposers.order_by_key(|it| {
         (cx.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))

@@ -322,7 +322,9 @@ impl Journals {
         // promise first, which changes no value.
         proposer.lead.take_if(|lead| {
             matches!(lead.phase, Phase::Ready)
-                && !lead.voters.is_decided(|member| is_heard(cx, member) && is_answering(cx, id, member))
+                && !lead
+                    .voters
+                    .is_decided(|member| is_heard(cx, member, id.partition) && is_answering(cx, id, member))
         });
         match proposer.phase() {
             None => self.prepare(cx, id, Members::new()),

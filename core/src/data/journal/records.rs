@@ -21,6 +21,10 @@ pub(super) trait Access {
     const IS_JOB: bool;
     /// Does a short piece of work. It fails if the journal's records have changed since the transaction began.
     fn with<T>(&mut self, work: impl FnOnce(&mut Context) -> T) -> Result<T, Stop>;
+    /// Reads tables. A shard that goes on meanwhile can tell that its disk hangs.
+    fn wait_for<T>(&mut self, read: impl FnOnce() -> T) -> T {
+        read()
+    }
 }
 
 impl Access for &mut Context {
@@ -83,7 +87,7 @@ impl<A: Access> Records for Source<'_, '_, A> {
                 return Ok(Some(record.clone()));
             }
             self.units += READ_UNITS;
-            let found = match disk.tables.read(&read).result {
+            let found = match self.shard.wait_for(|| disk.tables.read(&read)).result {
                 Ok(found) => found,
                 // A compaction has replaced its tables. Only a job can wait until the shard has heard of that.
                 Err(lsm::Error::Superseded) if A::IS_JOB => continue,
@@ -108,7 +112,7 @@ impl<A: Access> Records for Source<'_, '_, A> {
             return Ok(Entries::new());
         };
         let entries;
-        (entries, *span) = match disk.tables.scan(&scan.scan) {
+        (entries, *span) = match self.shard.wait_for(|| disk.tables.scan(&scan.scan)) {
             Ok(page) => self.shard.with(|cx| cx.store.end_scan(scan, page))?,
             Err(lsm::Error::Superseded) if A::IS_JOB => return Ok(Entries::new()),
             Err(lsm::Error::Superseded) => return Err(Stop::TooLong),

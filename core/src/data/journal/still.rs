@@ -5,13 +5,15 @@
 use super::proposing::Phase;
 use super::{AfterPage, AfterSync, Asker, Journals, Running, say, send};
 use crate::base::{BTreeSet, KeyspaceId, MemberId, Micros, Order};
-use crate::data::context::{Context, Lane, STILL_EVERY};
+use crate::data::context::{Context, Lane, STILL_EVERY, Still};
 use crate::data::store::JournalId;
 use crate::message::{Awaited, JournalWord as Word, OpId};
 use alloc::vec::Vec;
 
-/// Most entries of one list. The others have their turn when these are answered.
-const LISTED_MAX: usize = 4_096;
+/// Most questions of one list, and most journals at which the sender is at work. The others have their turn when these are over.
+const LISTED_MAX: usize = 256;
+/// The next list follows so long after one for each entry of that. Lists then take 6 KB a second at most.
+const ENTRY_TIME: Micros = Micros::from_millis(2);
 
 impl Journals {
     /// Regular work while anything is awaited.
@@ -60,20 +62,26 @@ impl Journals {
             is_waiting = true;
         }
         awaited.order();
-        for (lane, op, may_list) in cx.due_stills(awaited.iter().map(|it| it.0)) {
+        for Still { lane, op, may_list, may_ask } in cx.due_stills(awaited.iter().map(|it| it.0)) {
             // What has not left this node cannot be held.
             let queued: BTreeSet<OpId> = cx.queued_ops(lane).collect();
-            let own =
-                awaited[awaited.partition_point(|it| it.0 < lane)..].iter().take_while(|it| it.0 == lane);
-            let list =
-                own.filter(|(_, op, ..)| *op == 0 || (may_list && !queued.contains(op))).take(LISTED_MAX);
-            let list = list.map(|&(_, op, JournalId { partition, keyspace }, attempt)| Awaited {
+            let own = awaited[awaited.partition_point(|it| it.0 < lane)..]
+                .iter()
+                .take_while(|it| may_list && it.0 == lane);
+            let led = own.clone().filter(|(_, op, ..)| *op == 0).take(LISTED_MAX);
+            let asked =
+                own.filter(|(_, op, ..)| *op != 0 && may_ask && !queued.contains(op)).take(LISTED_MAX);
+            let entry = |&(_, op, JournalId { partition, keyspace }, attempt)| Awaited {
                 partition,
                 keyspace,
                 op,
                 attempt,
-            });
-            send(cx, journal_of(lane), lane.0, op, Word::Still(list.collect()));
+            };
+            let list: Vec<Awaited> = led.chain(asked).map(entry).collect();
+            if !list.is_empty() {
+                cx.note_listed(lane, op, Micros(ENTRY_TIME.0 * list.len() as u64));
+            }
+            send(cx, journal_of(lane), lane.0, op, Word::Still(list));
         }
         for (_, op, id, _) in awaited {
             if matches!(self.ops.get(op), Some(Running::Fetch(_, source, _)) if cx.is_silent(*source, id.partition))
@@ -87,6 +95,7 @@ impl Journals {
     }
     pub(super) fn on_still(&mut self, cx: &mut Context, asker: Asker, mut list: Vec<Awaited>) {
         let (from, mut held) = (asker.from, None);
+        let next_at = cx.now().mono + Micros(ENTRY_TIME.0 * list.len() as u64);
         list.retain(|&Awaited { partition, keyspace, op, .. }| {
             let id = JournalId { partition, keyspace };
             if cx.view().partition(partition).is_none() || !cx.serves(partition) {
@@ -94,7 +103,7 @@ impl Journals {
             }
             if op == 0 {
                 if cx.has_journals(keyspace) && cx.store.journal(id).state.promised.member == from.0 {
-                    self.live.get_mut(id).follower.led_by = Some((from, cx.now().mono));
+                    self.live.get_mut(id).follower.led_by = Some((from, next_at));
                 }
                 return false;
             }

@@ -58,7 +58,7 @@ struct Queue {
 /// Asks an owner to tell of a key, unless this node sees its changes itself.
 fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
     let owners = (!cx.owns(id.partition)).then(|| nearest(cx, &electorate(cx, id.partition)))?;
-    let owner = owners.into_iter().find(|owner| is_heard(cx, *owner))?;
+    let owner = owners.into_iter().find(|owner| is_heard(cx, *owner, id.partition))?;
     send(cx, id, owner, 0, Word::Watch { hash, kind });
     Some(owner)
 }
@@ -168,7 +168,9 @@ impl Waiters {
             !watchers.is_empty()
         });
         for (topic, queue) in self.queues.iter_mut() {
-            if queue.poll_at <= now || queue.source.is_some_and(|owner| !is_heard(cx, owner)) {
+            if queue.poll_at <= now
+                || queue.source.is_some_and(|owner| !is_heard(cx, owner, topic.0.partition))
+            {
                 (queue.poll_at, queue.source) = (now + POLL_EVERY, watch(cx, *topic));
                 due.push(*topic);
             }

@@ -40,20 +40,18 @@ impl Store {
     ) -> Result<(PageRead, PageRange), Option<Box<Page>>> {
         let applied = self.head(id).applied;
         let journal = self.journal(id);
-        let newest = journal.newest();
         let (first, summary, (from, to)) = match cursor {
-            // An asker that has the step which is applied here in part would take records from before it for current ones.
             Some(cursor) if from <= applied => {
                 let end = records_range(id, journal.state.copy).1;
                 (applied, Some(journal.state.summary.clone()), (self.record_key(id, cursor), end))
             }
-            _ if from >= newest => return Err(None),
-            _ if from.index >= newest.index || from.index + journal.state.kept_count < applied.index => {
+            _ if from >= applied => return Err(None),
+            _ if from.index >= applied.index || from.index + journal.state.kept_count < applied.index => {
                 return Err(Some(Box::new(Page::Gone)));
             }
             _ => {
                 let [first, end] =
-                    [from, newest].map(|id_| Bytes::copy_from_slice(&step_key(id, id_.index + 1)));
+                    [from, applied].map(|id_| Bytes::copy_from_slice(&step_key(id, id_.index + 1)));
                 (from, None, (first, end))
             }
         };
@@ -83,6 +81,7 @@ impl Store {
         Some(Page::Records {
             first,
             summary,
+            // It may show a part of a step whose slices are being applied.
             last: self.head(id).applied.max(self.journal(id).newest()),
             records,
             next: page.next.map(record_key),

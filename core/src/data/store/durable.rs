@@ -77,6 +77,10 @@ impl Store {
         let (through, _) = self.db.failed()?;
         Some((self.waiters.take(through, through)?, false))
     }
+    /// Whether a write of the log has failed.
+    pub fn has_log_failed(&self) -> bool {
+        self.db.failed().is_some()
+    }
     /// When the next waiter may be out of time.
     #[inline]
     pub fn next_deadline(&self) -> Option<Micros> {

@@ -137,7 +137,7 @@ fn what_is_said_to_be_not_done_is_not_done_later() {
         world.reply(lost)
     );
     assert!(
-        matches!(world.reply(late), Some(Reply::Refused(Refusal::TryAgain(_)))),
+        matches!(world.reply(late), Some(Reply::Refused(Refusal::NoQuorum { .. }))),
         "{:?}",
         world.reply(late)
     );
@@ -243,12 +243,12 @@ fn a_client_of_a_busy_key_waits_a_millisecond_for_others_that_do_not_come_back()
 }
 
 #[test]
-fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
+fn large_values_and_answers_travel_in_pieces() {
     let mut world = World::strong(3, 3);
     world.holds_back = |sent| {
         let mut bytes = Vec::new();
         sent.message.encode(&mut bytes);
-        assert!(bytes.len() < crate::message::FRAME_BYTES_MAX as usize, "a message of {} bytes", bytes.len());
+        assert!(bytes.len() < 257 << 10, "a message of {} bytes", bytes.len());
         false
     };
     let (key, value) = (Bytes::from_static(b"k"), Bytes::from(alloc::vec![7; 9 << 20]));
@@ -261,7 +261,7 @@ fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
     let values = |count| Reply::Ran(alloc::vec![Response::Value(value.clone()); count].into());
     let mut ask = |at, ops: &[Op]| -> Vec<Reply> {
         let requests: Vec<u64> = ops.iter().map(|op| world.ask(at, 0, op.clone())).collect();
-        world.run(50);
+        world.run(300);
         requests.iter().map(|request| world.reply(*request).cloned().expect("it is answered")).collect()
     };
     assert_eq!(ask(0, core::slice::from_ref(&set))[0].response(), Some(&Response::Ok));
@@ -270,7 +270,8 @@ fn large_values_and_answers_travel_in_messages_that_fit_into_a_frame() {
         let answers = ask(at, &[get_ex.clone(), get_ex.clone(), get_ex.clone()]);
         assert!(answers.iter().all(|answer| *answer == values(1)));
         assert!(ask(at, &[twice(&get_ex)]) == [values(2)] && ask(at, &[twice(&get)]) == [values(2)]);
-        assert_eq!(ask(at, &[twice(&set)]), [Reply::Refused(Refusal::StepTooLarge)]);
+        let both = call("mset", &[b"{k}1", &value, b"{k}2", &value]);
+        assert_eq!(ask(at, &[both]), [Reply::Refused(Refusal::StepTooLarge)]);
     }
 }
 

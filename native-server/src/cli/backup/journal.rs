@@ -25,7 +25,7 @@ pub fn read_records(fetch: &mut Fetch<'_>, through: u64) -> Result<Overlay, Stri
         let Some(Page::Records { first, summary, last, records, next }) = page else {
             return Err(REPLACED.into());
         };
-        if last.index < through || !summary.is_imported {
+        if first.index < through || !summary.is_imported {
             return Err("no owner that answers has applied all of its steps".into());
         }
         if next.as_ref().is_some_and(|next| *next <= from) {

@@ -20,8 +20,6 @@ use std::time::Duration;
 
 /// A script may take so many times the memory of the changes of a step.
 const MEMORY_STEPS: usize = 4;
-/// Compiling cannot be interrupted, so it is charged beforehand: a text of over 64 KiB is not compiled on a data thread.
-pub const COMPILED_BYTES_IN_PLACE: u64 = 64 << 10;
 
 /// Most bytes of the messages of one script.
 const PUBLISHED_BYTES_MAX: usize = 32 << 20;
@@ -107,9 +105,6 @@ impl Lua<'_> {
         };
         let script =
             Script { name: String::from_utf8_lossy(&call.name).into_owned(), text: call.text.clone() };
-        if call.text.len() as u64 > COMPILED_BYTES_IN_PLACE && !lua::is_compiled(&script) {
-            draft.charge(call.text.len() as u64)?;
-        }
         let arguments = call.words.get(1..).unwrap_or_default();
         draft.charge(call.keys.iter().chain(arguments).map(|word| units_of(word.len())).sum())?;
         let limits = lua::Limits {
@@ -117,6 +112,7 @@ impl Lua<'_> {
             memory_bytes: MEMORY_STEPS * draft.step_bytes_max as usize,
         };
         if flags & ONLY_COMPILES != 0 {
+            draft.charge(call.text.len() as u64)?;
             let loaded = lua::check(&script).and_then(|()| {
                 Scripts::of_process()
                     .load(&script.text, true)

@@ -54,7 +54,7 @@ end
 local function is_less(one, other) return one < other end
 function table.sort(list, order)
   check(list)
-  if #list > 100000 then error('too many elements to sort', 2) end
+  check_length(list)
   -- The clock is looked at only while Lua code runs, and long texts take long to compare.
   return raw_sort(list, order and function(one, other) return order(one, other) end or is_less)
 end
@@ -303,6 +303,7 @@ function rawset(target, name, value)
 end
 function loadstring(text, name)
   if byte(text, 1) == 27 then return nil, 'a script is text' end
+  rust.begin_compiling(#tostring(text))
   local chunk, problem = compile(text, name)
   return chunk and set_env(chunk, shown), problem
 end

@@ -3,6 +3,7 @@
 //! The limit is CPU time, so that a script does not fail because its process was paused or throttled.
 
 use kvorum_core::base::Micros;
+use kvorum_core::data::IN_PLACE_TIME;
 use kvorum_core::value::Meter;
 use rustix::time::{ClockId, clock_gettime};
 use std::cell::Cell;
@@ -10,6 +11,8 @@ use std::time::{Duration, Instant};
 
 /// Most bytes of one value of a script, and the least memory that its Lua state may take.
 pub const MEMORY_MAX: usize = 64 << 20;
+/// A longer text is not compiled on a data thread.
+pub const COMPILED_BYTES_IN_PLACE: usize = 64 << 10;
 pub const LATE: &str = "the script took too long";
 
 #[derive(Clone, Copy)]
@@ -63,6 +66,16 @@ pub fn limited<T>(time_max: Duration, work: impl FnOnce() -> T) -> (T, bool) {
 /// Ends the time of the running script.
 pub fn interrupt() {
     DEADLINE.set(DEADLINE.get().map(|_| Deadline { cpu_time: Duration::ZERO, earliest: Instant::now() }));
+}
+
+/// A script is about to compile a text, which cannot be interrupted. A long one ends a run that has only the time of a data thread.
+pub fn begin_compiling(bytes: usize) {
+    let is_short = |deadline: Deadline| {
+        deadline.cpu_time.saturating_sub(cpu_time()) <= Duration::from_micros(IN_PLACE_TIME.0)
+    };
+    if bytes > COMPILED_BYTES_IN_PLACE && DEADLINE.get().is_some_and(is_short) {
+        interrupt();
+    }
 }
 
 /// Whether the time of the running script is over.

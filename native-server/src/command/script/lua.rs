@@ -57,11 +57,6 @@ pub fn check(script: &Script) -> Result<(), String> {
     }
 }
 
-/// Whether this thread can run a script without compiling it.
-pub fn is_compiled(script: &Script) -> bool {
-    MACHINE.with_borrow(|machine| machine.as_ref().is_some_and(|it| it.compiled.contains_key(&script.name)))
-}
-
 /// Runs a script on its keys and arguments. `call` carries out its commands.
 pub fn run(
     script: &Script,

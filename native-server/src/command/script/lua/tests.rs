@@ -240,7 +240,22 @@ fn patterns_mean_what_they_mean_in_lua() {
 #[test]
 fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
     let script = Scripts::default().load(b"return 1", false).unwrap();
+    check(&script).unwrap();
     let limits = Limits { time: Duration::ZERO, memory_bytes: MEMORY_MAX };
     assert_eq!(run(&script, (&[], &[]), limits, &mut |_| Response::Ok), Err(Stop::TooLong));
-    assert!(is_compiled(&script), "a state outlives a script that was late");
+    assert!(
+        MACHINE.with_borrow(|machine| machine.as_ref().is_some_and(|it| it.compiled.len() == 1)),
+        "the state is kept"
+    );
+}
+
+#[test]
+fn a_long_text_is_compiled_only_with_more_time_than_a_data_thread_has() {
+    let script =
+        Scripts::default().load(b"return loadstring('return 1' .. (' '):rep(70000))()", false).unwrap();
+    let within = |ms| {
+        let limits = Limits { time: Duration::from_millis(ms), memory_bytes: MEMORY_MAX };
+        run(&script, (&[], &[]), limits, &mut |_| Response::Ok)
+    };
+    assert_eq!([5_000, 5].map(within), [Ok(Value::Integer(1)), Err(Stop::TooLong)]);
 }
