@@ -2,14 +2,13 @@
 //! and its counters.
 
 use super::client::{Op, Reply, Request, RequestId};
-use super::journal::{JobDone, StepJob};
 use super::kept::{KeptDone, KeptWrite};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
 use crate::lsm;
-use crate::message::DataMessage;
+use crate::message::{DataMessage, OpId};
 use crate::ring::{ClusterView, Report};
 use crate::storage::{Space, Storage};
-use alloc::{boxed::Box, collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 /// Who this shard is, and its limits.
@@ -93,7 +92,7 @@ pub enum Input {
         done: WorkDone,
     },
     /// An [`Output::Job`] ended.
-    Job(Box<JobDone>),
+    Job(StepJob),
     /// Control of this node wants this kept (shard 0 only).
     Persist {
         /// Comes back.
@@ -165,8 +164,8 @@ pub enum Output {
     },
     /// Call [`super::Shard::make_steps`] before anything else is taken.
     MakeSteps,
-    /// Have another thread call [`super::Shard::run_job`], and hand the end back as [`Input::Job`].
-    Job(Box<StepJob>),
+    /// Have another thread call [`super::Shard::run_job`], and then hand it back as [`Input::Job`].
+    Job(StepJob),
     /// For the operator: something on the disk cannot be read, and this is why.
     Unreadable {
         /// Its place, where [`super::Shard::locate`] can tell the file.
@@ -176,6 +175,14 @@ pub enum Output {
     },
     /// For this node's control.
     Control(ToControl),
+}
+
+/// Names the making of a step with a long transaction.
+#[derive(Debug, Clone, Copy)]
+pub struct StepJob {
+    pub(super) partition: PartitionId,
+    pub(super) keyspace: KeyspaceId,
+    pub(super) name: OpId,
 }
 
 /// The outputs that the driver has not taken yet.

@@ -62,12 +62,12 @@ pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
 pub use io::{
-    Config, Counters, DiskReport, Input, KeyCount, Output, Priority, Snapshot, Tables, ToControl, Work,
-    WorkDone, wanted_by, wanted_by_input,
+    Config, Counters, DiskReport, Input, KeyCount, Output, Priority, Snapshot, StepJob, Tables, ToControl,
+    Work, WorkDone, wanted_by, wanted_by_input,
 };
-pub use journal::{ABANDONED_AFTER, IN_PLACE_TIME, JobDone, StepJob, Tools};
+pub use journal::{ABANDONED_AFTER, IN_PLACE_TIME, Tools};
 pub use kept::{KeptDone, KeptWrite};
-pub use shard::Shard;
+pub use shard::{Shard, ShardLock};
 pub use store::{Audit, JournalId, read_cell, version_of};
 pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};
 pub use throttle::Throttle;

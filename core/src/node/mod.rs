@@ -22,7 +22,6 @@ use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
 use crate::lsm;
 use crate::message::PeerMessage;
 use crate::ring::ClusterView;
-use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -70,7 +69,7 @@ pub enum Input {
     /// A shard's work ended.
     Work(ShardIndex, u64, WorkDone),
     /// A shard's job ended.
-    Job(ShardIndex, Box<data::JobDone>),
+    Job(ShardIndex, data::StepJob),
     /// Time passed.
     Wake,
 }
@@ -119,8 +118,8 @@ pub enum Output {
     },
     /// Call [`Node::make_steps`] for this shard.
     MakeSteps(ShardIndex),
-    /// Call [`Node::run_job`], and hand the end back as [`Input::Job`].
-    Job(ShardIndex, Box<data::StepJob>),
+    /// Call [`Node::run_job`], and then hand it back as [`Input::Job`].
+    Job(ShardIndex, data::StepJob),
     /// For the operator's log.
     Notice(Notice),
 }
@@ -159,7 +158,7 @@ impl Node {
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::Log(shard, done) => self.shard(shard, data::Input::Log(done)),
             Input::LogSync(shard, done) => self.shard(shard, data::Input::LogSync(done)),
-            Input::Job(shard, done) => self.shard(shard, data::Input::Job(done)),
+            Input::Job(shard, job) => self.shard(shard, data::Input::Job(job)),
             Input::Work(shard, id, done) => self.shard(shard, data::Input::Work { id, done }),
             Input::Wake => {
                 let is_due = |at: Option<Micros>| at.is_some_and(|at| at <= now.mono);
@@ -181,12 +180,7 @@ impl Node {
         }
     }
     /// [`Shard::run_job`], here and now.
-    pub fn run_job(
-        &mut self,
-        index: ShardIndex,
-        job: data::StepJob,
-        tools: data::Tools<'_>,
-    ) -> data::JobDone {
+    pub fn run_job(&mut self, index: ShardIndex, job: data::StepJob, tools: data::Tools<'_>) -> Micros {
         Shard::run_job(job, &mut |work| work(&mut self.shards[usize::from(index.0)]), tools)
     }
     fn shard(&mut self, index: ShardIndex, input: data::Input) {

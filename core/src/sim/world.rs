@@ -574,10 +574,9 @@ impl World {
                 // It runs at once, and its end comes when its work would be done.
                 Output::Job(shard, job) => {
                     let host = &mut self.hosts[usize::from(at.0)];
-                    if let Some(done) = host.with_tools(shard, |node, tools| node.run_job(shard, *job, tools))
+                    if let Some(took) = host.with_tools(shard, |node, tools| node.run_job(shard, job, tools))
                     {
-                        let (ends_at, what) =
-                            (self.now + done.charged, Arrival::Input(Input::Job(shard, done.into())));
+                        let (ends_at, what) = (self.now + took, Arrival::Input(Input::Job(shard, job)));
                         self.queue.add(ends_at, Event::Arrives { at, life: host.life, what });
                     }
                 }

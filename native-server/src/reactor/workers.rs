@@ -26,7 +26,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// What a worker does.
 pub enum Job {
     /// Makes a step for the shard of that index.
-    Step(usize, Box<StepJob>, Arc<ShardTables>),
+    Step(usize, StepJob, Arc<ShardTables>),
     /// Runs a script that has no journal, and replies to a request.
     Local { job: Box<LocalJob>, id: RequestId, came: Micros, is_abandoned: Arc<AtomicBool> },
 }
@@ -90,7 +90,7 @@ fn serve(node: &Shared) {
 
 fn run(node: &Shared, job: Job) {
     match job {
-        Job::Step(index, job, tables) => make_step(node, index, *job, &tables),
+        Job::Step(index, job, tables) => make_step(node, index, job, &tables),
         Job::Local { job, id, came, is_abandoned } => {
             let is_dropped =
                 is_abandoned.load(Ordering::Relaxed) && came + ABANDONED_AFTER <= node.clock.now().mono;
@@ -118,10 +118,10 @@ fn make_step(node: &Shared, index: usize, job: StepJob, mut tables: &ShardTables
     };
     let interpreter =
         &mut Lua { users: &|name| node.settings.access.user(name), channels: &node.settings.channels };
-    let done = Shard::run_job(
+    Shard::run_job(
         job,
         lock,
         Tools { tables: &mut tables, interpreter, meter: Some(&mut CpuMeter::start()) },
     );
-    node.tell_shard(index, ShardMail::Input(Input::Job(Box::new(done))));
+    node.tell_shard(index, ShardMail::Input(Input::Job(job)));
 }

@@ -170,7 +170,10 @@ impl Context {
             if message.word.is_question() {
                 let contact = self.contact(lane);
                 if contact.asked_at.is_none() {
-                    contact.asked_at = Some(now);
+                    // A `Still` follows a question that has been open for that long.
+                    let open_for =
+                        if matches!(message.word, Word::Still(_)) { STILL_EVERY } else { Micros(0) };
+                    contact.asked_at = Some(contact.heard_at.max(now - open_for));
                     contact.excuse_for(now, weight);
                 }
                 self.tend_contacts_soon();

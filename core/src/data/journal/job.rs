@@ -10,7 +10,7 @@ use super::proposing::Phase;
 use super::records::{Access, Disk, Source};
 use crate::base::Micros;
 use crate::data::context::{Context, DiskWait};
-use crate::data::io::Output;
+use crate::data::io::{Output, StepJob};
 use crate::data::store::JournalId;
 use crate::message::{Ask, Ballot, OpId, StepId};
 use crate::value::Stop;
@@ -18,41 +18,26 @@ use crate::version::{Actor, Hlc};
 use alloc::boxed::Box;
 
 /// What a proposer knows of its job.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Making {
     name: OpId,
     /// It stays in the proposer's queue meanwhile.
     pub request: (Actor, Hlc),
+    /// Of the step.
+    ballot: Ballot,
     /// The records that it reads.
     after: StepId,
     generation: u64,
-}
-
-/// The making of a step. Run it by [`crate::data::Shard::run_job`].
-#[derive(Debug, Clone)]
-pub struct StepJob {
-    id: JournalId,
-    name: OpId,
-    maker: Maker,
-}
-
-/// The end of a [`StepJob`].
-#[derive(Debug, Clone)]
-pub struct JobDone {
-    id: JournalId,
-    name: OpId,
-    outcome: Option<Outcome>,
-    /// What the units of its work stand for.
-    pub charged: Micros,
+    /// The job leaves it here.
+    outcome: Option<Box<Outcome>>,
 }
 
 /// Lends the state of a shard for a moment.
-pub type Lock<'a> = dyn FnMut(&mut dyn FnMut(&mut Context, &Journals)) + 'a;
+pub type Lock<'a> = dyn FnMut(&mut dyn FnMut(&mut Context, &mut Journals)) + 'a;
 
 struct Locked<'a, 'l> {
     lock: &'a mut Lock<'l>,
-    id: JournalId,
-    name: OpId,
+    job: StepJob,
 }
 
 impl Access for Locked<'_, '_> {
@@ -61,10 +46,7 @@ impl Access for Locked<'_, '_> {
     fn with<T>(&mut self, work: impl FnOnce(&mut Context) -> T) -> Result<T, Stop> {
         let (mut work, mut result) = (Some(work), None);
         (self.lock)(&mut |cx, journals| {
-            result = work
-                .take()
-                .filter(|_| journals.ask_of_job(cx, self.id, self.name).is_some())
-                .map(|work| work(cx));
+            result = work.take().filter(|_| journals.wanted_job(cx, self.job).is_some()).map(|work| work(cx));
         });
         result.ok_or(Stop::Abandoned)
     }
@@ -76,17 +58,29 @@ impl Access for Locked<'_, '_> {
     }
 }
 
-impl StepJob {
-    pub(in crate::data) fn run(self, lock: &mut Lock<'_>, tools: Tools<'_>) -> JobDone {
-        let (StepJob { id, name, mut maker }, mut ask) = (self, None);
-        // Only now, for its clients may have hung up while it waited for a thread.
-        lock(&mut |cx, journals| ask = journals.ask_of_job(cx, id, name).cloned());
-        let mut disk = Disk::new(tools.tables);
-        let mut source = Source::new(Locked { lock, id, name }, id, Some(&mut disk));
-        let mut draft = maker.setting.draft(&mut source, maker.name, tools.meter);
-        let is_made = ask.is_some_and(|ask| maker.take(&ask, &mut draft, tools.interpreter));
-        JobDone { id, name, charged: draft.budget.charged(), outcome: is_made.then(|| maker.finish(draft)) }
-    }
+fn journal_of(job: StepJob) -> JournalId {
+    JournalId { partition: job.partition, keyspace: job.keyspace }
+}
+
+/// See [`crate::data::Shard::run_job`].
+pub fn run_job(job: StepJob, lock: &mut Lock<'_>, tools: Tools<'_>) -> Micros {
+    let (id, mut begun) = (journal_of(job), None);
+    // Only now, for it may have waited for a thread. Its time is later then, and its clients may have hung up.
+    lock(&mut |cx, journals| {
+        begun = journals
+            .wanted_job(cx, job)
+            .map(|(making, ask)| (Maker::new(cx, id, making.ballot, true), ask.clone()));
+    });
+    let Some((mut maker, ask)) = begun else { return Micros(0) };
+    let mut disk = Disk::new(tools.tables);
+    let mut source = Source::new(Locked { lock: &mut *lock, job }, id, Some(&mut disk));
+    let mut draft = maker.setting.draft(&mut source, maker.name, tools.meter);
+    let is_made = maker.take(&ask, &mut draft, tools.interpreter);
+    let (charged, mut outcome) = (draft.budget.charged(), is_made.then(|| Box::new(maker.finish(draft))));
+    lock(&mut |_, journals| {
+        journals.making_of(job).into_iter().for_each(|making| making.outcome = outcome.take())
+    });
+    charged
 }
 
 impl Journals {
@@ -95,36 +89,41 @@ impl Journals {
         let Some(request) = self.live.get_mut(id).proposer.queue.first().map(|waiting| waiting.name()) else {
             return;
         };
-        let (name, maker) = (cx.op_id(), Maker::new(cx, id, ballot, true));
-        let making =
-            Making { name, request, after: maker.setting.last, generation: cx.store.generation_of(id) };
-        self.begin_phase(cx, id, Phase::Making(making));
+        let (name, after, generation) =
+            (cx.op_id(), cx.store.journal(id).applied(), cx.store.generation_of(id));
+        self.begin_phase(
+            cx,
+            id,
+            Phase::Making(Making { name, request, ballot, after, generation, outcome: None }),
+        );
         cx.counters.step_jobs += 1;
-        cx.out.push(Output::Job(Box::new(StepJob { id, name, maker })));
+        cx.out.push(Output::Job(StepJob { partition: id.partition, keyspace: id.keyspace, name }));
     }
-    /// The request of a job, if that is still wanted.
-    fn ask_of_job(&self, cx: &Context, id: JournalId, name: OpId) -> Option<&Ask> {
-        let (proposer, journal) = (&self.live.get(id)?.proposer, cx.store.journal(id));
+    fn making_of(&mut self, job: StepJob) -> Option<&mut Making> {
+        let phase = &mut self.live.get_mut(journal_of(job)).proposer.lead.as_mut()?.phase;
+        if let Phase::Making(making) = phase { Some(making).filter(|it| it.name == job.name) } else { None }
+    }
+    /// A job with its request, if it is still wanted.
+    fn wanted_job(&self, cx: &Context, job: StepJob) -> Option<(&Making, &Ask)> {
+        let id = journal_of(job);
+        let (proposer, newest) = (&self.live.get(id)?.proposer, cx.store.journal(id).newest());
         let Some(Phase::Making(making)) = proposer.phase() else { return None };
-        let stands = (making.name, making.after, making.generation)
-            == (name, journal.newest(), cx.store.generation_of(id));
-        proposer
-            .queue
-            .iter()
-            .find(|waiting| stands && waiting.name() == making.request)
-            .map(|waiting| &*waiting.ask)
+        let stands =
+            (making.name, making.after, making.generation) == (job.name, newest, cx.store.generation_of(id));
+        let waiting = proposer.queue.iter().find(|waiting| stands && waiting.name() == making.request)?;
+        Some((making, &waiting.ask))
     }
     /// Stops waiting for a job that is not wanted any more. It has proposed nothing, so the ballot is still good.
     pub(super) fn end_stale_job(&mut self, cx: &mut Context, id: JournalId) {
         if let Some(&Phase::Making(Making { name, .. })) = self.live.get_mut(id).proposer.phase()
-            && self.ask_of_job(cx, id, name).is_none()
+            && self.wanted_job(cx, StepJob { partition: id.partition, keyspace: id.keyspace, name }).is_none()
         {
             self.begin_phase(cx, id, Phase::Ready);
         }
     }
-    pub fn on_job_done(&mut self, cx: &mut Context, done: JobDone) {
-        let JobDone { id, name, outcome, .. } = done;
-        let Some(request) = self.ask_of_job(cx, id, name).map(|ask| (ask.actor, ask.stamp)) else { return };
+    pub fn on_job_done(&mut self, cx: &mut Context, job: StepJob) {
+        let Some(request) = self.wanted_job(cx, job).map(|(making, _)| making.request) else { return };
+        let (id, outcome) = (journal_of(job), self.making_of(job).and_then(|making| making.outcome.take()));
         self.begin_phase(cx, id, Phase::Ready);
         let queue = &mut self.live.get_mut(id).proposer.queue;
         // A later attempt of it has gone to the back.

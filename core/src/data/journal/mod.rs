@@ -58,7 +58,7 @@ mod waiting;
 pub use asking::ABANDONED_AFTER;
 pub use expiring::ended_range;
 pub use inheriting::Inherited;
-pub use job::{JobDone, StepJob};
+pub use job::run_job;
 pub use making::{IN_PLACE_TIME, Tools};
 
 use super::calls::{is_of_slot, transaction_of};

@@ -256,8 +256,8 @@ impl World {
                     let mut tools = Tools { tables, interpreter: &mut crate::sim::Teller, meter: None };
                     match output {
                         Output::Job(job) => {
-                            let done = Shard::run_job(*job, &mut |work| work(shard), tools);
-                            shard.handle(now, Input::Job(done.into()));
+                            Shard::run_job(job, &mut |work| work(shard), tools);
+                            shard.handle(now, Input::Job(job));
                         }
                         _ => shard.make_steps(now, &mut tools),
                     }

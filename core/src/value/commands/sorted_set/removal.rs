@@ -6,7 +6,7 @@ use super::super::named::{self, NAME_BYTES_MAX};
 use super::super::run::{Done, Run};
 use super::super::score::Score;
 use super::{KIND, SortedSet, key_of, member_in};
-use crate::value::{CHANGE_BYTES, Draft, ELEMENT_PREFIX_BYTES, Span, Stop};
+use crate::value::{CHANGE_BYTES, Draft, ELEMENT_PREFIX_BYTES, Span, Stop, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -80,9 +80,13 @@ pub(super) fn remove_span(run: &mut Run<'_, '_>, mut set: SortedSet<'_>, span: S
         return run.save(rest.0, before - staying.members.len() as u64);
     }
     let (count, mut bytes) = (gone.members.len() as u64, 0);
-    for (score, member) in gone.members {
-        set.0.unset(run.draft, &member, &score.0.to_be_bytes())?;
-        bytes += ELEMENT_PREFIX_BYTES + key_of(score, &member).len() + named::element_of(&member, &[]).len();
+    // In the order of their records, which is several times faster for so many.
+    let mut order: Vec<u64> =
+        (0..).zip(&gone.members).map(|(at, it)| u64::from(hash_of(&it.1)) << 32 | at).collect();
+    order.sort_unstable();
+    for (score, member) in order.into_iter().map(|at| &gone.members[at as u32 as usize]) {
+        set.0.unset(run.draft, member, &score.0.to_be_bytes())?;
+        bytes += ELEMENT_PREFIX_BYTES + key_of(*score, member).len() + named::element_of(member, &[]).len();
     }
     set.0.drop_records(run.draft, &span, count, bytes as u64);
     run.save(set.0, count)

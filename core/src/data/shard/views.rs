@@ -1,0 +1,135 @@
+//! What a shard shows of itself: to status pages, checkers, backups and the page.
+
+use super::Shard;
+use crate::base::{KeyspaceId, PartitionId};
+use crate::data::inspect;
+#[cfg(feature = "std")]
+use crate::data::inspect::backup::BackupSource;
+use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
+use crate::data::io::{Counters, DiskReport, Snapshot};
+use crate::data::parts::IN_FLIGHT_MAX;
+use crate::lsm::{self, BlockCache};
+use crate::message::TreeSums;
+use crate::storage::Storage;
+use crate::version::Hlc;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+impl Shard {
+    /// A picture for status pages.
+    pub fn snapshot(&self) -> Snapshot {
+        inspect::snapshot(&self.cx)
+    }
+    /// Its counters, with the gauges brought up to date.
+    pub fn gauged(&self) -> Counters {
+        inspect::gauged(&self.cx)
+    }
+    /// Sizes and counts of its engine.
+    pub fn engine(&self) -> lsm::Stats {
+        self.cx.store.stats()
+    }
+    /// Its disk.
+    pub fn disk(&self) -> DiskReport {
+        self.cx.store.disk()
+    }
+    /// Why its engine takes no writes, its own or others', if it takes none.
+    pub fn refuses_writes(&self) -> Option<lsm::Error> {
+        self.cx.store.refusing()
+    }
+    /// Whether requests for that key are for this shard.
+    pub fn serves_key(&self, key: &[u8]) -> bool {
+        self.cx.try_view().is_some_and(|view| self.cx.serves(view.partition_of(KeyspaceId(0), key)))
+    }
+    /// Adds to the error of an [`crate::data::Output::Unreadable`] which file it is about.
+    pub fn locate(
+        &self,
+        key: Option<&Bytes>,
+        error: lsm::Error,
+        disk: &dyn Storage,
+        cache: &mut BlockCache,
+    ) -> lsm::Error {
+        key.into_iter().fold(error, |error, key| self.cx.store.locate(key, error, disk, cache))
+    }
+    /// Whether trees are still being rebuilt after a start: the counts of keys are too low so long.
+    pub fn is_reading_cells(&self) -> bool {
+        self.cx.store.rebuild().is_under_way()
+    }
+    /// The newest stamp in its journals, and in the cells that were read since the start.
+    pub fn newest_stamp_read(&self) -> Hlc {
+        self.cx.store.newest_read()
+    }
+    /// The latest expiry of a value that was removed since the start, in Unix milliseconds. No clock may make it lie ahead.
+    pub fn removed_end_ms(&self) -> u64 {
+        self.parts.gc.removed_end_ms().max(self.parts.journals.removed_end_ms())
+    }
+    /// Starts or stops recording events.
+    pub fn set_trace(&mut self, on: bool) {
+        self.cx.trace.set_on(on);
+        self.cx.store.set_listened(on);
+    }
+    /// Takes the events since the last call.
+    pub fn take_trace(&mut self) -> Vec<u32> {
+        self.cx.trace.take()
+    }
+    /// Appends them to `words`.
+    pub fn take_trace_into(&mut self, words: &mut Vec<u32>) {
+        self.cx.trace.take_into(words);
+    }
+    /// Partitions of which this shard holds anything, with the sum over their trees and journals: what checkers compare.
+    pub fn held(&self) -> impl Iterator<Item = (PartitionId, u128)> + '_ {
+        let (store, count) =
+            (&self.cx.store, self.cx.try_view().map_or(0, |view| view.topology.partition_count()));
+        let held = (0..count).map(PartitionId).filter(|partition| store.holds(*partition));
+        held.map(|partition| (partition, inspect::root(&self.cx, partition)))
+    }
+    /// Operations in flight, reads that wait for the disk, and waits for the log: what is bounded.
+    pub fn load(&self) -> [usize; 3] {
+        [self.parts.op_count(), self.cx.store.read_count(), self.cx.store.waiter_count()]
+    }
+    /// Writes that are not in the log's file yet: a crash would take what nobody was promised.
+    pub fn unwritten(&self) -> u64 {
+        self.cx.store.unwritten()
+    }
+    /// What is in flight is bounded, and the engine's invariants hold.
+    pub fn check(&self) -> Result<(), &'static str> {
+        if self.parts.op_count().max(self.cx.store.read_count()) > IN_FLIGHT_MAX {
+            return Err("what is in flight stays within its bound");
+        }
+        self.cx.store.check()
+    }
+    /// The branches of a partition's tree in keyspace 0, or the leaves of one. `None` unless it is this shard's, and rebuilt.
+    pub fn tree_sums(&self, partition: PartitionId, branch: Option<u8>) -> Option<TreeSums> {
+        inspect::tree_sums(&self.cx, partition, branch)
+    }
+    /// A picture for the page; with a key, of that key's way through the engine as well. Reads blocks as a look-up does.
+    pub fn picture(&self, key: Option<&[u8]>, storage: &dyn Storage, cache: &mut BlockCache) -> ShardPicture {
+        picture::picture(&self.cx, key, storage, cache)
+    }
+    /// What it holds of a key, its own and for others.
+    pub fn copies(
+        &self,
+        key: &[u8],
+        disk: &dyn Storage,
+        cache: &mut BlockCache,
+    ) -> Result<Copies, lsm::Error> {
+        picture::copies(&self.cx, key, disk, cache)
+    }
+    /// The reads of tables that [`Shard::picture`] and [`Shard::copies`] do for a key. A driver that must not wait for the disk
+    /// runs them elsewhere first, so that their blocks are cached.
+    pub fn table_reads(&self, key: &[u8]) -> Vec<lsm::TableRead> {
+        picture::table_reads(&self.cx, key)
+    }
+    /// Hints that it holds, by target and partition; at most a listful.
+    pub fn hint_counts(&self) -> Vec<HintCount> {
+        picture::hint_counts(&self.cx)
+    }
+    /// What a backup reads from; `None` before the node is a member, and while its data is void.
+    #[cfg(feature = "std")]
+    pub fn backup(&mut self) -> Option<BackupSource<'_>> {
+        BackupSource::of(&mut self.cx)
+    }
+    #[cfg(test)]
+    pub(in crate::data) fn context(&mut self) -> &mut crate::data::context::Context {
+        &mut self.cx
+    }
+}
