@@ -52,8 +52,8 @@ fn failure(guest: &Guest) -> Fault {
         _ => None,
     };
     let code = match (refusal, &guest.answer) {
-        (Some(Refusal::InDoubt { .. } | Refusal::PartlyStored { .. }), _)
-        | (_, Some(GuestAnswer::Silence)) => "IN_DOUBT",
+        (Some(refusal), _) if refusal.is_in_doubt() => "IN_DOUBT",
+        (_, Some(GuestAnswer::Silence)) => "IN_DOUBT",
         (Some(Refusal::BadContext | Refusal::TooLarge { .. } | Refusal::Invalid(_)), _) => "INVALID_ARGUMENT",
         _ => "NOT_DONE",
     };

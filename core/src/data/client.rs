@@ -341,6 +341,8 @@ pub enum Refusal {
         /// Acknowledgements needed.
         needed: u8,
     },
+    /// Outcome unknown: its owner was still at work after so many seconds, which is the longest wait.
+    StillBusy(u32),
     /// Outcome unknown: some replica may have stored it, and too many have no space for it.
     PartlyStored {
         /// Acknowledgements needed.
@@ -440,7 +442,7 @@ impl Refusal {
     }
     /// Whether the outcome is unknown. Every other refusal says that the request was not done.
     pub fn is_in_doubt(&self) -> bool {
-        matches!(self, Refusal::InDoubt { .. } | Refusal::PartlyStored { .. })
+        matches!(self, Refusal::InDoubt { .. } | Refusal::StillBusy(_) | Refusal::PartlyStored { .. })
     }
 }
 
@@ -489,6 +491,10 @@ impl Refusal {
             Refusal::InDoubt { acks, needed } => {
                 write!(f, "outcome unknown: {acks} of {needed} needed replicas answered in time")
             }
+            Refusal::StillBusy(seconds) => write!(
+                f,
+                "outcome unknown: after {seconds} s the owner of the key was still busy, with long transactions or a slow disk"
+            ),
             Refusal::PartlyStored { needed, full } => {
                 write!(
                     f,
@@ -520,7 +526,7 @@ impl Refusal {
             }
             Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
             Refusal::StepTooLarge | Refusal::AnswerTooLarge(_) => f.write_str(
-                "not done: a command, transaction or script on strong keys may write 17 to 64 MiB (--step-max), and answer with 64 MiB; work on a part at a time, as with SSCAN, LRANGE or LPOP with a count",
+                "not done: it writes more than --step-max (see CONFIG GET step-max), or answers with more than 64 MiB; send fewer commands or elements at a time, or read and pop in parts, as with SSCAN, LRANGE or LPOP with a small count",
             ),
             Refusal::TooLong(time_ms) => write!(
                 f,

@@ -258,6 +258,10 @@ impl Db {
         }
         Ok(())
     }
+    /// Whether even the reserve is too small for a write of so many bytes.
+    pub(crate) fn is_beyond_room(&self, bytes: u64) -> bool {
+        bytes > self.reserve.room().bytes.max(self.log.allocated_bytes())
+    }
     /// Whether the free space allows a write of about so many bytes now.
     pub fn has_space_for(&mut self, purpose: Purpose, bytes: u64) -> Result<(), Error> {
         if purpose == Purpose::Adding && self.disk_state() == DiskState::Full {

@@ -85,6 +85,8 @@ pub enum Stop {
     AnswerTooLarge(u32),
     /// It adds data, and too many owners have no space for that.
     DiskFull,
+    /// It adds no data, but too many owners have no space to store its changes and its answer.
+    TooLargeForDisk,
     /// A record is damaged, or the disk cannot be read.
     Unreadable,
     /// A record is not in memory, and the disk may not be read here.

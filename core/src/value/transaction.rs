@@ -38,7 +38,7 @@ pub struct Answers {
     pub time_ms: u64,
     /// One for each of the first transactions. The step had no room for the others, and they are not done.
     pub verdicts: Vec<Verdict>,
-    /// For [`Stop::DiskFull`]: who has no space.
+    /// For [`Stop::DiskFull`] and [`Stop::TooLargeForDisk`]: who has no space.
     pub full: Vec<MemberId>,
 }
 
@@ -165,7 +165,7 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 10] = [
+const STOPS: [Stop; 11] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -176,6 +176,7 @@ const STOPS: [Stop; 10] = [
     Stop::UnknownCommand,
     Stop::OutOfMemory,
     Stop::Abandoned,
+    Stop::TooLargeForDisk,
 ];
 const FIRST_STOP: u8 = 4;
 

@@ -447,3 +447,38 @@ fn a_quiet_node_keeps_no_removed_file_open() {
         names.find(|name| name.ends_with("(deleted)")).map_or(Ok(()), Err)
     });
 }
+
+/// A pop is stored with its answer. Over the rounds each node is its first owner, and at last one is dead.
+#[test]
+fn a_pop_that_two_small_disks_cannot_store_is_refused_and_blocks_nothing() {
+    const COUNT: usize = 40;
+    let mut cluster = Cluster::empty();
+    for (index, disk_max) in ["1G", "24M", "24M"].into_iter().enumerate() {
+        cluster.add(&["--partitions", "64", "--shards", "2", "--disk-max", disk_max]);
+        start_new(&mut cluster, index);
+    }
+    cluster.wait_whole();
+    let mut client = client_of(&cluster[0], "1");
+    for key in ["a", "b", "c", "d", "e", "f"] {
+        for index in 0..COUNT {
+            until(PATIENCE, "there is room for an element", || {
+                if client.ask(&["LLEN", key]).unwrap().integer() == Some(index as i64) {
+                    client.push(&[b"RPUSH", key.as_bytes(), &noise(index, 256 << 10)]);
+                    client.flush().unwrap();
+                    client.receive().unwrap();
+                }
+                let length = client.ask(&["LLEN", key]).unwrap();
+                if length.integer() == Some(index as i64 + 1) { Ok(()) } else { Err(format!("{length:?}")) }
+            });
+        }
+        if key == "f" {
+            cluster[2].kill();
+        }
+        let refused = client.ask(&["LPOP", key, &COUNT.to_string()]).unwrap();
+        let text = refused.error();
+        assert!(text.starts_with("ERR not done: no space left") && text.contains("less at a time"), "{text}");
+        assert_eq!(client.ask(&["LLEN", key]).unwrap().integer(), Some(COUNT as i64));
+        assert_eq!(client.ask(&["LPOP", key]).unwrap(), Reply::Bulk(noise(0, 256 << 10)));
+        assert_eq!(delete(&mut client, &["DEL", key]).integer(), Some(1));
+    }
+}

@@ -42,6 +42,8 @@ pub(super) struct Waiting {
     pub may_be_done: bool,
     /// It was given back, and its step is still voted on.
     pub is_declined: bool,
+    /// The most that one of its transactions may store. It is lowered when owners have no space for a large step that adds nothing.
+    pub room_bytes: u64,
 }
 
 impl Waiting {
@@ -114,6 +116,7 @@ impl Journals {
             loads_again: true,
             may_be_done: false,
             is_declined: false,
+            room_bytes: u64::MAX,
         };
         if let Err(why) = judged.map_err(Decline::Refused).and_then(|()| self.admit(cx, id, &mut waiting.ask))
         {

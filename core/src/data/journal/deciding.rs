@@ -50,6 +50,18 @@ impl Made {
     }
 }
 
+/// Whether a step is given up if the owners have no space. Also a large one that adds nothing is stored before it frees anything.
+fn needs_space(step: &Step, is_recovered: bool) -> bool {
+    !is_recovered && (step.adds || step.bytes().len() > LARGE_BYTES)
+}
+
+/// A request runs again after there was no space for its step.
+fn lower_room(waiting: &mut Waiting, refused: &Step) {
+    if !refused.adds {
+        waiting.room_bytes = waiting.room_bytes.min(refused.bytes().len() as u64) / 2;
+    }
+}
+
 impl Flight {
     /// Whether the voters that have not refused it for lack of space are no majority.
     pub fn lacks_space(&self, cx: &Context, voters: &Electorate) -> bool {
@@ -64,14 +76,14 @@ impl Flight {
             due.retain(|voter| *voter != me);
         }
         let may_be_refused = bytes > LARGE_BYTES || due.iter().any(|voter| cx.peers.was_full(*voter));
-        if !may_be_refused || !self.step.adds || self.is_recovered || cx.has_bug(Bug::FullVoterNotAskedFirst)
+        if !may_be_refused
+            || !needs_space(&self.step, self.is_recovered)
+            || cx.has_bug(Bug::FullVoterNotAskedFirst)
         {
             return due;
         }
         let is_there = |voter| cx.view().is_usable(voter) && is_answering(cx, id, voter);
-        let (there, needed) = lead.voters.within_reach(is_there);
-        let goes_first =
-            |voter| voter != me && (cx.peers.was_full(voter) || (bytes > LARGE_BYTES && there <= needed));
+        let goes_first = |voter| voter != me && (bytes > LARGE_BYTES || cx.peers.was_full(voter));
         if !lead.voters.is_decided(|it| self.accepted.contains(&it) || (is_there(it) && !goes_first(it))) {
             due.retain(|voter| goes_first(*voter));
         }
@@ -85,8 +97,12 @@ impl Journals {
         let (is_sliced, purpose) =
             (is_sliced(&step, cx.config().slice_changes), purpose_of_vote(&step, is_recovered));
         let bytes = step.bytes().len() + if is_sliced { step.change_size().1 } else { 0 };
-        if step.adds && !is_recovered && cx.store.lacks_space_for(bytes as u64) {
-            return self.on_own_disk_full(cx, id, answered);
+        let lacks_space = |cx: &mut Context| match step.adds {
+            true => cx.store.lacks_space_for(bytes as u64),
+            false => cx.store.lacks_reserve_for(purpose, step.bytes().len() as u64),
+        };
+        if needs_space(&step, is_recovered) && lacks_space(cx) {
+            return self.on_own_disk_full(cx, id, &step, answered);
         }
         self.removed_end_ms = self.removed_end_ms.max(removed_end_ms);
         let op = self.live.get_mut(id).proposer.op;
@@ -146,9 +162,16 @@ impl Journals {
             }
         }
     }
-    /// This node has no space for what these requests add. Another owner may have, unless their nodes know better.
-    fn on_own_disk_full(&mut self, cx: &mut Context, id: JournalId, answered: Vec<(Waiting, Bytes)>) {
+    /// This node has no space for the step of these requests. Another owner may have, unless their nodes know better.
+    fn on_own_disk_full(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        step: &Step,
+        answered: Vec<(Waiting, Bytes)>,
+    ) {
         for (mut waiting, _) in answered {
+            lower_room(&mut waiting, step);
             match waiting.ask.full.is_empty() {
                 true => waiting.decline(cx, Decline::Refused(RefusedWhy::DiskFull)),
                 false => self.live.get_mut(id).proposer.queue.push(waiting),
@@ -230,7 +253,8 @@ impl Journals {
         self.renew_op(cx, id);
         self.step_soon(id);
     }
-    /// A voter has no space. If the others are no majority, the step is given up, and its requests run again without adding data.
+    /// A voter has no space. If the others are no majority, the step is given up, and its requests run again: without adding data, or
+    /// in smaller steps if it added none.
     pub(super) fn on_voter_full(&mut self, cx: &mut Context, id: JournalId, voter: MemberId) {
         cx.peers.note_full(voter, cx.now().mono);
         let proposer = &mut self.live.get_mut(id).proposer;
@@ -240,11 +264,14 @@ impl Journals {
         }
         let has_space =
             |it| !flight.full.contains(&it) && cx.view().is_usable(it) && is_answering(cx, id, it);
-        if !flight.step.adds || flight.is_recovered || voters.is_decided(has_space) {
+        if !needs_space(&flight.step, flight.is_recovered) || voters.is_decided(has_space) {
             return;
         }
         let full = flight.full.clone();
-        flight.answered.iter_mut().for_each(|(waiting, _)| waiting.ask.full = full.to_vec());
+        for (waiting, _) in &mut flight.answered {
+            waiting.ask.full = full.to_vec();
+            lower_room(waiting, &flight.step);
+        }
         proposer.drop_lead();
         self.renew_op(cx, id);
         self.prepare(cx, id, full);

@@ -5,6 +5,7 @@
 //! was given back, stops and has done nothing.
 
 use super::Journals;
+use super::admitting::Waiting;
 use super::making::{Maker, Outcome, Tools};
 use super::proposing::Phase;
 use super::records::{Access, Disk, Source};
@@ -12,7 +13,7 @@ use crate::base::Micros;
 use crate::data::context::{Context, DiskWait};
 use crate::data::io::{Output, StepJob};
 use crate::data::store::JournalId;
-use crate::message::{Ask, Ballot, OpId, StepId};
+use crate::message::{Ballot, OpId, StepId};
 use crate::value::Stop;
 use crate::version::{Actor, Hlc};
 use alloc::boxed::Box;
@@ -69,13 +70,13 @@ pub fn run_job(job: StepJob, lock: &mut Lock<'_>, tools: Tools<'_>) -> Micros {
     lock(&mut |cx, journals| {
         begun = journals
             .wanted_job(cx, job)
-            .map(|(making, ask)| (Maker::new(cx, id, making.ballot, true), ask.clone()));
+            .map(|(making, waiting)| (Maker::new(cx, id, making.ballot, true), waiting.clone()));
     });
-    let Some((mut maker, ask)) = begun else { return Micros(0) };
+    let Some((mut maker, waiting)) = begun else { return Micros(0) };
     let mut disk = Disk::new(tools.tables);
     let mut source = Source::new(Locked { lock: &mut *lock, job }, id, Some(&mut disk));
     let mut draft = maker.setting.draft(&mut source, maker.name, tools.meter);
-    let is_made = maker.take(&ask, &mut draft, tools.interpreter);
+    let is_made = maker.take(&waiting, &mut draft, tools.interpreter);
     let (charged, mut outcome) = (draft.budget.charged(), is_made.then(|| Box::new(maker.finish(draft))));
     lock(&mut |_, journals| {
         journals.making_of(job).into_iter().for_each(|making| making.outcome = outcome.take())
@@ -104,14 +105,14 @@ impl Journals {
         if let Phase::Making(making) = phase { Some(making).filter(|it| it.name == job.name) } else { None }
     }
     /// A job with its request, if it is still wanted.
-    fn wanted_job(&self, cx: &Context, job: StepJob) -> Option<(&Making, &Ask)> {
+    fn wanted_job(&self, cx: &Context, job: StepJob) -> Option<(&Making, &Waiting)> {
         let id = journal_of(job);
         let (proposer, newest) = (&self.live.get(id)?.proposer, cx.store.journal(id).newest());
         let Some(Phase::Making(making)) = proposer.phase() else { return None };
         let stands =
             (making.name, making.after, making.generation) == (job.name, newest, cx.store.generation_of(id));
         let waiting = proposer.queue.iter().find(|waiting| stands && waiting.name() == making.request)?;
-        Some((making, &waiting.ask))
+        Some((making, waiting))
     }
     /// Stops waiting for a job that is not wanted any more. It has proposed nothing, so the ballot is still good.
     pub(super) fn end_stale_job(&mut self, cx: &mut Context, id: JournalId) {

@@ -26,6 +26,7 @@ const GATHERED_BYTES_MAX: u64 = 1 << 20;
 const BUSY_COUNT: usize = 8;
 /// The longest that the next request of a busy journal waits for more.
 const GATHER_MAX: Micros = Micros::from_millis(1);
+const WAITED_TOO_LONG: Refusal = Refusal::TryAgain("the requests for its partition before it took too long");
 
 /// The longest that work renews a request, if a transaction has that budget.
 pub(super) fn wait_max(transaction_time: Micros) -> Micros {
@@ -216,10 +217,7 @@ impl Journals {
             }
             if caller.deadline <= now {
                 self.waiting_count -= 1;
-                cx.refuse(
-                    caller.client,
-                    Refusal::TryAgain("the requests for its partition before it took too long"),
-                );
+                cx.refuse(caller.client, WAITED_TOO_LONG);
             }
             caller.deadline > now
         });
@@ -228,7 +226,14 @@ impl Journals {
                 (request.is_surely_not_done(), request.refusal_at_deadline(cx, id));
             for (caller, transaction) in request.callers.iter_mut().zip(request.transactions.iter()) {
                 if let Some(caller) = caller.take_if(|caller| caller.deadline <= now) {
-                    cx.refuse(caller.client, about(transaction, refusal.clone()));
+                    let refusal = match &refusal {
+                        // Work would have renewed it, but for the cap.
+                        Refusal::InDoubt { .. } if now < line.renewed_at + caller.patience => {
+                            Refusal::StillBusy((now.since(caller.came).as_millis() / 1_000) as u32)
+                        }
+                        refusal => refusal.clone(),
+                    };
+                    cx.refuse(caller.client, about(transaction, refusal));
                 }
             }
             // What a client was told is not done, no owner may get later.
@@ -258,6 +263,7 @@ pub(super) fn about(transaction: &Transaction, refusal: Refusal) -> Refusal {
         Refusal::InDoubt { acks: answered, needed } if !transaction.may_write() => {
             Refusal::NoQuorum { answered, needed }
         }
+        Refusal::StillBusy(_) if !transaction.may_write() => WAITED_TOO_LONG,
         Refusal::PartlyStored { full, .. } if !transaction.may_write() => Refusal::DiskFull(full),
         refusal => refusal,
     }

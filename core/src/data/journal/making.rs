@@ -8,7 +8,7 @@ use super::deciding::Made;
 use super::expiring::{sweep_page, time_of};
 use super::line::wait_max;
 use super::records::{Disk, Source};
-use crate::base::{Bug, KeyspaceId, MemberId, Micros, Sabotage};
+use crate::base::{Bug, KeyspaceId, Micros, Sabotage};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
@@ -148,6 +148,8 @@ pub(super) struct Maker {
     answers: Vec<Bytes>,
     stored: Vec<(Actor, Hlc, Bytes)>,
     answer_bytes: u64,
+    /// [`FULL_BYTES`], or less for owners that lack space.
+    full_bytes: u64,
     transaction_count: usize,
 }
 
@@ -187,7 +189,7 @@ pub(super) fn make_in_place(
         let entries = &mut page.entries.iter().map(|(key, size)| (&key[RECORD_PREFIX_BYTES..], &size[..]));
         draft.sweep(entries, page.next.as_ref().and_then(|next| next.get(RECORD_PREFIX_BYTES..)), through_ms);
     }
-    let taken = requests.iter().take_while(|it| maker.take(&it.ask, &mut draft, tools.interpreter)).count();
+    let taken = requests.iter().take_while(|it| maker.take(it, &mut draft, tools.interpreter)).count();
     (taken > 0 || sweeps || requests.is_empty()).then(|| maker.finish(draft).with(requests, sweeps))
 }
 
@@ -203,12 +205,19 @@ impl Maker {
             answers: Vec::new(),
             stored: Vec::new(),
             answer_bytes: 0,
+            full_bytes: FULL_BYTES,
             transaction_count: 0,
         }
     }
     /// Runs as many transactions of a request as the step has room and time for. `false` if that is none.
-    pub fn take(&mut self, ask: &Ask, draft: &mut Draft<'_>, interpreter: &mut dyn Interpreter) -> bool {
-        let Ask { actor, stamp, .. } = *ask;
+    pub fn take(
+        &mut self,
+        waiting: &Waiting,
+        draft: &mut Draft<'_>,
+        interpreter: &mut dyn Interpreter,
+    ) -> bool {
+        let (ask, (actor, stamp)) = (&*waiting.ask, waiting.name());
+        self.full_bytes = self.full_bytes.min(waiting.room_bytes / 2);
         draft.version = Version { actor, stamp, index: 0 };
         let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked again.
@@ -222,7 +231,8 @@ impl Maker {
                 && !(has_changed
                     && (step_bytes + set.bytes > draft.step_bytes_max || unstored_bytes > FREE_ANSWER_BYTES));
             draft.note_added(has_changed && verdict.byte_count() > set.freed_bytes + FREE_ANSWER_BYTES);
-            let verdict = judge(verdict, draft, &ask.full, &mut answers);
+            let stored_bytes = if has_changed { draft.latest().bytes + bytes } else { 0 };
+            let verdict = judge(verdict, draft.latest().adds, stored_bytes, waiting, &mut answers);
             let is_done = matches!(verdict, Verdict::Done(_));
             draft.end(fits && is_done);
             if !fits {
@@ -270,7 +280,7 @@ impl Maker {
         interpreter: &mut dyn Interpreter,
     ) -> Option<Verdict> {
         let (is_first, time) = (self.transaction_count == 0, draft.budget.time());
-        let is_full = draft.latest().bytes.max(self.answer_bytes) >= FULL_BYTES || draft.ends_step;
+        let is_full = draft.latest().bytes.max(self.answer_bytes) >= self.full_bytes || draft.ends_step;
         if !is_first && (is_full || time >= if self.is_job { IN_JOB_TIME } else { TURN_TIME }) {
             return None;
         }
@@ -304,13 +314,20 @@ impl Maker {
     }
 }
 
-/// While the owners in `full` have no space, a transaction that adds data is not done.
-fn judge(verdict: Verdict, draft: &Draft<'_>, full: &[MemberId], answers: &mut Answers) -> Verdict {
-    if full.is_empty() || !draft.latest().adds || !matches!(verdict, Verdict::Done(_)) {
+/// While too many owners have no space, a transaction is not done if it adds data, or stores more than they have room for.
+fn judge(
+    verdict: Verdict,
+    adds: bool,
+    stored_bytes: u64,
+    waiting: &Waiting,
+    answers: &mut Answers,
+) -> Verdict {
+    let lacks_space = !waiting.ask.full.is_empty() && (adds || stored_bytes > waiting.room_bytes);
+    if !lacks_space || !matches!(verdict, Verdict::Done(_)) {
         return verdict;
     }
-    answers.full = full.to_vec();
-    Verdict::Stopped(Stop::DiskFull)
+    answers.full.clone_from(&waiting.ask.full);
+    Verdict::Stopped(if adds { Stop::DiskFull } else { Stop::TooLargeForDisk })
 }
 
 /// Records a request for deduplication. Drops the records that have timed out, and the oldest if there are too many.

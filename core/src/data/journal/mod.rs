@@ -620,6 +620,10 @@ fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Ref
             "an owner of the key does not know this command; finish the upgrade of the cluster",
         ),
         Stop::DiskFull => cx.disk_full(full),
+        Stop::TooLargeForDisk => Refusal::Storage(alloc::format!(
+            "no space left on the disk of {} for so large a change and its answer; pop or remove less at a time, or use DEL or LTRIM",
+            cx.names_of(full)
+        )),
         _ => Refusal::Storage("an owner cannot read the key from its disk".into()),
     })
 }

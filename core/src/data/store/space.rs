@@ -166,4 +166,8 @@ impl Store {
     pub fn lacks_space_for(&mut self, bytes: u64) -> bool {
         self.db.has_space_for(Purpose::Adding, bytes) == Err(lsm::Error::NoSpace)
     }
+    /// The same for a write that may use the reserve.
+    pub fn lacks_reserve_for(&mut self, purpose: Purpose, bytes: u64) -> bool {
+        self.db.is_beyond_room(bytes) || self.db.has_space_for(purpose, bytes) == Err(lsm::Error::NoSpace)
+    }
 }
