@@ -91,11 +91,11 @@ pub enum Word {
     /// To any peer: are you there, and do you still hold these questions? It is about all journals of the receiving shard.
     Still(Vec<Awaited>),
     /// To [`Word::Still`]: it does not hold these. It has large work ahead, and may say nothing for `busy_ms`.
-    Here { missing: Vec<Awaited>, busy_ms: u32 },
+    StillHere { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
     Piece { offset: u32, total: u32, bytes: Bytes },
     /// To [`Word::Piece`]: it has all bytes before this offset.
-    Received { through: u32 },
+    PieceReceived { through: u32 },
 
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.
     Watch { hash: u64, kind: Kind },
@@ -257,9 +257,9 @@ impl JournalMessage {
             Word::Page(_) | Word::Inheritance(_) => 55,
             Word::Compare(_) | Word::Positions { .. } => 56,
             Word::Still(_) => 57,
-            Word::Here { .. } => 58,
+            Word::StillHere { .. } => 58,
             Word::Piece { .. } => 59,
-            Word::Received { .. } => 60,
+            Word::PieceReceived { .. } => 60,
         }
     }
     /// About how many bytes it takes on a wire.
@@ -272,7 +272,7 @@ impl JournalMessage {
                 of_pairs(&ask.scripts)
                     + ask.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize
             }
-            Word::Still(awaited) | Word::Here { missing: awaited, .. } => 12 * awaited.len(),
+            Word::Still(awaited) | Word::StillHere { missing: awaited, .. } => 12 * awaited.len(),
             Word::Read(transaction) => transaction.message_bytes() as usize,
             Word::Answer { bytes, .. } | Word::Piece { bytes, .. } => bytes.len(),
             Word::Accept { step, .. } => step.bytes().len(),

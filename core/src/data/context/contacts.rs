@@ -152,7 +152,7 @@ impl Context {
         self.contacts.busy_until = self.contacts.busy_until.max(now + time_for(bytes));
         self.contacts.disk.excuse_until(now + Micros(4 * time_for(bytes).0));
     }
-    /// For [`Word::Here`].
+    /// For [`Word::StillHere`].
     pub fn busy_ms(&self) -> u32 {
         self.contacts.busy_until.since(self.now.mono).as_millis() as u32
     }
@@ -186,7 +186,7 @@ impl Context {
     /// A peer has said something about a journal.
     #[inline]
     pub fn on_heard(&mut self, from: MemberId, partition: PartitionId, message: &JournalMessage) {
-        if from == self.me && !matches!(message.word, Word::Here { .. }) {
+        if from == self.me && !matches!(message.word, Word::StillHere { .. }) {
             return;
         }
         let (now, count) = (self.now.mono, message.shard_count.max(self.config.shard_count));
@@ -195,7 +195,7 @@ impl Context {
         }
         let contact = self.contact(self.lane(from, partition));
         contact.asked_at = None;
-        if let Word::Here { busy_ms, .. } = message.word {
+        if let Word::StillHere { busy_ms, .. } = message.word {
             if busy_ms > 0 && !message.is_unfit {
                 contact.busy_until = now + Micros::from_millis(u64::from(busy_ms));
                 contact.excuse(contact.busy_until);

@@ -96,7 +96,7 @@ impl Context {
             || self.known_contact(lane.0, partition).is_some_and(|it| it.outgoing.journals.contains(&id));
         let is_of_lane = matches!(
             message.word,
-            Word::Still(_) | Word::Here { .. } | Word::Piece { .. } | Word::Received { .. }
+            Word::Still(_) | Word::StillHere { .. } | Word::Piece { .. } | Word::PieceReceived { .. }
         );
         if is_of_lane || (weight <= self.whole_bytes_max() && !waits()) {
             return Some(message);
@@ -199,7 +199,7 @@ impl Context {
             (incoming.bytes.len() == total).then(|| Bytes::from(core::mem::take(&mut incoming.bytes)));
         self.note_large_work(through);
         self.tend_contacts_soon();
-        self.send_word(id, from, name, Word::Received { through: through as u32 });
+        self.send_word(id, from, name, Word::PieceReceived { through: through as u32 });
         whole.and_then(|whole| JournalMessage::decode(&mut Reader::within(Some(&whole), &whole)).ok())
     }
     /// The operations of which messages still wait to go to a peer.

@@ -157,7 +157,7 @@ impl Journals {
                     id,
                     waiting.asker.from,
                     0,
-                    Word::Here { missing: Vec::new(), busy_ms: cx.busy_ms() },
+                    Word::StillHere { missing: Vec::new(), busy_ms: cx.busy_ms() },
                 );
             }
         }

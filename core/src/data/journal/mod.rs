@@ -251,12 +251,12 @@ impl Journals {
         cx.saw_epoch(head.from, since);
         match word {
             Word::Still(list) => return self.on_still(cx, asker, list),
-            Word::Here { missing, .. } => return self.on_here(cx, asker, &missing),
+            Word::StillHere { missing, .. } => return self.on_here(cx, asker, &missing),
             Word::Piece { offset, total, bytes } => {
                 let whole = cx.on_piece((asker.from, asker.id), op, (offset as usize, total as usize), bytes);
                 return whole.into_iter().for_each(|message| self.on_word(cx, head, message));
             }
-            Word::Received { through } => {
+            Word::PieceReceived { through } => {
                 return cx.on_received(cx.lane(asker.from, head.partition), op, through);
             }
             Word::Compare(digest) => return self.on_compare(cx, asker, digest),

@@ -110,7 +110,7 @@ impl Journals {
             !self.live.get(id).is_some_and(|live| live.proposer.holds(from, op) || live.reads.holds(from, op))
                 && !held.get_or_insert_with(|| self.held_for(cx, asker)).contains(&op)
         });
-        say(cx, asker, Word::Here { missing: list, busy_ms: cx.busy_ms() });
+        say(cx, asker, Word::StillHere { missing: list, busy_ms: cx.busy_ms() });
     }
     /// The operations of a peer whose answers wait for the disk, for a round of reads, or for their turn to be sent.
     fn held_for(&self, cx: &Context, peer: Asker) -> BTreeSet<OpId> {

@@ -107,7 +107,7 @@ fn few_imports_are_under_way_and_stuck_ones_keep_no_others_waiting() {
     let filled = count(keys.iter().map(|key| world.place(key).0).collect());
     let begun = |world: &World| count(world.held_back.iter().map(|sent| sent.partition).collect());
     // The members hear each other, and no import gets anywhere.
-    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if !matches!(it.word, Word::Still(_) | Word::Here { .. }));
+    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if !matches!(it.word, Word::Still(_) | Word::StillHere { .. }));
     world.set_journals(true);
     world.run(1_500);
     assert_eq!(begun(&world), 8);

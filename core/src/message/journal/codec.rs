@@ -67,7 +67,7 @@ impl Word {
                 w.u8(26);
                 write_awaited(w, awaited);
             }
-            Word::Here { missing, busy_ms } => {
+            Word::StillHere { missing, busy_ms } => {
                 numbers(w, 27, &[u64::from(*busy_ms)]);
                 write_awaited(w, missing);
             }
@@ -75,7 +75,7 @@ impl Word {
                 numbers(w, 28, &[*offset, *total].map(u64::from));
                 return Some(bytes);
             }
-            Word::Received { through } => numbers(w, 29, &[u64::from(*through)]),
+            Word::PieceReceived { through } => numbers(w, 29, &[u64::from(*through)]),
             Word::Nudge { through } => numbers(w, 1, &[*through]),
             Word::Read(transaction) => {
                 w.u8(2);
@@ -199,9 +199,9 @@ impl Word {
             }
             25 => Word::Abandoned { stamp: Hlc(r.varint()?), numbers: read_numbers(r)? },
             26 => Word::Still(read_awaited(r)?),
-            27 => Word::Here { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
+            27 => Word::StillHere { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
             28 => Word::Piece { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
-            29 => Word::Received { through: r.varint_u32()? },
+            29 => Word::PieceReceived { through: r.varint_u32()? },
             1 => Word::Nudge { through: r.varint()? },
             2 => Word::Read(Box::new(Transaction::decode(r)?)),
             3 => Word::List { from: r.varint_u32()?, limit: r.varint_u32()? },
