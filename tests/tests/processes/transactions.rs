@@ -223,7 +223,7 @@ fn a_script_hears_why_a_command_is_refused() {
         ("redis.call('mget', 'k', 'other')", "ERR Script attempted to access a non local key"),
         (
             "local t = {} for i = 1, 80 do t[i] = 'k' end redis.call('mget', unpack(t))",
-            "ERR not done: a command, transaction or script on strong keys may",
+            "ERR not done: it writes more than --step-max",
         ),
     ] {
         let answer = client.ask(&["EVAL", script, "1", "k"]).unwrap();

@@ -1,5 +1,5 @@
 //! Asks before it sends anything again. A shard that has waited for a peer for a moment sends it `Still`, with a list of what it waits
-//! for. The answer, `Here`, shows that the peer is alive, and names what it does not hold. Only that is sent again, so a slow disk or a
+//! for. The answer, `StillHere`, shows that the peer is alive, and names what it does not hold. Only that is sent again, so a slow disk or a
 //! narrow link never gets more work for being slow.
 
 use super::proposing::Phase;

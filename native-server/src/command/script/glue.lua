@@ -36,6 +36,8 @@ function unpack(list, from, to)
 end
 function string.rep(text, count)
   if text == '' then return '' end
+  local bytes = #tostring(text) * (tonumber(count) or 0)
+  if bytes > 2 ^ 20 then rust.begin_long_call(bytes < 2 ^ 30 and bytes - bytes % 1 or 2 ^ 30) end
   return raw_rep(text, count)
 end
 local function check(list)
@@ -303,7 +305,7 @@ function rawset(target, name, value)
 end
 function loadstring(text, name)
   if byte(text, 1) == 27 then return nil, 'a script is text' end
-  rust.begin_compiling(#tostring(text))
+  rust.begin_long_call(#tostring(text))
   local chunk, problem = compile(text, name)
   return chunk and set_env(chunk, shown), problem
 end

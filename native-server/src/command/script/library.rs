@@ -11,7 +11,7 @@ mod pattern;
 mod random;
 
 use super::convert::message_of;
-use super::limits::{begin_compiling, is_late, within_limits};
+use super::limits::{begin_long_call, is_late, within_limits};
 use super::scripts::name_of;
 use crate::command::local::REDIS_VERSION;
 use mlua::{FromLua, IntoLua, Lua, LuaString, MultiValue, Result, Table, Value};
@@ -23,11 +23,11 @@ pub fn functions(lua: &Lua) -> Result<Table> {
     all.raw_set("version", REDIS_VERSION)?;
     all.raw_set("null", Value::NULL)?;
     all.raw_set("is_late", lua.create_function(|_, ()| Ok(is_late()))?)?;
-    let compiling = |_: &Lua, bytes: usize| {
-        begin_compiling(bytes);
-        within_limits(0)
+    let long_call = |_: &Lua, bytes: usize| {
+        begin_long_call(bytes);
+        within_limits(bytes)
     };
-    all.raw_set("begin_compiling", lua.create_function(compiling)?)?;
+    all.raw_set("begin_long_call", lua.create_function(long_call)?)?;
     all.raw_set("search", lua.create_function(search)?)?;
     let plain_error = |lua: &Lua, problem: Value| match problem {
         Value::Error(error) => message_of(&error).into_lua(lua),

@@ -68,8 +68,9 @@ pub fn interrupt() {
     DEADLINE.set(DEADLINE.get().map(|_| Deadline { cpu_time: Duration::ZERO, earliest: Instant::now() }));
 }
 
-/// A script is about to compile a text, which cannot be interrupted. A long one ends a run that has only the time of a data thread.
-pub fn begin_compiling(bytes: usize) {
+/// A script is about to compile or build a text, which cannot be interrupted. A long one ends a run that has only the time of a data
+/// thread.
+pub fn begin_long_call(bytes: usize) {
     let is_short = |deadline: Deadline| {
         deadline.cpu_time.saturating_sub(cpu_time()) <= Duration::from_micros(IN_PLACE_TIME.0)
     };

@@ -250,12 +250,13 @@ fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
 }
 
 #[test]
-fn a_long_text_is_compiled_only_with_more_time_than_a_data_thread_has() {
-    let script =
-        Scripts::default().load(b"return loadstring('return 1' .. (' '):rep(70000))()", false).unwrap();
-    let within = |ms| {
-        let limits = Limits { time: Duration::from_millis(ms), memory_bytes: MEMORY_MAX };
-        run(&script, (&[], &[]), limits, &mut |_| Response::Ok)
-    };
-    assert_eq!([5_000, 5].map(within), [Ok(Value::Integer(1)), Err(Stop::TooLong)]);
+fn a_long_text_is_compiled_or_built_only_with_more_time_than_a_data_thread_has() {
+    for text in ["return loadstring('return 1' .. (' '):rep(70000))()", "return #('x'):rep(2e6) / 2e6"] {
+        let script = Scripts::default().load(text.as_bytes(), false).unwrap();
+        let within = |ms| {
+            let limits = Limits { time: Duration::from_millis(ms), memory_bytes: MEMORY_MAX };
+            run(&script, (&[], &[]), limits, &mut |_| Response::Ok)
+        };
+        assert_eq!([5_000, 5].map(within), [Ok(Value::Integer(1)), Err(Stop::TooLong)]);
+    }
 }
