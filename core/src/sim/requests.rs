@@ -216,7 +216,7 @@ impl World {
         let writer = top.and_then(|value| self.history.writer(record.key, value));
         let is_collected = read.cell.is_none()
             && self.options.collect_after.is_some()
-            && may_be_gone(&self.history, record, self.true_ms());
+            && may_be_gone(&self.history, self.quorum_checker.voters(), record, self.true_ms());
         let mut broken = None;
         if !is_collected {
             broken = self.stale_checker.on_read(number, record, (found, writer), troubled, self.now);

@@ -109,7 +109,7 @@ fn must_have_ended(value: &Record, of_key: &[(OpNumber, &Record)], at_ms: u64) -
 
 /// Whether all that was acknowledged before a read may have been deleted or have ended by `at_ms`. Where members collect
 /// what is dead, nothing is left of it then.
-pub fn may_be_gone(history: &History, read: &Record, at_ms: u64) -> bool {
+pub fn may_be_gone(history: &History, voters: &Voters, read: &Record, at_ms: u64) -> bool {
     let of_key: Vec<(OpNumber, &Record)> =
         history.iter().filter(|(_, record)| record.key == read.key).collect();
     let may_be_dead = |write: &Record| match write.asked {
@@ -119,7 +119,7 @@ pub fn may_be_gone(history: &History, read: &Record, at_ms: u64) -> bool {
     };
     let is_replaced = |put: &Record| {
         let mut others = of_key.iter().map(|(_, other)| other);
-        others.any(|other| other.may_count() && may_be_dead(other) && !other.is_before(put))
+        others.any(|other| other.may_count() && may_be_dead(other) && !voters.must_yield(other, put))
     };
     let mut puts = of_key.iter().map(|(_, put)| put).filter(|put| {
         // What a fallback took the owners hear later.

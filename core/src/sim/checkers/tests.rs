@@ -165,6 +165,22 @@ fn a_deleted_value_that_is_back_is_a_zombie() {
 }
 
 #[test]
+fn a_collected_delete_hides_a_later_put_only_if_their_quorums_did_not_meet() {
+    for (put_voter, is_allowed) in [(0, false), (1, true)] {
+        let (mut story, mut voters) = (Story::default(), Voters::new(3, 1));
+        let mut done = |hlc, voter: u32| {
+            let stamp = Stamp { hlc: Hlc(hlc), member: MemberId(0) };
+            voters.note(stamp, &[voter].into_iter().collect());
+            Outcome::Done { hinted: 0, stamp: Some(stamp) }
+        };
+        story.delete(0, 10, done(2, 0));
+        story.put(20, 30, done(1, put_voter));
+        let read = story.tell(Asked::Read, 40, 50, DONE);
+        assert_eq!(may_be_gone(&story.0, &voters, story.0.get(read).unwrap(), NOW_MS), is_allowed);
+    }
+}
+
+#[test]
 fn a_value_past_every_end_it_can_have_is_a_zombie() {
     let mut story = Story::default();
     let value = story.put_until(Ends::At(NOW_MS - 10_000), None, 0, 10, DONE);
