@@ -266,6 +266,24 @@ mod tests {
     use super::*;
     use crate::sim::{Checker, run};
 
+    fn assert_clean(seed: u64) {
+        let options = options(seed);
+        let script = script(&options);
+        assert_eq!(run(options, script).violations, []);
+    }
+
+    /// The first owner does not hear the second, which takes over. It fetches that one's steps from the third while its job runs.
+    #[test]
+    fn a_job_that_another_proposer_has_overtaken_is_not_begun_again_and_again() {
+        assert_clean(54_178);
+    }
+
+    /// A member falls under suspicion while an owner takes over on slow disks.
+    #[test]
+    fn a_new_view_does_not_displace_a_proposer_at_work() {
+        assert_clean(54_352);
+    }
+
     /// Requests that succeed only after healing must not count.
     #[test]
     fn a_run_whose_requests_take_too_long_makes_no_progress() {

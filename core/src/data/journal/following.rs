@@ -298,13 +298,16 @@ impl Journals {
             self.live.ids(&waits).into_iter().for_each(|id| self.catch_up(cx, id));
         }
     }
-    /// The owners may have changed: what was learned from the former ones no longer counts.
+    /// The owners may have changed: what was learned from the former ones no longer counts. A proposer that is still an owner is
+    /// still at work.
     pub(super) fn revise_follower(&mut self, cx: &mut Context, id: JournalId) {
         let since = cx.partition(id.partition).since;
         if self.live.get_mut(id).follower.since != since || !cx.owns(id.partition) {
             let follower = self.end_fetch(id);
-            *follower =
-                Follower { since, answers: core::mem::take(&mut follower.answers), ..Follower::default() };
+            let led_by =
+                follower.led_by.filter(|(member, _)| cx.partition(id.partition).owners.contains(member));
+            let answers = core::mem::take(&mut follower.answers);
+            *follower = Follower { since, led_by, answers, ..Follower::default() };
         }
     }
     /// Regular work.

@@ -234,9 +234,14 @@ impl Journals {
         cx.observe(Hlc(promised.round));
         if self.lead_under(asker.id, ballot).is_some() {
             cx.trace_answered(asker.op, asker.from, Answered::Refused);
-            self.live.get_mut(asker.id).follower.led_by = Some((MemberId(promised.member), cx.now().mono));
-            self.give_up(cx, asker.id, Decline::Elsewhere(MemberId(promised.member)));
+            self.on_displaced(cx, asker.id, promised);
         }
+    }
+    /// A third owner has shown it a greater ballot.
+    pub(super) fn on_displaced(&mut self, cx: &mut Context, id: JournalId, by: Ballot) {
+        cx.observe(Hlc(by.round));
+        self.live.get_mut(id).follower.led_by = Some((MemberId(by.member), cx.now().mono));
+        self.give_up(cx, id, Decline::Elsewhere(MemberId(by.member)));
     }
     /// A voter cannot answer now. It is asked again.
     pub(super) fn on_voter_refused(
