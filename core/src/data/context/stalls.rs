@@ -23,7 +23,11 @@ impl From<Until> for DiskWait {
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Stalls([Queue; 3]);
+pub struct Stalls {
+    queues: [Queue; 3],
+    /// No time before then counts against the disk. It still counts for how slow the disk is.
+    excused_until: Micros,
+}
 
 #[derive(Debug, Clone, Default)]
 struct Queue {
@@ -38,32 +42,33 @@ impl Stalls {
     /// So many waits begin.
     #[inline]
     pub fn begin(&mut self, wait: DiskWait, count: u32, now: Micros) {
-        let queue = &mut self.0[wait as usize];
+        let queue = &mut self.queues[wait as usize];
         if queue.count == 0 {
-            queue.since = queue.since.max(now);
+            queue.since = now;
         }
         queue.count += count;
     }
     /// One ends: the disk has done it at that time, or it is given up.
     #[inline]
     pub fn end(&mut self, wait: DiskWait, done_at: Option<Micros>) {
-        let queue = &mut self.0[wait as usize];
+        let queue = &mut self.queues[wait as usize];
         queue.count -= 1;
         if let Some(now) = done_at.filter(|now| queue.since < *now) {
             queue.recent.rotate_right(1);
             (queue.recent[0], queue.since) = (now - queue.since, now);
         }
     }
-    /// No time before then counts.
+    /// The disk does not hang for any time before then.
     pub fn excuse_until(&mut self, until: Micros) {
-        self.0.iter_mut().for_each(|queue| queue.since = queue.since.max(until));
+        self.excused_until = self.excused_until.max(until);
     }
     #[inline]
     pub fn hangs(&self, now: Micros) -> bool {
         let limit =
             |queue: &Queue| QUIET + Micros(4 * queue.recent.iter().max().map_or(0, |slowest| slowest.0));
-        self.0.iter().any(|queue| {
-            queue.count > 0 && queue.since + QUIET < now && queue.since + limit(queue).min(LIMIT_MAX) < now
+        self.queues.iter().any(|queue| {
+            let since = queue.since.max(self.excused_until);
+            queue.count > 0 && since + QUIET < now && since + limit(queue).min(LIMIT_MAX) < now
         })
     }
 }
@@ -84,5 +89,15 @@ mod tests {
         assert!(stalls.hangs(ms(2_802)), "a write that ends says nothing of a sync");
         stalls.end(DiskWait::Sync, Some(ms(3_000)));
         assert!(!stalls.hangs(ms(60_000)));
+    }
+
+    #[test]
+    fn a_slow_sync_counts_as_slow_also_when_it_was_excused() {
+        let (mut stalls, ms) = (Stalls::default(), Micros::from_millis);
+        stalls.begin(DiskWait::Sync, 2, ms(1_000));
+        stalls.excuse_until(ms(1_290));
+        assert!(!stalls.hangs(ms(1_299)));
+        stalls.end(DiskWait::Sync, Some(ms(1_300)));
+        assert_eq!([2_700, 2_701].map(|now| stalls.hangs(ms(now))), [false, true]);
     }
 }
