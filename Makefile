@@ -202,7 +202,7 @@ fuzz-short: ## Random bytes for every decoder, from a new seed
 # ---- The simulator
 
 SEEDS ?= 0..10000
-WITHIN ?= 500
+WITHIN ?= 1000
 # Long runs that begin a second apart share no seed.
 FIRST_SEED := $(shell date +%s)0000
 # The server is not among the packages: it refuses to build with named bugs.
