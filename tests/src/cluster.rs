@@ -107,17 +107,18 @@ impl Cluster {
     }
     /// Starts `count` nodes with the same flags and waits until all are members and ready. They join in any order.
     pub fn start(count: usize, flags: &[&str]) -> Cluster {
-        let mut cluster = Cluster::empty();
-        cluster.add(flags).spawn(&["--bootstrap"]);
-        cluster[0].wait_ready();
-        for _ in 1..count {
-            let seed = cluster[0].peer.to_string();
-            cluster.add(flags).spawn(&["--join", &seed]);
-        }
-        cluster.wait_whole();
-        cluster
+        Cluster::empty().start_with(count, flags, |_| {})
     }
-    /// The same, one node after the other, so that a node's member number is its index.
+    /// The same in an empty cluster, where `prepare` changes each node before it starts.
+    pub fn start_with(mut self, count: usize, flags: &[&str], prepare: impl Fn(&mut Node)) -> Cluster {
+        (0..count).for_each(|_| prepare(self.add(flags)));
+        self[0].spawn(&["--bootstrap"]);
+        self[0].wait_ready();
+        (1..count).for_each(|index| self.spawn(index));
+        self.wait_whole();
+        self
+    }
+    /// Starts one node after the other, so that a node's member number is its index.
     pub fn start_in_order(count: usize, flags: &[&str]) -> Cluster {
         let mut cluster = Cluster::start(1, flags);
         for index in 1..count {

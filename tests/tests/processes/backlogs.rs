@@ -7,6 +7,7 @@
 //! Tier: long
 
 use crate::queues::create_single_keyspace;
+use crate::slow_syncs::SlowSyncs;
 use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::say;
@@ -24,20 +25,11 @@ const DRAIN: Case = Case("node", "backlog.mjs", "drain", 100_000);
 const HUEY: Case = Case(PYTHON, "backlog.py", "huey", 100_000);
 const RQ: Case = Case(PYTHON, "backlog.py", "rq", 200_000);
 
-fn start(mut cluster: Cluster, variables: &[(&'static str, String)]) -> Cluster {
-    for index in 0..3 {
-        let node = cluster.add(&[]);
+fn start(cluster: Cluster, variables: &[(&'static str, String)]) -> Cluster {
+    cluster.start_with(3, &[], |node| {
         (node.request_time_ms, node.has_default_memory) = (None, true);
         node.variables.extend_from_slice(variables);
-        if index == 0 {
-            node.spawn(&["--bootstrap"]);
-            node.wait_ready();
-        } else {
-            cluster.spawn(index);
-        }
-    }
-    cluster.wait_whole();
-    cluster
+    })
 }
 
 fn run(cluster: &Cluster, Case(program, script, name, count): &Case, phase: &str, database: u8, tag: &str) {
@@ -63,20 +55,10 @@ fn at_full_size(case: Case) {
 /// The disks become slow once the backlog is written.
 fn with_slow_syncs(Case(program, script, name, count): Case) {
     let (case, cluster) = (Case(program, script, name, count / 10), Cluster::empty());
-    let (library, switch) = (cluster.root().join("slow_syncs.so"), cluster.root().join("slow"));
-    let source = root().join("tests/tests/processes/slow_syncs.c");
-    assert!(
-        Command::new("cc")
-            .args(["-shared", "-fPIC", "-o"])
-            .args([&library, &source])
-            .status()
-            .unwrap()
-            .success()
-    );
-    let variables = [("LD_PRELOAD", &library), ("SLOW_SYNCS_SWITCH", &switch)];
-    let cluster = start(cluster, &variables.map(|(name, path)| (name, path.display().to_string())));
+    let syncs = SlowSyncs::build(cluster.root());
+    let cluster = start(cluster, &syncs.variables());
     run(&cluster, &case, "fill", 1, "{jobs}");
-    std::fs::write(switch, "").unwrap();
+    syncs.switch_on();
     run(&cluster, &case, "work", 1, "{jobs}");
 }
 

@@ -69,6 +69,7 @@ mod last_copies;
 mod lost_disks;
 mod network;
 mod shortages;
+mod slow_syncs;
 
 mod alerts;
 mod deployment;
