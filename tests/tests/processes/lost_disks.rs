@@ -1,6 +1,8 @@
 //! Nodes that lose their disks: one at a time they are refilled, and `kvorum recover` helps when too many are lost at
 //! once.
 
+use crate::journals;
+use crate::slow_syncs::SlowSyncs;
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::http;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
@@ -28,15 +30,21 @@ fn replace_disk(cluster: &mut Cluster, index: usize, seed: usize) {
     cluster[index].spawn(&["--join", &seed]);
 }
 
+/// The old disks are slow, so the next one is lost while the other members are still storing the topology that ends the refill.
+/// If two members counted as lost at once, strong keys would be refused.
 #[test]
 fn a_node_is_ready_once_its_word_counts_so_disks_can_be_replaced_one_by_one() {
-    let mut cluster = Cluster::start(3, &[]);
-    cluster.wait_whole();
+    let cluster = Cluster::empty();
+    let old_disks = SlowSyncs::build(cluster.root());
+    let mut cluster = cluster.start_with(3, &[], |node| node.variables.extend(old_disks.variables()));
     cluster.wait_agreed(FILLED_WITHIN);
     fill(&mut cluster[0].client(), 10_000);
+    fill(&mut journals::client(&cluster[0], "1"), 1_000);
     cluster.wait_agreed(FILLED_WITHIN);
+    old_disks.switch_on();
     let mut reasons = Vec::new();
     for index in 0..3 {
+        cluster[index].variables.clear();
         replace_disk(&mut cluster, index, (index + 1) % 3);
         until(FILLED_WITHIN, "the node is ready", || match http::get(cluster[index].admin, "/readyz") {
             Ok(answer) if answer.status == 200 => Ok(()),
@@ -46,8 +54,7 @@ fn a_node_is_ready_once_its_word_counts_so_disks_can_be_replaced_one_by_one() {
             }
             Err(error) => Err(error.to_string()),
         });
-        // As another member sees it.
-        let status = Status::of(&cluster[(index + 1) % 3].url()).unwrap();
+        let status = Status::of(&cluster[index].url()).unwrap();
         let refilling: Vec<_> =
             status.nodes.iter().filter(|node| node.refilling).map(|node| &node.name).collect();
         assert!(refilling.is_empty(), "{refilling:?}");
@@ -55,6 +62,7 @@ fn a_node_is_ready_once_its_word_counts_so_disks_can_be_replaced_one_by_one() {
     assert!(reasons.iter().any(|reason| reason.contains("refilling")), "{reasons:?}");
     for node in &cluster.nodes {
         assert_eq!(count_there(&mut node.client(), 10_000), 200);
+        assert_eq!(count_there(&mut journals::client(node, "1"), 1_000), 20);
     }
 }
 
