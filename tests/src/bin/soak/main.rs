@@ -47,7 +47,7 @@ fn main() -> ExitCode {
             }
             ["sabotage", rest @ ..] => sabotage::search(rest),
             ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
-            ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", 500)),
+            ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", sabotage::WITHIN)),
             ["away", rest @ ..] => {
                 let days = rest.first().map_or(Ok(2), |days| days.parse());
                 let days = days.map_err(|_| "DAYS is a number".to_string());

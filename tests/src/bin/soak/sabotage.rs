@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const HEAD: &str =
     "# Each named bug and a seed at which its checker catches it. `make sabotage-record` writes this file.\n";
+/// How many seeds are searched for a bug without `--within`.
+pub const WITHIN: u64 = 1_000;
 
 /// How a run with a bug ended.
 #[derive(PartialEq)]
@@ -67,7 +69,7 @@ fn first_seed(bug: Bug, within: u64) -> (Option<u64>, BTreeMap<String, u64>) {
 
 /// `soak sabotage`: a table with the first seed of each bug.
 pub fn search(words: &[&str]) -> Result<bool, String> {
-    let within = option(words, "--within", 500);
+    let within = option(words, "--within", WITHIN);
     let mut bugs = Vec::new();
     let mut rest = words.iter();
     while let Some(word) = rest.next() {
