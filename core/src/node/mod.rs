@@ -7,6 +7,7 @@ mod route;
 
 mod picture;
 mod problems;
+mod remedy;
 
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
@@ -14,6 +15,7 @@ pub use picture::{
     actors, dot_text, key_picture, key_picture_in, node_picture, suspicions,
 };
 pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
+pub use remedy::Remedy;
 pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};
 
 use crate::base::{MemberId, Micros, Now, ShardIndex};

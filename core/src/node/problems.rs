@@ -3,13 +3,15 @@
 //! This is the only place that decides what counts as a problem. The status, the metrics and the simulator's operator all
 //! read this list. A problem goes away with its cause, so the list has no memory.
 
+use super::remedy::Remedy;
 use crate::base::{MemberId, Now, PartitionId, Sabotage};
 use crate::control::Loss;
 use crate::data::DiskReport;
 use crate::lsm::DiskState;
 use crate::quorum::{Electorate, Plan, Purpose};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, Mode, wall_offset_ms};
-use alloc::{format, string::String, vec::Vec};
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
 use serde::Serialize;
 
 /// Garbage collection counts as held up once something deleted or expired has stayed for so long.
@@ -137,6 +139,9 @@ pub struct Problem {
     pub message: String,
     /// What the operator can do.
     pub next_step: String,
+    /// The same as a value, which the simulator's operator carries out.
+    #[serde(skip)]
+    pub remedy: Remedy,
 }
 
 /// The state of a node's disk.
@@ -235,7 +240,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
         None => list.critical(
             Code::NoMember,
             format!("{} is not a member of a cluster yet", facts.name),
-            "check --join, and run `kvorum status` at that member: it shows why that member does not admit nodes",
+            Remedy::CheckJoin,
         ),
     }
     let (critical, warnings): (Vec<Problem>, Vec<Problem>) =
@@ -246,21 +251,32 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
 struct List(Vec<Problem>);
 
 impl List {
-    fn critical(&mut self, code: Code, message: String, next_step: &str) {
-        self.0.push(Problem { code, severity: Severity::Critical, message, next_step: next_step.into() });
+    fn critical(&mut self, code: Code, message: String, remedy: Remedy) {
+        self.0.push(Problem {
+            code,
+            severity: Severity::Critical,
+            message,
+            next_step: remedy.to_string(),
+            remedy,
+        });
     }
-    fn warning(&mut self, code: Code, message: String, next_step: &str) {
-        self.0.push(Problem { code, severity: Severity::Warning, message, next_step: next_step.into() });
+    fn warning(&mut self, code: Code, message: String, remedy: Remedy) {
+        self.0.push(Problem {
+            code,
+            severity: Severity::Warning,
+            message,
+            next_step: remedy.to_string(),
+            remedy,
+        });
     }
     fn of_node(&mut self, facts: &Facts) {
         let name = &facts.name;
-        let make_room = "delete keys, enlarge the disk, raise --disk-max, or add a node";
         match &facts.disk {
             Disk::Fine => {}
             Disk::Low { free_bytes } => self.warning(
                 Code::DiskLow,
                 format!("the disk of {name} is nearly full: {} MiB are free", free_bytes >> 20),
-                make_room,
+                Remedy::MakeRoom,
             ),
             Disk::Full { free_bytes } => self.critical(
                 Code::DiskFull,
@@ -268,34 +284,34 @@ impl List {
                     "the disk of {name} is full ({} MiB free): it refuses writes that add data",
                     free_bytes >> 20
                 ),
-                make_room,
+                Remedy::MakeRoom,
             ),
             Disk::Failed(why) => self.critical(
                 Code::DiskFailed,
                 format!("the disk of {name} has failed, and it takes no writes: {why}"),
-                "check the disk and restart the node; with an empty data folder the others refill it",
+                Remedy::CheckDiskAndRestart,
             ),
             Disk::Damaged => self.critical(
                 Code::DiskFailed,
                 format!("the disk of {name} has returned damaged data"),
-                "check the disk; the others refill the node once all of them are up",
+                Remedy::CheckDisk,
             ),
         }
         if facts.is_behind_topology {
             self.critical(
                 Code::BehindTopology,
                 format!("{name} cannot store the newest topology"),
-                &format!("free some space on its disk, or stop it and run `kvorum node remove {name}`"),
+                Remedy::MakeRoomOrRemove(name.clone()),
             );
         }
         for why in &facts.reload_failures {
             self.warning(
                 Code::ReloadFailed,
                 format!("{name} could not reload a file, and keeps using its previous content: {why}"),
-                "correct the file and send SIGHUP again; a restart would fail",
+                Remedy::CorrectFile,
             );
         }
-        let renew = "replace it, for example with `kvorum cert node`; the node reads the new files by itself";
+        let renew = Remedy::RenewCertificate;
         match facts.certificate_left_seconds {
             Some(..=0) => {
                 self.critical(Code::Certificate, format!("the certificate of {name} has expired"), renew)
@@ -319,7 +335,7 @@ impl List {
             self,
             Code::Unreachable,
             format!("{name} reaches {members}, but they cannot connect to it at {peer}{why}"),
-            &format!("check --advertise and --peer of {name}, DNS, and the firewalls in between"),
+            Remedy::CheckAddress(name.clone()),
         );
     }
     fn of_versions(&mut self, view: &ClusterView, facts: &Facts) {
@@ -327,7 +343,7 @@ impl List {
         self.critical(
             Code::OlderMember,
             format!("an older kvorum runs on {older}: it cannot work with this version, so the cluster is split in two"),
-            "finish the upgrade: restart these nodes with this version, on their data folders; do not remove them",
+            Remedy::FinishUpgrade,
         );
     }
     fn of_quorum(&mut self, view: &ClusterView) {
@@ -343,8 +359,10 @@ impl List {
             let lost = names(view, |member| view.emptied.contains(&member.id));
             return self.critical(
                 Code::MajorityLost,
-                format!("{lost} came back with an empty data folder: too few voters are left to admit any node"),
-                "start them with their folders; if those are lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor",
+                format!(
+                    "{lost} came back with an empty data folder: too few voters are left to admit any node"
+                ),
+                Remedy::MountOrRecover,
             );
         }
         let is_silent = |member| is_silent(view, member);
@@ -362,30 +380,28 @@ impl List {
             self.critical(
                 Code::NoQuorum,
                 format!("{message}, and no change of members can be decided: no answer from {silent}"),
-                "start these nodes, or repair the network; if their data is lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor",
+                Remedy::StartOrRecover,
             );
         } else if unserved > 0 && !silent.is_empty() {
             self.critical(
                 Code::NoQuorum,
                 format!("{message}: no answer from {silent}"),
-                "start these nodes, or run `kvorum node remove NAME` for each that is gone for good",
+                Remedy::StartOrRemoveAll,
             );
         } else if !view.extension.merging.is_empty() {
             let (count, all) = (view.extension.merging.len(), topology.partitions.len());
-            let step = format!(
-                "start {silent}, or run `kvorum node remove NAME --accept-loss` for each that is gone for good"
-            );
+            let step = Remedy::StartOrMergeWithout(silent.clone());
             self.critical(
                 Code::NoQuorum,
                 format!("{count} of {all} partitions serve nothing until they are merged from all members"),
-                if silent.is_empty() { "wait: `kvorum status` shows the progress" } else { &step },
+                if silent.is_empty() { Remedy::Wait } else { step },
             );
         } else if unserved > 0 && !Loss::of(view).is_open {
             let refilling = names(view, |member| member.refilling || is_old(member.id));
             self.critical(
                 Code::NoQuorum,
                 format!("{message} until the data of {refilling} is restored from the others"),
-                "wait: `kvorum status` shows the progress",
+                Remedy::Wait,
             );
         } else if !silent.is_empty() {
             self.of_keyspaces(view, &silent);
@@ -406,7 +422,7 @@ impl List {
                 self.critical(
                     Code::NoQuorum,
                     format!("{count} of {all} partitions lack the {needed} replicas that R or W of keyspace {id} needs: no answer from {silent}"),
-                    &format!("start these nodes, or lower R and W with `kvorum keyspace alter {id}`"),
+                    Remedy::StartOrLowerQuorum(id),
                 );
             }
         }
@@ -424,11 +440,7 @@ impl List {
                 format!(
                     "the data folder of {put_back} is an old copy: it does not vote until it is refilled"
                 ),
-                if loss.is_open {
-                    "see `kvorum node accept-loss`"
-                } else {
-                    "keep all other members running: they refill it"
-                },
+                if loss.is_open { Remedy::SeeAcceptLoss } else { Remedy::KeepOthersRunning },
             );
         }
         let Loss { is_open: true, at_risk, partitions, old_copies, .. } = loss else { return };
@@ -442,7 +454,7 @@ impl List {
             format!(
                 "{at_risk} of {partitions} partitions may have lost acknowledged writes: {refused} refused"
             ),
-            "run `kvorum node accept-loss`, which shows the risk first",
+            Remedy::AcceptLoss,
         );
     }
     fn of_members(&mut self, view: &ClusterView, facts: &Facts) {
@@ -452,11 +464,7 @@ impl List {
                 && !facts.older.contains(&member.id)
         };
         for Member { name, .. } in view.topology.members.iter().filter(is_down) {
-            self.warning(
-                Code::MemberDown,
-                format!("{name} is down"),
-                &format!("start it, or run `kvorum node remove {name}` if it is gone for good"),
-            );
+            self.warning(Code::MemberDown, format!("{name} is down"), Remedy::StartOrRemove(name.clone()));
         }
     }
     fn of_clocks(&mut self, now: Now, view: &ClusterView, own_name: &str) {
@@ -468,7 +476,7 @@ impl List {
                     "the clock of {own_name} is {} the other members' clocks: it refuses writes that depend on the time",
                     difference(error_ms)
                 ),
-                "correct that clock, for example with NTP",
+                Remedy::CorrectOwnClock,
             );
         }
         for (member, ahead_ms) in differing_clocks(now, view, CLOCK_WARNING_MS) {
@@ -476,7 +484,7 @@ impl List {
             self.warning(
                 Code::Clock,
                 format!("the clock of {name} is {} that of {own_name}", difference(ahead_ms)),
-                "correct the clock that is wrong, for example with NTP",
+                Remedy::CorrectWrongClock,
             );
         }
     }
@@ -487,7 +495,7 @@ impl List {
             self.warning(
                 Code::RemovalHeldUp,
                 format!("writes are stamped {ahead} ahead of the clock of {} because a clock was wrong: {stays} for that long", facts.name),
-                "check the clocks; to end it sooner, run `kvorum export` and import the keys into a new cluster",
+                Remedy::CheckClocksOrMove,
             );
         }
         let behind = differing_clocks(now, view, CLOCK_TOLERANCE_MS)
@@ -499,7 +507,7 @@ impl List {
             self.warning(
                 Code::RemovalHeldUp,
                 format!("{stays} while the clock of {name} is behind the others"),
-                "correct the clock that is wrong, for example with NTP",
+                Remedy::CorrectWrongClock,
             );
         }
         let is_missing = |member: &Member| !member.away && view.liveness_of(member.id) == Liveness::Down;
@@ -510,7 +518,7 @@ impl List {
             self.warning(
                 Code::RemovalHeldUp,
                 format!("{stays} until {missing} is back or removed"),
-                "start it, or run `kvorum node remove NAME` if it is gone for good",
+                Remedy::StartOrRemoveIt,
             );
         } else if view.topology.members.len() == 1 && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
@@ -519,13 +527,13 @@ impl List {
                     "expired data stays on the disk: the clock of {} has jumped ahead, or the node was off",
                     facts.name
                 ),
-                "check that clock; if it is right, wait: garbage collection catches up by two seconds per second",
+                Remedy::CheckLoneClock,
             );
         } else if behind.is_none() && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
                 Code::RemovalHeldUp,
                 format!("{stays}, at {} for {} now", facts.name, duration(facts.uncollected_seconds)),
-                "see `kvorum status`: garbage collection waits for a move, a refill or a member that refuses writes",
+                Remedy::SeeStatus,
             );
         }
     }

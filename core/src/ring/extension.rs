@@ -4,7 +4,8 @@
 //! topology of format 5 has the extension behind its other bytes.
 //!
 //! ```text
-//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ [single] ┤    a count before each list
+//!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ ancestors ┤: the shortest that says it all
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -38,6 +39,10 @@ pub struct Extension {
     pub recovered_epoch: Epoch,
     /// A bit for each strong keyspace whose keys are all in one partition.
     pub single: u16,
+    /// The members that vote on the next topology, sorted. Empty until format 3 has decided them.
+    pub voters: Vec<MemberId>,
+    /// The hashes of the topologies before this one, the latest last.
+    pub ancestors: Vec<u64>,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -105,8 +110,16 @@ impl Extension {
         w.varint(self.former_lineages.len() as u64);
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
-        if self.single != 0 {
+        // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
+        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty();
+        if self.single != 0 || has_lists {
             w.u16(self.single);
+        }
+        if has_lists {
+            w.varint(self.voters.len() as u64);
+            self.voters.iter().for_each(|member| w.u16(member.0));
+            w.varint(self.ancestors.len() as u64);
+            self.ancestors.iter().for_each(|hash| w.u64(*hash));
         }
     }
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
@@ -134,6 +147,14 @@ impl Extension {
         }
         extension.recovered_epoch = Epoch(r.varint()?);
         extension.single = if r.remaining() > 0 { r.u16()? } else { 0 };
+        if r.remaining() > 0 {
+            for _ in 0..r.count(2)? {
+                extension.voters.push(MemberId(r.u16()?));
+            }
+            for _ in 0..r.count(8)? {
+                extension.ancestors.push(r.u64()?);
+            }
+        }
         Ok(extension)
     }
 }

@@ -27,7 +27,7 @@ pub struct Reported {
 impl Reported {
     /// A problem on the list of the node `name`.
     pub fn by(name: &str, problem: Problem) -> Reported {
-        let Problem { code, severity, message, next_step } = problem;
+        let Problem { code, severity, message, next_step, .. } = problem;
         let (code, severity) = (code.name().into(), severity.name().into());
         Reported { code, severity, message, next_step, nodes: vec![name.into()] }
     }

@@ -42,6 +42,7 @@ mod tests {
             former_lineages: vec![6],
             recovered_epoch: Epoch(5),
             single: 4,
+            ..Extension::default()
         };
         bytes.clear();
         topology.encode_extended(&extension, &mut bytes);

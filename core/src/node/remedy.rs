@@ -1,0 +1,139 @@
+//! What an operator can do about a problem.
+//!
+//! The text of a problem's next step is made from this value. The simulator's operator matches on it, so new advice does
+//! not compile until it is simulated.
+
+use alloc::string::String;
+use core::fmt;
+
+/// The next step for one problem.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Remedy {
+    /// Look why the member at `--join` does not admit the node.
+    CheckJoin,
+    /// Start the members that do not answer; `recover` if their data is lost.
+    StartOrRecover,
+    /// Start members on their own folders; `recover` if those are lost.
+    MountOrRecover,
+    /// Accept the loss of writes.
+    AcceptLoss,
+    /// Look at what accepting the loss would do.
+    SeeAcceptLoss,
+    /// Wait for a refill.
+    KeepOthersRunning,
+    /// Wait for a merge or a refill that is under way.
+    Wait,
+    /// Start the members that do not answer, or remove them.
+    StartOrRemoveAll,
+    /// Start the member that holds up garbage collection, or remove it.
+    StartOrRemoveIt,
+    /// Start this member, or remove it.
+    StartOrRemove(String),
+    /// Start these members, or merge without them.
+    StartOrMergeWithout(String),
+    /// Start the members that do not answer, or lower R and W of this keyspace.
+    StartOrLowerQuorum(u8),
+    /// Make this node's address reachable.
+    CheckAddress(String),
+    /// Restart the older members with this version.
+    FinishUpgrade,
+    /// Make room on the disk.
+    MakeRoom,
+    /// Make room on this member's disk, or remove it.
+    MakeRoomOrRemove(String),
+    /// Check the disk, and restart the node.
+    CheckDiskAndRestart,
+    /// Check the disk; the node is refilled.
+    CheckDisk,
+    /// Correct a file, and have it read again.
+    CorrectFile,
+    /// Replace the certificate.
+    RenewCertificate,
+    /// Correct this node's clock.
+    CorrectOwnClock,
+    /// Correct one of two clocks.
+    CorrectWrongClock,
+    /// Wait for the time of the stamps, or move to a new cluster.
+    CheckClocksOrMove,
+    /// Check the clock of a node that is alone.
+    CheckLoneClock,
+    /// Look what garbage collection waits for.
+    SeeStatus,
+}
+
+impl fmt::Display for Remedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Remedy::CheckJoin => write!(
+                f,
+                "check --join, and run `kvorum status` at that member: it shows why that member does not admit nodes"
+            ),
+            Remedy::StartOrRecover => write!(
+                f,
+                "start these nodes, or repair the network; if their data is lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor"
+            ),
+            Remedy::MountOrRecover => write!(
+                f,
+                "start them with their folders; if those are lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor"
+            ),
+            Remedy::AcceptLoss => write!(f, "run `kvorum node accept-loss`, which shows the risk first"),
+            Remedy::SeeAcceptLoss => write!(f, "see `kvorum node accept-loss`"),
+            Remedy::KeepOthersRunning => write!(f, "keep all other members running: they refill it"),
+            Remedy::Wait => write!(f, "wait: `kvorum status` shows the progress"),
+            Remedy::StartOrRemoveAll => write!(
+                f,
+                "start these nodes, or run `kvorum node remove NAME` for each that is gone for good"
+            ),
+            Remedy::StartOrRemoveIt => {
+                write!(f, "start it, or run `kvorum node remove NAME` if it is gone for good")
+            }
+            Remedy::StartOrRemove(name) => {
+                write!(f, "start it, or run `kvorum node remove {name}` if it is gone for good")
+            }
+            Remedy::StartOrMergeWithout(silent) => write!(
+                f,
+                "start {silent}, or run `kvorum node remove NAME --accept-loss` for each that is gone for good"
+            ),
+            Remedy::StartOrLowerQuorum(id) => {
+                write!(f, "start these nodes, or lower R and W with `kvorum keyspace alter {id}`")
+            }
+            Remedy::CheckAddress(name) => {
+                write!(f, "check --advertise and --peer of {name}, DNS, and the firewalls in between")
+            }
+            Remedy::FinishUpgrade => write!(
+                f,
+                "finish the upgrade: restart these nodes with this version, on their data folders; do not remove them"
+            ),
+            Remedy::MakeRoom => write!(f, "delete keys, enlarge the disk, raise --disk-max, or add a node"),
+            Remedy::MakeRoomOrRemove(name) => {
+                write!(f, "free some space on its disk, or stop it and run `kvorum node remove {name}`")
+            }
+            Remedy::CheckDiskAndRestart => write!(
+                f,
+                "check the disk and restart the node; with an empty data folder the others refill it"
+            ),
+            Remedy::CheckDisk => {
+                write!(f, "check the disk; the others refill the node once all of them are up")
+            }
+            Remedy::CorrectFile => write!(f, "correct the file and send SIGHUP again; a restart would fail"),
+            Remedy::RenewCertificate => write!(
+                f,
+                "replace it, for example with `kvorum cert node`; the node reads the new files by itself"
+            ),
+            Remedy::CorrectOwnClock => write!(f, "correct that clock, for example with NTP"),
+            Remedy::CorrectWrongClock => write!(f, "correct the clock that is wrong, for example with NTP"),
+            Remedy::CheckClocksOrMove => write!(
+                f,
+                "check the clocks; to end it sooner, run `kvorum export` and import the keys into a new cluster"
+            ),
+            Remedy::CheckLoneClock => write!(
+                f,
+                "check that clock; if it is right, wait: garbage collection catches up by two seconds per second"
+            ),
+            Remedy::SeeStatus => write!(
+                f,
+                "see `kvorum status`: garbage collection waits for a move, a refill or a member that refuses writes"
+            ),
+        }
+    }
+}
