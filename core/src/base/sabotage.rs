@@ -184,6 +184,20 @@ bugs! {
     LossNotNoticed = "loss-not-noticed",
     /// A recovered cluster keeps one owner's copy of each partition, and drops what the other survivors hold.
     RecoverKeepsOneCopy = "recover-keeps-one-copy",
+    /// A node takes no evidence from members that its own topology lacks.
+    NewcomerNotHeard = "newcomer-not-heard",
+    /// A folder that was replaced comes back as if it were empty.
+    ReplacedFolderTakenForEmpty = "replaced-folder-taken-for-empty",
+    /// A node goes on serving although another cluster calls it by its name.
+    SecondClusterServes = "second-cluster-serves",
+    /// A recovered cluster forgets which folders are old copies.
+    RecoverForgetsOldCopies = "recover-forgets-old-copies",
+    /// A node takes any topology of a later epoch.
+    ForkedTopologyAdopted = "forked-topology-adopted",
+    /// An owner copies a journal that does not continue its own.
+    ForkedJournalFollowed = "forked-journal-followed",
+    /// A merge keeps the journal with the latest ballot.
+    LatestJournalWins = "latest-journal-wins",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

@@ -19,7 +19,7 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{Extension, Liveness, Member, PartitionState, Report, Topology};
+use crate::ring::{Ancestry, ConflictKind, Extension, Liveness, Member, PartitionState, Report, Topology};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -36,14 +36,14 @@ impl Control {
         let name = &self.config.name;
         match topology.member_named(name) {
             None => Err(format!(
-                "{name} has left this cluster: to take part again, it has to start with an empty data folder and --join"
+                "{name} has left this cluster: to take part again, move its folder aside, and start it with an empty data folder and --join"
             )),
             Some(member) if member.store != self.config.store => Err(format!(
-                "another data dir has taken over the name {name}, at {}: this one is not part of the cluster any more",
+                "another data dir has taken over the name {name}, at {}: this one is not part of the cluster any more; move it aside, and start with that one or an empty one",
                 member.peer
             )),
             Some(member) if member.is_given_up() => Err(format!(
-                "{name} was removed from this cluster, and others take its place: to take part again, it has to start with an \
+                "{name} was removed from this cluster, and others take its place: to take part again, move its folder aside, and start it with an \
                  empty data folder and --join"
             )),
             Some(member) => Ok(member.id),
@@ -60,10 +60,13 @@ impl Control {
             self.welcome(address.clone());
             // One that never read the topology in which it was a member goes by this.
             let reason = format!(
-                "the data folder of {} is that of a member that has left: start with an empty one",
+                "the data folder of {} is that of a member that has left: move it aside, and start with an empty one",
                 request.name
             );
             return self.write_to(address, ControlMessage::Refused { store, reason });
+        }
+        if request.put_back.is_some() && current.topology.member_named(&request.name).is_none() {
+            return self.welcome(address); // Its member has left meanwhile.
         }
         let ledger = &self.ledger;
         let is_down = |id| ledger.is_down(id);
@@ -99,10 +102,10 @@ impl Control {
         let message = ControlMessage::Welcome { bytes: current.bytes.clone() };
         self.write_to(address, message);
     }
-    /// Whether a store is that of a member that has left, or one that it had before.
+    /// Whether a store is that of a member that has left.
     pub(super) fn has_left(&self, store: u64) -> bool {
         let former = self.current.iter().flat_map(|current| &current.topology.former);
-        self.revenants.contains(&store) || former.into_iter().any(|former| former.store == store)
+        former.into_iter().any(|former| former.store == store)
     }
     /// Tells the member whose turn it is to propose.
     fn pass_on(&mut self, request: JoinRequest, is_direct: bool) {
@@ -168,7 +171,7 @@ impl Control {
         let moved = self.current.iter().flat_map(|current| self.admission.moved(now, &current.topology));
         let moved: Vec<String> =
             moved.filter(|(id, _)| !self.is_me(*id)).map(|(_, address)| address.into()).collect();
-        moved.into_iter().for_each(|address| self.introduce_at(address));
+        moved.into_iter().for_each(|address| self.ask_at(address));
         // Requests end when they are not repeated.
         self.schedule.look_again_at(now + MOVE_AGAIN);
     }
@@ -180,6 +183,7 @@ impl Control {
             listen: self.config.listen.clone(),
             admin: self.config.admin.clone(),
             peer: self.config.peer.clone(),
+            put_back: None,
         }
     }
     /// An operator accepts the loss of data, if there is any to accept.
@@ -187,6 +191,17 @@ impl Control {
         let is_at_risk = self.current.as_ref().is_some_and(|current| !current.extension.at_risk.is_empty());
         if is_at_risk || !self.put_back.requested(now).is_empty() {
             self.accepted_loss.note(now, (), |_, _| true);
+            self.schedule.look_again(now);
+        }
+    }
+    /// A shard has found a forked journal. It says so until the partition is at risk.
+    pub(super) fn on_forked(&mut self, now: Micros, partition: PartitionId, since: Epoch) {
+        let Some(Current { topology, extension, .. }) = &self.current else { return };
+        if topology.partition(partition).is_some_and(|state| state.since == since)
+            && !extension.is_at_risk(partition)
+            && let Err(at) = self.forked.binary_search(&partition)
+        {
+            self.forked.insert(at, partition);
             self.schedule.look_again(now);
         }
     }
@@ -228,6 +243,8 @@ impl Control {
             redundant: self.away.redundant(),
             inheritance: self.inheritance.as_ref(),
             put_back: &self.put_back.requested(now),
+            misled: &self.misled.requested(now),
+            forked: &self.forked,
             accepts_loss: !self.accepted_loss.requested(now).is_empty(),
             sabotage: self.config.sabotage,
         };
@@ -237,8 +254,11 @@ impl Control {
         self.mention_move(now);
         if let Some((start, me)) = self.folder.put_back().zip(self.current.as_ref().map(|current| current.me))
         {
-            self.on_put_back(now, me, start);
-            self.ledger.members().for_each(|member| self.out.say(member, Word::PutBack { start }));
+            let misled = self.folder.misled().to_vec();
+            self.on_put_back(now, me, start, &misled);
+            self.ledger
+                .members()
+                .for_each(|member| self.out.say(member, Word::PutBack { start, misled: misled.clone() }));
             self.schedule.look_again_at(now + MOVE_AGAIN);
         }
         let judged = self.with_requests(now, |topology, requests| {
@@ -249,9 +269,11 @@ impl Control {
                 && requests.keyspaces.is_empty()
                 && requests.users.is_empty()
                 && requests.put_back.is_empty());
-            // No other member knows of a change of users, a comparison or an inheritance, so this node does not wait for its turn.
-            let is_own =
-                !requests.users.is_empty() || requests.redundant.is_some() || requests.inheritance.is_some();
+            // No other member knows of a change of users, a comparison, an inheritance or a fork, so this node does not wait for its turn.
+            let is_own = !requests.users.is_empty()
+                || requests.redundant.is_some()
+                || requests.inheritance.is_some()
+                || !requests.forked.is_empty();
             (
                 evolution::amount(topology, requests),
                 is_requested || topology.members.iter().any(is_awaited),
@@ -310,10 +332,9 @@ impl Control {
         ask(current.topology.epoch, self.proposer.propose(now, value), &mut self.out);
     }
     fn own_value(&mut self, now: Micros) -> Option<Bytes> {
-        let (next, extension) = self.with_requests(now, evolution::evolve)??;
-        let mut bytes = Vec::new();
-        next.encode_extended(&extension, &mut bytes);
-        Some(bytes.into())
+        let (next, mut extension) = self.with_requests(now, evolution::evolve)??;
+        extension.ancestors = self.current.as_ref()?.ancestry.continued(self.wall.as_millis());
+        Some(encoded(&next, &extension))
     }
 
     // --- voting ---
@@ -334,6 +355,7 @@ impl Control {
         epoch == current.topology.epoch
             && voters.contains(&current.me)
             && is_trusted
+            && self.conflict_verdict().is_none()
             && self.folder.is_checked_by(from)
     }
     pub(super) fn on_prepare(&mut self, now: Micros, from: MemberId, epoch: Epoch, ballot: Ballot) {
@@ -374,10 +396,16 @@ impl Control {
         }
     }
     pub(super) fn learn(&mut self, topology: Topology, extension: Extension) {
-        let newest = self.learned.as_ref().map(|learned| &learned.topology);
-        let newest = newest.or(self.current.as_ref().map(|current| &current.topology));
-        let follows = |newest: &Arc<Topology>| match topology.lineage == newest.lineage {
-            true => topology.epoch > newest.epoch,
+        let bytes = encoded(&topology, &extension);
+        let newest = self.learned.as_ref().map(|learned| (&learned.topology, &learned.bytes));
+        let newest = newest.or(self.current.as_ref().map(|current| (&current.topology, &current.bytes)));
+        let follows = |(newest, own): (&Arc<Topology>, &Bytes)| match topology.lineage == newest.lineage {
+            true => {
+                let is_forked =
+                    ancestry(&topology, &extension, &bytes).contradicts(newest.epoch, Control::hash_of(own));
+                topology.epoch > newest.epoch
+                    && (!is_forked || self.config.sabotage.is(Bug::ForkedTopologyAdopted))
+            }
             // Only the members that `kvorum recover` has kept change over.
             false => {
                 self.number_in(&topology).is_ok() && self.is_succeeded_by(newest, (&topology, &extension))
@@ -393,17 +421,22 @@ impl Control {
             // The cluster took it for a new node, but its folder holds old data: deleted keys would come back.
             Ok(_) => {
                 return self.refuse(format!(
-                    "the data folder of {} is that of a member that has left",
+                    "the data folder of {} is that of a member that has left: move it aside, and start with an empty one",
                     self.config.name
                 ));
             }
             // Not yet a member, by an answer to somebody else or to an earlier life.
             Err(_) if known.is_none() => return,
+            // Another folder has taken its place. It asks to come back when a member introduces itself.
+            Err(_)
+                if known
+                    .and_then(|me| topology.member(me))
+                    .is_some_and(|member| member.name == self.config.name && !member.is_given_up()) =>
+            {
+                return;
+            }
             Err(reason) => return self.leave(&topology, reason),
         };
-        let mut bytes = Vec::new();
-        topology.encode_extended(&extension, &mut bytes);
-        let bytes = Bytes::from(bytes);
         if let Some(former) =
             self.current.as_ref().filter(|current| current.topology.lineage != topology.lineage)
         {
@@ -452,9 +485,9 @@ impl Control {
         let (is_away, is_void) =
             topology.member(me).map_or((false, false), |member| (member.away, member.void > Epoch(0)));
         let was_refilling = before.as_ref().is_some_and(|before| is_refilling(&before.topology));
-        let hash = Control::hash_of(&bytes);
+        let ancestry = ancestry(&topology, &extension, &bytes);
         self.out.trace.set_node(u32::from(me.0));
-        let ([e0, e1], [h0, h1]) = (split(topology.epoch.0), split(hash));
+        let ([e0, e1], [h0, h1]) = (split(topology.epoch.0), split(ancestry.hash));
         self.event(now, Kind::TopologyAdopted, &[e0, e1, h0, h1]);
         if before.is_none() {
             self.out.notice(Notice::Joined(me));
@@ -465,7 +498,10 @@ impl Control {
             self.inheritance = Inheritance::read(&former.bytes);
             // Its votes were about the other lineage, whose epoch may be the same.
             self.voter = Voter::new(self.config.sabotage);
+            self.conflicts.end(|_| true);
         }
+        self.conflicts.end(|conflict| conflict.kind == ConflictKind::Replacement);
+        self.forked.clear();
         self.inheritance.take_if(|inheritance| !inheritance.is_open(&extension));
         let at_risk_before = before.as_ref().map_or(0, |before| before.extension.at_risk.len());
         match extension.at_risk.len() {
@@ -512,7 +548,7 @@ impl Control {
         self.join_at = None;
         self.schedule = Schedule::default();
         self.schedule.look_again(now);
-        self.current = Some(Current { topology, extension, bytes, hash, me });
+        self.current = Some(Current { topology, extension, bytes, ancestry, me });
     }
     /// Tells everybody that a newer topology is in force, and those that it lets in what it is.
     pub(super) fn announce(&mut self) {
@@ -571,6 +607,17 @@ fn ask(epoch: Epoch, questions: impl Iterator<Item = (MemberId, Question<Bytes>)
         };
         out.say(voter, word);
     }
+}
+
+pub(super) fn encoded(topology: &Topology, extension: &Extension) -> Bytes {
+    let mut bytes = Vec::new();
+    topology.encode_extended(extension, &mut bytes);
+    bytes.into()
+}
+
+/// The place of a topology with those bytes in its history.
+pub(super) fn ancestry(topology: &Topology, extension: &Extension, bytes: &[u8]) -> Ancestry {
+    Ancestry { epoch: topology.epoch, hash: Control::hash_of(bytes), ancestors: extension.ancestors.clone() }
 }
 
 fn decoded(bytes: &[u8]) -> Option<(Topology, Extension)> {

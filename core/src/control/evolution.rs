@@ -48,6 +48,10 @@ pub(super) struct Requests<'a> {
     pub redundant: Option<MemberId>,
     /// Members that run on old copies of their folders, each with the start in which it found that out.
     pub put_back: &'a [(MemberId, u64)],
+    /// The members that have worked with those.
+    pub misled: &'a [MemberId],
+    /// Partitions of which a journal has forked, and that are not at risk yet.
+    pub forked: &'a [PartitionId],
     /// An operator accepts that acknowledged writes may be lost.
     pub accepts_loss: bool,
     /// Later settings than those that the recovered cluster has.
@@ -80,11 +84,14 @@ impl Requests<'_> {
         let mut new = state.next.iter().filter(|member| state.is_to_merge(**member));
         !state.next.is_empty()
             && !self.extension.is_merging(id)
+            && !self.keeps_owners(id, state)
             && new.all(|member| self.is_ready(id, state, *member))
     }
     /// Whether a former owner may drop the partition: it has handed over, and nobody who answers can still ask it.
     fn can_release(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
         self.reports.has(Subject::HandedOver(id), member, state.since)
+            && self.put_back.is_empty()
+            && self.extension.to_merge.binary_search(&id).is_err()
             && self.adopted.iter().all(|(_, epoch)| epoch.is_none_or(|epoch| epoch >= state.since))
     }
     /// Whether a refilling member holds everything again.
@@ -176,6 +183,7 @@ impl Requests<'_> {
             Some(member) if member.leaving && member.store != request.store => false,
             Some(member) => !request.describes(member),
             // It asked while it was a member, and has left since.
+            None if request.put_back.is_some() => false,
             None if topology.former.iter().any(|former| former.store == request.store) => false,
             None => {
                 topology.members.len() < MEMBER_COUNT_MAX
@@ -483,6 +491,8 @@ mod tests {
                 redundant: None,
                 inheritance: None,
                 put_back: &[],
+                misled: &[],
+                forked: &[],
                 accepts_loss: false,
                 sabotage: Sabotage::NONE,
             };

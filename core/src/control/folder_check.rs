@@ -33,6 +33,9 @@ pub(super) struct FolderCheck {
     nonce: u64,
     /// The folder was empty at this start, so no member has a mark of it.
     is_new: bool,
+    has_topology: bool,
+    /// The members that had worked with this folder when it was found to be an old copy.
+    misled: Vec<MemberId>,
     /// Until when the start waits for answers; `None` once it does not any more.
     waits_until: Option<Micros>,
     /// Until when the start on a folder of format 1 waits for the switch to journals.
@@ -77,6 +80,8 @@ impl FolderCheck {
             random,
             sabotage,
             is_new,
+            has_topology: false,
+            misled: Vec::new(),
             waits_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             switch_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             peers: VecMap::new(),
@@ -104,31 +109,55 @@ impl FolderCheck {
     pub fn put_back(&self) -> Option<u64> {
         self.starts.put_back()
     }
-    /// Members whose answer is still needed before this node talks to them about data or votes, sorted.
-    pub fn awaited(&self) -> impl Iterator<Item = MemberId> + '_ {
+    pub fn misled(&self) -> &[MemberId] {
+        &self.misled
+    }
+    /// The newest state of another member's folder that this node knows.
+    pub fn mark_of(&self, store: u64) -> Option<StartMark> {
+        self.starts.of(store)
+    }
+    /// Whether a member's answer is still needed before this node talks to it about data or votes.
+    pub fn awaits(&self, member: MemberId) -> bool {
+        self.peers.get(&member).is_some_and(|peer| peer.is_awaited)
+    }
+    fn awaited(&self) -> impl Iterator<Item = MemberId> + '_ {
         self.peers.iter().filter(|(_, peer)| peer.is_awaited).map(|(id, _)| *id)
     }
     /// Whether this node may vote on what `member` proposes, as far as that member's knowledge goes.
     pub fn is_checked_by(&self, member: MemberId) -> bool {
-        self.waits_until.is_none() && self.peers.get(&member).is_none_or(|peer| !peer.is_awaited)
+        self.waits_until.is_none() && !self.awaits(member)
     }
     /// Another topology is in force.
     pub fn follow(&mut self, now: Micros, topology: &Topology, extension: &Extension, me: MemberId) {
         let is_member = |store| topology.members.iter().any(|member| member.store == store);
-        if self.starts.follow(topology.lineage, is_member) {
-            self.peers.iter_mut().for_each(|(_, peer)| peer.is_informed = false);
-            self.write_soon(now);
+        if self.starts.follow(topology.lineage, is_member) && self.sabotage.is(Bug::RecoverForgetsOldCopies) {
+            self.starts.follow(topology.lineage, |_| false);
+            self.starts.forget_put_back();
         }
         if self.starts.put_back().is_some_and(|start| extension.knows_put_back(me, start)) {
             self.starts.forget_put_back();
             self.write_soon(now);
         }
-        // A member that the folder's own topology lacks has joined later, and knows at most what the older ones know.
-        let is_awaited = !self.is_new && !self.peers.values().any(|peer| peer.has_answered);
+        let is_first = !self.peers.values().any(|peer| peer.has_answered);
+        let has_served = |id: MemberId| {
+            topology.member(id).is_some_and(|member| !member.refilling)
+                && topology.partitions.iter().any(|state| state.owners.contains(&id))
+        };
+        // A copy from before it had stored its first topology looks new.
+        self.is_new &= !has_served(me) || topology.members.len() == 1 || self.has_topology;
+        self.has_topology = true;
         self.peers.retain(|id, peer| topology.member(*id).is_some_and(|member| member.store == peer.store));
         for member in topology.members.iter().filter(|member| member.id != me) {
+            if self.peers.contains_key(&member.id) {
+                continue;
+            }
+            // One that only joins knows nothing yet. Any other may know more than the earlier members, if those were put back too.
+            let is_awaited = !self.is_new && (is_first || has_served(member.id));
+            if is_awaited && has_served(member.id) {
+                self.waits_until.get_or_insert(now + ANSWER_TIMEOUT);
+            }
             let peer = Peer { store: member.store, is_awaited, has_answered: false, is_informed: false };
-            self.peers.entry(member.id).or_insert(peer);
+            self.peers.insert(member.id, peer);
         }
         self.ask_at = now;
         self.switch_until.take_if(|_| extension.is_in_force());
@@ -164,14 +193,7 @@ impl FolderCheck {
         known: Option<StartMark>,
         out: &mut Outbox,
     ) -> bool {
-        let lacked =
-            known.filter(|known| self.starts.lacks(*known) && !self.sabotage.is(Bug::OldFolderBelieved));
-        if let Some(known) = lacked {
-            self.starts.note_put_back(known, self.random.next_u64());
-            (self.durable, self.writing) = (None, None);
-            self.peers.iter_mut().for_each(|(_, peer)| peer.is_informed = false);
-            self.write_soon(now);
-        }
+        let is_old = self.judge(now, known);
         let latest = self.starts.latest().map(|latest| latest.number);
         let Some(peer) = self.peers.get_mut(&from) else { return false };
         let is_first = !core::mem::replace(&mut peer.has_answered, true);
@@ -179,7 +201,27 @@ impl FolderCheck {
         if is_first && self.told(from).is_some() {
             self.ask(now, from, out);
         }
-        lacked.is_some()
+        is_old
+    }
+    /// Any node, member or not, knows this state of this folder. Returns whether that shows the folder to be an old copy.
+    pub fn judge(&mut self, now: Micros, known: Option<StartMark>) -> bool {
+        let lacked =
+            known.filter(|known| self.starts.lacks(*known) && !self.sabotage.is(Bug::OldFolderBelieved));
+        lacked.map(|known| self.note_put_back(now, known.number)).is_some()
+    }
+    /// Another folder has taken the place of this one. Returns the start in which that was found out.
+    pub fn on_replaced(&mut self, now: Micros) -> u64 {
+        self.starts.put_back().unwrap_or_else(|| self.note_put_back(now, 0))
+    }
+    fn note_put_back(&mut self, now: Micros, number: u64) -> u64 {
+        let start = self.random.next_u64();
+        // Only a member that knew no better has taken a mark of this start.
+        self.misled = self.peers.iter().filter(|(_, peer)| peer.is_informed).map(|(id, _)| *id).collect();
+        self.starts.note_put_back(number, start);
+        (self.durable, self.writing) = (None, None);
+        self.peers.iter_mut().for_each(|(_, peer)| peer.is_informed = false);
+        self.write_soon(now);
+        start
     }
     /// Whether an answer is to a question of this start.
     pub fn has_asked(&self, nonce: u64) -> bool {
@@ -239,7 +281,8 @@ impl FolderCheck {
     }
     /// A start that no member hears of is not recorded, so a node that restarts again and again on its own forgets nothing.
     fn is_to_write(&self) -> bool {
-        (self.is_dirty || self.has_written) && self.peers.values().any(|peer| peer.has_answered)
+        (self.is_dirty || self.has_written)
+            && (self.put_back().is_some() || self.peers.values().any(|peer| peer.has_answered))
     }
     /// The mark that a member may be told.
     fn told(&self, member: MemberId) -> Option<StartMark> {

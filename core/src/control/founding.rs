@@ -5,10 +5,13 @@
 //! when they start, and each partition is merged from all of them before it serves. Other nodes then join as they join any
 //! young cluster.
 
-use super::keeper::SLOT_TOPOLOGY;
+use super::decision::encoded;
+use super::keeper::{SLOT_STARTS, SLOT_TOPOLOGY};
+use super::safeguards::all_misled;
+use super::starts::Starts;
 use super::{Control, PROTOCOL};
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, PartitionId, Reader};
-use crate::ring::{Extension, Member, PartitionState, Topology, claim};
+use crate::ring::{Extension, Member, PartitionState, PutBack, Topology, claim};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -37,6 +40,12 @@ pub struct Founding {
     pub epoch: Epoch,
     /// Kept members whose outdated data is merged as it is, for it is all that is left of some partitions.
     pub outdated: Vec<String>,
+    /// Kept members whose outdated data is discarded.
+    pub refilled: Vec<String>,
+    /// Members whose data is discarded if one of them turns out to be an old copy: each of its partitions has another owner left.
+    pub spare: Vec<String>,
+    /// The founder's own folder was found to be an old copy.
+    pub is_old_copy: bool,
     /// All partitions.
     pub partitions: u16,
     /// To be kept in this slot.
@@ -111,14 +120,18 @@ impl Control {
         let is_outdated = |member: &Member| member.away || member.void > Epoch(0);
         let is_last = |member: &Member| {
             let mut owned = old.partitions.iter().filter(|state| state.owners.contains(&member.id));
-            owned.any(|state| !state.owners.iter().any(|owner| is_whole(&owner)))
+            // While partitions are merged, any member may have what their owners lack.
+            let is_source = !before.merging.is_empty() && !before.redundant.contains(&member.id);
+            (is_source && !before.spare.contains(&member.id))
+                || owned
+                    .any(|state| !state.owners.iter().any(|owner| *owner != member.id && is_whole(&owner)))
         };
         let outdated =
             old.members.iter().filter(|member| stays(member) && is_outdated(member) && is_last(member));
         let outdated: Vec<String> = outdated.map(|member| member.name.clone()).collect();
         let is_alone = old.members.iter().filter(stays).count() == 1;
         // Votes about the epoch after the old one are over.
-        let epoch = Epoch(old.epoch.0.saturating_add(if is_alone { 1 } else { EPOCHS_SKIPPED }));
+        let epoch = Epoch(old.epoch.0.saturating_add(EPOCHS_SKIPPED));
         // Whom they were to hand over to is gone.
         let survivor = |member: &Member| {
             let refilling = is_outdated(member) && !outdated.contains(&member.name);
@@ -136,14 +149,37 @@ impl Control {
         let old_owners: Vec<Vec<MemberId>> =
             old.partitions.iter().map(|state| state.owners.clone()).collect();
         let mut extension = Extension { protocol: PROTOCOL, single: before.single, ..Extension::default() };
-        if !is_alone {
+        let starts = kept[usize::from(SLOT_STARTS)].as_deref().and_then(|bytes| Starts::decode(bytes).ok());
+        let put_back = starts.and_then(|starts| starts.put_back());
+        let ids = |is_named: &dyn Fn(&Member) -> bool| -> Vec<MemberId> {
+            old.members
+                .iter()
+                .filter(|member| stays(member) && is_named(member))
+                .map(|member| member.id)
+                .collect()
+        };
+        let names =
+            |ids: &[MemberId]| ids.iter().filter_map(|id| Some(old.member(*id)?.name.clone())).collect();
+        if is_alone {
+            // The operator has chosen this folder as it is.
+            extension.put_back.extend(put_back.map(|start| PutBack { member: me.id, start, epoch }));
+        } else {
+            extension.misled = all_misled(&old, &before, &[]);
+            extension.redundant = ids(&|member| is_outdated(member) && !is_last(member));
+            extension.old_copies =
+                ids(&|member| outdated.contains(&member.name) || before.old_copies.contains(&member.id));
+            extension.spare = ids(&|member| !is_outdated(member) && !is_last(member));
             extension.merging = (0..old.partition_count()).map(PartitionId).collect();
             // Nothing is merged yet of a cluster that was recovered before, so it may still lack the settings of a kept member.
             let is_unfinished = !before.former_lineages.is_empty() && !before.merging.is_empty();
-            extension.recovered_epoch = if is_unfinished { before.recovered_epoch } else { old.epoch };
-            let lineages = [old.lineage].into_iter().chain(before.former_lineages);
-            extension.former_lineages = lineages.take(FORMER_LINEAGE_COUNT_MAX).collect();
+            (extension.recovered_epoch, extension.recovered_hash) = match is_unfinished {
+                true => (before.recovered_epoch, before.recovered_hash),
+                false => (old.epoch, Control::hash_of(&encoded(&old, &before))),
+            };
         }
+        let (refilled, spare) = (names(&extension.redundant), names(&extension.spare));
+        let lineages = [old.lineage].into_iter().chain(before.former_lineages);
+        extension.former_lineages = lineages.take(FORMER_LINEAGE_COUNT_MAX).collect();
         // Numbers of members are in versions of cells: `next_member` stays, so that none is given twice.
         let known_epoch = old.epoch;
         let mut new = Topology { lineage, epoch, members, partitions: Vec::new(), ..old };
@@ -158,9 +194,7 @@ impl Control {
             state.owners[0] = whole[0];
         }
         new.check().map_err(|_| FoundingError::Unreadable)?;
-        let mut bytes = Vec::new();
-        new.encode_extended(&extension, &mut bytes);
-        let (slot, bytes, partitions) = (SLOT_TOPOLOGY, bytes.into(), new.partition_count());
+        let (slot, bytes, partitions) = (SLOT_TOPOLOGY, encoded(&new, &extension), new.partition_count());
         Ok(Founding {
             name: me.name,
             peer: me.peer,
@@ -170,6 +204,9 @@ impl Control {
             at_risk,
             epoch: known_epoch,
             outdated,
+            refilled,
+            spare,
+            is_old_copy: put_back.is_some(),
             partitions,
             slot,
             bytes,
@@ -201,7 +238,10 @@ mod tests {
         assert_eq!((founding.held, founding.partitions), (63, 64));
         assert_eq!(founding.others.len(), 2);
         let new = Topology::decode(&mut Reader::new(&founding.bytes)).unwrap();
-        assert_eq!((new.lineage, new.epoch, new.next_member), (99, Epoch(old.epoch.0 + 1), old.next_member));
+        assert_eq!(
+            (new.lineage, new.epoch, new.next_member),
+            (99, Epoch(old.epoch.0 + EPOCHS_SKIPPED), old.next_member)
+        );
         assert_eq!((&new.members[..], new.voters()), (&[calm][..], vec![MemberId(2)]));
         assert!(new.partitions.iter().all(|state| state.owners == [MemberId(2)]));
     }

@@ -5,18 +5,15 @@
 //! probes, and reports when a member goes Down or comes back.
 
 use super::ledger::{Change, REPORTERS_NEEDED};
-use super::{Control, Destination, Notice, Output};
+use super::{Control, Notice};
 use crate::base::trace::{Kind, split};
-use crate::base::{Epoch, MemberId, Micros, Now, Writer};
+use crate::base::{Bug, Epoch, MemberId, Micros, Now, Writer};
 use crate::control::keeper::SLOT_INCARNATION;
-use crate::message::{ControlMessage, Header, News, StartMark, Suspicion, Word};
-use crate::ring::Former;
+use crate::message::{Header, News, StartMark, Suspicion, Word};
 use alloc::vec::Vec;
 
 /// In a cluster up to this size everybody is told at once; in a larger one some, and gossip does the rest.
 const TELL_ALL_COUNT: usize = 16;
-/// Most stores of former members that are remembered beside those that the topology names.
-const REVENANT_COUNT_MAX: usize = 16;
 /// How many members are told at once in a larger cluster.
 const TELL_SOME_COUNT: usize = 8;
 
@@ -25,35 +22,26 @@ impl Control {
     pub(super) fn hear(&mut self, now: Micros, header: &Header) -> bool {
         let Some(current) = &self.current else { return false };
         let (epoch, me) = (current.topology.epoch, current.me);
-        if current.extension.former_lineages.contains(&header.lineage) {
-            // A member that `kvorum recover` has kept does not know of it yet.
-            let kept = current.topology.member(header.member).filter(|member| member.store == header.store);
-            if let Some(address) = kept.map(|member| member.peer.clone()) {
-                self.welcome(address);
-            }
-            return false;
-        }
         if header.lineage != current.topology.lineage || header.member == me {
             return false;
         }
-        let Some(member) = current.topology.member(header.member) else {
+        let is_forked =
+            current.ancestry.contradicts(header.epoch, header.hash) || self.conflicts.is_forked(header.store);
+        if is_forked && !self.config.sabotage.is(Bug::ForkedTopologyAdopted) {
+            return false;
+        }
+        let Some(member) =
+            current.topology.member(header.member).filter(|member| member.store == header.store)
+        else {
             // A stranger: a newer topology may know it, an older one may have.
             if header.epoch > epoch {
                 self.fetcher.want(header.epoch, header.member);
-            } else {
-                self.dismiss(header);
+            } else if let Some(former) = current.topology.former.iter().find(|it| it.store == header.store) {
+                self.welcome(former.peer.clone()); // It has not heard that it has left.
             }
             return false;
         };
-        if member.store != header.store {
-            // Its number belongs to another data dir by now, or did when this topology was made.
-            if header.epoch > epoch {
-                self.fetcher.want(header.epoch, header.member);
-            } else {
-                self.out.say(header.member, Word::Gossip);
-            }
-            return false;
-        }
+        self.conflicts.end(|conflict| conflict.peer == member.peer && header.epoch <= epoch);
         if header.epoch > epoch {
             self.on_newer(header);
         }
@@ -85,18 +73,6 @@ impl Control {
             }
         }
         true
-    }
-    /// A stranger speaks. If it was a member, it has not heard that it has left.
-    fn dismiss(&mut self, header: &Header) {
-        let Some(current) = &self.current else { return };
-        let former = current.topology.former.iter().find(|former| former.id == header.member);
-        let Some(Former { store, peer, .. }) = former else { return };
-        if *store != header.store && !self.revenants.contains(&header.store) {
-            self.revenants.truncate(REVENANT_COUNT_MAX - 1);
-            self.revenants.insert(0, header.store);
-        }
-        let peer = peer.clone();
-        self.welcome(peer);
     }
     /// Whether others had enough reports to take this node for gone. Its shards hear of it before it says that it lives, for
     /// until then whoever believes that stands in for it.
@@ -183,7 +159,7 @@ impl Control {
         }
     }
     /// A member, which may be this node, runs on an old copy of its folder.
-    pub(super) fn on_put_back(&mut self, now: Micros, member: MemberId, start: u64) {
+    pub(super) fn on_put_back(&mut self, now: Micros, member: MemberId, start: u64, misled: &[MemberId]) {
         if self.current.as_ref().is_none_or(|current| current.extension.knows_put_back(member, start)) {
             return;
         }
@@ -192,6 +168,7 @@ impl Control {
             self.schedule.look_again(now);
         }
         self.put_back.note(now, (member, start), |known, new| known.0 == new.0);
+        misled.iter().for_each(|member| self.misled.note(now, *member, MemberId::eq));
     }
     pub(super) fn on_ack(&mut self, now: Micros, from: MemberId, nonce: u64) {
         let Some(started) = self.prober.on_ack(from, nonce, &mut self.out) else { return };
@@ -218,6 +195,7 @@ impl Control {
             self.broken.remove(&member);
             // A machine that was restored with its memory does not start, but it connects again.
             self.folder.ask(now, member, &mut self.out);
+            self.introduce_to(member);
         } else {
             self.broken.entry(member).or_insert(now);
         }
@@ -235,34 +213,9 @@ impl Control {
         }
         if !failed.is_empty() {
             self.tell(&Word::Gossip);
-            self.bring_up_to_date(&failed);
-            self.introduce(now);
         }
         for change in self.ledger.judge(now) {
             self.on_change(now, Some(change));
-        }
-    }
-    /// A member that does not answer may have slept through this node's arrival: then it takes it for a stranger, cannot
-    /// ask it for the topology, and must be sent it.
-    fn bring_up_to_date(&mut self, silent: &[(MemberId, u64)]) {
-        let Some(current) = &self.current else { return };
-        for (id, _) in silent {
-            if self.ledger.epoch_of(*id) < current.topology.epoch {
-                let message = ControlMessage::Welcome { bytes: current.bytes.clone() };
-                self.out.outputs.push_back(Output::Send { to: Destination::Member(*id), message });
-            }
-        }
-    }
-    /// If nobody answers at all, a copy of this node's folder may have moved in under its name: then the others answer to
-    /// that one's address, and hear of this one only what it says itself.
-    fn introduce(&mut self, now: Micros) {
-        let Some(current) = &self.current else { return };
-        let (ledger, me) = (&self.ledger, current.me);
-        if ledger.members().all(|id| ledger.has_reported(now, id, me)) {
-            for id in ledger.members() {
-                let message = ControlMessage::Join(self.request());
-                self.out.outputs.push_back(Output::Send { to: Destination::Member(id), message });
-            }
         }
     }
     fn on_change(&mut self, now: Micros, change: Option<Change>) {

@@ -4,14 +4,15 @@
 //! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and
 //! serves no data until they are decided.
 
-use crate::base::{Epoch, Reader};
-use crate::ring::{Extension, Keyspace, Topology};
+use super::decision::ancestry;
+use crate::base::Reader;
+use crate::ring::{Ancestry, Extension, Keyspace, Topology};
 use alloc::vec::Vec;
 
 /// The settings of the last topology that this node had in its former lineage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Inheritance {
-    pub epoch: Epoch,
+    pub ancestry: Ancestry,
     pub keyspaces: Vec<Keyspace>,
     pub users: Vec<u8>,
     /// See [`Extension::single`].
@@ -21,14 +22,21 @@ pub(super) struct Inheritance {
 impl Inheritance {
     /// From the bytes of that topology.
     pub fn read(bytes: &[u8]) -> Option<Inheritance> {
-        let (Topology { epoch, keyspaces, users, .. }, extension) =
-            Topology::decode_extended(&mut Reader::new(bytes)).ok()?;
-        Some(Inheritance { epoch, keyspaces, users, single: extension.single })
+        let (topology, extension) = Topology::decode_extended(&mut Reader::new(bytes)).ok()?;
+        let ancestry = ancestry(&topology, &extension, bytes);
+        Some(Inheritance {
+            ancestry,
+            keyspaces: topology.keyspaces,
+            users: topology.users,
+            single: extension.single,
+        })
     }
     /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.
     pub fn is_open(&self, extension: &Extension) -> bool {
         !extension.former_lineages.is_empty()
             && !extension.merging.is_empty()
-            && self.epoch > extension.recovered_epoch
+            && self.ancestry.epoch > extension.recovered_epoch
+            // Those of another branch would drop what the founder has.
+            && !self.ancestry.contradicts(extension.recovered_epoch, extension.recovered_hash)
     }
 }

@@ -1,9 +1,9 @@
 //! Inputs and outputs of the control plane, and the notices that it has for the operator.
 
 use super::{Assignment, Departure, KeyspaceRequest, UsersRequest};
-use crate::base::{Epoch, MemberId};
+use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
-use crate::ring::{ClusterView, Report};
+use crate::ring::{ClusterView, Conflict, Report};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -53,6 +53,13 @@ pub enum Input {
         number: u64,
         /// Which group.
         group: u8,
+    },
+    /// A journal of this partition has forked.
+    Forked {
+        /// Which.
+        partition: PartitionId,
+        /// Its `since` when that was found.
+        since: Epoch,
     },
     /// Time passed.
     Wake,
@@ -126,6 +133,8 @@ pub enum Notice {
     DataDamaged,
     /// The data folder of a member, which may be this node, is an old copy: it does not vote until it is refilled.
     FolderPutBack(MemberId),
+    /// A node contradicts this one about its cluster.
+    Conflict(Conflict),
     /// So many partitions may have lost acknowledged writes. Their strong keys are refused until an operator accepts that.
     AtRisk(u32),
     /// An operator has accepted the loss.

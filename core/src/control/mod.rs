@@ -19,6 +19,7 @@
 //! - `config`, `io` and `snapshot` are the values that go in and out;
 //! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
 //! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
+//! - `introductions` finds out who runs at the address of a silent member, and `conflicts` keeps those that contradict this node;
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
 //!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
 //!   `repeated` (requests of operators), `reports` (what shards say),
@@ -33,8 +34,10 @@ mod io;
 mod snapshot;
 
 mod clocks;
+mod conflicts;
 mod folder_check;
 mod gossip;
+mod introductions;
 mod ledger;
 mod prober;
 mod starts;
@@ -71,21 +74,22 @@ pub use founding::{Founding, FoundingError};
 pub use io::{Destination, Input, Notice, Output};
 pub use keyspaces::KeyspaceRequest;
 pub use ledger::{REPORTERS_NEEDED, Suspected};
-pub use loss::Loss;
+pub use loss::{Dropped, Histories, Loss};
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use users::UsersRequest;
 
 use crate::base::VecMap;
 use crate::base::trace::Kind;
-use crate::base::{Epoch, Kept, MemberId, Micros, Now, Order, Random, Reader, checksum};
+use crate::base::{Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader, checksum};
 use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Protocols, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{ClusterView, Extension, Folder, Liveness, Report, Topology, View};
+use crate::ring::{Ancestry, ClusterView, Extension, Folder, Liveness, Report, Topology, View};
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use away::AwayCheck;
 use bytes::Bytes;
 use clocks::Clocks;
+use conflicts::Conflicts;
 use fetcher::Fetcher;
 use folder_check::FolderCheck;
 use inheritance::Inheritance;
@@ -138,13 +142,18 @@ pub struct Control {
     users: Repeated<UsersRequest>,
     /// Members that say that their folders were put back, each with the start in which it found that out.
     put_back: Repeated<(MemberId, u64)>,
+    /// The members that have worked with those.
+    misled: Repeated<MemberId>,
     accepted_loss: Repeated<()>,
     folder: FolderCheck,
     away: AwayCheck,
     /// Settings that the recovered cluster has yet to take over from this node.
     inheritance: Option<Inheritance>,
-    /// Stores under the numbers of former members that are not those that left: disks that were replaced before.
-    revenants: Vec<u64>,
+    conflicts: Conflicts,
+    /// It does not introduce itself to silent members again before then.
+    introduce_at: Micros,
+    /// Partitions of which this node's shards have found a forked journal, sorted.
+    forked: Vec<PartitionId>,
     reports: Reports,
     fetcher: Fetcher,
     random: Random,
@@ -169,7 +178,7 @@ struct Current {
     topology: Arc<Topology>,
     extension: Arc<Extension>,
     bytes: Bytes,
-    hash: u64,
+    ancestry: Ancestry,
     me: MemberId,
 }
 
@@ -220,11 +229,14 @@ impl Control {
             keyspaces: Repeated::default(),
             users: Repeated::default(),
             put_back: Repeated::default(),
+            misled: Repeated::default(),
             accepted_loss: Repeated::default(),
             folder,
             away: AwayCheck::default(),
             inheritance: kept[usize::from(SLOT_FORMER_TOPOLOGY)].as_deref().and_then(Inheritance::read),
-            revenants: Vec::new(),
+            conflicts: Conflicts::default(),
+            introduce_at: now.mono + introductions::INTRODUCE_SOON,
+            forked: Vec::new(),
             reports: Reports::default(),
             fetcher: Fetcher::default(),
             random,
@@ -288,7 +300,7 @@ impl Control {
             let decided = Topology::decode_extended(&mut r);
             let (topology, extension) = decided.map_err(|error| damaged("topology", error))?;
             let me = self.number_in(&topology)?;
-            let bytes = Bytes::copy_from_slice(bytes);
+            let bytes = decision::encoded(&topology, &extension);
             let (topology, extension) = (Arc::new(topology), Arc::new(extension));
             self.adopt(self.now, Learned { topology, extension, bytes, me, version: 0 });
         }
@@ -361,6 +373,7 @@ impl Control {
                 // Voters whose folders were put back vote only once they have heard of it.
                 self.ledger.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
             }
+            Input::Forked { partition, since } => self.on_forked(now, partition, since),
             Input::Written => self.folder.on_written(),
             Input::Compared { number, group } => {
                 self.away.on_compared(number, group);
@@ -428,12 +441,15 @@ impl Control {
                     _ => {}
                 }
             }
+            ControlMessage::Introduction(other) => self.on_introduction(now, *other),
             ControlMessage::Join(request) => self.on_join(now, request, true),
             ControlMessage::Welcome { bytes } => self.on_topology(&bytes),
             ControlMessage::Refused { store, reason } => {
                 // An answer to an earlier life under this name is not for this one, nor is one to a node that has not
                 // moved.
-                let asks = self.join_at.is_some() || self.has_moved();
+                let asks = self.join_at.is_some()
+                    || self.has_moved()
+                    || self.conflict_verdict() == Some(Folder::Replaced);
                 if store == self.config.store && asks {
                     self.refuse(reason);
                 }
@@ -487,7 +503,7 @@ impl Control {
                 self.on_start_known(now, from, mark);
             }
             Word::StartKnown { .. } => {}
-            Word::PutBack { start } => self.on_put_back(now, from, start),
+            Word::PutBack { start, misled } => self.on_put_back(now, from, start, &misled),
             Word::AcceptLoss => self.accept_loss(now),
         }
     }
@@ -517,6 +533,7 @@ impl Control {
             let is_silent =
                 |id| self.broken.contains_key(&id) || self.ledger.liveness_of(now, id) != Liveness::Up;
             self.folder.tick(now, (is_silent, is_down), &mut self.keeper, &mut self.out);
+            self.introduce_if_due(now);
             self.fetch(now);
             self.tell_reports(now);
             self.ask_again(now);
@@ -564,7 +581,7 @@ impl Control {
             store: self.config.store,
             incarnation: self.incarnation,
             epoch: current.topology.epoch,
-            hash: current.hash,
+            hash: current.ancestry.hash,
             news: self.ledger.news(NEWS_COUNT_MAX),
             suspicions: self.ledger.suspicions(now, to),
         })
@@ -582,12 +599,12 @@ impl Control {
     fn ask_seed(&mut self) -> bool {
         let Start::Join { seed } = &self.config.start else { return false };
         if !seed.is_empty() {
-            self.introduce_at(seed.clone());
+            self.ask_at(seed.clone());
         }
         true
     }
-    /// Says who this node is to whoever answers there. A member says so as one: it must not be let in as somebody new.
-    fn introduce_at(&mut self, address: String) {
+    /// Asks the node at that address to admit this one. A member asks as one: it must not be let in as a new node.
+    fn ask_at(&mut self, address: String) {
         let request = self.request();
         let own = self.current.as_ref().map(|current| current.me);
         let message = match own.and_then(|me| self.header(self.now, me)) {
@@ -605,11 +622,15 @@ impl Control {
             .map(|id| (id, self.ledger.liveness_of(now, id)))
             .filter(|(_, liveness)| *liveness != Liveness::Up)
             .collect();
-        let unchecked: Vec<MemberId> = self.folder.awaited().collect();
+        let members = current.topology.members.iter();
+        let unchecked = members.filter(|it| self.folder.awaits(it.id) || self.conflicts.is_forked(it.store));
+        let unchecked: Vec<MemberId> = unchecked.map(|member| member.id).collect();
         let mut put_back: Vec<MemberId> =
             self.put_back.requested(now).into_iter().map(|(member, _)| member).collect();
         put_back.retain(|member| *member != current.me);
         put_back.order();
+        let mut misled = self.misled.requested(now);
+        misled.order();
         let mut unreachable: Vec<MemberId> = self.broken.keys().chain(&put_back).copied().collect();
         if self.folder.state() != Folder::Unchecked {
             unreachable.extend_from_slice(&unchecked);
@@ -630,9 +651,14 @@ impl Control {
             extension: current.extension.clone(),
             clocks: self.clocks.offsets_ms().collect(),
             round_trips: self.round_trips.of_far_members().collect(),
-            folder: if is_starting { Folder::Unchecked } else { self.folder.state() },
+            folder: match (self.conflict_verdict(), self.folder.state()) {
+                (None, Folder::Current) if is_starting => Folder::Unchecked,
+                (verdict, folder) => verdict.unwrap_or(folder),
+            },
+            conflicts: self.conflicts.all(),
             unchecked,
             put_back,
+            misled,
             emptied: self.admission.emptied(now, &current.topology),
             behind: self.ledger.members().filter(|id| self.is_member_behind(*id)).collect(),
             comparison: self.away.comparison(),
@@ -666,6 +692,7 @@ impl Control {
             due.push(self.prober.wake_at());
             due.extend(self.ledger.wake_at());
             due.extend(self.folder.wake_at());
+            due.extend(self.introductions_due());
             due.extend(self.fetcher.wake_at(self.newest_epoch(current)));
             due.extend(self.reports.wake_at());
             due.extend(self.proposer.wake_at());

@@ -1,8 +1,8 @@
 //! Computes the extension of the next topology: which partitions may have lost writes, and what follows once an operator
 //! accepts that. A pure function, like `evolution`, which calls it.
 //!
-//! A partition is *at risk* when a majority of its owners has lost its data at the same time. Its strong keys are then
-//! refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
+//! A partition is *at risk* when a majority of its owners has lost its data at the same time, or when a journal of it has forked. Its
+//! strong keys are then refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
 
 use super::PROTOCOL;
 use super::evolution::{Requests, lose_data, partitions};
@@ -17,9 +17,24 @@ impl Requests<'_> {
         let is_merged = |id: &PartitionId| self.is_merged(topology, *id);
         self.extension.protocol < PROTOCOL
             || self.inheritance.is_some()
+            || !self.forked.is_empty()
+            || (self.extension.to_merge.iter().any(|id| !self.extension.is_at_risk(*id))
+                && self.are_all_up(topology))
             || (self.accepts_loss && !self.extension.at_risk.is_empty())
             || self.put_back.iter().any(|(member, start)| self.can_note(topology, *member, *start))
             || self.extension.merging.iter().any(is_merged)
+    }
+    /// Whether a move has to wait, because an owner that would leave may have what only a merge saves.
+    pub(super) fn keeps_owners(&self, id: PartitionId, state: &PartitionState) -> bool {
+        let was_put_back =
+            || self.extension.put_back.iter().any(|noted| state.owners.contains(&noted.member));
+        !self.put_back.is_empty()
+            || (self.extension.is_at_risk(id) && (self.extension.is_forked(id) || was_put_back()))
+    }
+    /// Whether all members answer that a merge would ask.
+    fn are_all_up(&self, topology: &Topology) -> bool {
+        let is_excused = |id| topology.member(id).is_none_or(|member| member.away || member.is_given_up());
+        self.adopted.iter().all(|(id, epoch)| epoch.is_some() || is_excused(*id))
     }
     /// Whether the next topology can say that a member's folder was put back. At least one voter must remain.
     fn can_note(&self, topology: &Topology, member: MemberId, start: u64) -> bool {
@@ -31,11 +46,16 @@ impl Requests<'_> {
     fn is_merged(&self, topology: &Topology, id: PartitionId) -> bool {
         let Some(state) = topology.partition(id) else { return true };
         // The copies of an owner that is to be emptied count for nothing, and it is refilled afterwards.
-        let mut owners =
-            state.owners.iter().filter(|owner| topology.member(**owner).is_some_and(Member::has_copy));
-        owners.all(|owner| {
-            self.is_ready(id, state, *owner) || self.reports.has(Subject::Refilled(id), *owner, state.since)
-        })
+        let mut owners = state
+            .owners
+            .iter()
+            .chain(&state.next)
+            .filter(|owner| topology.member(**owner).is_some_and(Member::has_copy));
+        !self.extension.is_at_risk(id)
+            && owners.all(|owner| {
+                self.is_ready(id, state, *owner)
+                    || self.reports.has(Subject::Refilled(id), *owner, state.since)
+            })
     }
 }
 
@@ -65,12 +85,17 @@ pub(super) fn extend(
         extension.single = inheritance.single;
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);
-        extension.recovered_epoch = inheritance.epoch;
+        (extension.recovered_epoch, extension.recovered_hash) =
+            (inheritance.ancestry.epoch, inheritance.ancestry.hash);
         extension.merging.iter().for_each(|id| renew(next, *id));
-    } else {
-        end_merges(next, &mut extension, topology, requests);
     }
     let mut lost = note_put_back(next, &mut extension, topology, requests);
+    if requests.inheritance.is_none() && lost.is_empty() {
+        end_merges(next, &mut extension, topology, requests);
+    }
+    add(&mut extension.at_risk, requests.forked);
+    add(&mut extension.forked, requests.forked);
+    lost.iter().for_each(|member| note_old_source(next, &mut extension, *member));
     for member in next.members.iter().filter(|member| member.refilling) {
         let Some(before) = topology.member(member.id) else { continue };
         if member.away && !before.away {
@@ -86,7 +111,20 @@ pub(super) fn extend(
         note_risks(next, &mut extension, &lost);
     }
     if is_accepted {
-        accept_loss(next, &mut extension);
+        // The plan that the operator has seen lacks the journals of a member that is down.
+        accept_loss(next, &mut extension, requests.accepts_loss && requests.are_all_up(next));
+    }
+    if requests.are_all_up(next) {
+        let Extension { to_merge, at_risk, merging, .. } = &mut extension;
+        let due: Vec<PartitionId> =
+            to_merge.extract_if(.., |id| at_risk.binary_search(id).is_err()).collect();
+        due.iter().for_each(|id| renew(next, *id));
+        add(merging, &due);
+    }
+    let Extension { forked, at_risk, merging, .. } = &mut extension;
+    forked.retain(|id| at_risk.binary_search(id).or(merging.binary_search(id)).is_ok());
+    if extension.merging.is_empty() && extension.at_risk.is_empty() {
+        (extension.old_copies, extension.spare) = Default::default();
     }
     extension
 }
@@ -110,30 +148,70 @@ fn note_put_back(
     requests: &Requests<'_>,
 ) -> Vec<MemberId> {
     let (mut noted, epoch) = (Vec::new(), next.epoch);
-    for (member, start) in requests.put_back.iter().copied() {
-        let is_same_store =
-            topology.member(member).map(|it| it.store) == next.member(member).map(|it| it.store);
-        if !is_same_store || !requests.can_note(next, member, start) {
+    let store_of = |topology: &Topology, member| topology.member(member).map(|it| it.store);
+    let told = requests.put_back.iter().map(|(member, start)| (*member, *start, false));
+    let returned = requests.joins.iter().filter_map(|join| {
+        let member = next.member_named(&join.name).filter(|member| member.store == join.store)?;
+        Some((member.id, join.put_back?, true))
+    });
+    for (member, start, has_returned) in told.chain(returned).collect::<Vec<_>>() {
+        let is_other_store = store_of(topology, member) != store_of(next, member);
+        if is_other_store != has_returned || !(has_returned || requests.can_note(next, member, start)) {
             continue;
         }
         if has_other_voter(next, member) {
             lose_data(next, member);
             next.members.iter_mut().filter(|it| it.id == member).for_each(|it| it.void = epoch);
-            // What it has sent since it started is refused.
-            next.partitions.iter_mut().for_each(|state| state.since = epoch);
+            // What it has sent since it started is refused, and what others have taken from it may be incomplete.
+            (0..next.partition_count()).for_each(|id| renew(next, PartitionId(id)));
+            let stays = |id: &MemberId| next.member(*id).is_some_and(|it| !it.leaving);
+            let moved = partitions(next).filter(|(_, state)| state.releasing.iter().any(stays));
+            add(&mut extension.to_merge, &moved.map(|(id, _)| id).collect::<Vec<_>>());
+        } else {
+            extension.old_copies.push(member);
         }
         extension.put_back.retain(|earlier| earlier.member != member);
         extension.put_back.push(PutBack { member, start, epoch });
+        extension.misled = all_misled(topology, requests.extension, requests.misled);
         noted.push(member);
     }
     noted
+}
+
+/// Who counts as misled once further old copies are noted, which have misled `more`. A case that is over does not count.
+pub(super) fn all_misled(topology: &Topology, extension: &Extension, more: &[MemberId]) -> Vec<MemberId> {
+    let is_over = extension.at_risk.is_empty()
+        && extension.merging.is_empty()
+        && !topology.members.iter().any(Member::has_void_data);
+    let mut all = if is_over { Vec::new() } else { extension.misled.clone() };
+    add(&mut all, more);
+    all
+}
+
+/// A member turns out to be an old copy while partitions are merged from all members. It may have the last copy of some.
+fn note_old_source(next: &Topology, extension: &mut Extension, member: MemberId) {
+    if extension.redundant.contains(&member) {
+        return;
+    }
+    let is_spare = core::mem::take(&mut extension.spare).contains(&member);
+    let can_merge =
+        |state: &PartitionState| state.owners.iter().any(|id| next.member(*id).is_some_and(Member::has_copy));
+    if !is_spare || !next.partitions.iter().all(can_merge) {
+        put_at_risk(extension, &extension.merging.clone());
+    }
+}
+
+/// These partitions may have lost data.
+fn put_at_risk(extension: &mut Extension, sorted: &[PartitionId]) {
+    add(&mut extension.at_risk, sorted);
+    extension.forked.retain(|id| sorted.binary_search(id).is_err());
 }
 
 /// Adds the partitions that are at risk now that these members have lost their data.
 fn note_risks(next: &Topology, extension: &mut Extension, lost: &[MemberId]) {
     let found = partitions(next).filter(|(_, state)| becomes_at_risk(next, extension, state, lost));
     let found: Vec<PartitionId> = found.map(|(id, _)| id).collect();
-    add(&mut extension.at_risk, &found);
+    put_at_risk(extension, &found);
 }
 
 /// Whether a partition is at risk once the members in `lost` have lost their data.
@@ -151,16 +229,43 @@ pub(super) fn becomes_at_risk(
         && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2
 }
 
+/// The members whose old data is merged if the loss of a partition is accepted. `is_old` says who has such data.
+pub(super) fn old_sources(
+    topology: &Topology,
+    extension: &Extension,
+    (id, state): (PartitionId, &PartitionState),
+    is_old: &dyn Fn(&Member) -> bool,
+) -> Vec<MemberId> {
+    let is_source = |member: &&Member| {
+        state.owners.contains(&member.id)
+            || (extension.is_merging(id) && !extension.redundant.contains(&member.id))
+    };
+    topology
+        .members
+        .iter()
+        .filter(is_source)
+        .filter(|member| is_old(member))
+        .map(|member| member.id)
+        .collect()
+}
+
 /// No partition is at risk any more. Owners that still have an old copy of one keep their folders, and all owners merge it.
-fn accept_loss(next: &mut Topology, extension: &mut Extension) {
+/// `drops_branches`: otherwise a journal that has forked puts its partition at risk again.
+fn accept_loss(next: &mut Topology, extension: &mut Extension, drops_branches: bool) {
     let at_risk = core::mem::take(&mut extension.at_risk);
-    let has_old_copy = |id: &MemberId| next.member(*id).is_some_and(Member::has_void_data);
     let (mut kept, mut merging) = (Vec::new(), Vec::new());
     for (id, state) in partitions(next).filter(|(id, _)| at_risk.binary_search(id).is_ok()) {
-        if state.owners.iter().any(has_old_copy) {
-            kept.extend(state.owners.iter().copied().filter(has_old_copy));
+        let old =
+            old_sources(next, extension, (id, state), &|it| it.has_void_data() && !extension.is_forked(id));
+        if !old.is_empty() || extension.is_forked(id) || extension.is_merging(id) {
             merging.push(id);
         }
+        kept.extend(old);
+    }
+    add(&mut extension.old_copies, &kept);
+    extension.forked.retain(|id| merging.binary_search(id).is_err());
+    if drops_branches {
+        add(&mut extension.forked, &merging);
     }
     next.members
         .iter_mut()
@@ -178,7 +283,7 @@ fn renew(next: &mut Topology, id: PartitionId) {
     }
 }
 
-fn add(sorted: &mut Vec<PartitionId>, more: &[PartitionId]) {
+fn add<T: Ord + Copy>(sorted: &mut Vec<T>, more: &[T]) {
     sorted.extend_from_slice(more);
     sorted.order();
     sorted.dedup();

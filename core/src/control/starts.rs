@@ -23,7 +23,7 @@ const NUMBERS_SKIPPED: u64 = 1 << 16;
 /// The starts of this folder, and the newest mark of each other member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Starts {
-    /// Marks of other members count only in this lineage.
+    /// The lineage in which it was last written.
     lineage: u64,
     /// The start in which this folder was found to be an old copy, until the topology shows that.
     put_back: Option<u64>,
@@ -67,9 +67,9 @@ impl Starts {
         };
         self.own.first().is_some_and(|oldest| known.number >= oldest.number) && !self.own.iter().any(is_had)
     }
-    /// This folder lacks `known`. It begins a new history, in a start with that random number.
-    pub fn note_put_back(&mut self, known: StartMark, id: u64) {
-        let newest = self.latest().map_or(0, |latest| latest.number).max(known.number);
+    /// This folder lacks a state of the start of that number. It begins a new history, in a start with that random number.
+    pub fn note_put_back(&mut self, number: u64, id: u64) {
+        let newest = self.latest().map_or(0, |latest| latest.number).max(number);
         self.own = vec![StartMark { number: newest.saturating_add(NUMBERS_SKIPPED), id, counter: 0 }];
         self.put_back = Some(id);
     }
@@ -98,13 +98,10 @@ impl Starts {
         self.others.insert(store, mark);
         noted
     }
-    /// Forgets stores that are no members. In a new lineage it forgets all, for `kvorum recover` takes folders as they are.
-    /// Returns whether the lineage is new.
+    /// Forgets stores that are no members. Returns whether the lineage is new.
     pub fn follow(&mut self, lineage: u64, is_member: impl Fn(u64) -> bool) -> bool {
-        let is_new = core::mem::replace(&mut self.lineage, lineage) != lineage;
-        self.others.retain(|store, _| !is_new && is_member(*store));
-        self.put_back = self.put_back.filter(|_| !is_new);
-        is_new
+        self.others.retain(|store, _| is_member(*store));
+        core::mem::replace(&mut self.lineage, lineage) != lineage
     }
     pub fn encode(&self) -> Bytes {
         let mut bytes = Vec::new();
@@ -161,7 +158,7 @@ mod tests {
         assert!([first, counted, second].iter().all(|mark| !folder.lacks(*mark)));
         copy.begin(13);
         assert_eq!([first, counted, second].map(|mark| copy.lacks(mark)), [false, true, true]);
-        copy.note_put_back(counted, 14);
+        copy.note_put_back(counted.number, 14);
         assert!(!copy.lacks(second), "it is found out once, whatever other members know");
         assert_eq!(Starts::decode(&copy.encode()), Ok(copy));
     }
@@ -181,6 +178,6 @@ mod tests {
             assert_eq!(peer.note(7, old), Noted::Known);
         }
         assert_eq!(Starts::decode(&peer.encode()).unwrap().of(7), Some(mark(2, 12, 5)));
-        assert!(peer.follow(99, |_| true) && peer.of(7).is_none());
+        assert!(peer.follow(99, |_| true) && peer.of(7).is_some(), "`kvorum recover` keeps it too");
     }
 }

@@ -231,6 +231,13 @@ pub enum ToControl {
         /// Which group.
         group: u8,
     },
+    /// A journal of this partition has forked.
+    Forked {
+        /// Which.
+        partition: PartitionId,
+        /// Its `since` when that was found.
+        since: Epoch,
+    },
     /// A message named a newer epoch.
     SawEpoch {
         /// Who sent it.

@@ -10,9 +10,9 @@ use super::journal::{self, Tools};
 use super::parts::{IN_FLIGHT_MAX, Parts};
 use super::store::Store;
 use super::timers::Timer;
-use crate::base::{Kept, MemberId, Micros, Now, PartitionId};
+use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId};
 use crate::lsm::{self, BlockCache};
-use crate::message::DataMessage;
+use crate::message::{DataMessage, JournalHistory};
 use crate::ring::ClusterView;
 use crate::storage::Storage;
 use alloc::sync::Arc;
@@ -142,6 +142,10 @@ impl Shard {
     /// Whether such a compaction of all levels is under way.
     pub fn is_compacting(&self) -> bool {
         self.cx.store.is_compacting()
+    }
+    /// The histories of its journals.
+    pub fn histories(&self) -> impl Iterator<Item = ((PartitionId, KeyspaceId), JournalHistory)> {
+        self.cx.store.journals().iter().map(|(id, journal)| ((id.partition, id.keyspace), journal.history()))
     }
 
     // --- routing ---

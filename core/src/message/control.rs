@@ -3,10 +3,10 @@
 //! Everything a member says carries a [`Header`]: who speaks, which topology it has, and what it has heard about the
 //! others. Messages have no order and no certain answer: each may be lost, doubled or late.
 
-use super::Ballot;
+use super::{Ballot, Introduction};
 use crate::base::{DecodeError, Epoch, MemberId, Micros, PartitionId, Reader, Writer};
 use crate::ring::{Member, Report};
-use alloc::{string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, vec::Vec};
 use bytes::Bytes;
 
 /// Most news about members in one header; more members take turns.
@@ -192,6 +192,8 @@ pub enum Word {
     PutBack {
         /// The random number of the start in which the speaker found that out.
         start: u64,
+        /// The members that had answered before, and did not know better.
+        misled: Vec<MemberId>,
     },
     /// An operator accepts that acknowledged writes may be lost. Repeated until the topology shows it.
     AcceptLoss,
@@ -210,6 +212,8 @@ pub struct JoinRequest {
     pub admin: String,
     /// Where peers reach it.
     pub peer: String,
+    /// Set if its folder was that member's before another one replaced it: the start in which it found that out.
+    pub put_back: Option<u64>,
 }
 
 /// One message between two control planes.
@@ -223,6 +227,8 @@ pub enum ControlMessage {
         /// What it says.
         word: Word,
     },
+    /// This is who I am. Who are you?
+    Introduction(Box<Introduction>),
     /// Let me in.
     Join(JoinRequest),
     /// You are in: this is the topology.
@@ -261,6 +267,7 @@ impl ControlMessage {
     /// A number for its kind, as in trace events and on the wire: add, never change.
     pub fn kind(&self) -> u8 {
         match self {
+            ControlMessage::Introduction(_) => 9,
             ControlMessage::Join(_) => 1,
             ControlMessage::Welcome { .. } => 2,
             ControlMessage::Refused { .. } => 3,
@@ -278,6 +285,7 @@ impl ControlMessage {
                 header.encode(&mut w);
                 word.encode(&mut w);
             }
+            ControlMessage::Introduction(introduction) => introduction.encode(&mut w),
             ControlMessage::Join(request) => request.encode(&mut w),
             ControlMessage::Welcome { bytes } => w.bytes(bytes),
             ControlMessage::Refused { store, reason } => {
@@ -299,6 +307,7 @@ impl ControlMessage {
     /// Reads one message from bytes that may be anything.
     pub fn decode(r: &mut Reader<'_>) -> Result<ControlMessage, DecodeError> {
         Ok(match r.u8()? {
+            9 => ControlMessage::Introduction(Box::new(Introduction::decode(r)?)),
             1 => ControlMessage::Join(JoinRequest::decode(r)?),
             2 => ControlMessage::Welcome { bytes: r.owned()? },
             3 => ControlMessage::Refused { store: r.u64()?, reason: text(r)? },
@@ -452,7 +461,11 @@ impl Word {
                 w.u64(*wall_ms);
                 write_mark(*mark, w);
             }
-            Word::PutBack { start } => w.u64(*start),
+            Word::PutBack { start, misled } => {
+                w.u64(*start);
+                w.varint(misled.len() as u64);
+                misled.iter().for_each(|member| w.u16(member.0));
+            }
         }
     }
     fn decode(kind: u8, r: &mut Reader<'_>) -> Result<Word, DecodeError> {
@@ -502,7 +515,10 @@ impl Word {
                 let (nonce, sent) = (r.u64()?, Micros(r.varint()?));
                 Word::StartKnown { nonce, sent, wall_ms: r.u64()?, mark: read_mark(r)? }
             }
-            27 => Word::PutBack { start: r.u64()? },
+            27 => Word::PutBack {
+                start: r.u64()?,
+                misled: (0..r.count(2)?).map(|_| r.u16().map(MemberId)).collect::<Result<_, _>>()?,
+            },
             28 => Word::AcceptLoss,
             _ => return Err(r.error("a known control message")),
         })
@@ -522,19 +538,19 @@ impl StartMark {
     }
 }
 
-fn write_mark(mark: Option<StartMark>, w: &mut Writer<'_>) {
+pub(super) fn write_mark(mark: Option<StartMark>, w: &mut Writer<'_>) {
     w.u8(u8::from(mark.is_some()));
     mark.into_iter().for_each(|mark| mark.encode(w));
 }
 
-fn read_mark(r: &mut Reader<'_>) -> Result<Option<StartMark>, DecodeError> {
+pub(super) fn read_mark(r: &mut Reader<'_>) -> Result<Option<StartMark>, DecodeError> {
     if r.u8()? == 0 { Ok(None) } else { StartMark::decode(r).map(Some) }
 }
 
 impl JoinRequest {
     /// This node as a member of that number.
     pub fn member(&self, id: MemberId) -> Member {
-        let JoinRequest { name, store, listen, admin, peer } = self.clone();
+        let JoinRequest { name, store, listen, admin, peer, .. } = self.clone();
         Member { listen, admin, peer, ..Member::new(id, name, store) }
     }
     /// Whether `member` is this very node, where it says it is.
@@ -551,9 +567,18 @@ impl JoinRequest {
         w.bytes(self.listen.as_bytes());
         w.bytes(self.admin.as_bytes());
         w.bytes(self.peer.as_bytes());
+        w.u8(u8::from(self.put_back.is_some()));
+        self.put_back.into_iter().for_each(|start| w.u64(start));
     }
     fn decode(r: &mut Reader<'_>) -> Result<JoinRequest, DecodeError> {
-        Ok(JoinRequest { name: text(r)?, store: r.u64()?, listen: text(r)?, admin: text(r)?, peer: text(r)? })
+        Ok(JoinRequest {
+            name: text(r)?,
+            store: r.u64()?,
+            listen: text(r)?,
+            admin: text(r)?,
+            peer: text(r)?,
+            put_back: if r.u8()? == 0 { None } else { Some(r.u64()?) },
+        })
     }
 }
 
@@ -562,7 +587,7 @@ fn bounded(r: &mut Reader<'_>, item_bytes_min: usize, most: usize) -> Result<usi
     if count > most { Err(r.error("no more gossip than a header holds")) } else { Ok(count) }
 }
 
-fn text(r: &mut Reader<'_>) -> Result<String, DecodeError> {
+pub(super) fn text(r: &mut Reader<'_>) -> Result<String, DecodeError> {
     let bytes = r.bytes()?;
     core::str::from_utf8(bytes).map(String::from).map_err(|_| r.error("UTF-8 text"))
 }
@@ -571,6 +596,8 @@ fn text(r: &mut Reader<'_>) -> Result<String, DecodeError> {
 mod tests {
     use super::*;
     use crate::base::Random;
+    use crate::message::Expected;
+    use crate::ring::Ancestry;
 
     fn samples() -> Vec<ControlMessage> {
         let (epoch, ballot) = (Epoch(300), Ballot { round: 9, member: 2, nonce: u64::MAX });
@@ -596,6 +623,13 @@ mod tests {
             listen: "a:1".into(),
             admin: "a:2".into(),
             peer: "a:3".into(),
+            put_back: Some(6),
+        };
+        let introduction = Introduction {
+            former_lineages: alloc::vec![6],
+            ancestry: Ancestry { epoch, hash: 3, ancestors: Ancestry::default().continued(5) },
+            expected: Some(Expected { id: MemberId(2), name: "n2".into(), store: 12, mark: None }),
+            ..Introduction::default()
         };
         let partition = PartitionId(5);
         let reports = alloc::vec![
@@ -627,12 +661,13 @@ mod tests {
                 wall_ms: 3,
                 mark: Some(StartMark { number: 4, id: 5, counter: 6 }),
             },
-            Word::PutBack { start: 5 },
+            Word::PutBack { start: 5, misled: alloc::vec![MemberId(2)] },
             Word::AcceptLoss,
         ];
         let mut samples: Vec<ControlMessage> =
             words.into_iter().map(|word| ControlMessage::Said { header: header.clone(), word }).collect();
         samples.extend([
+            ControlMessage::Introduction(Box::new(introduction)),
             ControlMessage::Join(request),
             ControlMessage::Welcome { bytes },
             ControlMessage::Refused { store: 11, reason: "the name is taken".into() },

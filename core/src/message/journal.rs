@@ -4,10 +4,12 @@
 //! missed steps sends a [`Word::Fetch`]. `codec` has the bytes.
 
 mod codec;
+mod history;
 mod step;
 #[cfg(test)]
 mod tests;
 
+pub use history::{History, Trust};
 pub use step::{Step, StepId, StepParts, Summary};
 
 use super::{Ballot, OpId, RefusedWhy};
@@ -76,8 +78,8 @@ pub enum Word {
     /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send nothing if the records
     /// have more than `bytes_max` bytes.
     Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64 },
-    /// To [`Word::Fetch`].
-    Page(Box<Page>),
+    /// To [`Word::Fetch`]. The source's history comes with all pages but those of steps.
+    Page(Box<Page>, History),
     /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by [`Word::Positions`] if
     /// that is another one there.
     Compare(u128),
@@ -86,7 +88,7 @@ pub enum Word {
     /// From an owner that takes over a vote: as [`Word::Prepare`], but nothing is promised.
     Inherit { after: u64 },
     /// To [`Word::Inherit`].
-    Inheritance(Box<Votes>),
+    Inheritance(Box<Votes>, History),
 
     /// To any peer: are you there, and do you still hold these questions? It is about all journals of the receiving shard.
     Still(Vec<Awaited>),
@@ -254,7 +256,7 @@ impl JournalMessage {
             Word::Keys { .. } => 16,
             Word::Decided { .. } => 53,
             Word::Fetch { .. } | Word::Inherit { .. } => 54,
-            Word::Page(_) | Word::Inheritance(_) => 55,
+            Word::Page(..) | Word::Inheritance(..) => 55,
             Word::Compare(_) | Word::Positions { .. } => 56,
             Word::Still(_) => 57,
             Word::StillHere { .. } => 58,
@@ -276,10 +278,10 @@ impl JournalMessage {
             Word::Read(transaction) => transaction.message_bytes() as usize,
             Word::Answer { bytes, .. } | Word::Piece { bytes, .. } => bytes.len(),
             Word::Accept { step, .. } => step.bytes().len(),
-            Word::Promise(votes) | Word::Inheritance(votes) => {
+            Word::Promise(votes) | Word::Inheritance(votes, _) => {
                 votes.next.as_ref().map_or(0, |(_, step)| step.bytes().len())
             }
-            Word::Page(page) => match &**page {
+            Word::Page(page, _) => match &**page {
                 Page::Steps(steps) => steps.iter().map(|step| step.bytes().len()).sum(),
                 Page::Records { records, .. } => of_pairs(records),
                 Page::Gone => 0,

@@ -6,6 +6,7 @@
 mod control;
 mod data;
 mod frame;
+mod introduction;
 mod journal;
 mod vote;
 
@@ -18,9 +19,10 @@ pub use data::{
     Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums, Write, WriteAnswer,
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
+pub use introduction::{Expected, Introduction};
 pub use journal::{
-    Ask, Awaited, Decline, Head, JournalMessage, Page as JournalPage, Step, StepId, StepParts, Summary,
-    Votes, Word as JournalWord,
+    Ask, Awaited, Decline, Head, History as JournalHistory, JournalMessage, Page as JournalPage, Step,
+    StepId, StepParts, Summary, Trust, Votes, Word as JournalWord,
 };
 pub use vote::{Answer, Ballot, Proposal, Question};
 

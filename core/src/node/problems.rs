@@ -3,6 +3,8 @@
 //! This is the only place that decides what counts as a problem. The status, the metrics and the simulator's operator all
 //! read this list. A problem goes away with its cause, so the list has no memory.
 
+mod conflicts;
+
 use super::remedy::Remedy;
 use crate::base::{MemberId, Now, PartitionId, Sabotage};
 use crate::control::Loss;
@@ -59,11 +61,13 @@ pub enum Code {
     ReloadFailed,
     /// A member runs a version that is too old to work with this one.
     OlderMember,
+    /// Nodes that should be one cluster have formed two.
+    SecondCluster,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 16] = {
+    pub const ALL: [Code; 17] = {
         use Code::*;
         [
             NoMember,
@@ -82,6 +86,7 @@ impl Code {
             Unreachable,
             ReloadFailed,
             OlderMember,
+            SecondCluster,
         ]
     };
 
@@ -104,6 +109,7 @@ impl Code {
             Code::Unreachable => "unreachable",
             Code::ReloadFailed => "reload-failed",
             Code::OlderMember => "older-member",
+            Code::SecondCluster => "second-cluster",
         }
     }
 }
@@ -224,6 +230,8 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
     let mut list = List(Vec::new());
     list.of_node(facts);
     match view {
+        // Its other advice would be for a cluster that is about to end.
+        Some(view) if list.of_conflicts(view, &facts.name) => {}
         Some(view) => {
             list.of_links(view, facts);
             if facts.older.is_empty() {
@@ -360,7 +368,7 @@ impl List {
             return self.critical(
                 Code::MajorityLost,
                 format!(
-                    "{lost} came back with an empty data folder: too few voters are left to admit any node"
+                    "{lost} came back with an empty or replaced data folder: too few voters are left to admit any node"
                 ),
                 Remedy::MountOrRecover,
             );
@@ -559,7 +567,10 @@ fn differing_clocks(now: Now, view: &ClusterView, by_ms: u64) -> impl Iterator<I
 /// The names of some members, separated by commas.
 fn names(view: &ClusterView, is_named: impl Fn(&Member) -> bool) -> String {
     let members = view.topology.members.iter().filter(|member| is_named(member));
-    let names: Vec<&str> = members.map(|member| member.name.as_str()).collect();
+    listed(&members.map(|member| member.name.as_str()).collect::<Vec<_>>())
+}
+
+fn listed(names: &[&str]) -> String {
     match names.len().checked_sub(NAME_COUNT_MAX) {
         Some(more @ 1..) => format!("{} and {more} more", names[..NAME_COUNT_MAX].join(", ")),
         _ => names.join(", "),

@@ -15,6 +15,17 @@ pub enum Remedy {
     StartOrRecover,
     /// Start members on their own folders; `recover` if those are lost.
     MountOrRecover,
+    /// Recover the cluster from this node, whose branch of the topologies began first.
+    RecoverOn(String),
+    /// Decide between this node's cluster and another one.
+    ChooseCluster {
+        /// The nodes of the other one that were heard.
+        others: String,
+        /// The peer address of one of them.
+        peer: String,
+    },
+    /// Wait until the cluster of this member takes a replaced folder back.
+    AwaitReturn(String),
     /// Accept the loss of writes.
     AcceptLoss,
     /// Look at what accepting the loss would do.
@@ -76,6 +87,20 @@ impl fmt::Display for Remedy {
                 f,
                 "start them with their folders; if those are lost, stop all nodes and run `kvorum recover --data DIR --keep NAME…` on a survivor"
             ),
+            Remedy::RecoverOn(name) => write!(
+                f,
+                "stop all nodes, run `kvorum recover --data DIR --keep NAME…` on {name} with all of its members that have their folders, and start them; \
+                 move the folders of other nodes aside, and let those --join"
+            ),
+            Remedy::ChooseCluster { others, peer } => write!(
+                f,
+                "if the cluster of {others} is the right one, stop this node and its members, move their folders aside, and start them with their \
+                 own volumes or with --join {peer} instead of --bootstrap; otherwise stop {others}; delete no folder"
+            ),
+            Remedy::AwaitReturn(name) => write!(
+                f,
+                "start it with the newer folder if you have that; otherwise wait, and see `kvorum status` at {name}: its cluster takes this one back as an old copy"
+            ),
             Remedy::AcceptLoss => write!(f, "run `kvorum node accept-loss`, which shows the risk first"),
             Remedy::SeeAcceptLoss => write!(f, "see `kvorum node accept-loss`"),
             Remedy::KeepOthersRunning => write!(f, "keep all other members running: they refill it"),
@@ -110,7 +135,7 @@ impl fmt::Display for Remedy {
             }
             Remedy::CheckDiskAndRestart => write!(
                 f,
-                "check the disk and restart the node; with an empty data folder the others refill it"
+                "check the disk and restart the node; if other members have its keys, they also refill it on a new disk; keep the old one until then"
             ),
             Remedy::CheckDisk => {
                 write!(f, "check the disk; the others refill the node once all of them are up")

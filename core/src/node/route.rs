@@ -65,6 +65,7 @@ pub fn told(word: ToControl) -> control::Input {
     match word {
         ToControl::Report(report) => control::Input::Report(report),
         ToControl::Persisted(ticket) => control::Input::Persisted(ticket),
+        ToControl::Forked { partition, since } => control::Input::Forked { partition, since },
         ToControl::Written => control::Input::Written,
         ToControl::Compared { number, group } => control::Input::Compared { number, group },
         ToControl::SawEpoch { from, epoch } => control::Input::SawEpoch { from, epoch },

@@ -5,7 +5,7 @@
 use super::extension::Extension;
 use super::view::{Liveness, View};
 use crate::base::{KeyspaceId, MemberId, Micros, Now, Order, PartitionId};
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 use core::ops::Deref;
 
 /// How far a clock may be from another one and still agree with it.
@@ -30,7 +30,11 @@ pub struct ClusterView {
     pub unchecked: Vec<MemberId>,
     /// Other members that run on an old copy of their folder, which the topology does not show yet. Sorted.
     pub put_back: Vec<MemberId>,
-    /// Members under whose name a node with an empty folder waits to be admitted, sorted.
+    /// The members that have worked with those, or with this node as such a copy.
+    pub misled: Vec<MemberId>,
+    /// Nodes that contradict this one about its cluster.
+    pub conflicts: Vec<Conflict>,
+    /// Members under whose name a node with another folder waits to be admitted, sorted.
     pub emptied: Vec<MemberId>,
     /// Members that have failed to adopt a topology for a while, as one does whose disk is full. A move counts them as down.
     pub behind: Vec<MemberId>,
@@ -47,6 +51,49 @@ pub enum Folder {
     Current,
     /// It is an old copy, and the topology does not show that yet. The node neither votes nor serves.
     PutBack,
+    /// Another folder has taken its place. It waits to be admitted as an old copy, and neither votes nor serves.
+    Replaced,
+    /// It belongs to a second cluster beside the real one. The node neither votes nor serves.
+    SecondCluster,
+}
+
+/// A node that contradicts this one about its cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Conflict {
+    /// Its name.
+    pub name: String,
+    /// The random number of its data folder.
+    pub store: u64,
+    /// Where peers reach it.
+    pub peer: String,
+    /// What it says.
+    pub kind: ConflictKind,
+}
+
+/// What the other node of a [`Conflict`] says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConflictKind {
+    /// Its later topology has another folder under this node's name.
+    Replacement,
+    /// The topologies have forked, and its branch began first.
+    FirstBranch,
+    /// They have forked, and its branch began later.
+    LaterBranch,
+    /// Its cluster is another one, and has a member of this node's name at this address.
+    Namesake,
+    /// The same, and that cluster was recovered from this one.
+    Successor,
+    /// `kvorum recover` has separated it from this node.
+    Recovered,
+    /// It is of another cluster, and does not know this node.
+    Stranger,
+}
+
+impl ConflictKind {
+    /// Whether the two topologies are branches of one history.
+    pub fn is_fork(self) -> bool {
+        matches!(self, ConflictKind::FirstBranch | ConflictKind::LaterBranch)
+    }
 }
 
 /// A request of the control plane that all members but one deliver their hints and compare their data.
@@ -69,6 +116,8 @@ impl ClusterView {
             folder: Folder::Current,
             unchecked: Vec::new(),
             put_back: Vec::new(),
+            misled: Vec::new(),
+            conflicts: Vec::new(),
             emptied: Vec::new(),
             behind: Vec::new(),
             comparison: None,

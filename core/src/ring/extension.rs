@@ -5,10 +5,11 @@
 //!
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
-//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ ancestors ┤: the shortest that says it all
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
+use super::ancestry::Ancestor;
 use super::slot::partition_of_key;
 use super::topology::Topology;
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
@@ -41,8 +42,22 @@ pub struct Extension {
     pub single: u16,
     /// The members that vote on the next topology, sorted. Empty until format 3 has decided them.
     pub voters: Vec<MemberId>,
-    /// The hashes of the topologies before this one, the latest last.
-    pub ancestors: Vec<u64>,
+    /// The topologies before this one, the latest last.
+    pub ancestors: Vec<Ancestor>,
+    /// Sorted. Of those at risk: the partitions that have lost no owner's data, but whose journals have forked. Of those that are merged:
+    /// the partitions of which an operator has seen which branch is dropped.
+    pub forked: Vec<PartitionId>,
+    /// Partitions that may have moved from old copies while an intact owner was down, sorted. Their former owners keep them, and they are
+    /// merged once all members are up.
+    pub to_merge: Vec<PartitionId>,
+    /// Members whose outdated data is being merged. Their journals count only where they continue those of the others.
+    pub old_copies: Vec<MemberId>,
+    /// Members that have worked with the latest old copies before those were found. Their journals may be of the wrong branch.
+    pub misled: Vec<MemberId>,
+    /// While a recovered cluster is merged: the members of which any one is refilled if it turns out to be an old copy.
+    pub spare: Vec<MemberId>,
+    /// The hash of the topology of [`Extension::recovered_epoch`], or 0.
+    pub recovered_hash: u64,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -84,6 +99,10 @@ impl Extension {
     pub fn is_merging(&self, partition: PartitionId) -> bool {
         self.merging.binary_search(&partition).is_ok()
     }
+    /// See [`Extension::forked`].
+    pub fn is_forked(&self, partition: PartitionId) -> bool {
+        self.forked.binary_search(&partition).is_ok()
+    }
     /// Whether the cluster has taken note of what `member` found out in that start.
     pub fn knows_put_back(&self, member: MemberId, start: u64) -> bool {
         self.put_back.iter().any(|noted| (noted.member, noted.start) == (member, start))
@@ -111,15 +130,23 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty();
+        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty() || self.recovered_hash != 0;
         if self.single != 0 || has_lists {
             w.u16(self.single);
         }
         if has_lists {
             w.varint(self.voters.len() as u64);
             self.voters.iter().for_each(|member| w.u16(member.0));
-            w.varint(self.ancestors.len() as u64);
-            self.ancestors.iter().for_each(|hash| w.u64(*hash));
+            Ancestor::encode_all(&self.ancestors, w);
+            for partitions in [&self.forked, &self.to_merge] {
+                w.varint(partitions.len() as u64);
+                partitions.iter().for_each(|partition| w.u16(partition.0));
+            }
+            for members in [&self.old_copies, &self.misled, &self.spare] {
+                w.varint(members.len() as u64);
+                members.iter().for_each(|member| w.u16(member.0));
+            }
+            w.u64(self.recovered_hash);
         }
     }
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
@@ -151,9 +178,18 @@ impl Extension {
             for _ in 0..r.count(2)? {
                 extension.voters.push(MemberId(r.u16()?));
             }
-            for _ in 0..r.count(8)? {
-                extension.ancestors.push(r.u64()?);
+            extension.ancestors = Ancestor::decode_all(r)?;
+            for partitions in [&mut extension.forked, &mut extension.to_merge] {
+                for _ in 0..r.count(2)? {
+                    partitions.push(PartitionId(r.u16()?));
+                }
             }
+            for members in [&mut extension.old_copies, &mut extension.misled, &mut extension.spare] {
+                for _ in 0..r.count(2)? {
+                    members.push(MemberId(r.u16()?));
+                }
+            }
+            extension.recovered_hash = r.u64()?;
         }
         Ok(extension)
     }

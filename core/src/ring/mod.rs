@@ -1,13 +1,14 @@
 //! The hash ring: maps keys to slots, slots to partitions, and partitions to their owners.
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
-//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension` and `cluster_view` are
+//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension`, `ancestry` and `cluster_view` are
 //! wiring between the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
 mod topology;
 mod view;
 
+mod ancestry;
 mod claim;
 mod cluster_view;
 mod extension;
@@ -16,9 +17,13 @@ mod report;
 #[cfg(test)]
 pub(crate) mod fixture;
 
+#[doc(hidden)]
+pub use ancestry::{Ancestor, Ancestry};
 pub use claim::{Claim, ClaimReport, Claimants, Share, claim};
 #[doc(hidden)]
-pub use cluster_view::{CLOCK_TOLERANCE_MS, ClusterView, Comparison, Folder, wall_offset_ms};
+pub use cluster_view::{
+    CLOCK_TOLERANCE_MS, ClusterView, Comparison, Conflict, ConflictKind, Folder, wall_offset_ms,
+};
 #[doc(hidden)]
 pub use extension::{EXTENSION_PROTOCOL, Extension, PutBack};
 pub use report::Report;

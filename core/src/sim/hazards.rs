@@ -26,6 +26,8 @@ pub(super) enum Hazard {
     Away,
     OldFolders,
     LostDisks,
+    /// Any folder at any start. `folders.rs` draws these runs.
+    Folders,
     /// Faults that last. `slow.rs` draws these runs.
     Slow,
 }
@@ -43,6 +45,13 @@ impl Hazard {
             Bug::StepTrustsOneClock => (Hazard::Clocks, 2, 1),
             Bug::LossNotNoticed => (Hazard::LostDisks, 4, 1),
             Bug::RecoverKeepsOneCopy => (Hazard::LostDisks, 4, 2),
+            Bug::NewcomerNotHeard
+            | Bug::SecondClusterServes
+            | Bug::ReplacedFolderTakenForEmpty
+            | Bug::RecoverForgetsOldCopies
+            | Bug::ForkedTopologyAdopted
+            | Bug::ForkedJournalFollowed
+            | Bug::LatestJournalWins => (Hazard::Folders, 2, 1),
             Bug::OldRequestHandedOn | Bug::RequestTimeCountsWork => (Hazard::Slow, SCENE_COUNT, 0),
             Bug::HungDiskOverlooked => (Hazard::Slow, SCENE_COUNT, 3),
             Bug::WatchOverlooksDeletion => (Hazard::Slow, SCENE_COUNT, 6),
@@ -81,6 +90,7 @@ impl Hazard {
                 options.faults.jumps = Level::Off;
                 Options { collect_after, ..options }
             }
+            Hazard::Folders => super::folders::options(seed),
             Hazard::Away => {
                 let nodes = if seed.is_multiple_of(8) { 3 } else { 4 + (seed % 3) as u8 };
                 let away_max = Some(Micros::from_millis(200 + seed % 5 * 200));
@@ -115,6 +125,7 @@ impl Hazard {
             Hazard::Clocks => draft.clocks(),
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
+            Hazard::Folders => return super::folders::script(options),
             Hazard::LostDisks => draft.lost_disks(),
             Hazard::Slow => return super::slow::script(options),
         }

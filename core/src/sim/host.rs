@@ -45,6 +45,15 @@ pub(super) enum DiskCall {
     Late(ShardIndex, u64, WorkDone),
 }
 
+/// A copy of a data folder.
+#[derive(Debug, Clone)]
+pub(super) struct FolderCopy {
+    /// When it was made.
+    pub at: Micros,
+    pub store: u64,
+    pub disks: Vec<MemoryDisk>,
+}
+
 /// A machine: a disk for each shard, a clock, and, while it runs, a node.
 #[derive(Debug, Clone)]
 pub(super) struct Host {
@@ -56,8 +65,14 @@ pub(super) struct Host {
     pub disks: Vec<MemoryDisk>,
     /// After a bit of a log has changed: the disks as they were, and as they would be if that log ended before it.
     pub undamaged: Option<[Vec<MemoryDisk>; 2]>,
-    /// A copy of its data folder: the store's number and the disks.
-    pub snapshot: Option<(u64, Vec<MemoryDisk>)>,
+    /// The copies of its data folder, oldest first.
+    pub copies: Vec<FolderCopy>,
+    /// Its next start is with `--bootstrap`.
+    pub bootstraps: bool,
+    /// Whom its `--join` names.
+    pub seed: NodeIndex,
+    /// Why its node has ended, until the operator has read that.
+    pub refusal: Option<String>,
     /// `kvorum recover` runs before its next start, and keeps these members.
     pub recovers: Option<Vec<String>>,
     pub caches: Vec<BlockCache>,
@@ -99,7 +114,10 @@ impl Host {
             node: None,
             disks: (0..shards).map(|_| filling.disk()).collect(),
             undamaged: None,
-            snapshot: None,
+            copies: Vec::new(),
+            bootstraps: false,
+            seed: index,
+            refusal: None,
             recovers: None,
             caches: (0..shards).map(|_| BlockCache::new(CACHE_BYTES)).collect(),
             life: 0,
@@ -128,14 +146,14 @@ impl Host {
             (WALL_AT_START_MS * 1_000 + now.0).saturating_add_signed(i64::from(self.offset_ms) * 1_000);
         Now { mono: now, wall: Micros(wall) }
     }
-    /// Begins a life: opens the engines and composes a node.
+    /// Begins a life: opens the engines and composes a node. Returns what `kvorum recover` has said, if that ran.
     pub fn start(
         &mut self,
         now: Micros,
         config: control::Config,
         engine: &lsm::Options,
         options: &Options,
-    ) -> Result<(), lsm::Error> {
+    ) -> Result<Option<control::Founding>, lsm::Error> {
         let now = self.now(now);
         let shard_count = self.disks.len() as u8;
         let mut kept = crate::base::Kept::default();
@@ -177,9 +195,11 @@ impl Host {
             }
             shards.push(shard);
         }
-        if let Some(keep) = self.recovers.take()
-            && let Ok(founding) = Control::founding(&kept, self.store, self.random.next_u64() | 1, &keep)
-        {
+        let founding = self
+            .recovers
+            .take()
+            .and_then(|keep| Control::founding(&kept, self.store, self.random.next_u64() | 1, &keep).ok());
+        if let Some(founding) = founding.clone() {
             kept[usize::from(founding.slot)] = Some(founding.bytes.clone());
             shards[0]
                 .handle(now, data::Input::Persist { ticket: 0, slot: founding.slot, bytes: founding.bytes });
@@ -189,7 +209,7 @@ impl Host {
         self.life += 1;
         self.is_paused = false;
         self.wake = None;
-        Ok(())
+        Ok(founding)
     }
     /// Lends its node, if that runs, with what a shard needs to make steps.
     pub fn with_tools<T>(
@@ -310,6 +330,11 @@ impl Host {
             *disk = self.filling.disk();
         }
         self.store = self.random.next_u64() | 1;
+        self.set_mood(self.mood);
+    }
+    /// The next life has that folder.
+    pub fn put_back(&mut self, copy: FolderCopy) {
+        (self.store, self.disks) = (copy.store, copy.disks);
         self.set_mood(self.mood);
     }
     /// One bit of a log changes while the host stands still; `false` when there is no log worth it. Keeps what the disk may

@@ -34,8 +34,14 @@ impl World {
         if self.is_judged {
             return true;
         }
-        let until = *self.settle_until.get_or_insert(self.now + SETTLE_MAX);
-        let why = self.unsettled();
+        // An operator may need several commands, and reads the lists before each.
+        let (checker, time_max) = if self.folders.is_some() {
+            (Checker::Exit, SETTLE_MAX + SETTLE_MAX)
+        } else {
+            (Checker::C4, SETTLE_MAX)
+        };
+        let until = *self.settle_until.get_or_insert(self.now + time_max);
+        let why = self.unsettled().or_else(|| self.probe_service());
         if why.is_some() && self.now < until && self.violations.is_empty() {
             let next = self.now + ASK_EVERY;
             self.run_until(next);
@@ -44,12 +50,13 @@ impl World {
         if self.violations.is_empty()
             && let Some(why) = why
         {
-            let seconds = SETTLE_MAX.as_millis() / 1_000;
-            self.report(Checker::C4, format!("{seconds} s after clients rest: {why}"));
+            let seconds = time_max.as_millis() / 1_000;
+            self.report(checker, format!("{seconds} s after clients rest: {why}"));
             self.heed();
         }
         if self.violations.is_empty() {
             self.judge_disks();
+            self.judge_kept();
             self.heed();
         }
         self.is_judged = true;
@@ -79,7 +86,7 @@ impl World {
             is_loss_judged: self.is_judged() && self.violations.is_empty() && self.promises_acks(),
         }
     }
-    fn report(&mut self, checker: Checker, text: String) {
+    pub(super) fn report(&mut self, checker: Checker, text: String) {
         let at = self.now();
         self.violations.push(Violation { checker, at, text });
     }
@@ -93,6 +100,9 @@ impl World {
             }
             if host.leaving.is_none() && !self.stands_as_wished(index) {
                 return Some(format!("{index} does not stand in its zone yet"));
+            }
+            if let Some(reason) = &host.refusal {
+                return Some(format!("{index} has ended: {reason}"));
             }
             let Some(node) = &host.node else { continue };
             let Some(view) = node.view() else { return Some(format!("{index} is not a member")) };

@@ -42,17 +42,18 @@ impl World {
             return;
         }
         let has_lived = host.life > 0;
-        if has_lived && !self.audit_restart(node, is_rotten) {
+        if has_lived && self.folders.is_none() && !self.audit_restart(node, is_rotten) {
             return;
         }
-        let start = match node == NodeIndex(0) && !has_lived {
-            true => Start::Bootstrap(self.birth()),
-            false => {
-                let [.., seed] = World::addresses(self.seed_for(node));
-                Start::Join { seed }
-            }
-        };
+        let (birth, seed) = (self.birth(), self.seed_for(node));
         let Some(host) = self.host(node) else { return };
+        (host.seed, host.refusal) = (seed, None);
+        let [.., seed] = World::addresses(seed);
+        let start = match core::mem::take(&mut host.bootstraps) {
+            _ if node == NodeIndex(0) && !has_lived => Start::Bootstrap(birth),
+            true => Start::Bootstrap(Birth { lineage: host.entropy() | 1, ..birth }),
+            false => Start::Join { seed },
+        };
         let [listen, admin, peer] = World::addresses(node);
         let config = control::Config {
             name: node.to_string(),
@@ -69,8 +70,9 @@ impl World {
         let now = self.now;
         let Some(host) = self.host(node) else { return };
         match host.start(now, config, &engine, &options) {
-            Ok(()) => {
+            Ok(founding) => {
                 host.strains.started_at = now;
+                founding.iter().for_each(|founding| self.read_founding(founding));
                 self.emit(node, Kind::Restarted, &[]);
                 self.tell_links(node, true);
                 self.drive(node);
@@ -81,9 +83,12 @@ impl World {
     /// Whom a joiner asks: a member that runs, if there is one. Two that ask each other would wait for ever.
     fn seed_for(&self, node: NodeIndex) -> NodeIndex {
         // Nor one that will be gone before it has let anybody in.
-        let stays = |node| {
+        let stays = |node: NodeIndex| {
             let leaves = |line: &Line| matches!(line.action, Action::Drain(of) | Action::Remove(of) | Action::Replace(of, _) if of == node);
-            !self.script.lines.iter().any(leaves)
+            match self.folders {
+                Some(_) => self.hosts[usize::from(node.0)].leaving.is_none(),
+                None => !self.script.lines.iter().any(leaves),
+            }
         };
         let others = || self.hosts.iter().filter(|host| host.index != node && stays(host.index));
         let runs = |host: &&Host| host.node.as_ref().is_some_and(|node| node.view().is_some());
@@ -163,6 +168,7 @@ impl World {
         }
         let was_paused = host.is_paused;
         host.crash(is_power_cut);
+        self.forget_told(node);
         self.progress.iter_mut().for_each(|progress| progress.on_crash(node));
         self.emit(node, Kind::Crashed, &[u32::from(is_power_cut)]);
         if !is_power_cut && !was_paused {
@@ -178,6 +184,7 @@ impl World {
         if let Some(host) = self.host(node) {
             host.wipe();
         }
+        self.note_folder(node, None);
         self.forget_epochs(node);
         self.held_checker.on_wiped(node);
         self.emit(node, Kind::Crashed, &[3]);

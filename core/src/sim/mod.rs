@@ -5,9 +5,11 @@
 //! node only through its four verbs, its snapshot and its disk, and judges by what clients were told. In reading order:
 //!
 //! - `world` is the loop; `host` is a computer, `network` the links between them, `queue` the events to come, `lives` starts
-//!   and ends the hosts, and `operator` lets nodes leave and says where they stand, and `rescue` follows the list of problems;
+//!   and ends the hosts, and `operator` lets nodes leave and says where they stand, `remedies` follows the list of problems,
+//!   and `rescue` judges what is left then;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
-//!   adds the faults that destroy data, `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
+//!   adds the faults that destroy data, `folders` swaps data folders,
+//!   `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
@@ -19,9 +21,11 @@ mod lives;
 mod network;
 mod operator;
 mod queue;
+mod remedies;
 mod rescue;
 mod world;
 
+mod folders;
 mod hazards;
 mod nemesis;
 mod profile;

@@ -130,8 +130,10 @@ impl World {
         }
     }
     /// A node has heard that it is no member any more: its process ends.
-    pub(super) fn end_of_membership(&mut self, node: NodeIndex) {
-        if self.host(node).is_some_and(|host| host.leaving.is_some()) {
+    pub(super) fn end_of_membership(&mut self, node: NodeIndex, reason: String) {
+        let host = &mut self.hosts[usize::from(node.0)];
+        host.refusal = Some(reason).filter(|_| self.folders.is_some() && host.leaving.is_none());
+        if host.leaving.is_some() || host.refusal.is_some() {
             self.trouble(node);
             self.crash(node, false);
         }

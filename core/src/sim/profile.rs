@@ -57,6 +57,11 @@ impl Profile {
             "a strong keyspace that has to make progress under lasting faults",
             Hazard::Slow,
         ),
+        Profile::with(
+            "folders",
+            "nodes that start with any folder that they ever had, in any order",
+            Hazard::Folders,
+        ),
     ];
 
     const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {

@@ -52,6 +52,7 @@ impl World {
         let was_idle = self.load == 0;
         self.load = ops;
         if was_idle && ops > 0 {
+            self.write_or_delete();
             for client in 0..self.clients.len() {
                 self.think(client as u16);
             }

@@ -1,26 +1,23 @@
-//! Runs that lose more than the quorums tolerate, and the operator who rescues them.
+//! Runs that lose more than the quorums tolerate.
 //!
-//! The operator knows only what the nodes' lists of problems say, and runs the command that they name. Acknowledged writes
-//! may be gone in such a run, so two weaker promises are checked:
+//! The operator of `remedies.rs` rescues them. Acknowledged writes may be gone in such a run, so two weaker promises are checked:
 //!
 //! - Strong keys stay linearizable until the operator accepts the loss (C1).
 //! - No acknowledged write is lost that a disk still had after the last one failed (C2).
 
 use super::checkers::{CLOCK_SLACK_MS, FinalKey};
 use super::history::{Asked, Ends, Outcome, Record};
+use super::host::FolderCopy;
 use super::script::{Action, Line, NodeIndex, Script};
 use super::verdict::{Checker, Violation};
-use super::world::{Event, World};
+use super::world::World;
 use crate::base::{BTreeMap, Micros};
 use crate::data::read_cell;
 use crate::message::{DataMessage, JournalWord as Word, PeerMessage};
-use crate::node::{Code, Disk, Facts, Input, Problem, problems};
+use crate::node::{Disk, Facts, Problem, Remedy, problems};
 use crate::ring::Mode;
 use crate::version::Stamp;
-use alloc::{format, string::String, vec::Vec};
-
-/// Between two looks of the operator.
-const LOOK_EVERY: Micros = Micros::from_millis(500);
+use alloc::{format, vec::Vec};
 
 /// What the operator has done, and what is left to save.
 #[derive(Debug, Clone)]
@@ -29,7 +26,9 @@ pub(super) struct Rescue {
     /// An operator has accepted the loss of data.
     pub is_loss_accepted: bool,
     /// The cluster was recovered from one node.
-    was_alone: bool,
+    pub was_alone: bool,
+    /// What the lists of problems advise, at which node, and since when.
+    pub advice: Vec<(NodeIndex, Remedy, Micros)>,
     /// By key: the newest acknowledged write that was on any disk when the last one had failed.
     salvage: BTreeMap<u16, Stamp>,
 }
@@ -37,7 +36,13 @@ pub(super) struct Rescue {
 impl Rescue {
     pub fn new(script: &Script) -> Rescue {
         let has_operator = script.lines.iter().any(|line| line.action == Action::Operator);
-        Rescue { has_operator, is_loss_accepted: false, was_alone: false, salvage: BTreeMap::new() }
+        Rescue {
+            has_operator,
+            is_loss_accepted: false,
+            was_alone: false,
+            advice: Vec::new(),
+            salvage: BTreeMap::new(),
+        }
     }
 }
 
@@ -56,27 +61,7 @@ impl World {
         let facts = Facts { name: host.name.clone(), disk, stamps_ahead_seconds, ..Facts::default() };
         problems(host.now(self.now), node.view().map(|view| &**view), &facts)
     }
-    /// The operator looks at each node's list, and runs the first command that can help.
-    pub(super) fn follow_problems(&mut self) {
-        self.queue.add(self.now + LOOK_EVERY, Event::OperatorLooks);
-        for node in (0..self.hosts.len() as u8).map(NodeIndex) {
-            for Problem { code, next_step, .. } in self.problems_of(node) {
-                match code {
-                    Code::LossNotAccepted if next_step.contains("`kvorum node accept-loss`") => {
-                        self.accept_loss();
-                        self.handle(node, Input::AcceptLoss);
-                        return self.drive(node);
-                    }
-                    Code::MajorityLost if next_step.contains("`kvorum recover") => {
-                        self.accept_loss();
-                        return self.recover(node);
-                    }
-                    _ => {}
-                }
-            }
-        }
-    }
-    fn accept_loss(&mut self) {
+    pub(super) fn accept_loss(&mut self) {
         if !core::mem::replace(&mut self.rescue.is_loss_accepted, true) && self.options.mode == Mode::Strong {
             self.judge_order();
         }
@@ -84,42 +69,25 @@ impl World {
         // Old copies vote again, and have forgotten what they promised.
         self.control_checker.forget_votes();
     }
-    /// Stops all nodes, runs `recover` on one with all other survivors kept, and starts them again.
-    fn recover(&mut self, founder: NodeIndex) {
-        let survivors =
-            self.hosts.iter().filter(|host| host.node.as_ref().is_some_and(|node| node.view().is_some()));
-        let keep: Vec<String> = survivors.map(|host| host.name.clone()).collect();
-        let nodes = || (0..self.options.node_count()).map(NodeIndex);
-        let (members, others): (Vec<NodeIndex>, Vec<NodeIndex>) =
-            nodes().partition(|node| keep.contains(&self.hosts[usize::from(node.0)].name));
-        members.iter().chain(&others).for_each(|node| self.crash(*node, false));
-        self.rescue.was_alone = keep.len() == 1;
-        self.hosts[usize::from(founder.0)].recovers = Some(keep);
-        members.iter().chain(&others).for_each(|node| self.start(*node));
-    }
     /// Copies a node's disks as they are now.
     pub(super) fn snapshot(&mut self, node: NodeIndex) {
+        let at = self.now;
         if let Some(host) = self.host(node) {
-            host.snapshot = Some((host.store, host.disks.clone()));
+            host.copies.push(FolderCopy { at, store: host.store, disks: host.disks.clone() });
         }
     }
-    /// A node loses power, and its disks are put back from the snapshot.
+    /// A node loses power, and its disks are put back from the last snapshot.
     pub(super) fn restore(&mut self, node: NodeIndex) {
-        if self.host(node).is_none_or(|host| host.snapshot.is_none()) {
-            return;
-        }
+        let Some(copy) = self.host(node).and_then(|host| host.copies.last().cloned()) else { return };
         self.crash(node, true);
         self.forget_epochs(node);
         self.held_checker.on_wiped(node);
-        if let Some(host) = self.host(node) {
-            (host.store, host.disks) = host.snapshot.clone().unwrap_or_default();
-            host.set_mood(host.mood);
-        }
+        self.hosts[usize::from(node.0)].put_back(copy);
         self.note_salvage();
     }
     /// A disk has failed: notes which acknowledged writes are still on any.
     pub(super) fn note_salvage(&mut self) {
-        if !self.is_beyond_quorums() || self.options.mode == Mode::Strong {
+        if !self.is_beyond_quorums() || self.folders.is_some() || self.options.mode == Mode::Strong {
             return;
         }
         let audits: Vec<_> =

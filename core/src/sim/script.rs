@@ -11,6 +11,9 @@
 //! at TIME rot NODE                       power loss, and one bit of its log has changed
 //! at TIME snapshot NODE                  its disk is copied
 //! at TIME restore NODE                   power loss, and its disk is put back from that copy
+//! at TIME mount NODE NUMBER|empty        power loss, and it gets its copy of that number, counted from 0, or an empty folder.
+//!                                        A run with this line is judged by the checkers of `folders.rs`
+//! at TIME bootstrap NODE                 it starts with `--bootstrap`
 //! at TIME pause NODE | resume NODE       as SIGSTOP and SIGCONT
 //! at TIME cut NODE NODE                  messages from the first to the second vanish
 //! at TIME join NODE NODE                 they arrive again
@@ -182,8 +185,12 @@ pub enum Action {
     Snapshot(NodeIndex),
     /// A node loses power, and its disk is put back from that copy.
     Restore(NodeIndex),
-    /// From now on an operator accepts the loss of data, or recovers the cluster, if a list of problems says so.
+    /// From now on an operator does what the lists of problems say.
     Operator,
+    /// A node loses power, and gets its copy of that number, or an empty folder.
+    Mount(NodeIndex, Option<u8>),
+    /// A node starts with `--bootstrap`: on an empty folder it founds a cluster.
+    Bootstrap(NodeIndex),
     /// A lasting condition begins, or a demand.
     Strain(Strain),
 }
@@ -198,6 +205,8 @@ impl Action {
             | Action::Wipe(node)
             | Action::Rot(node)
             | Action::Restore(node)
+            | Action::Mount(node, _)
+            | Action::Bootstrap(node)
             | Action::Pause(node)
             | Action::Resume(node)
             | Action::Remove(node) => [Some(*node), None],
@@ -323,6 +332,7 @@ impl Script {
             | Action::Wipe(_)
             | Action::Rot(_)
             | Action::Restore(_)
+            | Action::Mount(..)
             | Action::Pause(_)
             | Action::Cut(..)
             | Action::PowerAll => true,
@@ -342,6 +352,7 @@ impl Script {
             | Action::Zone(..)
             | Action::Ask(..)
             | Action::Snapshot(_)
+            | Action::Bootstrap(_)
             | Action::Operator
             | Action::Heal => false,
         })
@@ -431,6 +442,9 @@ fn parse_line(words: &[&str]) -> Result<Line, Wrong> {
         ("heal", []) => Action::Heal,
         ("snapshot", [node]) => Action::Snapshot(parse_node(node)?),
         ("restore", [node]) => Action::Restore(parse_node(node)?),
+        ("mount", [node, "empty"]) => Action::Mount(parse_node(node)?, None),
+        ("mount", [node, copy]) => Action::Mount(parse_node(node)?, Some(parse_number(copy)?)),
+        ("bootstrap", [node]) => Action::Bootstrap(parse_node(node)?),
         ("operator", []) => Action::Operator,
         _ => match Strain::parse(verb, arguments)? {
             Some(strain) => Action::Strain(strain),
@@ -540,6 +554,9 @@ impl fmt::Display for Line {
             Action::Rot(node) => write!(f, "rot {node}"),
             Action::Snapshot(node) => write!(f, "snapshot {node}"),
             Action::Restore(node) => write!(f, "restore {node}"),
+            Action::Mount(node, None) => write!(f, "mount {node} empty"),
+            Action::Mount(node, Some(copy)) => write!(f, "mount {node} {copy}"),
+            Action::Bootstrap(node) => write!(f, "bootstrap {node}"),
             Action::Operator => f.write_str("operator"),
             Action::Pause(node) => write!(f, "pause {node}"),
             Action::Resume(node) => write!(f, "resume {node}"),

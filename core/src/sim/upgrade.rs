@@ -54,7 +54,7 @@ impl World {
         let hosts = self.hosts.iter().take(usize::from(self.options.nodes));
         let members = hosts.map(|host| {
             let [listen, admin, peer] = World::addresses(host.index);
-            JoinRequest { name: host.name.clone(), store: host.store, listen, admin, peer }
+            JoinRequest { name: host.name.clone(), store: host.store, listen, admin, peer, put_back: None }
                 .member(MemberId(u16::from(host.index.0)))
         });
         let mut topology = self.birth().topology(members.collect());

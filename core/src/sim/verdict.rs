@@ -34,6 +34,12 @@ pub enum Checker {
     Invariant,
     /// Under lasting faults, the requests that have a majority succeed.
     Progress,
+    /// An old folder or a second cluster stops serving once a node that knows better has spoken to it, and no other node does.
+    Told,
+    /// What an intact folder holds survives, and what else is dropped was named beforehand.
+    Kept,
+    /// An operator who does what the lists of problems say ends with one cluster that serves.
+    Exit,
 }
 
 impl fmt::Display for Checker {
@@ -121,6 +127,12 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::LargeAnswerNotStored
         | Bug::FullVoterNotAskedFirst => Checker::Progress,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
+        Bug::NewcomerNotHeard | Bug::SecondClusterServes => Checker::Told,
+        Bug::ReplacedFolderTakenForEmpty
+        | Bug::RecoverForgetsOldCopies
+        | Bug::ForkedTopologyAdopted
+        | Bug::ForkedJournalFollowed
+        | Bug::LatestJournalWins => Checker::Kept,
         Bug::WaiterDoesNotPoll => Checker::C12,
     }
 }

@@ -20,6 +20,7 @@ use super::checkers::{
     StaleChecker,
 };
 use super::client::{Client, Habits};
+use super::folders::Folders;
 use super::guest::Guest;
 use super::history::{History, OpNumber};
 use super::host::{Arrival, DiskCall, Host, WALL_AT_START_MS, failure};
@@ -77,6 +78,8 @@ pub(super) enum Event {
     WorkersAct,
     /// The steady clients do.
     SteadyActs,
+    /// The client of a run that mounts folders does.
+    KeyWritten,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -144,6 +147,8 @@ pub struct World {
     pub(super) settle_until: Option<Micros>,
     pub(super) is_judged: bool,
     pub(super) rescue: Rescue,
+    /// If the script mounts folders.
+    pub(super) folders: Option<Box<Folders>>,
     /// Hosts whose disk was damaged since their last start.
     pub(super) rotten: Vec<NodeIndex>,
     pub(super) words: Vec<u32>,
@@ -182,6 +187,7 @@ impl World {
         let progress = Progress::of(&script);
         let mut world = World {
             rescue: Rescue::new(&script),
+            folders: Folders::of(&options, &script),
             network: Network::new(options.seed),
             hosts: hosts.collect(),
             clients: clients.collect(),
@@ -310,6 +316,9 @@ impl World {
     }
     /// Leaves only what the options judge by.
     pub(super) fn heed(&mut self) {
+        if self.folders.is_some() {
+            self.violations.retain(|violation| Folders::heeds(violation.checker));
+        }
         if let Some(checker) = self.options.judged_by {
             self.violations.retain(|violation| violation.checker == checker);
         }
@@ -339,6 +348,11 @@ impl World {
             }
             Action::Snapshot(node) => self.snapshot(node),
             Action::Restore(node) => self.restore(node),
+            Action::Mount(node, copy) => self.mount(node, copy),
+            Action::Bootstrap(node) => {
+                self.host(node).into_iter().for_each(|host| host.bootstraps = host.node.is_none());
+                self.start(node);
+            }
             Action::Operator => self.follow_problems(),
             Action::Rot(node) => {
                 self.crash(node, true);
@@ -481,6 +495,7 @@ impl World {
             Event::BankAsked => self.begin_banking(),
             Event::WorkersAct => self.let_workers_act(),
             Event::SteadyActs => self.let_steady_act(),
+            Event::KeyWritten => self.write_or_delete(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
             Event::ClientGivesUp { requester, op } => self.give_up(requester, op),
@@ -516,7 +531,8 @@ impl World {
                     self.handle(at, Input::Link { member, up });
                 }
             }
-            Arrival::Message { from, from_store, id, message, .. } => {
+            Arrival::Message { from, from_store, id, sent, message } => {
+                self.watch_message((from, from_store), at, sent, &message);
                 self.emit(at, Kind::Received, &received(id, from, at, &message));
                 // As the handshake does it: the sender is who it says only with the store that the topology names.
                 let name = &self.hosts[usize::from(from.0)].name;
@@ -553,14 +569,15 @@ impl World {
     }
     /// Performs what a node wants until it wants nothing more.
     pub(super) fn drive(&mut self, at: NodeIndex) {
-        let mut is_member = true;
+        let mut end = None;
         while let Some(output) =
             self.host(at).and_then(|host| host.node.as_mut()).and_then(|node| node.poll())
         {
             match output {
                 Output::Reply { id, reply } => {
                     self.progress.iter_mut().for_each(|progress| progress.on_reply(id, &reply, self.now));
-                    if let Some(reply) = self.on_bank_reply(id, reply)
+                    if let Some(reply) = self.on_kept_reply(id, reply)
+                        && let Some(reply) = self.on_bank_reply(id, reply)
                         && let Some(reply) = self.on_steady_reply(id, reply)
                         && let Some(reply) = self.on_worker_reply(id, reply)
                     {
@@ -595,13 +612,15 @@ impl World {
                 Output::Log { shard, write, .. } => self.call(at, DiskCall::Log(shard, write)),
                 Output::LogSync { shard, sync } => self.call(at, DiskCall::Sync(shard, sync)),
                 Output::Work { shard, id, work } => self.call(at, DiskCall::Work(shard, id, work)),
-                Output::Notice(Notice::Left | Notice::Refused(_)) => is_member = false,
+                Output::Notice(Notice::Left) => end = Some(String::new()),
+                Output::Notice(Notice::Refused(reason)) => end = Some(reason),
                 Output::Notice(_) => {}
             }
         }
         self.collect(at);
-        if !is_member {
-            self.end_of_membership(at);
+        self.judge_told(at);
+        if let Some(reason) = end {
+            self.end_of_membership(at, reason);
         }
         self.check_node(at);
         self.judge_removals(at);

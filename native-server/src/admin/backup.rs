@@ -111,7 +111,10 @@ async fn at_shard<T: Send + 'static>(
     let (view, found) =
         receiver.await.map_err(|_| STOPPING)?.ok_or("the node has not joined its cluster yet")?;
     match view.folder {
-        Folder::Unchecked | Folder::PutBack => Err("its data folder is an old copy".into()),
+        Folder::SecondCluster => Err("it is in a second cluster".into()),
+        Folder::Unchecked | Folder::PutBack | Folder::Replaced => {
+            Err("its data folder is an old copy".into())
+        }
         Folder::Current if !view.extension.merging.is_empty() => {
             Err("partitions are being merged from all members".into())
         }

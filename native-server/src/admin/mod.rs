@@ -50,6 +50,7 @@ pub use early::answer_early;
 pub use elements::{Found, Page, Part, found_in, page_op};
 pub use events::Hub;
 pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, SIBLING_MAX, read_entries, write_entry};
+pub use loss::{DroppedAt, LossPlan};
 pub use page::{PageFiles, set_page};
 pub use problems::Reported;
 pub use words::Elements;
@@ -197,6 +198,7 @@ fn router(admin: Admin) -> Router {
         .route("/compaction", get(compaction::state).post(compaction::begin))
         .route("/subscribers", get(subscribers::subscribers))
         .route("/loss", get(loss::plan).post(loss::accept))
+        .route("/loss/journals", get(loss::journals))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))
         .route("/members/{name}/picture", get(relay::picture))
         .route("/members/{name}/events", get(relay::events))
@@ -259,7 +261,10 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
         Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
         // A refill or a merge may need the older members, and a rolling update replaces those only while this node is ready.
         _ if !answers.older.is_empty() => return None,
-        Folder::PutBack => return Some("its data folder is an old copy: see `kvorum status`"),
+        Folder::SecondCluster => return Some("it is in a second cluster: see `kvorum status`"),
+        Folder::PutBack | Folder::Replaced => {
+            return Some("its data folder is an old copy: see `kvorum status`");
+        }
         // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
         Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
             return Some("merging the partitions from all members");

@@ -4,6 +4,7 @@ use super::client::Client;
 use super::complain;
 use super::follow::LOOK_EVERY;
 use super::node::{AskOptions, ask_operator};
+use crate::admin::{DroppedAt, LossPlan};
 use kvorum_core::control::Loss;
 use std::time::{Duration, Instant};
 
@@ -17,21 +18,25 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     if answer.status == 404 {
         return Err("the node runs an older version of kvorum that does not support this command".into());
     }
-    let mut loss: Loss = answer.read()?;
+    let plan: LossPlan = answer.read()?;
+    let mut loss = plan.loss.clone();
     if !loss.is_open && loss.merging == 0 {
         return Ok("there is no loss to accept".into());
     }
     if ask.plan {
-        return Ok(describe(&loss));
+        return Ok(describe(&plan));
     }
     if loss.is_open {
-        ask_operator(ask, &describe(&loss))?;
+        ask_operator(ask, &describe(&plan))?;
     }
     let (began, mut told) = (Instant::now(), String::new());
     // A loss that comes later is not what the operator has seen.
     let mut is_decided = !loss.is_open;
     while !is_decided || loss.merging > 0 {
         loss = if is_decided { client.get("/loss") } else { client.post("/loss", b"") }?.read()?;
+        if is_decided && loss.is_open {
+            return Err("the loss is accepted, but the merge has found a further one: run this command again to see it".into());
+        }
         is_decided |= !loss.is_open;
         let waiting = waiting(&loss, is_decided);
         if began.elapsed() > SAY_WAITING_AFTER && !loss.down.is_empty() && waiting != told {
@@ -43,15 +48,20 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     Ok("the loss is accepted: the partitions serve their remaining data".into())
 }
 
-fn describe(loss: &Loss) -> String {
+fn describe(LossPlan { loss, dropped, not_compared }: &LossPlan) -> String {
     let Loss { at_risk, partitions, merging, .. } = loss;
     if !loss.is_open {
         return format!(
             "the loss is accepted already, and {merging} of {partitions} partitions are being merged"
         );
     }
+    let cause = match loss.forked {
+        0 => "most of their owners have lost data",
+        forked if forked == *at_risk => "their owners hold different histories of their strong keys",
+        _ => "most of their owners have lost data, or hold different histories",
+    };
     let mut text = format!(
-        "{at_risk} of {partitions} partitions may lack acknowledged writes, because most of their owners have lost data. \
+        "{at_risk} of {partitions} partitions may lack acknowledged writes, because {cause}. \
          Their keys may be missing or have older values: a counter may return a number twice, and a lock may be taken \
          twice"
     );
@@ -60,6 +70,23 @@ fn describe(loss: &Loss) -> String {
         text += &format!(
             ". The old data of {names} is merged as it is, so keys that were deleted since may return"
         );
+    }
+    for DroppedAt { member, partitions, steps } in dropped {
+        text += &format!(
+            ".\nDropped from {member}: {steps} steps in {} journals of strong keys, which contradict the history that is kept. \
+             A step has one or more writes or expiries",
+            partitions.len()
+        );
+    }
+    match (dropped.is_empty(), not_compared.is_empty()) {
+        (true, true) => text += ". No strong write that a member still holds is dropped",
+        (false, true) => text += ".\nCopy those data folders first if you may need these writes",
+        (_, false) => {
+            text += &format!(
+                ". The journals of {} could not be compared, so more may be dropped",
+                not_compared.join(", ")
+            )
+        }
     }
     if !loss.down.is_empty() {
         text += &format!(". {} may have more of the data: start them first if you can", loss.down.join(", "));

@@ -63,6 +63,11 @@ impl Gate {
         me: &Greeting,
         view: &ClusterView,
     ) -> Step {
+        // A node counts once, and as the one that it has proved to be.
+        if matches!(message, ControlMessage::Introduction(it) if (&it.name, it.store) != (&hello.name, hello.store))
+        {
+            return Step::Drop;
+        }
         if !me.access.has_file() || !needs_proof(message, hello, view) {
             return Step::Pass;
         }
@@ -123,6 +128,9 @@ fn needs_proof(message: &ControlMessage, hello: &Hello, view: &ClusterView) -> b
         (ControlMessage::Join(request), _) => {
             topology.former.iter().all(|former| former.store != request.store)
         }
+        (ControlMessage::Introduction(_), _) => {
+            topology.former.iter().all(|former| former.store != hello.store)
+        }
         // The control plane goes by the header, and believes a topology whoever sends it.
         (ControlMessage::Said { header, word }, _) => {
             matches!(word, Word::Topology { .. }) || has_store(topology, header.store)
@@ -154,6 +162,13 @@ pub fn censor(
         | ControlMessage::Who { .. }
         | ControlMessage::Here { .. }
         | ControlMessage::Said { word: Word::Joining(_), .. } => Some(message),
+        // The number of a member's folder lets a node pass for that member.
+        ControlMessage::Introduction(mut introduction) => {
+            if let Some(expected) = introduction.expected.as_mut().filter(|it| it.store != hello.store) {
+                (expected.store, expected.mark) = (!hello.store, None);
+            }
+            Some(ControlMessage::Introduction(introduction))
+        }
         // A former member needs the topology to see that it has left, but not the users. It cannot adopt one that lacks its store.
         ControlMessage::Welcome { bytes } if was_member => {
             let (mut topology, extension) = Topology::decode_extended(&mut Reader::new(&bytes)).ok()?;
@@ -199,6 +214,7 @@ mod tests {
             listen,
             admin,
             peer,
+            put_back: None,
         })
     }
 

@@ -1,5 +1,6 @@
 //! The hello at the beginning of a connection between nodes: what this node says of itself, and how it judges what the
-//! other one says. Nodes without a common protocol version and nodes of different clusters get no connection.
+//! other one says. Nodes without a common protocol version get no connection. A node of another cluster is a stranger: the
+//! control plane decides what follows from it.
 
 use super::note::{Location, Note};
 use super::{AddressBook, Reach};
@@ -80,17 +81,7 @@ impl Greeting {
                 "node '{name}' speaks peer protocol {theirs}, this build speaks {own}: upgrade this node, one version at a time"
             ));
         }
-        let Some(view) = view else { return Ok(Sender::Stranger) };
-        // After `kvorum recover --keep`, the kept members differ in their lineage until they have talked.
-        let is_member = view.topology.members.iter().any(|member| member.store == hello.store);
-        if hello.lineage != 0 && hello.lineage != view.topology.lineage && !is_member {
-            return Err(format!(
-                "node '{}' belongs to another cluster ({:016x}, this one is {:016x}): check its --join address, or \
-                 give it an empty data dir",
-                hello.name, hello.lineage, view.topology.lineage
-            ));
-        }
-        Ok(sender(hello, view))
+        Ok(view.map_or(Sender::Stranger, |view| sender(hello, view)))
     }
 }
 
@@ -182,7 +173,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn members_are_known_strangers_may_ask_and_foreigners_are_refused() {
+    fn members_are_known_and_all_others_are_strangers() {
         let (me, view) = (greeting(), view(&["a", "b"]));
         let hello = |lineage, member: Option<u16>, name: &str, store| Hello {
             protocols: Protocols::ALL,
@@ -197,7 +188,7 @@ pub(super) mod tests {
         assert_eq!(judge(hello(7, Some(9), "z", 109)), Ok(Sender::Stranger));
         assert_eq!(judge(hello(0, None, "c", 102)), Ok(Sender::Stranger));
         assert_eq!(judge(hello(0, None, "b", 101)), Ok(Sender::Member(MemberId(1))));
-        assert!(judge(hello(8, Some(1), "b", 999)).is_err());
+        assert_eq!(judge(hello(8, Some(1), "b", 999)), Ok(Sender::Stranger));
         assert_eq!(
             judge(hello(8, Some(1), "b", 101)),
             Ok(Sender::Stranger),

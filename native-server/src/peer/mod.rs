@@ -2,8 +2,8 @@
 //! `kvorum_core::message`.
 //!
 //! Messages may be lost: a full queue drops them, and a sender that needs an answer asks again. A connection begins
-//! with a hello in both directions. Strangers may speak to the control plane only, and a member of another cluster is
-//! refused. `peer` knows no keys and decides nothing about members.
+//! with a hello in both directions. Strangers, such as members of another cluster, may speak to the control plane
+//! only. `peer` knows no keys and decides nothing about members.
 
 mod greeting;
 mod note;

@@ -8,6 +8,7 @@ use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Notice;
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::{Conflict, ConflictKind};
 use kvorum_core::version::{SIBLING_COUNT_MAX, SIBLING_COUNT_WARN};
 use std::io;
 use std::net::SocketAddr;
@@ -227,8 +228,22 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
              enough other members are up to refill it",
             name(*member)
         ),
+        Notice::Conflict(Conflict { name, peer, kind, .. }) => {
+            let (name, peer) = (name.escape_debug(), peer.escape_debug());
+            match kind {
+                ConflictKind::Stranger => tracing::warn!(
+                    "node '{name}' belongs to another cluster: check its address, {peer}, and that it has the right data folder"
+                ),
+                ConflictKind::Replacement => tracing::warn!(
+                    "another data folder has replaced that of this node, as member {name} says: this one comes back as an old copy"
+                ),
+                _ => tracing::error!(
+                    "node '{name}' at {peer} belongs to another cluster, and the two should be one: delete no data folder, and see `kvorum status`"
+                ),
+            }
+        }
         Notice::AtRisk(count) => tracing::error!(
-            "acknowledged writes may be lost in {count} partitions, for most of their owners have lost data: their strong \
+            "acknowledged writes may be lost in {count} partitions, for their owners have lost data or hold different histories: their strong \
              keys are refused until `kvorum node accept-loss`"
         ),
         Notice::LossAccepted => {

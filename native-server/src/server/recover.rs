@@ -111,7 +111,7 @@ fn describe(founding: &Founding, kept: &[&str], newest: Hlc) -> String {
         counts.map(|(owners, count)| format!("{owners} in {count} partitions")).collect();
     let mut text = format!(
         "{name} holds {held} of {partitions} partitions. {members} of a new lineage of its cluster; members no more: \
-         {others}.\n{newest}, and it knows epoch {}: use the survivor with the highest.\nOwners left: {}",
+         {others}.\n{newest}, and it knows epoch {}: use the survivor with the highest, unless the status has named one.\nOwners left: {}",
         epoch.0,
         counts.join(", ")
     );
@@ -125,8 +125,23 @@ fn describe(founding: &Founding, kept: &[&str], newest: Hlc) -> String {
             outdated.join(", ")
         );
     }
+    if founding.is_old_copy {
+        text += ".\nThis folder is an old copy: use another survivor if there is one";
+    }
+    if !founding.refilled.is_empty() {
+        text += &format!(
+            ".\nDropped: all data of {}, which is outdated and is refilled",
+            founding.refilled.join(", ")
+        );
+    }
+    if !founding.spare.is_empty() {
+        text += &format!(
+            ".\nIf one of {} is known to be an old copy, or turns out to be one, all its data is dropped, and it is refilled",
+            founding.spare.join(", ")
+        );
+    }
     if !kept.is_empty() {
-        text += ". The folders are merged as they are: an outdated one brings deleted keys back";
+        text += ". Before the merge drops anything else, the status asks for `kvorum node accept-loss`";
     }
     text
 }

@@ -8,6 +8,7 @@ export const MESSAGE_KINDS = Object.freeze({
   3: "Refused",
   4: "Who",
   5: "Here",
+  9: "Introduction",
   10: "Gossip",
   11: "Probe",
   12: "Ack",

@@ -15,6 +15,8 @@ use bytes::Bytes;
 const PUT_BACK: Refusal = Refusal::TryAgain(
     "the data folder of this node is an old copy: ask another node, and see `kvorum status`",
 );
+const SECOND_CLUSTER: Refusal =
+    Refusal::TryAgain("this node has formed a second cluster: ask another node, and see `kvorum status`");
 const MERGING: Refusal = Refusal::TryAgain(
     "the partition is being merged from all members that were kept, and each of them has to be up",
 );
@@ -160,8 +162,11 @@ impl Context {
         let owners = view.partition(partition).map_or(&[][..], |state| &state.owners);
         let is_put_back = |owner: &MemberId| view.extension.is_put_back(&view.topology, *owner);
         match view.extension.is_at_risk(partition) {
-            _ if view.folder == Folder::PutBack => Some(PUT_BACK),
-            true if is_strong || owners.iter().any(is_put_back) => Some(Refusal::LossNotAccepted),
+            _ if matches!(view.folder, Folder::PutBack | Folder::Replaced) => Some(PUT_BACK),
+            _ if view.folder == Folder::SecondCluster => Some(SECOND_CLUSTER),
+            true if is_strong || (owners.iter().any(is_put_back) && !view.extension.is_forked(partition)) => {
+                Some(Refusal::LossNotAccepted)
+            }
             _ => view.extension.is_merging(partition).then_some(MERGING),
         }
     }

@@ -1,7 +1,7 @@
-//! What `repair` publishes for the other parts: of which partitions this node's data is not to be trusted yet.
+//! What `repair` and `journal` publish for the other parts: of which partitions this node's data is not to be trusted yet.
 
 use super::Context;
-use crate::base::{PartitionId, VecSet};
+use crate::base::{Epoch, PartitionId, VecMap, VecSet};
 use crate::data::store::group_of;
 use crate::version::Hlc;
 
@@ -13,6 +13,8 @@ pub struct PartitionStatus {
     pub filling: VecSet<PartitionId>,
     /// A bit for each group of which an owner has said how far it is repaired.
     pub heard_groups: u16,
+    /// Partitions of which a journal has forked, each with its `since`. This node does not vote in them.
+    pub forked: VecMap<PartitionId, Epoch>,
     /// The topology says that this store's data is void. It takes no writes until the data is deleted.
     pub is_void: bool,
 }
@@ -22,6 +24,10 @@ impl PartitionStatus {
     #[inline]
     pub fn is_behind(&self, partition: PartitionId) -> bool {
         self.behind_groups & 1 << group_of(partition) != 0
+    }
+    #[inline]
+    pub fn is_forked(&self, partition: PartitionId) -> bool {
+        !self.forked.is_empty() && self.forked.contains_key(&partition)
     }
     #[inline]
     pub fn is_filling(&self, partition: PartitionId) -> bool {

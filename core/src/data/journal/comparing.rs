@@ -25,7 +25,10 @@ pub(super) struct Targets {
 fn positions(cx: &mut Context, peer: MemberId, group: u8) -> Positions {
     let is_shared = |id: JournalId| {
         let state = cx.partition(id.partition);
-        [cx.me(), peer].iter().all(|member| state.owners.contains(member) || state.next.contains(member))
+        !cx.view().extension.is_merging(id.partition)
+            && [cx.me(), peer]
+                .iter()
+                .all(|member| state.owners.contains(member) || state.next.contains(member))
     };
     let ids = cx
         .store

@@ -4,6 +4,7 @@
 //! A copy is built beside the old records, for those and the accepted steps may be the only other copy of a decided step
 //! (`store/copies.rs`).
 
+use super::forks::may_copy;
 use super::voting::has_void_data;
 use super::{AfterPage, Asker, Journals, PART, Running, say, send};
 use crate::base::{Epoch, MemberId, Micros};
@@ -11,9 +12,11 @@ use crate::data::context::Context;
 use crate::data::store::{JournalId, Paging};
 use crate::data::timers::transfer_time;
 use crate::lsm::{self, Purpose};
-use crate::message::{JournalPage as Page, JournalWord as Word, OpId, RefusedWhy, Step, StepId};
+use crate::message::{
+    JournalHistory as History, JournalPage as Page, JournalWord as Word, OpId, RefusedWhy, Step, StepId,
+};
 use crate::version::{Actor, Hlc};
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
@@ -102,6 +105,16 @@ impl Follower {
     }
 }
 
+/// Answers a fetch.
+pub(super) fn send_page(cx: &mut Context, asker: Asker, page: Result<Box<Page>, RefusedWhy>) {
+    let word = match page {
+        Ok(page) if matches!(*page, Page::Steps(_)) => Word::Page(page, History::default()),
+        Ok(page) => Word::Page(page, cx.store.journal(asker.id).history()),
+        Err(why) => Word::Refused(why),
+    };
+    say(cx, asker, word);
+}
+
 impl Journals {
     /// Applies what it can, and fetches the rest.
     pub(super) fn catch_up(&mut self, cx: &mut Context, id: JournalId) {
@@ -166,7 +179,7 @@ impl Journals {
                     if cursor.is_some() { (1, Paging::Uncached) } else { (0, Paging::Plain) };
                 self.read_page(cx, lane, (range, paging), AfterPage::Fetch(asker, read));
             }
-            Err(page) => say(cx, asker, page.map_or(Word::Refused(RefusedWhy::NotOwner), Word::Page)),
+            Err(page) => send_page(cx, asker, page.ok_or(RefusedWhy::NotOwner)),
         }
     }
     fn end_fetch(&mut self, id: JournalId) -> &mut Follower {
@@ -195,7 +208,7 @@ impl Journals {
             false => self.give_up_fetch(cx, id, false),
         }
     }
-    pub(super) fn on_fetched(&mut self, cx: &mut Context, asker: Asker, page: Page) {
+    pub(super) fn on_fetched(&mut self, cx: &mut Context, asker: Asker, page: Page, history: History) {
         let id = asker.id;
         if !matches!(self.ops.get(asker.op), Some(Running::Fetch(..))) {
             return;
@@ -204,7 +217,11 @@ impl Journals {
         if has_void_data(cx) {
             return;
         }
-        match self.take_page(cx, id, page).and_then(|()| self.use_copy(cx, id)) {
+        if !may_copy(cx, id, asker.from, &history) {
+            self.give_up_fetch(cx, id, false);
+            return self.fetch_next(cx);
+        }
+        match self.take_page(cx, id, page, history).and_then(|()| self.use_copy(cx, id)) {
             Ok(()) => {}
             Err(lsm::Error::Overloaded) => return, // It is fetched again with the next tick.
             Err(error) => {
@@ -218,7 +235,13 @@ impl Journals {
         self.catch_up(cx, id);
         self.fetch_next(cx);
     }
-    fn take_page(&mut self, cx: &mut Context, id: JournalId, page: Page) -> Result<(), lsm::Error> {
+    fn take_page(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        page: Page,
+        history: History,
+    ) -> Result<(), lsm::Error> {
         let is_low = cx.store.lacks_space_for(0);
         let purpose = |adds: bool| {
             if !adds {
@@ -247,7 +270,7 @@ impl Journals {
                     return Ok(());
                 }
                 cx.counters.transferred_cells += records.len() as u64;
-                cx.store.copy_records(id, page, purpose(true))
+                cx.store.copy_records(id, page, history, purpose(true))
             }
             Page::Steps(steps) => steps.iter().try_for_each(|step| {
                 let (state, is_applying) =
@@ -309,6 +332,11 @@ impl Journals {
             let answers = core::mem::take(&mut follower.answers);
             *follower = Follower { since, led_by, answers, ..Follower::default() };
         }
+    }
+    /// This node has given up its branch of a journal.
+    pub(super) fn reset_follower(&mut self, id: JournalId) {
+        let follower = self.end_fetch(id);
+        *follower = Follower { since: follower.since, ..Follower::default() };
     }
     /// Regular work.
     pub(super) fn tend_followers(&mut self, cx: &mut Context) {

@@ -5,13 +5,15 @@
 //! Steps that are decided later need a majority of the new owners anyway. So no vote is needed, and it works also where too few owners
 //! are left for one.
 
+use super::forks::{Choice, choose};
 use super::voting::{has_void_data, votes_of};
 use super::{Asker, Journals, say, send};
 use crate::base::{BTreeMap, Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::data::context::Context;
 use crate::data::store::{JournalId, Until};
 use crate::lsm::Purpose;
-use crate::message::{JournalWord as Word, OpId, RefusedWhy, StepId, Votes};
+use crate::message::{JournalHistory as History, JournalWord as Word, OpId, RefusedWhy, StepId, Votes};
+use alloc::vec::Vec;
 
 /// After this an unanswered question is asked again.
 const AGAIN_AFTER: Micros = Micros::from_millis(300);
@@ -44,6 +46,10 @@ struct Heir {
     top: Option<u64>,
     /// The last step that it had applied when it last answered.
     applied: StepId,
+    /// Its history, once it has answered.
+    history: Option<History>,
+    /// Its branch is kept. A merge takes nothing from it before that is known.
+    is_chosen: bool,
     /// When repair last asked for it.
     wanted_at: Micros,
 }
@@ -76,7 +82,19 @@ impl Journals {
                     *heir = Heir { since, ..Heir::default() };
                 }
                 heir.wanted_at = now;
-                if heir.top.is_some_and(|top| heir.after >= top)
+            }
+            let dropped = self.dropped_sources(cx, id, sources);
+            for &source in sources {
+                let heir = self.heirs.0.entry((id, source)).or_default();
+                if dropped.as_ref().is_some_and(|dropped| dropped.contains(&source)) {
+                    continue;
+                }
+                if dropped.is_some() && !heir.is_chosen && heir.top.is_none() {
+                    heir.asked = Default::default();
+                }
+                heir.is_chosen = dropped.is_some();
+                if heir.is_chosen
+                    && heir.top.is_some_and(|top| heir.after >= top)
                     && heir.applied <= cx.store.journal(id).applied()
                 {
                     continue;
@@ -95,6 +113,28 @@ impl Journals {
         }
         inherited
     }
+    /// The sources whose branch of a journal is dropped; `None` until that is settled.
+    fn dropped_sources(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        sources: &[MemberId],
+    ) -> Option<Vec<MemberId>> {
+        let history =
+            |source: &MemberId| Some((*source, self.heirs.0.get(&(id, *source))?.history.as_ref()?));
+        match choose(cx, id, &sources.iter().map(history).collect::<Option<Vec<_>>>()?) {
+            Choice::AllBut(dropped) => return Some(dropped),
+            Choice::Again => {
+                self.reset_follower(id);
+                for source in sources {
+                    let heir = self.heirs.0.entry((id, *source)).or_default();
+                    *heir = Heir { since: heir.since, wanted_at: heir.wanted_at, ..Heir::default() };
+                }
+            }
+            Choice::Wait => {}
+        }
+        None
+    }
     /// At the source. Before it has adopted the change it may still accept steps that the heir will not be sent.
     pub(super) fn on_inherit(&mut self, cx: &mut Context, asker: Asker, since: Epoch, after: u64) {
         let state = cx.partition(asker.id.partition);
@@ -106,16 +146,25 @@ impl Journals {
             return say(cx, asker, Word::Refused(RefusedWhy::NotOwner));
         }
         let votes = votes_of(cx, asker.id, after);
-        self.say_when_durable(cx, asker, Until::Synced, Word::Inheritance(votes));
+        let history = cx.store.journal(asker.id).history();
+        self.say_when_durable(cx, asker, Until::Synced, Word::Inheritance(votes, history));
     }
-    pub(super) fn on_inheritance(&mut self, cx: &mut Context, asker: Asker, votes: Votes) {
+    pub(super) fn on_inheritance(&mut self, cx: &mut Context, asker: Asker, votes: Votes, history: History) {
         let (id, Votes { promised, head, next, .. }) = (asker.id, votes);
-        let Some(heir) = self.heirs.0.get_mut(&(id, asker.from)).filter(|heir| heir.asked.0 == asker.op)
+        let Some(heir) = self
+            .heirs
+            .0
+            .get_mut(&(id, asker.from))
+            .filter(|heir| heir.asked.0 == asker.op && heir.since == cx.partition(id.partition).since)
         else {
             return;
         };
         heir.asked.2 = 0;
         if !cx.owns(id.partition) || has_void_data(cx) || cx.store.promise(id, promised).is_err() {
+            return;
+        }
+        heir.history = Some(history);
+        if cx.view().extension.is_merging(id.partition) && !heir.is_chosen {
             return;
         }
         if heir.top.is_none_or(|top| heir.after < top) {
@@ -133,7 +182,7 @@ impl Journals {
                 ask(cx, id, asker.from, heir);
             }
         }
-        self.on_decided(cx, asker, head.applied, 0);
+        self.follow(cx, asker, head.applied, 0);
     }
 }
 

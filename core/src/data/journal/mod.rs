@@ -17,6 +17,7 @@
 //!  following   an owner that is behind fetches steps, or copies the records
 //!  comparing   owners tell each other how far they are, and drop the steps that all have
 //!  inheriting  a new or refilled owner takes over the votes of the others
+//!  forks       two members have applied different steps: which of them gives way, and when
 //!  importing   the first steps of a journal take in the registers of format 1
 //!  expiring    the time of a step, and the sweep of expired keys
 //!  waiting     blocked clients, and who tells them that a key has elements
@@ -41,6 +42,7 @@ mod comparing;
 mod deciding;
 mod expiring;
 mod following;
+mod forks;
 mod forwarding;
 mod importing;
 mod inheriting;
@@ -287,7 +289,7 @@ impl Journals {
             Word::Fetch { from, cursor, bytes_max } => {
                 return self.on_fetch(cx, asker, from, cursor, bytes_max);
             }
-            Word::Page(page) => return self.on_fetched(cx, asker, *page),
+            Word::Page(page, history) => return self.on_fetched(cx, asker, *page, history),
             Word::Watch { hash, kind } => {
                 return self.waiters.on_watch(cx, asker, hash, kind);
             }
@@ -295,7 +297,7 @@ impl Journals {
                 return self.waiters.on_wake(cx, (asker.id, hash, kind), count);
             }
             Word::Inherit { after } => return self.on_inherit(cx, asker, since, after),
-            Word::Inheritance(votes) => return self.on_inheritance(cx, asker, *votes),
+            Word::Inheritance(votes, history) => return self.on_inheritance(cx, asker, *votes, history),
             _ => {}
         }
         match (word, voting::judge(cx, asker.id, since)) {
@@ -386,6 +388,7 @@ impl Journals {
     }
     /// Regular work.
     pub fn tick(&mut self, cx: &mut Context) {
+        forks::report(cx);
         self.tend_followers(cx);
         self.begin_sweeps(cx);
         self.begin_imports(cx);
@@ -486,11 +489,7 @@ impl Part for Journals {
         match (self.pages[usize::from(token.part != PART)].take(token), page) {
             (AfterPage::Fetch(asker, read), page) => {
                 let page = page.ok().and_then(|page| cx.store.end_page(read, page));
-                say(
-                    cx,
-                    asker,
-                    page.map_or(Word::Refused(RefusedWhy::Storage), |page| Word::Page(page.into())),
-                );
+                following::send_page(cx, asker, page.map(Into::into).ok_or(RefusedWhy::Storage));
             }
             (AfterPage::List(asker, from, generation), page) => {
                 self.list_keys(cx, asker, (from, generation), page)
@@ -582,6 +581,9 @@ fn is_alone(cx: &Context, partition: PartitionId) -> bool {
 
 /// Whether a majority of a partition's owners can be reached.
 fn within_reach(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
+    if cx.status.is_forked(partition) && !cx.view().extension.is_at_risk(partition) {
+        return Err(Refusal::LossNotAccepted);
+    }
     let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));
     if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
 }

@@ -24,7 +24,9 @@ pub(super) fn judge(cx: &Context, id: JournalId, since: Epoch) -> Result<(), Ref
     if !cx.owns(id.partition) {
         return Err(RefusedWhy::NotOwner);
     }
-    if has_void_data(cx) { Err(RefusedWhy::Refilling) } else { Ok(()) }
+    // Once the partition is at risk, no step is proposed, and keys can be listed.
+    let is_forked = cx.status.is_forked(id.partition) && !cx.view().extension.is_at_risk(id.partition);
+    if is_forked || has_void_data(cx) { Err(RefusedWhy::Refilling) } else { Ok(()) }
 }
 
 /// Whether this node's data is about to be deleted.
@@ -122,6 +124,12 @@ impl Journals {
     }
     /// The asker has applied a step, so that is decided. All owners have applied those up to `floor`.
     pub(super) fn on_decided(&mut self, cx: &mut Context, asker: Asker, decided: StepId, floor: u64) {
+        // A merge first picks the branch to follow.
+        if !cx.view().extension.is_merging(asker.id.partition) {
+            self.follow(cx, asker, decided, floor);
+        }
+    }
+    pub(super) fn follow(&mut self, cx: &mut Context, asker: Asker, decided: StepId, floor: u64) {
         if decided > cx.store.journal(asker.id).applied() && cx.owns(asker.id.partition) && !has_void_data(cx)
         {
             self.live.get_mut(asker.id).follower.learn(decided, asker.from, floor);

@@ -161,10 +161,15 @@ impl Transfer {
             cx.tell_control(ToControl::Report(report));
         }
         let (view, mut hinted) = (cx.view().clone(), None);
+        // A partition may have moved from old copies while this node was down. Those find out when they hear of it.
+        let may_be_old = |id: &MemberId| view.topology.member(*id).is_some_and(|member| !member.refilling);
+        let is_checked = !view.unchecked.iter().any(may_be_old)
+            || view.topology.member(view.me).is_some_and(|me| me.leaving);
         for partition in cx.partitions() {
             let state = &view.topology.partitions[usize::from(partition.0)];
             // It cannot hand over a partition of which it keeps writes for others.
             if state.releasing.contains(&view.me)
+                && is_checked
                 && (cx.has_bug(Bug::HintsLeftBehind)
                     || !hinted.get_or_insert_with(|| cx.store.hints().partitions()).contains(&partition))
             {

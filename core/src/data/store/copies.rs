@@ -8,8 +8,9 @@ use super::deletions::Deletions;
 use super::journal::{Side, State, stored_step, verify};
 use super::key::{JournalId, RECORD_PREFIX_BYTES, marker_key, records_range, step_key};
 use super::{PageRange, Store};
+use crate::base::MemberId;
 use crate::lsm::{self, BlockCache, Purpose, ScanPage};
-use crate::message::{JournalPage as Page, Step, StepId, Summary};
+use crate::message::{Ballot, JournalHistory as History, JournalPage as Page, Step, StepId, Summary};
 use crate::storage::Storage;
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -103,7 +104,13 @@ impl Store {
     }
 
     /// Adds a [`Page::Records`] to the copy under way, or begins one with it.
-    pub fn copy_records(&mut self, id: JournalId, page: Page, purpose: Purpose) -> Result<(), lsm::Error> {
+    pub fn copy_records(
+        &mut self,
+        id: JournalId,
+        page: Page,
+        history: History,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
         let Page::Records { first, summary, last, records, next } = page else { return Ok(()) };
         let mut state = self.journal(id).state.clone();
         if state.side.is_none() {
@@ -120,17 +127,35 @@ impl Store {
             &[],
             &mut records.iter().map(|(key, record)| (&key[..], Some(&record[..]))),
         );
-        self.write_state(id, state, purpose)
+        self.write_state(id, state, purpose)?;
+        self.journals.all.get_mut(id).copied = history;
+        Ok(())
     }
     /// Applies the next step to the copy under way.
     pub fn copy_step(&mut self, id: JournalId, step: &Step, purpose: Purpose) -> Result<(), lsm::Error> {
         let mut state = self.journal(id).state.clone();
         let Some(side) = &mut state.side else { return Ok(()) };
         (side.applied, side.summary) = (step.id, step.summary.clone());
+        let copied = &mut self.journals.all.get_mut(id).copied;
+        *copied = core::mem::take(copied).through(step.before());
         if !self.sabotage.is(crate::base::Bug::CopyWithoutSteps) {
             self.push_changes(id, (state.last_copy, None), &step.removed, &mut step.changes());
         }
         self.write_state(id, state, purpose)
+    }
+    /// Forgets all steps of a journal, so that any other one is ahead of it. Its records stay until a copy of that is complete.
+    pub fn give_up_branch(&mut self, id: JournalId, me: MemberId) -> Result<(), lsm::Error> {
+        if self.journal(id).applying.is_some() {
+            return Err(lsm::Error::Overloaded); // Records and totals do not fit each other before the last slice.
+        }
+        self.end_copy(id, false)?;
+        self.drop_accepted(id, &|_| true)?;
+        let state = self.journal(id).state.clone();
+        self.push_steps_deleted(id, state.applied.index + 1 - state.kept_count, state.applied.index + 1);
+        let applied =
+            StepId { name: Ballot { round: 0, member: me.0, nonce: state.applied.name.round }, index: 1 };
+        let state = State { applied, kept_count: 0, kept_bytes: 0, ..state };
+        self.write_state_after(id, state, Some(History::default()), Purpose::Removal)
     }
     /// Ends the copy under way. If it `is_used`, it takes the place of the records and of all steps that it covers.
     pub fn end_copy(&mut self, id: JournalId, is_used: bool) -> Result<(), lsm::Error> {
@@ -153,9 +178,10 @@ impl Store {
         self.batch.delete(&marker_key(id));
         let (Side { applied, summary, .. }, copy) = (*side, state.last_copy);
         let promised = state.promised.max(applied.name);
-        self.write_state(
+        self.write_state_after(
             id,
             State { promised, applied, summary, copy, last_copy: copy, ..State::default() },
+            Some(self.journal(id).copied.clone()),
             Purpose::Removal,
         )?;
         self.hidden_bytes += freed_bytes;

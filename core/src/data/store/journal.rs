@@ -4,6 +4,7 @@
 //!  state:  ├ promised ┼ last applied step ┼ summary ┼ copy u8 ┼ last copy u8 ┼ kept steps ┼ their bytes ┼ [copy under way] ┤
 //!  copy under way:  ├ step ┼ summary ┼ step that it needs ┼ [cursor…] ┤
 //!  step:   ├ ballot under which it was accepted ┼ the step… ┤
+//!  history:  ├ count ┼ last step of a ballot… ┤      written only when the ballot changes
 //!  marker:  no bytes; see `slices.rs`
 //! ```
 //!
@@ -11,7 +12,8 @@
 
 use super::deletions::Deletions;
 use super::key::{
-    JournalId, RECORD_PREFIX_BYTES, journal_of, marker_key, records_range, state_key, states_range, step_key,
+    JournalId, RECORD_PREFIX_BYTES, histories_range, journal_of, marker_key, records_range, state_key,
+    states_range, step_key,
 };
 use super::slices::Applying;
 use super::unreadable;
@@ -20,7 +22,7 @@ use crate::base::{
     hash128,
 };
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
-use crate::message::{Ballot, Step, StepId, Summary};
+use crate::message::{Ballot, JournalHistory as History, Step, StepId, Summary};
 use crate::storage::Storage;
 use crate::value::{Held, Totals, element_in, end_record, key_in};
 use alloc::{boxed::Box, vec::Vec};
@@ -69,6 +71,10 @@ pub struct Journal {
     /// The step after the last applied one, while its slices are applied. It is among the accepted ones.
     pub applying: Option<Applying>,
     pub(super) deletions: Deletions,
+    /// Its history before the ballot of the last applied step, as far as that is known.
+    pub(super) earlier: History,
+    /// The history of the copy under way. A start forgets it, and the next page brings it again.
+    pub(super) copied: History,
     /// Its last write.
     pub(super) ticket: Ticket,
     /// Its last write that only the log makes safe, for no other owner has accepted it.
@@ -87,6 +93,10 @@ impl Journal {
     #[inline]
     pub fn applied(&self) -> StepId {
         self.state.applied
+    }
+    /// Which steps it has applied.
+    pub fn history(&self) -> History {
+        self.earlier.clone().through(self.applied())
     }
     /// The last step of which its records may show anything.
     pub fn newest(&self) -> StepId {
@@ -249,6 +259,12 @@ pub(super) fn read_journals(
         journal.state = State::decode(&mut r)?;
         (journal.stored, journal.deletions) =
             (journal.applied(), Deletions::after(journal.applied().position()));
+        Ok(())
+    })?;
+    walk((db, storage, cache), histories_range(), &mut |engine_key, value| {
+        let mut r = Reader::new(value);
+        let id = journal_of(engine_key).ok_or(r.error("the key of a journal"))?;
+        journals.get_mut(id).earlier = History::decode(&mut r)?;
         Ok(())
     })?;
     for id in journals.ids(&|_, _| true) {

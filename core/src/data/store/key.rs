@@ -6,6 +6,7 @@
 //!  hints:  0x03 ‖ target u16 ‖ (a cell's key from `partition` on)
 //!  state:  0x04 ‖ 0 ‖ partition u16 ‖ keyspace u8                          of a journal: see `journal.rs`
 //!  steps:  0x04 ‖ 1 ‖ partition u16 ‖ keyspace u8 ‖ index u64
+//!  history: 0x04 ‖ 2 ‖ partition u16 ‖ keyspace u8
 //!  system: 0x05 ‖ what u8
 //!  trees:  0x07 ‖ partition u16 ‖ keyspace u8                              with 0xfe, the engine's annotations: a checkpoint
 //! ```
@@ -64,6 +65,11 @@ pub fn state_key(id: JournalId) -> [u8; 5] {
     [JOURNALS, 0, high, low, id.keyspace.0]
 }
 
+pub fn history_key(id: JournalId) -> [u8; 5] {
+    let [high, low] = id.partition.0.to_be_bytes();
+    [JOURNALS, 2, high, low, id.keyspace.0]
+}
+
 pub fn step_key(id: JournalId, index: u64) -> [u8; 13] {
     let ([high, low], mut key) = (id.partition.0.to_be_bytes(), [0; 13]);
     key[..5].copy_from_slice(&[JOURNALS, 1, high, low, id.keyspace.0]);
@@ -81,7 +87,12 @@ pub fn states_range() -> KeyRange {
     (Bytes::from_static(&[JOURNALS, 0]), Bytes::from_static(&[JOURNALS, 1]))
 }
 
-/// The journal that a record, a state or a step belongs to; `None` for any other engine key.
+/// The histories of all journals.
+pub fn histories_range() -> KeyRange {
+    (Bytes::from_static(&[JOURNALS, 2]), Bytes::from_static(&[JOURNALS, 3]))
+}
+
+/// The journal that a record, a state, a history or a step belongs to; `None` for any other engine key.
 pub fn journal_of(engine_key: &[u8]) -> Option<JournalId> {
     let ([RECORDS, high, low, keyspace, ..] | [JOURNALS, _, high, low, keyspace, ..]) = *engine_key else {
         return None;

@@ -2,11 +2,11 @@
 //! or absent. Which steps are decided, the part `journal` knows.
 
 use super::journal::{ByJournal, Journal, State};
-use super::key::{JournalId, marker_key, push_record_key, records_range, state_key, step_key};
+use super::key::{JournalId, history_key, marker_key, push_record_key, records_range, state_key, step_key};
 use super::{Store, Until};
 use crate::base::{Bug, Micros, Order, PartitionId, Writer};
 use crate::lsm::{self, Purpose};
-use crate::message::{Ballot, Head, Step, StepId};
+use crate::message::{Ballot, Head, JournalHistory as History, Step, StepId};
 use crate::value::{Gaps, Span, WriteSet, element_in, key_in};
 use alloc::vec::Vec;
 
@@ -137,6 +137,21 @@ impl Store {
         self.journals.accepted_bytes -= replaced.map_or(0, |(_, step)| step.bytes().len() as u64);
         if self.sabotage.is(Bug::OnlyLastStepKept) {
             journal.accepted.retain(|held, _| *held == index);
+        }
+        Ok(())
+    }
+    /// Deletes accepted steps that belong to another branch.
+    pub fn drop_accepted(
+        &mut self,
+        id: JournalId,
+        is_dropped: &dyn Fn(&Step) -> bool,
+    ) -> Result<(), lsm::Error> {
+        let steps = self.journal(id).accepted.values().filter(|(_, step)| is_dropped(step));
+        for (index, bytes) in steps.map(|(_, step)| (step.id.index, step.bytes().len())).collect::<Vec<_>>() {
+            self.batch.delete(&step_key(id, index));
+            self.write(|| Purpose::Removal)?;
+            self.journals.all.get_mut(id).accepted.remove(&index);
+            self.journals.accepted_bytes -= bytes as u64;
         }
         Ok(())
     }
@@ -282,6 +297,7 @@ impl Store {
             self.batch.delete_range(&records_range(id, 0).0, &records_range(id, u8::MAX).1);
             self.batch.delete_range(&step_key(id, 0), &step_key(id, u64::MAX));
             self.batch.delete(&state_key(id));
+            self.batch.delete(&history_key(id));
         }
     }
     /// Of one partition, or of all.
@@ -364,7 +380,24 @@ impl Store {
         state: State,
         purpose: Purpose,
     ) -> Result<(), lsm::Error> {
+        let journal = self.journal(id);
+        let earlier = (state.applied.name != journal.applied().name).then(|| journal.history());
+        self.write_state_after(id, state, earlier, purpose)
+    }
+    /// The same with a new history, if one is given.
+    pub(super) fn write_state_after(
+        &mut self,
+        id: JournalId,
+        state: State,
+        earlier: Option<History>,
+        purpose: Purpose,
+    ) -> Result<(), lsm::Error> {
         let bytes = &mut self.journals.scratch;
+        if let Some(earlier) = &earlier {
+            earlier.encode(&mut Writer(bytes));
+            self.batch.put(&history_key(id), bytes, false);
+            bytes.clear();
+        }
         state.encode(&mut Writer(bytes));
         self.batch.put(&state_key(id), bytes, false);
         bytes.clear();
@@ -373,6 +406,9 @@ impl Store {
         let journal = self.journals.all.get_mut(id);
         (journal.stored, journal.state, journal.ticket, journal.generation) =
             (state.applied, state, ticket, generation);
+        if let Some(earlier) = earlier {
+            journal.earlier = earlier;
+        }
         Ok(())
     }
 }

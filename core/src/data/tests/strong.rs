@@ -4,6 +4,7 @@ use super::world::{PATIENCE, World};
 use crate::base::{KeyspaceId, Micros, Reader, Writer};
 use crate::data::{JournalId, Op, Refusal, Reply};
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word};
+use crate::ring::Durability;
 use crate::value::{Call, Command, Response, Transaction};
 use alloc::format;
 use alloc::vec::Vec;
@@ -340,10 +341,10 @@ fn expired_keys_are_swept_and_steps_are_kept_only_for_an_owner_that_lags() {
     assert_eq!(world.context(owners[2]).counters.journal_copies, 0);
 }
 
-/// With a weaker durability, a power cut can take a decided step from a majority.
-#[test]
-fn an_owner_whose_history_has_lost_is_copied_anew() {
+/// Two owners forget a decided step and go on. Then the third returns.
+fn forked(durability: Durability) -> (World, JournalId, Vec<u16>) {
     let mut world = World::strong(3, 3);
+    world.set_durability(durability);
     let (partition, owners) = world.place("{t}");
     let id = JournalId { partition, keyspace: KeyspaceId(0) };
     world.put(owners[0], 0, "{t}both");
@@ -356,6 +357,21 @@ fn an_owner_whose_history_has_lost_is_copied_anew() {
     world.put(owners[0], 0, "{t}newer");
     world.set_up(owners[2], true);
     world.run(3_000);
+    (world, id, owners)
+}
+
+#[test]
+fn an_owner_keeps_a_synced_journal_that_the_others_do_not_continue() {
+    let (mut world, id, owners) = forked(Durability::Always);
+    assert_eq!(world.context(owners[2]).counters.journal_copies, 0);
+    assert!(world.context(owners[2]).status.is_forked(id.partition));
+    assert!(matches!(world.put(owners[2], 0, "{t}later"), Reply::Refused(Refusal::LossNotAccepted)));
+}
+
+/// With a weaker durability, a power cut can take a decided step from a majority.
+#[test]
+fn an_owner_whose_history_has_lost_is_copied_anew() {
+    let (mut world, id, owners) = forked(Durability::Interval);
     assert_eq!(world.context(owners[2]).counters.journal_copies, 1);
     assert_eq!(
         world.context(owners[2]).store.journal(id).applied(),

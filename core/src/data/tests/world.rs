@@ -78,6 +78,10 @@ impl World {
         self.publish();
         self
     }
+    pub fn set_durability(&mut self, durability: crate::ring::Durability) {
+        Arc::make_mut(&mut self.view.topology).keyspaces[0].durability = durability;
+        self.publish();
+    }
     /// The same with one keyspace; what is dead for that long is collected.
     pub fn collecting(members: u16, n: u8, after: Micros) -> World {
         World::made(members, n, 1, &|config| Config { collect_after: Some(after), ..config })

@@ -1,6 +1,6 @@
 //! The bytes of the messages about journals. On the wire: add, never change.
 
-use super::{Ask, Awaited, Decline, Head, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
+use super::{Ask, Awaited, Decline, Head, History, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
 use crate::message::data::{read_members, write_members};
@@ -107,7 +107,10 @@ impl Word {
                 numbers(w, 6, &[*after]);
                 ballot.encode(w);
             }
-            Word::Promise(votes) => return votes.encode_head(w, 7),
+            Word::Promise(votes) => {
+                w.u8(7);
+                return votes.encode_head(w);
+            }
             Word::Accept { ballot, step, is_recovered, floor } => {
                 numbers(w, 8, &[u64::from(*is_recovered), *floor]);
                 ballot.encode(w);
@@ -143,8 +146,9 @@ impl Word {
                 from.encode(w);
                 write_cursor(w, cursor);
             }
-            Word::Page(page) => {
+            Word::Page(page, history) => {
                 w.u8(16);
+                history.encode(w);
                 return page.encode_head(w);
             }
             Word::Compare(digest) => {
@@ -160,7 +164,11 @@ impl Word {
                 }
             }
             Word::Inherit { after } => numbers(w, 19, &[*after]),
-            Word::Inheritance(votes) => return votes.encode_head(w, 20),
+            Word::Inheritance(votes, history) => {
+                w.u8(20);
+                history.encode(w);
+                return votes.encode_head(w);
+            }
             Word::ListRegisters { from } => numbers(w, 21, &[u64::from(*from)]),
             Word::Keys { from, entries, next, looked_at } => {
                 numbers(
@@ -242,7 +250,10 @@ impl Word {
             13 => Word::Probe,
             14 => Word::Head(Head::decode(r)?),
             15 => Word::Fetch { bytes_max: r.varint()?, from: StepId::decode(r)?, cursor: read_cursor(r)? },
-            16 => Word::Page(Box::new(Page::decode(r)?)),
+            16 => {
+                let history = History::decode(r)?;
+                Word::Page(Box::new(Page::decode(r)?), history)
+            }
             17 => Word::Compare(r.u128()?),
             18 => {
                 let (wants_answer, mut steps) = (r.u8()? != 0, Vec::new());
@@ -252,7 +263,10 @@ impl Word {
                 Word::Positions { steps, wants_answer }
             }
             19 => Word::Inherit { after: r.varint()? },
-            20 => Word::Inheritance(Votes::decode(r)?),
+            20 => {
+                let history = History::decode(r)?;
+                Word::Inheritance(Votes::decode(r)?, history)
+            }
             21 => Word::ListRegisters { from: r.varint_u32()? },
             22 => {
                 let (from, next) = (r.varint_u32()?, r.varint()?.checked_sub(1).map(|next| next as u32));
@@ -284,8 +298,9 @@ impl Head {
 }
 
 impl Votes {
-    fn encode_head(&self, w: &mut Writer<'_>, tag: u8) -> Option<&Bytes> {
-        numbers(w, tag, &[self.after, u64::from(self.next.is_some())]);
+    fn encode_head(&self, w: &mut Writer<'_>) -> Option<&Bytes> {
+        w.varint(self.after);
+        w.u8(u8::from(self.next.is_some()));
         self.promised.encode(w);
         self.head.encode(w);
         let (ballot, step) = self.next.as_ref()?;

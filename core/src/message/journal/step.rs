@@ -19,8 +19,8 @@ use bytes::Bytes;
 use core::ops::Deref;
 use smallvec::SmallVec;
 
-/// Names a step. Of two steps of a journal the later one is the greater. Of two histories that a power cut or an accepted loss has
-/// left, the one with the greater last step wins.
+/// Names a step. Of two steps of a journal the later one is the greater. That says nothing about steps of two branches:
+/// see [`History`](super::History).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct StepId {
     /// The ballot under which it was made. It keeps that when it is proposed again.

@@ -5,6 +5,7 @@
 //!                                       seeds from A up to B (B excluded), judged by all checkers or by `Progress` alone
 //! soak seed S [BUG | KIND]              one seed, what happened in it, and how long it took
 //! soak story S KEY [KIND]               what befell one key in a seed, by all members
+//! soak timeline S [KIND]                what each node believed about its cluster in a seed
 //! soak sabotage [NAME…] [--within N]   each bug (all without names): the first seed of 0..N whose checker catches it
 //! soak recorded FILE [--more N]        each bug at its recorded seed, and N seeds without it
 //! soak record FILE [--within N]        a new seed of 0..N into FILE for each bug that its recorded seed does not show
@@ -19,6 +20,7 @@
 
 mod away;
 mod sabotage;
+mod timeline;
 
 use kvorum_core::base::Bug;
 use kvorum_core::sim::{
@@ -44,6 +46,9 @@ fn main() -> ExitCode {
             ["seed", seed, rest @ ..] => one(seed, rest.first().copied()),
             ["story", seed, key, rest @ ..] => {
                 story(seed, key, profiles(rest)[0])
+            }
+            ["timeline", seed, rest @ ..] => {
+                seed.parse().map(|seed| timeline::print(seed, profiles(rest)[0])).map_err(|_| format!("`{seed}` is no seed"))
             }
             ["sabotage", rest @ ..] => sabotage::search(rest),
             ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),

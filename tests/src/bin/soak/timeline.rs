@@ -1,0 +1,59 @@
+//! `soak timeline`: what each node of a run believes about its cluster, whenever that changes.
+
+use kvorum_core::base::Micros;
+use kvorum_core::ring::{ClusterView, Member};
+use kvorum_core::sim::{LAST_ANSWERS, NodeIndex, Profile, World};
+
+/// Prints the script's lines and the changes in the order of time. Returns whether the run kept its promises.
+pub fn print(seed: u64, profile: Profile) -> bool {
+    let (options, script) = profile.draw(seed);
+    println!("N={}, {} shards", options.n, options.shards);
+    let (mut shown, mut lines) =
+        (vec![String::new(); usize::from(options.node_count())], script.lines.iter().peekable());
+    let (end, mut world) = (script.end() + LAST_ANSWERS, World::new(options, script.clone()));
+    while !world.is_judged() {
+        match world.now() < end && world.violations().is_empty() {
+            true => world.run_until(end.min(world.now() + Micros::from_millis(20))),
+            false => _ = world.judge_on(),
+        }
+        while let Some(line) = lines.next_if(|line| line.at <= world.now()) {
+            println!("{line}");
+        }
+        for (index, shown) in (0..).map(NodeIndex).zip(&mut shown) {
+            let text =
+                world.node(index).map(|node| node.view().map_or("no member".into(), |view| describe(view)));
+            if let Some(text) = text.filter(|text| text != shown) {
+                println!("{:6} {index} {text}", world.now().as_millis());
+                *shown = text;
+            }
+        }
+    }
+    world.violations().iter().for_each(|violation| println!("{violation}"));
+    world.violations().is_empty()
+}
+
+fn describe(view: &ClusterView) -> String {
+    let (topology, extension) = (&view.topology, &view.extension);
+    let member = |member: &Member| {
+        let states = [
+            (member.refilling, "+refilling"),
+            (member.has_void_data(), "+void"),
+            (member.leaving, "+leaving"),
+        ];
+        let states: String = states.iter().filter(|(is_so, _)| *is_so).map(|(_, word)| *word).collect();
+        format!("{}:{:02x}{states}", member.name, member.store >> 56)
+    };
+    let counts = [
+        (topology.partitions.iter().filter(|state| !state.next.is_empty()).count(), "moving"),
+        (extension.at_risk.len(), "at risk"),
+        (extension.merging.len(), "merging"),
+        (extension.forked.len(), "forked"),
+    ];
+    let mut words = vec![format!("{:02x}/{} {:?}", topology.lineage >> 56, topology.epoch.0, view.folder)];
+    words.extend(topology.members.iter().map(member));
+    words.extend(
+        counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("({count} {word})")),
+    );
+    words.extend(view.conflicts.iter().map(|conflict| format!("[{} {:?}]", conflict.name, conflict.kind)));
+    words.join(" ")
+}
