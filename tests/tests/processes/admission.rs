@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Gives the node a password file of its own, in place of all its flags.
-fn set_password(node: &mut Node, password: &str) -> String {
+pub fn set_password(node: &mut Node, password: &str) -> String {
     let file = node.data.with_extension("password").display().to_string();
     fs::write(&file, password).unwrap();
     node.flags = ["--partitions", "64", "--password-file", &file].map(String::from).into();

@@ -55,6 +55,8 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("removal-held-up", "warning", "KvorumDeadDataStays"),
     ("unreachable", "critical", "KvorumCriticalProblem"),
     ("unreachable", "warning", "KvorumProblem"),
+    ("second-cluster", "critical", "KvorumCriticalProblem"),
+    ("folder-put-back", "critical", "KvorumCriticalProblem"),
     ("older-member", "critical", "KvorumCriticalProblem"),
     ("reload-failed", "warning", "KvorumProblem"),
 ];

@@ -3,7 +3,7 @@
 //! Tier: quick
 
 use kvorum_core::base::MemberId;
-use kvorum_core::message::{Frame, Hello, Protocols};
+use kvorum_core::message::{ControlMessage, Frame, Hello, Introduction, PeerMessage, Protocols};
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::resp::{Client, Reply};
@@ -215,9 +215,18 @@ fn garbage_on_the_peer_port_is_hung_up_on_and_logged() {
 }
 
 #[test]
-fn a_node_of_another_cluster_is_refused_by_name() {
+fn a_node_of_another_cluster_is_named_and_changes_nothing() {
     let cluster = Cluster::start(1, &[]);
-    says_to_peer(cluster[0].peer, &hello(0xf0e1, Some(0), "foreign", 77));
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (mut bytes, peer) =
+        (hello(0xf0e1, Some(0), "foreign", 77), listener.local_addr().unwrap().to_string());
+    let foreign =
+        Introduction { name: "foreign".into(), store: 77, peer, lineage: 0xf0e1, ..Introduction::default() };
+    Frame::encode(&mut bytes, 1, |bytes| {
+        PeerMessage::Control(ControlMessage::Introduction(foreign.into())).encode(bytes)
+    });
+    let mut stream = TcpStream::connect(cluster[0].peer).unwrap();
+    stream.write_all(&bytes).unwrap();
     until_true(PATIENCE, "the log says why", || {
         cluster[0].log().contains("node 'foreign' belongs to another cluster")
     });

@@ -62,6 +62,7 @@ mod leaving;
 mod new_addresses;
 mod upgrade;
 
+mod any_folder;
 mod clocks;
 mod failures;
 mod full_disk;

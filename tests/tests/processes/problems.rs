@@ -31,7 +31,7 @@ pub fn wait_problem(node: &Node, code: &str, way_out: &str) {
     });
 }
 
-fn wait_no_problems(node: &Node) {
+pub fn wait_no_problems(node: &Node) {
     until(PATIENCE, &format!("{} lists no problems", node.name), || {
         let problems = &status(node)["problems"];
         let is_empty = problems.as_array().unwrap().is_empty() && node.metric("kvorum_problems") == 0.0;
