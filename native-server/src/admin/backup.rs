@@ -10,7 +10,8 @@ use axum::Extension;
 use axum::extract::{Query, State};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, Reader, ShardIndex, from_hex};
-use kvorum_core::data::{BackupKey, BackupRange, BackupSource, JournalId, Shard};
+use kvorum_core::control::Loss;
+use kvorum_core::data::{BackupKey, BackupRange, BackupSource, JournalId, Refusal, Shard};
 use kvorum_core::lsm::{BlockCache, Error as EngineError};
 use kvorum_core::message::{JournalPage, StepId};
 use kvorum_core::ring::{ClusterView, Folder};
@@ -101,7 +102,7 @@ async fn answer<T: wire::Body>(
 async fn at_shard<T: Send + 'static>(
     admin: &Admin,
     index: usize,
-    look: impl FnOnce(&mut BackupSource<'_>, &Disk) -> T + Send + 'static,
+    look: impl FnOnce(&mut BackupSource<'_>, &Disk) -> Result<T, Refusal> + Send + 'static,
 ) -> Result<(Arc<ClusterView>, T), String> {
     let (sender, receiver) = oneshot::channel();
     let look = move |shard: &mut Shard, disk: &Disk, _: &Arc<ShardTables>| {
@@ -110,29 +111,38 @@ async fn at_shard<T: Send + 'static>(
     admin.shared.tell_shard(index, ShardMail::Look(Box::new(look)));
     let (view, found) =
         receiver.await.map_err(|_| STOPPING)?.ok_or("the node has not joined its cluster yet")?;
-    match view.folder {
-        Folder::Unchecked | Folder::PutBack => Err("its data folder is an old copy".into()),
-        Folder::Current if !view.extension.merging.is_empty() => {
-            Err("partitions are being merged from all members".into())
-        }
-        Folder::Current => Ok((view, found)),
+    if view.folder == Folder::Unchecked {
+        return Err("it is still checking its data folder".into());
     }
+    Ok((view, found.map_err(|refusal| refusal.to_string())?))
+}
+
+/// The members that have lost their data, if that loss waits for an operator.
+fn lost_members(view: &ClusterView) -> Vec<MemberId> {
+    if !Loss::of(view).is_open {
+        return Vec::new();
+    }
+    let refilling = view.topology.members.iter().filter(|member| member.refilling);
+    refilling.map(|member| member.id).chain(view.put_back.iter().copied()).collect()
 }
 
 async fn own_survey(admin: &Admin) -> Result<Survey, String> {
     let (now_ms, mut hinted, mut views) = (admin.now_ms(), Vec::new(), Vec::new());
     for index in 0..admin.shared.shards().len() {
-        let (view, ranges) = at_shard(admin, index, |shard, _| shard.hinted_ranges()).await?;
+        let (view, (ranges, at_risk)) =
+            at_shard(admin, index, |shard, _| Ok((shard.hinted_ranges(), shard.at_risk()?))).await?;
         hinted.extend(ranges);
-        views.push(view);
+        views.push((view, at_risk));
     }
-    let newest = views.iter().max_by_key(|view| view.topology.epoch).ok_or(STOPPING)?;
+    let (newest, at_risk) = views.into_iter().max_by_key(|(view, _)| view.topology.epoch).ok_or(STOPPING)?;
     Ok(Survey {
         store: admin.shared.settings.store(),
         now_ms,
         hinted,
         topology: (*newest.topology).clone(),
         single: newest.extension.single,
+        at_risk,
+        lost: lost_members(&newest),
     })
 }
 
@@ -159,7 +169,8 @@ async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
     loop {
         let first = from.clone();
         let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
-            (shard.scan(range, &first), shard.heads(range.partition), disk.clone())
+            shard.is_at_risk(range.partition)?;
+            Ok((shard.scan(range, &first), shard.heads(range.partition), disk.clone()))
         };
         let (view, ((scan, through), heads, mut disk)) = at_shard(admin, index, begin).await?;
         let since = view.partition(range.partition).ok_or("there is no such partition")?.since;
@@ -208,7 +219,9 @@ async fn own_journal_page(
     loop {
         let cursor = cursor.clone();
         let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
-            (!shard.is_applying(id)).then(|| (shard.begin_page(id, from, cursor.as_deref()), disk.clone()))
+            shard.is_at_risk(id.partition)?;
+            Ok((!shard.is_applying(id))
+                .then(|| (shard.begin_page(id, from, cursor.as_deref()), disk.clone())))
         };
         let Some((read, mut disk)) = at_shard(admin, index, begin).await?.1 else {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -225,7 +238,7 @@ async fn own_journal_page(
             (Err(EngineError::Superseded), _) => {} // A compaction has removed a table meanwhile.
             (page, read) => {
                 let page = page.map_err(|error| error.to_string())?;
-                return Ok(at_shard(admin, index, |shard, _| shard.end_page(read, page)).await?.1);
+                return Ok(at_shard(admin, index, |shard, _| Ok(shard.end_page(read, page))).await?.1);
             }
         }
     }

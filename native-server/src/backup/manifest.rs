@@ -14,7 +14,7 @@ use kvorum_core::data::BackedUp;
 use kvorum_core::ring::Topology;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The newest one. Format 2 has collections. A backup without any has format 1, so that older builds can restore it.
@@ -31,6 +31,9 @@ pub struct Manifest {
     pub began_ms: u64,
     /// Members that could not be read for some or all of the time, with the reason.
     pub without: BTreeMap<String, String>,
+    /// Partitions that may lack acknowledged writes, because the cluster had a loss that was not accepted.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub at_risk: BTreeSet<u16>,
     /// A bit for each keyspace whose keys share one journal.
     #[serde(default)]
     pub single: u16,
@@ -69,6 +72,7 @@ impl Manifest {
             written_by: env!("CARGO_PKG_VERSION").into(),
             began_ms,
             without: BTreeMap::new(),
+            at_risk: BTreeSet::new(),
             single: 0,
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
             has_collections: false,
@@ -129,16 +133,37 @@ impl fmt::Display for Manifest {
         for (keyspace, count) in &self.key_counts {
             writeln!(f, "keyspace {keyspace}: {count} {}", if *count == 1 { "key" } else { "keys" })?;
         }
+        let enough = if self.at_risk.is_empty() { " The other members had enough copies." } else { "" };
         for (name, why) in &self.without {
-            writeln!(f, "Made without {name} ({why}). The other members had enough copies.")?;
+            writeln!(f, "Made without {name} ({why}).{enough}")?;
         }
         let began = time::OffsetDateTime::from_unix_timestamp((self.began_ms / 1_000) as i64);
         let began = began.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
         let (date, (hour, minute, second)) = (began.date(), began.to_hms());
+        let mut subject = "It has";
+        if !self.at_risk.is_empty() {
+            writeln!(
+                f,
+                "It is INCOMPLETE: the cluster had lost data. Acknowledged writes may be missing in {} of its partitions: {}.",
+                self.at_risk.len(),
+                ranges(&self.at_risk)
+            )?;
+            subject = "Any other partition has";
+        }
         write!(
             f,
-            "It has every write acknowledged before {date} {hour:02}:{minute:02}:{second:02} UTC. Later writes and deletions \
+            "{subject} every write acknowledged before {date} {hour:02}:{minute:02}:{second:02} UTC. Later writes and deletions \
              may be missing."
         )
     }
+}
+
+/// Such as `1, 4-6`.
+fn ranges(numbers: &BTreeSet<u16>) -> String {
+    let numbers = Vec::from_iter(numbers.iter().copied());
+    let range = |run: &[u16]| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => run[0].to_string(),
+    };
+    numbers.chunk_by(|a, b| a + 1 == *b).map(range).collect::<Vec<_>>().join(", ")
 }

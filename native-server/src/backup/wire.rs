@@ -96,6 +96,10 @@ pub struct Survey {
     pub topology: Topology,
     /// See [`kvorum_core::ring::Extension::single`].
     pub single: u16,
+    /// Partitions that may lack acknowledged writes.
+    pub at_risk: Vec<PartitionId>,
+    /// Members that have lost their data, while that loss is not accepted.
+    pub lost: Vec<MemberId>,
 }
 
 /// All copies that a member stores between two cursors.
@@ -156,8 +160,16 @@ impl Body for Survey {
             w.u16(range.hints_for.map_or(0, |target| target.0));
         }
         self.topology.encode(w.0);
-        if self.single != 0 {
+        // A released command refuses the longer answer. It would call its backup complete.
+        let has_loss = !self.at_risk.is_empty() || !self.lost.is_empty();
+        if self.single != 0 || has_loss {
             w.u16(self.single);
+        }
+        if has_loss {
+            w.varint(self.at_risk.len() as u64);
+            self.at_risk.iter().for_each(|partition| w.u16(partition.0));
+            w.varint(self.lost.len() as u64);
+            self.lost.iter().for_each(|member| w.u16(member.0));
         }
     }
     fn decode(r: &mut Reader<'_>) -> Result<Survey, DecodeError> {
@@ -167,7 +179,17 @@ impl Body for Survey {
                 .push(BackupRange { partition: PartitionId(r.u16()?), hints_for: Some(MemberId(r.u16()?)) });
         }
         let topology = Topology::decode(r)?;
-        Ok(Survey { store, now_ms, hinted, topology, single: if r.remaining() > 0 { r.u16()? } else { 0 } })
+        let single = if r.remaining() > 0 { r.u16()? } else { 0 };
+        let (mut at_risk, mut lost) = (Vec::new(), Vec::new());
+        if r.remaining() > 0 {
+            for _ in 0..r.count(2)? {
+                at_risk.push(PartitionId(r.u16()?));
+            }
+            for _ in 0..r.count(2)? {
+                lost.push(MemberId(r.u16()?));
+            }
+        }
+        Ok(Survey { store, now_ms, hinted, topology, single, at_risk, lost })
     }
 }
 

@@ -5,7 +5,7 @@ mod journal;
 mod overlay;
 
 use super::client::Client;
-use super::{AdminOptions, DONE, complain, say};
+use super::{AdminOptions, DONE, PARTLY, complain, say};
 use crate::admin::percent_encode;
 use crate::backup::wire::{self, Cursor, Page, PageQuery, Survey};
 use crate::backup::{Backup, Entry, Manifest, Streaming, Unfinished, local_folder};
@@ -32,7 +32,8 @@ With - the backup is one stream on stdout, which `verify -` and `restore -` read
   kvorum backup - | aws s3 cp - s3://bucket/monday
 A user that is no administrator needs these rights: +sync %R~*
 
-Exit status: 0 done, 1 failed or damaged, 2 a mistake on the command line."
+Exit status: 0 done, 1 failed or damaged, 2 a mistake on the command line, 3 written but incomplete, because the cluster has
+lost data and `kvorum node accept-loss` has not been run."
 )]
 pub struct BackupOptions {
     #[command(subcommand)]
@@ -77,6 +78,11 @@ pub fn run(options: &BackupOptions) -> u8 {
         Ok(manifest) => manifest,
         Err(why) => return say(Err(format!("no backup was made: {why}")), true),
     };
+    if !manifest.at_risk.is_empty() {
+        // It does not count for the metric, and no script should delete an older backup for it.
+        complain(format!("the backup is written, but keep the earlier ones.\n{manifest}"));
+        return PARTLY;
+    }
     // A stream to /dev/null or to a closed stdout is no backup that the cluster could count on.
     let is_discarded = rustix::fs::fstat(std::io::stdout())
         .is_ok_and(|out| FileType::from_raw_mode(out.st_mode) == FileType::CharacterDevice);
@@ -109,11 +115,13 @@ fn back_up(place: &Path, client: &Client) -> Result<Manifest, String> {
         let mut stream = Streaming::begin(std::io::stdout().lock(), manifest)?;
         collect(&mut collector, &mut |entry| stream.push(entry))?;
         stream.manifest.without = collector.without;
+        stream.manifest.at_risk = collector.at_risk;
         return stream.finish();
     }
     let mut folder = Unfinished::create(place, manifest)?;
     collect(&mut collector, &mut |entry| folder.push(entry))?;
     folder.manifest.without = collector.without;
+    folder.manifest.at_risk = collector.at_risk;
     folder.finish()
 }
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use clap::Args;
 use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
+use kvorum_core::node::Code;
 use kvorum_core::value::Kind;
 use serde::Serialize;
 use std::fs::{File, rename};
@@ -246,6 +247,7 @@ pub fn run(options: &ExportOptions) -> u8 {
     match result {
         Ok(()) => {
             complain(format!("{} keys written to {}", bar.position(), options.file.display()));
+            warn_of_loss(options);
             if options.at.keyspace == 0 {
                 name_others(options);
             }
@@ -259,6 +261,15 @@ pub fn run(options: &ExportOptions) -> u8 {
             ));
             if bar.position() > 0 { PARTLY } else { NOT_DONE }
         }
+    }
+}
+
+/// Keys can be listed while a loss is not accepted, so the export succeeds with what is left.
+fn warn_of_loss(options: &ExportOptions) {
+    let status = Client::new(&options.at.admin).get("/status").and_then(Answer::read::<Status>);
+    let problems = status.map(|status| status.problems).unwrap_or_default();
+    if let Some(loss) = problems.iter().find(|problem| problem.code == Code::LossNotAccepted.name()) {
+        complain(format!("warning: the file may be incomplete, because {}", loss.message));
     }
 }
 

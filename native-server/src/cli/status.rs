@@ -41,8 +41,9 @@ pub struct Status {
     pub databases: Vec<Keyspace>,
     #[serde(default)]
     pub single_databases: Vec<u8>,
+    /// What is wrong.
     #[serde(default)]
-    problems: Vec<Reported>,
+    pub problems: Vec<Reported>,
 }
 
 /// The settings of a keyspace.

@@ -2,6 +2,7 @@
 //! several members into one. It changes no data, and knows neither the network nor the files of a backup.
 
 use crate::base::{DecodeError, KeyspaceId, MemberId, Micros, PartitionId, Sabotage};
+use crate::data::client::Refusal;
 use crate::data::context::Context;
 use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range, place_of};
 use crate::data::store::{JournalId, PageRead, Record};
@@ -68,6 +69,21 @@ impl BackupSource<'_> {
     /// The view by which the shard works.
     pub fn view(&self) -> Arc<ClusterView> {
         self.0.view().clone()
+    }
+    /// Whether a partition may lack acknowledged writes. It can be read all the same. `Err` is any other reason why it serves nothing.
+    pub fn is_at_risk(&self, partition: PartitionId) -> Result<bool, Refusal> {
+        [false, true].into_iter().try_fold(false, |is_at_risk, is_strong| {
+            match self.0.restriction(partition, is_strong) {
+                None => Ok(is_at_risk),
+                Some(Refusal::LossNotAccepted) => Ok(true),
+                Some(refusal) => Err(refusal),
+            }
+        })
+    }
+    /// All partitions of the cluster of which that is so.
+    pub fn at_risk(&self) -> Result<Vec<PartitionId>, Refusal> {
+        let all = (0..self.0.view().topology.partition_count()).map(PartitionId);
+        all.filter_map(|id| self.is_at_risk(id).map(|is| is.then_some(id)).transpose()).collect()
     }
     /// All ranges in which it has hints.
     pub fn hinted_ranges(&self) -> Vec<BackupRange> {

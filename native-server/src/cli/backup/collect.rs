@@ -7,6 +7,8 @@
 //! 3. A page counts only if its member agrees on who owns the partition.
 //! 4. A tombstone may be removed between the reads of two members, and the first may have sent the deleted value. So pages
 //!    are read again if a round of collection has advanced since before they were requested.
+//!
+//! While a loss is not accepted, rule 1 may be beyond reach. Then it reads what is left, and names the partitions at risk.
 
 use super::journal::read_records;
 use super::overlay::Overlay;
@@ -18,7 +20,7 @@ use kvorum_core::data::{BackupCopies, BackupKey, JournalBackup};
 use kvorum_core::message::{JournalPage, StepId};
 use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
 use kvorum_core::version::Hlc;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// How long a backup that has begun waits for members that it needs: enough for a restart.
@@ -55,11 +57,16 @@ struct Cluster {
     hints: BTreeMap<PartitionId, Vec<Source>>,
     /// Members that are not asked until the next survey, with the reason.
     missing: BTreeMap<MemberId, String>,
+    /// See [`Survey::at_risk`].
+    at_risk: Vec<PartitionId>,
+    /// See [`Survey::lost`].
+    lost: Vec<MemberId>,
 }
 
 impl Cluster {
     fn survey(members: &impl Members) -> Result<Cluster, String> {
-        let Survey { mut topology, mut now_ms, mut single, .. } = members.survey(None)?;
+        let Survey { mut topology, mut now_ms, mut single, mut at_risk, mut lost, .. } =
+            members.survey(None)?;
         let (asked, mut answered) = (topology.members.clone(), BTreeMap::new());
         for (member, survey) in ask_all(&asked, |member| members.survey(Some(&member.name))) {
             let survey = survey.and_then(|survey| {
@@ -69,6 +76,7 @@ impl Cluster {
                 now_ms = now_ms.min(survey.now_ms);
                 if survey.topology.epoch > topology.epoch {
                     (topology, single) = (survey.topology, survey.single);
+                    (at_risk, lost) = (survey.at_risk, survey.lost);
                 }
                 Ok(survey.hinted)
             });
@@ -88,19 +96,23 @@ impl Cluster {
                 }
             }
         }
-        Ok(Cluster { topology, single, now_ms, hints, missing })
+        Ok(Cluster { topology, single, now_ms, hints, missing, at_risk, lost })
     }
     fn member(&self, id: MemberId) -> &Member {
         self.topology.member(id).expect("owners and sources are members of the topology that names them")
     }
-    /// Rule 1.
-    fn check_enough(&self, keyspaces: &[Keyspace], state: &PartitionState) -> Result<(), String> {
-        let owners = &state.owners;
+    /// Rule 1. `Ok(false)` if it fails only for members whose data is lost, so that waiting would not help.
+    fn check_enough(&self, keyspaces: &[Keyspace], state: &PartitionState) -> Result<bool, String> {
+        let (owners, mut is_enough) = (&state.owners, true);
         for keyspace in keyspaces {
             let is_strong = keyspace.mode == Mode::Strong;
             let copies = if is_strong { owners.len() / 2 + 1 } else { owners.len().min(keyspace.w.into()) };
             let missing = self.missing.iter().filter(|(id, _)| !is_strong || owners.contains(id));
-            if missing.clone().count() >= copies {
+            if missing.clone().count() < copies {
+                continue;
+            }
+            is_enough = false;
+            if missing.clone().any(|(id, _)| !self.lost.contains(id)) {
                 let named: String =
                     missing.map(|(id, why)| format!("\n  {}: {why}", self.member(*id).name)).collect();
                 return Err(format!(
@@ -109,7 +121,7 @@ impl Cluster {
                 ));
             }
         }
-        Ok(())
+        Ok(is_enough)
     }
 }
 
@@ -133,6 +145,8 @@ pub struct Collector<'a, M> {
     pub began_ms: u64,
     /// Members that some keys were read without, by name, with the reason.
     pub without: BTreeMap<String, String>,
+    /// Partitions that were read while they may have lacked acknowledged writes.
+    pub at_risk: BTreeSet<u16>,
     members: &'a M,
     cluster: Cluster,
     /// As they were at the beginning. Keyspaces that are created later are left out.
@@ -155,11 +169,16 @@ impl<'a, M: Members> Collector<'a, M> {
     pub fn begin(members: &'a M) -> Result<Collector<'a, M>, String> {
         let cluster = Cluster::survey(members)?;
         let keyspaces = cluster.topology.keyspaces.clone();
-        cluster.topology.partitions.iter().try_for_each(|state| cluster.check_enough(&keyspaces, state))?;
+        cluster
+            .topology
+            .partitions
+            .iter()
+            .try_for_each(|state| cluster.check_enough(&keyspaces, state).map(drop))?;
         let (without, through, journals, registers) = Default::default();
         Ok(Collector {
             began_ms: cluster.now_ms,
             without,
+            at_risk: BTreeSet::new(),
             members,
             cluster,
             keyspaces,
@@ -179,7 +198,7 @@ impl<'a, M: Members> Collector<'a, M> {
     /// The next live keys of a partition that are in no journal, and where the following ones begin.
     pub fn read(&mut self, partition: PartitionId, from: Cursor) -> Result<(Vec<Entry>, Cursor), String> {
         let pages = self.patiently(|collector| collector.settled_pages(partition, from))?;
-        self.note_journals(&pages);
+        self.note_journals(partition, &pages);
         if self.registers.iter().any(|keyspace| self.journals.contains_key(keyspace)) {
             return Err(
                 "the cluster has just switched its strong keys to journals: run the command again".into()
@@ -207,7 +226,7 @@ impl<'a, M: Members> Collector<'a, M> {
             let records = self.patiently(|collector| {
                 if !std::mem::take(&mut is_first) {
                     let pages = collector.pages(partition, Cursor::LAST)?;
-                    collector.note_journals(&pages);
+                    collector.note_journals(partition, &pages);
                 }
                 collector.journal(partition, keyspace)
             })?;
@@ -225,7 +244,9 @@ impl<'a, M: Members> Collector<'a, M> {
         (self.journals, self.registers) = Default::default();
         Ok(())
     }
-    fn note_journals(&mut self, pages: &[(Source, Page)]) {
+    fn note_journals(&mut self, partition: PartitionId, pages: &[(Source, Page)]) {
+        // Nobody decides the open steps of a partition at risk, so it is read as far as it is applied.
+        let is_at_risk = self.at_risk.contains(&partition.0);
         let owned = || pages.iter().filter(|(source, _)| source.hints_for.is_none());
         let heads = || {
             owned().flat_map(|(source, page)| {
@@ -239,6 +260,8 @@ impl<'a, M: Members> Collector<'a, M> {
                 .get(&keyspace)
                 .map(|known| known.0)
                 .or(own().map(|(_, head, _)| head.top).max());
+            let applied = own().map(|(_, head, _)| head.applied.index).max().filter(|index| *index > 0);
+            let top = if is_at_risk { applied } else { top };
             let best = own().max_by_key(|(_, head, _)| head.applied).map(|(.., member)| member);
             self.journals.extend(top.zip(best).map(|found| (keyspace, found)));
         }
@@ -340,7 +363,9 @@ impl<'a, M: Members> Collector<'a, M> {
                 }
             }
         }
-        cluster.check_enough(&self.keyspaces, &state)?;
+        if !cluster.check_enough(&self.keyspaces, &state)? || cluster.at_risk.contains(&partition) {
+            self.at_risk.insert(partition.0);
+        }
         self.without
             .extend(cluster.missing.iter().map(|(id, why)| (cluster.member(*id).name.clone(), why.clone())));
         Ok(pages)

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 /// Members 0 to 2 are owners, and 3 has hints for 0. `page` also gets the number of pages that were read before.
 struct Scripted {
     down: &'static [u64],
+    lost: &'static [MemberId],
     page: fn(PageQuery, u32) -> Page,
     /// Changes the topology once the first page was read.
     change: fn(&mut Topology),
@@ -17,7 +18,7 @@ struct Scripted {
 }
 
 fn scripted(page: fn(PageQuery, u32) -> Page) -> Scripted {
-    Scripted { down: &[], page, change: |_| {}, count: AtomicU32::new(0) }
+    Scripted { down: &[], lost: &[], page, change: |_| {}, count: AtomicU32::new(0) }
 }
 
 impl Members for Scripted {
@@ -37,6 +38,8 @@ impl Members for Scripted {
             hinted: Vec::from_iter((store == 3).then_some(range)),
             topology,
             single: 0,
+            at_risk: Vec::new(),
+            lost: self.lost.to_vec(),
         })
     }
     fn journal_page(&self, _: &str, _: &JournalQuery) -> Result<Option<JournalPage>, String> {
@@ -72,6 +75,17 @@ fn fewer_than_w_members_may_be_missing_even_if_they_own_nothing() {
         |down| collect(Scripted { down, ..scripted(|query, _| holding((query.store == 2).then(milk))) });
     assert_eq!(without(&[1]), Ok(vec![milk()]));
     assert!(without(&[3, 4]).unwrap_err().ends_with("\n  3: down\n  4: down"));
+}
+
+#[test]
+fn members_whose_data_is_lost_put_a_partition_at_risk_and_others_are_needed() {
+    let members =
+        |down| Scripted { down, lost: &[MemberId(1), MemberId(2)], ..scripted(|_, _| holding(Some(milk()))) };
+    let left = members(&[1, 2]);
+    let mut collector = Collector::begin(&left).unwrap();
+    assert_eq!(collector.read(PartitionId(0), Cursor::default()).unwrap().0.len(), 1);
+    assert_eq!(collector.at_risk, [0].into());
+    assert!(collect(members(&[1, 2, 3])).unwrap_err().ends_with("3: down"));
 }
 
 #[test]
