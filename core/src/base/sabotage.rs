@@ -98,6 +98,12 @@ bugs! {
     DeletionNotKept = "deletion-not-kept",
     /// A member leaves although it keeps writes for others.
     HintsLeftBehind = "hints-left-behind",
+    /// A node is admitted although it has not answered at its address.
+    UnreachedJoinerAdmitted = "unreached-joiner-admitted",
+    /// A move waits for ever for a newcomer that is dead.
+    JoinNeverCalledOff = "join-never-called-off",
+    /// A member cannot be drained while partitions move to it.
+    JoinerCannotDrain = "joiner-cannot-drain",
     /// A disk that is down to its reserve refuses deletions like any other write.
     LowDiskRefusesAll = "low-disk-refuses-all",
     /// A write that one owner has stored and the others have no space for is called not done.

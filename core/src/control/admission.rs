@@ -3,18 +3,22 @@
 //! A node under a known name with another data dir is either a member that lost its store or a stranger that chose a
 //! taken name. A node with a member's data dir at another address is either that member, moved, or a copy of its
 //! folder. Each is let in only if nobody with the old store answers at the member's address, which is asked first.
+//!
+//! A new folder is let in only while it answers at the address that it advertises: quorums count on it from the first moment.
 
 use super::evolution::MEMBER_COUNT_MAX;
 use crate::base::VecMap;
-use crate::base::{MemberId, Micros, Random};
+use crate::base::{Bug, MemberId, Micros, Random, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Member, Topology};
+use crate::ring::{Extension, Member, Topology};
 use alloc::{format, string::String, vec::Vec};
 
 /// A request that is not repeated for so long is over.
 const FORGOTTEN: Micros = Micros::from_millis(3_000);
 /// How long the holder of a name may take to answer before a Down one is given up.
 const HOLDER: Micros = Micros::from_millis(1_500);
+/// How long an answer at a node's own address counts, and how long the first one may take before an operator is told.
+const ANSWERED: Micros = Micros::from_millis(3_000);
 /// Most requests at a time.
 const PENDING_COUNT_MAX: usize = 64;
 /// Longest name and address.
@@ -24,6 +28,7 @@ pub(super) const TEXT_BYTES_MAX: usize = 256;
 #[derive(Debug, Clone)]
 pub(super) struct Admission {
     random: Random,
+    sabotage: Sabotage,
     pending: VecMap<String, Pending>,
 }
 
@@ -35,6 +40,20 @@ struct Pending {
     nonce: u64,
     /// Nobody with the member's store is at its address, or only the one that asks.
     is_gone: bool,
+    /// The nonce of the calls to its own address. A member that has moved is not called: it owns its keys anyway.
+    call_nonce: Option<u64>,
+    /// When it last answered such a call.
+    answered_at: Option<Micros>,
+    /// It kept asking, and did not answer in time.
+    is_unreached: bool,
+}
+
+/// A question to the address of a node that asks to join.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Call {
+    pub nonce: u64,
+    /// The time for the earlier ones has just run out.
+    pub is_newly_unreached: bool,
 }
 
 /// Whether this node, as a voter, has accepted a topology newer than that in force.
@@ -60,15 +79,15 @@ pub(super) enum Answer {
 }
 
 impl Admission {
-    pub fn new(random: Random) -> Admission {
-        Admission { random, pending: VecMap::new() }
+    pub fn new(random: Random, sabotage: Sabotage) -> Admission {
+        Admission { random, sabotage, pending: VecMap::new() }
     }
     /// Somebody asks, perhaps again.
     pub fn on_join(
         &mut self,
         now: Micros,
         request: JoinRequest,
-        (topology, me): (&Topology, MemberId),
+        (topology, extension, me): (&Topology, &Extension, MemberId),
         vote: Vote,
         is_down: impl Fn(MemberId) -> bool,
     ) -> Answer {
@@ -81,8 +100,10 @@ impl Admission {
             Some(member) if request.describes(member) => return Answer::Welcome,
             Some(member) if member.store == request.store => {}
             Some(member) if member.id == me => return Answer::Refuse(taken(member)),
-            Some(member) if vote == Vote::Open && is_frozen(topology, member.id, me) => {
-                return Answer::Refuse(frozen(topology, member));
+            Some(member)
+                if vote == Vote::Open && is_frozen(&extension.voters_of(topology), member.id, me) =>
+            {
+                return Answer::Refuse(frozen(member));
             }
             Some(_) => {}
             None if topology.members.len() >= MEMBER_COUNT_MAX || topology.next_member == u16::MAX => {
@@ -94,7 +115,8 @@ impl Admission {
             None => {}
         }
         let name = request.name.clone();
-        if !self.note(now, request) {
+        let is_new_folder = holder.is_none_or(|member| member.store != request.store);
+        if !self.note(now, request, is_new_folder) {
             return Answer::Wait;
         }
         let (Some(member), Some(pending)) = (holder, self.pending.get_mut(&name)) else {
@@ -110,7 +132,7 @@ impl Admission {
         if pending.is_gone { Answer::Wait } else { Answer::Ask(pending.nonce) }
     }
     /// Notes a request; false if there is no room or an earlier one under the same name is still alive.
-    fn note(&mut self, now: Micros, request: JoinRequest) -> bool {
+    fn note(&mut self, now: Micros, request: JoinRequest, is_new_folder: bool) -> bool {
         self.expire(now);
         if let Some(pending) = self.pending.get_mut(&request.name) {
             if (pending.request.store, &pending.request.peer) != (request.store, &request.peer) {
@@ -125,8 +147,45 @@ impl Admission {
         }
         let nonce = self.random.next_u64();
         let name = request.name.clone();
-        self.pending.insert(name, Pending { request, first_at: now, last_at: now, nonce, is_gone: false });
+        let call_nonce = (is_new_folder && !self.sabotage.is(Bug::UnreachedJoinerAdmitted))
+            .then(|| self.random.next_u64());
+        let pending = Pending {
+            request,
+            first_at: now,
+            last_at: now,
+            nonce,
+            is_gone: false,
+            call_nonce,
+            answered_at: None,
+            is_unreached: false,
+        };
+        self.pending.insert(name, pending);
         true
+    }
+    /// The call that a request needs, if it waits. Each repetition gets one, because a node may wait long for a move to end.
+    pub fn call(&mut self, now: Micros, request: &JoinRequest) -> Option<Call> {
+        let pending = self.pending.get_mut(&request.name).filter(|pending| pending.request == *request)?;
+        let nonce = pending.call_nonce?;
+        let is_newly_unreached =
+            !pending.is_unreached && now.since(pending.answered_at.unwrap_or(pending.first_at)) > ANSWERED;
+        pending.is_unreached |= is_newly_unreached;
+        Some(Call { nonce, is_newly_unreached })
+    }
+    /// The node with this store answers. Another node at the address that was called does not count.
+    pub fn on_call_answered(&mut self, now: Micros, nonce: u64, store: u64) {
+        for (_, pending) in self.pending.iter_mut() {
+            if (pending.call_nonce, pending.request.store) == (Some(nonce), store) {
+                (pending.answered_at, pending.is_unreached) = (Some(now), false);
+            }
+        }
+    }
+    /// The names and addresses of the nodes that wait because they do not answer there.
+    pub fn unreached(&self, now: Micros) -> Vec<(String, String)> {
+        let waiting = self
+            .pending
+            .values()
+            .filter(|pending| pending.is_unreached && now.since(pending.last_at) <= FORGOTTEN);
+        waiting.map(|Pending { request, .. }| (request.name.clone(), request.peer.clone())).collect()
     }
     /// Somebody at the address of a name's holder says which store it has, and where it believes to be. Returns the
     /// request that is refused by that.
@@ -163,7 +222,15 @@ impl Admission {
             Some(_) => pending.is_gone,
             None => true,
         };
-        self.pending.values().filter(is_granted).map(|pending| pending.request.clone()).collect()
+        let answers = |pending: &&Pending| {
+            pending.call_nonce.is_none() || pending.answered_at.is_some_and(|at| now.since(at) <= ANSWERED)
+        };
+        self.pending
+            .values()
+            .filter(is_granted)
+            .filter(answers)
+            .map(|pending| pending.request.clone())
+            .collect()
     }
     /// Members that speak from another address than the topology has, with that address: nobody else with their store answers
     /// at the old one.
@@ -225,16 +292,14 @@ fn copied(member: &Member, copy: &JoinRequest) -> String {
 
 /// Whether nobody but this node can still vote when `lost` has forgotten everything, and that is no majority. Only the
 /// last voter knows for sure: whatever was decided needed its vote.
-fn is_frozen(topology: &Topology, lost: MemberId, me: MemberId) -> bool {
-    let voters = topology.voters();
+fn is_frozen(voters: &[MemberId], lost: MemberId, me: MemberId) -> bool {
     let whole = voters.iter().filter(|id| **id != lost);
     voters.len() == 2 && whole.eq([&me])
 }
 
-fn frozen(topology: &Topology, lost: &Member) -> String {
+fn frozen(lost: &Member) -> String {
     format!(
-        "{} lost its data dir, and with it the majority of the {} voters that decide who is a member: membership cannot change any more; stop the nodes, and run `kvorum recover` on one that holds the data",
-        lost.name,
-        topology.voters().len()
+        "{} lost its data dir, and with it the majority of the 2 voters that decide who is a member: membership cannot change any more; stop the nodes, and run `kvorum recover` on one that holds the data",
+        lost.name
     )
 }

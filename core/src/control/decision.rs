@@ -71,7 +71,7 @@ impl Control {
             None => admission::Vote::Open,
             Some(_) => admission::Vote::Given,
         };
-        let here = (&*current.topology, current.me);
+        let here = (&*current.topology, &*current.extension, current.me);
         let answer = self.admission.on_join(now, request.clone(), here, vote, is_down);
         self.schedule.look_again(now);
         match answer {
@@ -104,8 +104,9 @@ impl Control {
         let former = self.current.iter().flat_map(|current| &current.topology.former);
         self.revenants.contains(&store) || former.into_iter().any(|former| former.store == store)
     }
-    /// Tells the member whose turn it is to propose.
+    /// Calls a node that waits at its address, and tells the member whose turn it is to propose.
     fn pass_on(&mut self, request: JoinRequest, is_direct: bool) {
+        self.call_back(self.now, &request);
         let first = self.first_live().next();
         if let Some(first) = first.filter(|first| is_direct && !self.is_me(*first)) {
             self.out.say(first, Word::Joining(request));
@@ -113,6 +114,7 @@ impl Control {
     }
     pub(super) fn on_here(&mut self, nonce: u64, store: u64, peer: &str) {
         let Some(current) = &self.current else { return };
+        self.admission.on_call_answered(self.now, nonce, store);
         if let Some((request, reason)) = self.admission.on_here(nonce, (store, peer), &current.topology) {
             if request == self.request() {
                 return self.refuse(reason);
@@ -139,6 +141,7 @@ impl Control {
     /// Looks at what there is to do, and proposes it when its time has come.
     pub(super) fn consider(&mut self, now: Micros) {
         self.watch_adoption();
+        self.watch_newcomers(now);
         if self.schedule.take_look(now) {
             self.look(now);
         }
@@ -223,6 +226,7 @@ impl Control {
             users: &self.users.requested(now),
             reports: &self.reports,
             adopted: &self.adopted(),
+            dead_newcomers: &self.joins.dead,
             long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
             extension: &current.extension,
             redundant: self.away.redundant(),
@@ -277,7 +281,8 @@ impl Control {
         // If the attempt fails, there is still something to decide.
         self.schedule.look_again_at(now + LOOK_AFTER_ATTEMPT);
         let (me, epoch) = (current.me, current.topology.epoch);
-        ask(epoch, self.proposer.start(now, me, Electorate::new(current.topology.voters())), &mut self.out);
+        let voters = current.extension.voters_of(&current.topology);
+        ask(epoch, self.proposer.start(now, me, Electorate::new(voters)), &mut self.out);
     }
     /// Repeats what voters have not answered.
     pub(super) fn ask_again(&mut self, now: Micros) {
@@ -326,7 +331,7 @@ impl Control {
         } else if epoch > current.topology.epoch {
             self.fetcher.want(epoch, from);
         }
-        let voters = current.topology.voters();
+        let voters = current.extension.voters_of(&current.topology);
         // An old copy has forgotten promises. Of two voters, the other one has taken part in every vote.
         let is_trusted = self.folder.put_back().is_none()
             || voters.len() == 2
@@ -435,7 +440,7 @@ impl Control {
             is_leaving && !evolution::partitions(topology).any(keeps)
         });
         if !has_handed_over {
-            return self.refuse(reason);
+            return self.refuse(self.explain_call_off(reason));
         }
         let mut bytes = Vec::new();
         topology.encode(&mut bytes);

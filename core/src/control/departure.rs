@@ -1,9 +1,10 @@
 //! Leaving: whether a member may leave its cluster now, and what follows for the others. Operators see that before
 //! anything moves, and the next topology is computed by the same rules.
 
+use super::evolution::seats;
 use crate::base::{KeyspaceId, MemberId};
-use crate::ring::{Liveness, Member, Topology, View, claim};
-use alloc::{format, string::String, vec::Vec};
+use crate::ring::{ClusterView, Liveness, Member, Topology, claim};
+use alloc::{format, string::String};
 use serde::Serialize;
 
 /// With fewer voters, the next failure would leave no majority that could take a member back.
@@ -93,9 +94,6 @@ impl Departure {
         if !staying.any(|other| !other.refilling) {
             return obstacle(format!("no member with complete data would be left without {name}"));
         }
-        if let Some(obstacle) = voters_obstacle(topology, &is_down) {
-            return Some(obstacle);
-        }
         match self.how {
             Leave::Drain => drain_obstacle(topology, member, is_down),
             Leave::Refill => refill_obstacle(topology, member, is_down),
@@ -108,14 +106,17 @@ impl Departure {
         }
     }
     /// What follows from it, as far as a node can tell by its view.
-    pub fn plan(&self, view: &View) -> Result<DeparturePlan, Obstacle> {
+    pub fn plan(&self, view: &ClusterView) -> Result<DeparturePlan, Obstacle> {
         let topology = &*view.topology;
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         let is_under_way = self.is_under_way(topology);
-        if !is_under_way && let Some(obstacle) = self.obstacle(topology, is_down) {
+        if !is_under_way
+            && let Some(obstacle) =
+                voters_obstacle(view, is_down).or_else(|| self.obstacle(topology, is_down))
+        {
             // The last voter that answers finds no second reporter, so the others are never Down.
             let is_silent = |id| view.liveness_of(id) != Liveness::Up;
-            return Err(voters_obstacle(topology, is_silent).unwrap_or(obstacle));
+            return Err(voters_obstacle(view, is_silent).unwrap_or(obstacle));
         }
         let mut next = topology.clone();
         if let Some(member) = next.members.iter_mut().find(|member| member.id == self.member) {
@@ -134,9 +135,7 @@ impl DeparturePlan {
     pub(super) fn between(topology: &Topology, next: &Topology, is_under_way: bool) -> DeparturePlan {
         let claimants = next.claimants();
         let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
-        let owners: Vec<Vec<MemberId>> =
-            topology.partitions.iter().map(|state| state.to_be().to_vec()).collect();
-        let report = claim(&owners, &claimants, n).report;
+        let report = claim(&seats(next), &claimants, n).report;
         let needed = topology.keyspaces.iter().map(|keyspace| usize::from(keyspace.r.max(keyspace.w))).max();
         let (staying, copies) = (claimants.members.len(), n.min(claimants.members.len()));
         DeparturePlan {
@@ -154,8 +153,8 @@ impl DeparturePlan {
 }
 
 /// Nothing can be decided without a majority of the voters.
-pub(super) fn voters_obstacle(topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
-    let voters = topology.voters();
+pub(super) fn voters_obstacle(view: &ClusterView, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
+    let voters = view.voters();
     let heard = voters.iter().filter(|voter| !is_down(**voter)).count();
     if heard * 2 > voters.len() {
         return None;
@@ -191,7 +190,8 @@ fn away_obstacle(
 ) -> Option<Obstacle> {
     let name = &member.name;
     let others = || topology.members.iter().filter(|other| other.id != member.id);
-    if others().filter(|other| !other.refilling && !other.leaving).count() < AWAY_VOTER_COUNT_MIN {
+    let may_vote = |other: &&Member| !other.refilling && !other.leaving && topology.is_owner(other.id);
+    if others().filter(may_vote).count() < AWAY_VOTER_COUNT_MIN {
         return obstacle(format!("fewer than {AWAY_VOTER_COUNT_MIN} voters would remain without {name}"));
     }
     // Any member may keep hints for the other owners, but one that is away itself.
@@ -235,7 +235,9 @@ fn drain_obstacle(
     if let Some(other) = topology.members.iter().find(|other| other.refilling && !other.leaving) {
         return passing(format!("{} is being refilled: {name} can leave when that is done", other.name));
     }
-    if topology.partitions.iter().any(|state| !state.next.is_empty()) {
+    // Moves to the member itself are called off. They may never end, as when its disk is too small.
+    let calls_off = topology.is_receiving(member.id) && member.successor.is_empty();
+    if !calls_off && topology.partitions.iter().any(|state| !state.next.is_empty()) {
         return passing(format!("partitions are moving: {name} can leave when that is done"));
     }
     None
@@ -286,34 +288,37 @@ mod tests {
 
     #[test]
     fn a_plan_says_what_moves_and_how_many_copies_are_left() {
-        let plan = departure(1, Leave::Drain).plan(&fixture::view(3, 3)).unwrap();
+        let plan = departure(1, Leave::Drain).plan(&ClusterView::plain(fixture::view(3, 3))).unwrap();
         assert_eq!((plan.staying, plan.copies, plan.copies_wanted, plan.copies_needed), (2, 2, 3, 2));
         assert_eq!(plan.moved, 0);
-        let plan = departure(1, Leave::Drain).plan(&fixture::view(5, 3)).unwrap();
+        let plan = departure(1, Leave::Drain).plan(&ClusterView::plain(fixture::view(5, 3))).unwrap();
         assert_eq!((plan.staying, plan.copies, plan.at_risk), (4, 3, 0));
         assert!((36..45).contains(&plan.moved), "{plan:?}");
     }
 
     #[test]
     fn who_cannot_leave_hears_why() {
-        let mut view = fixture::view(4, 3);
-        let why = |view: &View, member, how| {
+        let mut view = ClusterView::plain(fixture::view(4, 3));
+        let why = |view: &ClusterView, member, how| {
             departure(member, how).plan(view).map_err(|obstacle| obstacle.why).unwrap_err()
         };
         let remove = Leave::Remove { accept_loss: false };
         assert!(why(&view, 9, Leave::Drain).contains("not a member"));
         assert!(why(&view, 1, remove).contains("answers"));
-        view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
+        view.view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
         assert!(why(&view, 1, Leave::Drain).contains("does not answer"));
         assert!(why(&view, 2, Leave::Drain).contains("n1 is down"));
         assert_eq!(departure(1, remove).plan(&view).map(|plan| plan.at_risk), Ok(0));
         // The only other copy of some writes was lost before.
         let mut topology = (*view.topology).clone();
         topology.members[2].refilling = true;
-        view.topology = Arc::new(topology);
+        view.view.topology = Arc::new(topology);
         assert!(why(&view, 1, remove).contains("--accept-loss"));
         let accepted = departure(1, Leave::Remove { accept_loss: true }).plan(&view).unwrap();
         assert!(accepted.at_risk > 0);
-        assert!(why(&fixture::view(1, 1), 0, Leave::Drain).contains("no member with complete data"));
+        assert!(
+            why(&ClusterView::plain(fixture::view(1, 1)), 0, Leave::Drain)
+                .contains("no member with complete data")
+        );
     }
 }

@@ -10,9 +10,10 @@
 //! It knows no ballots, no messages and no time. Its result counts only if the register decides it.
 
 use super::assignment::{Assigned, Assignment};
-use super::departure::{Departure, Leave, loss_obstacle, voters_obstacle};
+use super::departure::{Departure, Leave, loss_obstacle};
 use super::inheritance::Inheritance;
 use super::keyspaces::KeyspaceRequest;
+use super::newcomers::call_off;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
 use super::users::UsersRequest;
@@ -42,6 +43,8 @@ pub(super) struct Requests<'a> {
     pub adopted: &'a [(MemberId, Option<Epoch>)],
     /// Members that have been Down long enough to be replaced without their data.
     pub long_down: &'a [MemberId],
+    /// Newcomers that have been down long enough for their join to be called off.
+    pub dead_newcomers: &'a [MemberId],
     /// The extension of the topology in force.
     pub extension: &'a Extension,
     /// A member that is down, and whose writes are all on the other owners.
@@ -98,7 +101,7 @@ impl Requests<'_> {
                 || (state.is_to_merge(member) && self.is_ready(id, state, member))
         })
     }
-    fn is_down(&self, id: MemberId) -> bool {
+    pub(super) fn is_down(&self, id: MemberId) -> bool {
         self.adopted.iter().any(|(member, epoch)| *member == id && epoch.is_none())
     }
     /// Whether a member may leave now.
@@ -107,13 +110,17 @@ impl Requests<'_> {
         if departure.is_under_way(topology) {
             return false;
         }
+        if self.sabotage.is(Bug::JoinerCannotDrain)
+            && departure.how == Leave::Drain
+            && topology.is_receiving(departure.member)
+        {
+            return false;
+        }
         if departure.how != Leave::Away {
             return departure.obstacle(topology, is_down).is_none();
         }
         if self.sabotage.is(Bug::AwayLeavesTwoVoters) {
-            let is_safe = |member| {
-                loss_obstacle(topology, member, is_down).or(voters_obstacle(topology, is_down)).is_none()
-            };
+            let is_safe = |member| loss_obstacle(topology, member, is_down).is_none();
             return is_down(departure.member) && topology.member(departure.member).is_some_and(is_safe);
         }
         let is_compared =
@@ -195,6 +202,8 @@ pub(super) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         amount = Amount::Some;
     }
     if requests.leavers(topology).iter().any(|departure| requests.may_leave(topology, departure))
+        || !requests.called_off(topology).is_empty()
+        || requests.changes_voters(topology)
         || requests.assignments.iter().any(|assignment| requests.can_assign(topology, assignment))
         || requests.keyspaces.iter().any(|request| requests.can_alter_keyspace(topology, request))
     {
@@ -242,7 +251,8 @@ pub(super) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     if let Some(request) = requests.users.iter().find(|request| request.is_open(topology)) {
         next.users.clone_from(&request.new);
     }
-    let is_smaller = begin_departures(&mut next, topology, requests);
+    let is_smaller =
+        begin_departures(&mut next, topology, requests) | call_off(&mut next, topology, requests);
     let is_grown = admit(&mut next, topology, requests);
     let is_forced = |departure: &Departure| {
         departure.how == Leave::Remove { accept_loss: true }
@@ -250,11 +260,13 @@ pub(super) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
             && !departure.is_under_way(topology)
     };
     let is_accepted = requests.accepts_loss || requests.departures.iter().any(is_forced);
-    let extension = extend(&mut next, topology, requests, is_accepted);
+    let mut extension = extend(&mut next, topology, requests, is_accepted);
     if is_rezoned || is_smaller || is_grown {
         reclaim(&mut next);
     }
     retire(&mut next);
+    extension.newcomers = requests.next_newcomers(&next, topology);
+    extension.voters = requests.next_voters(&next, &extension.newcomers);
     let is_changed = next.members != topology.members
         || next.partitions != topology.partitions
         || next.keyspaces != topology.keyspaces
@@ -434,10 +446,10 @@ fn admit(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> b
 }
 
 /// Shares the partitions out among the members that stay: they begin to move. A move that is under way goes on, unless one
-/// of its owners to be leaves.
+/// of its owners to be leaves. Then the claim starts from the present owners, which have the data.
 fn reclaim(topology: &mut Topology) {
     let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
-    let old: Vec<Vec<MemberId>> = topology.partitions.iter().map(|state| state.to_be().to_vec()).collect();
+    let old = seats(topology);
     let claimed = claim(&old, &topology.claimants(), n);
     let epoch = topology.epoch;
     for (state, owners) in topology.partitions.iter_mut().zip(claimed.owners) {
@@ -457,6 +469,18 @@ fn reclaim(topology: &mut Topology) {
         }
         state.since = epoch;
     }
+}
+
+/// The owners of each partition from which a claim starts.
+pub(super) fn seats(topology: &Topology) -> Vec<Vec<MemberId>> {
+    let leaves = |id: &MemberId| {
+        topology.member(*id).is_some_and(|member| member.leaving && member.successor.is_empty())
+    };
+    let seats = |state: &PartitionState| {
+        let is_called_off = state.next.iter().any(|id| leaves(id) && !state.owners.contains(id));
+        if is_called_off { state.owners.clone() } else { state.to_be().to_vec() }
+    };
+    topology.partitions.iter().map(seats).collect()
 }
 
 #[cfg(test)]
@@ -479,6 +503,7 @@ mod tests {
                 reports: &Reports::default(),
                 adopted: &adopted,
                 long_down,
+                dead_newcomers: &[],
                 extension: &Extension::default(),
                 redundant: None,
                 inheritance: None,

@@ -157,6 +157,7 @@ impl Control {
         {
             state.owners[0] = whole[0];
         }
+        extension.voters = super::voter_list::choose(&new, &[]);
         new.check().map_err(|_| FoundingError::Unreadable)?;
         let mut bytes = Vec::new();
         new.encode_extended(&extension, &mut bytes);

@@ -102,6 +102,15 @@ pub enum Notice {
     Refused(String),
     /// This node has handed over all that it held, and is no member any more. It has nothing left to do.
     Left,
+    /// A node asks to join, and does not answer at its address. It is not admitted until it does.
+    JoinerUnreached {
+        /// Its name.
+        name: String,
+        /// The peer address that it advertises.
+        peer: String,
+    },
+    /// The node of this name was removed before it owned a partition, because it is down.
+    JoinCalledOff(String),
     /// A member went Down, by the word of these.
     WentDown(MemberId, Vec<MemberId>),
     /// A member answers again.

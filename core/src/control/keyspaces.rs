@@ -3,7 +3,7 @@
 
 use super::departure::{self, Obstacle};
 use crate::base::MemberId;
-use crate::ring::{Keyspace, Liveness, Mode, Topology, View};
+use crate::ring::{ClusterView, Keyspace, Liveness, Mode, Topology};
 use crate::version::Resolve;
 use alloc::format;
 
@@ -63,9 +63,6 @@ impl KeyspaceRequest {
         departure::obstacle(why)
     }
     fn passing_obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
-        if let Some(obstacle) = departure::voters_obstacle(topology, &is_down) {
-            return Some(obstacle);
-        }
         // What moves is merged from as many owners as the old settings need.
         if topology.partitions.iter().any(|state| !state.next.is_empty()) {
             return departure::passing(
@@ -90,12 +87,15 @@ impl KeyspaceRequest {
         })
     }
     /// Whether a node may ask for it, as far as it can tell by its view.
-    pub fn judge(&self, view: &View) -> Result<(), Obstacle> {
+    pub fn judge(&self, view: &ClusterView) -> Result<(), Obstacle> {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         if self.is_done(&view.topology) {
             return Ok(());
         }
-        self.obstacle(&view.topology, is_down).map_or(Ok(()), Err)
+        match self.obstacle(&view.topology, is_down) {
+            Some(lasting) if !lasting.is_passing => Err(lasting),
+            passing => departure::voters_obstacle(view, is_down).or(passing).map_or(Ok(()), Err),
+        }
     }
     /// Decides it.
     pub fn apply(&self, topology: &mut Topology) {
@@ -122,13 +122,13 @@ mod tests {
         Keyspace { id: KeyspaceId(id), r, w, ..first }
     }
 
-    fn why(view: &View, keyspace: Keyspace, is_new: bool) -> String {
+    fn why(view: &ClusterView, keyspace: Keyspace, is_new: bool) -> String {
         KeyspaceRequest { keyspace, is_new, is_single: false }.judge(view).unwrap_err().why
     }
 
     #[test]
     fn what_a_keyspace_cannot_be_is_said() {
-        let view = fixture::view(3, 3);
+        let view = ClusterView::plain(fixture::view(3, 3));
         assert_eq!(
             KeyspaceRequest { keyspace: keyspace(2, 2, 2), is_new: true, is_single: false }.judge(&view),
             Ok(())
@@ -163,8 +163,8 @@ mod tests {
     /// With W = 1 a write may be on one owner only. Reads of two would miss it, and so would who counts copies before a removal.
     #[test]
     fn what_was_written_with_fewer_copies_is_waited_for() {
-        let mut view = fixture::view(3, 3);
-        let relies = |view: &View, r, w| {
+        let mut view = ClusterView::plain(fixture::view(3, 3));
+        let relies = |view: &ClusterView, r, w| {
             KeyspaceRequest { keyspace: keyspace(0, r, w), is_new: false, is_single: false }
                 .relies_on_more(&view.topology)
         };
@@ -173,7 +173,7 @@ mod tests {
             "fewer, or none that a read relies on"
         );
         assert!(relies(&view, 1, 3) && relies(&view, 2, 3));
-        view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
+        view.view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
         assert!(why(&view, keyspace(0, 1, 3), false).contains("n2 may hold the only copy"));
         assert_eq!(
             KeyspaceRequest { keyspace: keyspace(0, 3, 1), is_new: false, is_single: false }.judge(&view),

@@ -48,7 +48,7 @@ impl Loss {
                 .collect()
         };
         // An old copy has forgotten its votes, so it has none until the loss is accepted. Two voters need no majority of others.
-        let voters = topology.voters();
+        let voters = view.voters();
         let trusted = voters.iter().filter(|voter| !is_unnoted(**voter)).count();
         let lacks_voters = trusted * 2 <= voters.len() && (trusted, voters.len()) != (1, 2);
         Loss {

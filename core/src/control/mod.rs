@@ -21,6 +21,7 @@
 //! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
 //!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
+//!   `newcomers` (joins that cannot finish), `voter_list` (who votes),
 //!   `repeated` (requests of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
@@ -47,6 +48,7 @@ mod departure;
 mod evolution;
 mod keyspaces;
 mod loss;
+mod newcomers;
 mod repeated;
 mod reports;
 mod round_trips;
@@ -54,6 +56,7 @@ mod safeguards;
 mod schedule;
 mod users;
 mod voter;
+mod voter_list;
 
 mod behind;
 mod fetcher;
@@ -72,6 +75,7 @@ pub use io::{Destination, Input, Notice, Output};
 pub use keyspaces::KeyspaceRequest;
 pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::Loss;
+pub use newcomers::CALL_OFF_SECONDS;
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use users::UsersRequest;
 
@@ -132,6 +136,7 @@ pub struct Control {
     voter: Voter,
     proposer: Proposer<Bytes>,
     admission: Admission,
+    joins: newcomers::Joins,
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
@@ -214,7 +219,8 @@ impl Control {
             broken: VecMap::new(),
             voter: Voter::new(config.sabotage),
             proposer,
-            admission: Admission::new(random.fork("admission")),
+            admission: Admission::new(random.fork("admission"), config.sabotage),
+            joins: Default::default(),
             departures: Repeated::default(),
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
@@ -439,6 +445,7 @@ impl Control {
                 }
             }
             ControlMessage::Who { nonce, reply_to } => {
+                self.joins.called_at = Some(now);
                 let JoinRequest { name, store, peer, .. } = self.request();
                 self.write_to(reply_to, ControlMessage::Here { nonce, name, store, peer });
             }
@@ -502,6 +509,7 @@ impl Control {
         self.folder.on_persisted(now, &self.keeper, &mut self.out);
         let durable = self.keeper.durable(SLOT_TOPOLOGY);
         if let Some(learned) = self.learned.take_if(|learned| learned.version <= durable) {
+            self.note_called_off(&learned.topology);
             self.adopt(now, learned);
             self.announce();
         }
@@ -634,6 +642,7 @@ impl Control {
             unchecked,
             put_back,
             emptied: self.admission.emptied(now, &current.topology),
+            unreached: self.admission.unreached(now),
             behind: self.ledger.members().filter(|id| self.is_member_behind(*id)).collect(),
             comparison: self.away.comparison(),
         };

@@ -114,7 +114,7 @@ impl super::Control {
             health_score: self.prober.health(),
             members: topology.map_or_else(Vec::new, |topology| topology.members.iter().map(member).collect()),
             joining: self.admission.names().map(String::from).collect(),
-            voters: topology.map_or_else(Vec::new, |topology| topology.voters()),
+            voters: self.current.as_ref().map_or_else(Vec::new, |it| it.extension.voters_of(&it.topology)),
             moving_count: partitions().filter(|state| !state.next.is_empty()).count() as u32,
             releasing_count: partitions().filter(|state| !state.releasing.is_empty()).count() as u32,
             refused: self.refused.clone(),

@@ -5,7 +5,7 @@
 
 use super::remedy::Remedy;
 use crate::base::{MemberId, Now, PartitionId, Sabotage};
-use crate::control::Loss;
+use crate::control::{CALL_OFF_SECONDS, Loss};
 use crate::data::DiskReport;
 use crate::lsm::DiskState;
 use crate::quorum::{Electorate, Plan, Purpose};
@@ -199,6 +199,8 @@ pub struct Unanswering {
 pub struct Facts {
     /// The node's name.
     pub name: String,
+    /// Its peer address, if it asks to join and no member has reached it there.
+    pub uncalled_at: Option<String>,
     /// The state of its disk.
     pub disk: Disk,
     /// It knows a newer topology than the one in force, and cannot store it.
@@ -222,7 +224,7 @@ pub struct Facts {
 /// The problems of a node, the critical ones first. `view` is `None` until the node is a member.
 pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Problem> {
     let mut list = List(Vec::new());
-    list.of_node(facts);
+    list.of_node(view, facts);
     match view {
         Some(view) => {
             list.of_links(view, facts);
@@ -239,7 +241,13 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
         }
         None => list.critical(
             Code::NoMember,
-            format!("{} is not a member of a cluster yet", facts.name),
+            match &facts.uncalled_at {
+                Some(peer) => format!(
+                    "{} is not a member of a cluster yet: no member has connected to it at {peer}",
+                    facts.name
+                ),
+                None => format!("{} is not a member of a cluster yet", facts.name),
+            },
             Remedy::CheckJoin,
         ),
     }
@@ -269,7 +277,7 @@ impl List {
             remedy,
         });
     }
-    fn of_node(&mut self, facts: &Facts) {
+    fn of_node(&mut self, view: Option<&ClusterView>, facts: &Facts) {
         let name = &facts.name;
         match &facts.disk {
             Disk::Fine => {}
@@ -284,7 +292,10 @@ impl List {
                     "the disk of {name} is full ({} MiB free): it refuses writes that add data",
                     free_bytes >> 20
                 ),
-                Remedy::MakeRoom,
+                match view.is_some_and(|view| view.topology.is_receiving(view.me)) {
+                    true => Remedy::MakeRoomOrDrain(name.clone()),
+                    false => Remedy::MakeRoom,
+                },
             ),
             Disk::Failed(why) => self.critical(
                 Code::DiskFailed,
@@ -325,6 +336,10 @@ impl List {
         }
     }
     fn of_links(&mut self, view: &ClusterView, facts: &Facts) {
+        for (name, peer) in &view.unreached {
+            let message = format!("{name} asks to join, and is not admitted until it answers at {peer}");
+            self.warning(Code::Unreachable, message, Remedy::CheckAddress(name.clone()));
+        }
         let members = names(view, |member| facts.unanswering.iter().any(|known| known.member == member.id));
         let Some(own) = view.topology.member(view.me).filter(|_| !members.is_empty()) else { return };
         let Member { name, peer, .. } = own;
@@ -348,7 +363,7 @@ impl List {
     }
     fn of_quorum(&mut self, view: &ClusterView) {
         let topology = &*view.topology;
-        let voters = topology.voters();
+        let voters = view.voters();
         let has_majority = |is_missing: &dyn Fn(MemberId) -> bool| {
             voters.iter().filter(|voter| !is_missing(**voter)).count() * 2 > voters.len()
         };
@@ -463,8 +478,14 @@ impl List {
                 && !member.is_given_up()
                 && !facts.older.contains(&member.id)
         };
-        for Member { name, .. } in view.topology.members.iter().filter(is_down) {
-            self.warning(Code::MemberDown, format!("{name} is down"), Remedy::StartOrRemove(name.clone()));
+        for Member { id, name, .. } in view.topology.members.iter().filter(is_down) {
+            let message = match view.extension.newcomers.contains(id) {
+                true => format!(
+                    "{name} is down and owns nothing yet: its join is called off after {CALL_OFF_SECONDS} s, unless other members are missing or leaving"
+                ),
+                false => format!("{name} is down"),
+            };
+            self.warning(Code::MemberDown, message, Remedy::StartOrRemove(name.clone()));
         }
     }
     fn of_clocks(&mut self, now: Now, view: &ClusterView, own_name: &str) {

@@ -41,6 +41,8 @@ pub enum Remedy {
     MakeRoom,
     /// Make room on this member's disk, or remove it.
     MakeRoomOrRemove(String),
+    /// Make room on the disk of this member, to which partitions move, or drain it.
+    MakeRoomOrDrain(String),
     /// Check the disk, and restart the node.
     CheckDiskAndRestart,
     /// Check the disk; the node is refilled.
@@ -66,7 +68,7 @@ impl fmt::Display for Remedy {
         match self {
             Remedy::CheckJoin => write!(
                 f,
-                "check --join, and run `kvorum status` at that member: it shows why that member does not admit nodes"
+                "check --join and --advertise, and run `kvorum status` at the member that it asks: it shows why that member does not admit nodes"
             ),
             Remedy::StartOrRecover => write!(
                 f,
@@ -108,6 +110,10 @@ impl fmt::Display for Remedy {
             Remedy::MakeRoomOrRemove(name) => {
                 write!(f, "free some space on its disk, or stop it and run `kvorum node remove {name}`")
             }
+            Remedy::MakeRoomOrDrain(name) => write!(
+                f,
+                "delete keys, enlarge the disk or raise --disk-max; or run `kvorum node drain {name}`, which calls off the move to it"
+            ),
             Remedy::CheckDiskAndRestart => write!(
                 f,
                 "check the disk and restart the node; with an empty data folder the others refill it"

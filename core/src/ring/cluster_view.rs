@@ -5,7 +5,7 @@
 use super::extension::Extension;
 use super::view::{Liveness, View};
 use crate::base::{KeyspaceId, MemberId, Micros, Now, Order, PartitionId};
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 use core::ops::Deref;
 
 /// How far a clock may be from another one and still agree with it.
@@ -32,6 +32,8 @@ pub struct ClusterView {
     pub put_back: Vec<MemberId>,
     /// Members under whose name a node with an empty folder waits to be admitted, sorted.
     pub emptied: Vec<MemberId>,
+    /// Nodes that ask to join and do not answer at their peer address: the name and that address.
+    pub unreached: Vec<(String, String)>,
     /// Members that have failed to adopt a topology for a while, as one does whose disk is full. A move counts them as down.
     pub behind: Vec<MemberId>,
     /// Set while this node wants a member marked away: its shards have the other owners compare their data first.
@@ -70,9 +72,14 @@ impl ClusterView {
             unchecked: Vec::new(),
             put_back: Vec::new(),
             emptied: Vec::new(),
+            unreached: Vec::new(),
             behind: Vec::new(),
             comparison: None,
         }
+    }
+    /// The members that vote on the next topology.
+    pub fn voters(&self) -> Vec<MemberId> {
+        self.extension.voters_of(&self.topology)
     }
     /// The partition of a key.
     #[inline]

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
-//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ ancestors ┤: the shortest that says it all
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┤: the shortest that says it all
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -39,6 +39,8 @@ pub struct Extension {
     pub recovered_epoch: Epoch,
     /// A bit for each strong keyspace whose keys are all in one partition.
     pub single: u16,
+    /// Members that have not owned a partition since they were admitted, sorted. No write has counted on them alone.
+    pub newcomers: Vec<MemberId>,
     /// The members that vote on the next topology, sorted. Empty until format 3 has decided them.
     pub voters: Vec<MemberId>,
     /// The hashes of the topologies before this one, the latest last.
@@ -60,6 +62,11 @@ impl Extension {
     /// Whether it is not empty. From then on strong keys are in journals.
     pub fn is_in_force(&self) -> bool {
         self.protocol >= EXTENSION_PROTOCOL
+    }
+    /// The members that vote on what follows `topology`. Without a list the formula of the released formats holds, because a
+    /// vote may be open across the upgrade.
+    pub fn voters_of(&self, topology: &Topology) -> Vec<MemberId> {
+        if self.voters.is_empty() { topology.voters() } else { self.voters.clone() }
     }
     /// Whether all keys of a keyspace are in one partition.
     #[inline]
@@ -111,13 +118,15 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty();
+        let has_lists = !self.voters.is_empty() || !self.newcomers.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
         }
         if has_lists {
-            w.varint(self.voters.len() as u64);
-            self.voters.iter().for_each(|member| w.u16(member.0));
+            for members in [&self.voters, &self.newcomers] {
+                w.varint(members.len() as u64);
+                members.iter().for_each(|member| w.u16(member.0));
+            }
             w.varint(self.ancestors.len() as u64);
             self.ancestors.iter().for_each(|hash| w.u64(*hash));
         }
@@ -148,8 +157,13 @@ impl Extension {
         extension.recovered_epoch = Epoch(r.varint()?);
         extension.single = if r.remaining() > 0 { r.u16()? } else { 0 };
         if r.remaining() > 0 {
-            for _ in 0..r.count(2)? {
-                extension.voters.push(MemberId(r.u16()?));
+            for members in [&mut extension.voters, &mut extension.newcomers] {
+                for _ in 0..r.count(2)? {
+                    members.push(MemberId(r.u16()?));
+                }
+                if !members.is_sorted_by(|a, b| a < b) {
+                    return Err(r.error("members in order"));
+                }
             }
             for _ in 0..r.count(8)? {
                 extension.ancestors.push(r.u64()?);

@@ -274,6 +274,14 @@ impl Topology {
             heirs: leaving.filter_map(heir).collect(),
         }
     }
+    /// Whether a member is an owner of any partition.
+    pub(crate) fn is_owner(&self, id: MemberId) -> bool {
+        self.partitions.iter().any(|state| state.owners.contains(&id))
+    }
+    /// Whether any partition is moving to a member.
+    pub(crate) fn is_receiving(&self, id: MemberId) -> bool {
+        self.partitions.iter().any(|state| state.next.contains(&id) && !state.owners.contains(&id))
+    }
     /// The settings of a keyspace.
     pub fn keyspace(&self, id: KeyspaceId) -> Option<&Keyspace> {
         self.keyspaces.iter().find(|keyspace| keyspace.id == id)
@@ -298,6 +306,8 @@ impl Topology {
     }
     /// The voters that decide the epoch after this one: the members of the smallest numbers whose store is whole and that
     /// stay. Half of an even number decides nothing: then one that leaves votes as well, as long as it owns anything.
+    ///
+    /// A cluster goes by this only until it has decided a list of voters, which takes zones into account.
     pub fn voters(&self) -> Vec<MemberId> {
         let ids = |leaving| {
             let whole =
@@ -306,8 +316,7 @@ impl Topology {
         };
         let mut voters: Vec<MemberId> = ids(false).take(VOTER_COUNT_MAX).collect();
         if voters.len().is_multiple_of(2) {
-            let owns = |id: &MemberId| self.partitions.iter().any(|state| state.owners.contains(id));
-            voters.extend(ids(true).find(owns));
+            voters.extend(ids(true).find(|id| self.is_owner(*id)));
         }
         voters
     }

@@ -75,9 +75,9 @@ impl Filling {
     }
 }
 
-/// Another program leaves little more of these disks than the part of the reserve that write-backs may not use.
-pub(super) fn leave_little(disks: &mut [MemoryDisk]) {
-    let free_bytes = reserve_bytes(DISK_BYTES, disks.len() as u8) / 32 * 25;
+/// Another program leaves so many 32nds of the reserve of these disks. Write-backs may not use the last 24.
+pub(super) fn leave_little(disks: &mut [MemoryDisk], parts: u64) {
+    let free_bytes = reserve_bytes(DISK_BYTES, disks.len() as u8) / 32 * parts;
     for disk in disks {
         disk.faults_mut().capacity_bytes = Some(DISK_BYTES);
         disk.leave_free(free_bytes);

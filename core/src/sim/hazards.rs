@@ -4,6 +4,7 @@
 //! Each script is the seed's usual one, with such faults added.
 
 use super::checkers::bounds::HEALED_GRACE;
+use super::joins::JOIN_KIND_COUNT;
 use super::nemesis::{FAULTS_AT, usual_script};
 use super::network::LATE_MAX;
 use super::script::{Action, NetworkRates, NodeIndex, Script};
@@ -22,6 +23,8 @@ const OPERATOR_AFTER: Micros = Micros::from_millis(3_000);
 /// A class of such faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hazard {
+    /// Joins that cannot finish. `joins.rs` draws these runs.
+    Joins,
     Clocks,
     Away,
     OldFolders,
@@ -37,6 +40,9 @@ impl Hazard {
             Bug::RoundTrustsOneClock => (Hazard::Clocks, 4, 2),
             Bug::LoneNodeTrustsClock => (Hazard::Clocks, 4, 0),
             Bug::AwayWithoutComparison | Bug::AwayWithoutJournals => (Hazard::Away, 2, 1),
+            Bug::UnreachedJoinerAdmitted => (Hazard::Joins, JOIN_KIND_COUNT, 0),
+            Bug::JoinNeverCalledOff => (Hazard::Joins, JOIN_KIND_COUNT, 2),
+            Bug::JoinerCannotDrain => (Hazard::Joins, JOIN_KIND_COUNT, 4),
             Bug::AwayLeavesTwoVoters => (Hazard::Away, 8, 0),
             Bug::OldFolderBelieved => (Hazard::OldFolders, 8, 1),
             Bug::EmptiedWithoutSources => (Hazard::OldFolders, 8, 4),
@@ -81,6 +87,7 @@ impl Hazard {
                 options.faults.jumps = Level::Off;
                 Options { collect_after, ..options }
             }
+            Hazard::Joins => super::joins::options(Options { collect_after, ..options }),
             Hazard::Away => {
                 let nodes = if seed.is_multiple_of(8) { 3 } else { 4 + (seed % 3) as u8 };
                 let away_max = Some(Micros::from_millis(200 + seed % 5 * 200));
@@ -113,6 +120,7 @@ impl Hazard {
         let mut draft = Draft { random, nodes, script: usual_script(options), options };
         match self {
             Hazard::Clocks => draft.clocks(),
+            Hazard::Joins => return super::joins::script(options),
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
             Hazard::LostDisks => draft.lost_disks(),

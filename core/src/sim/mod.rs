@@ -8,6 +8,7 @@
 //!   and ends the hosts, and `operator` lets nodes leave and says where they stand, and `rescue` follows the list of problems;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
 //!   adds the faults that destroy data, `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
+//! - `joins` draws and judges joins that cannot finish;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
@@ -23,6 +24,7 @@ mod rescue;
 mod world;
 
 mod hazards;
+mod joins;
 mod nemesis;
 mod profile;
 mod script;

@@ -39,6 +39,11 @@ impl Profile {
         Profile::of("leaving", "nodes that leave, are replaced, or get zones", Options::leaving),
         Profile::of("strong", "a strong keyspace", Options::strong),
         Profile::of("filling", "disks that are down to their reserve, often all at once", Options::filling),
+        Profile::with(
+            "joins",
+            "new nodes that are unreachable, die, or have too small a disk",
+            Hazard::Joins,
+        ),
         Profile::with("clocks", "clocks that jump by hours, either way", Hazard::Clocks),
         Profile::with("away", "members that are away while others fail", Hazard::Away),
         Profile::with("old-folders", "data folders that are put back from snapshots", Hazard::OldFolders),

@@ -180,6 +180,7 @@ impl World {
             self.violations.extend(bounds::success(number, record, &reply, self.healed_at, self.now));
         }
         self.judge_on_low_disks(number, &reply);
+        self.judge_settled(number, &reply);
         self.finish(open.requester, number, Some(reply));
     }
     /// Shows an answer to the checkers of what reads see.

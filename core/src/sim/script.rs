@@ -34,6 +34,8 @@
 //! at TIME sync NODE MILLISECONDS         each of its syncs takes so much longer; 0 ends it
 //! at TIME hang NODE log|reads            its writes and syncs, or its reads of tables, do not end before healing
 //! at TIME disk NODE low                  its disk has little more than three quarters of its reserve left
+//! at TIME disk NODE small                its disk has half of its reserve left, so no data can move to it
+//! at TIME settled                        if all owners run: no partition moves now, and until healing no request lacks its quorum
 //! at TIME narrow BYTES                   each node receives so many bytes a millisecond, in order; 0 ends it
 //! at TIME progress MILLISECONDS          until healing, requests with a majority have to succeed within that time.
 //!                                        A strong keyspace has steady clients if its script has this line
@@ -649,6 +651,8 @@ at 4.5s hang n1 reads
 at 4.5s disk n1 low
 at 4.5s narrow 125
 at 4.5s progress 1500
+at 4.5s disk n1 small
+at 4.5s settled
 at 4.5s journals 12
 at 4.5s burst 480
 at 4.5s work 400
@@ -661,7 +665,7 @@ at 6s heal
     fn a_script_reads_back_as_it_was_printed() {
         let script = Script::parse(ALL).unwrap();
         assert_eq!(script.to_string(), ALL);
-        assert_eq!(script.lines.len(), 38);
+        assert_eq!(script.lines.len(), 40);
         assert_eq!(script.end(), Micros::from_secs(6));
     }
 

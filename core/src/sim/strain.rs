@@ -26,6 +26,8 @@ pub enum Strain {
     HungReads(NodeIndex),
     /// A node's disk has little more than three quarters of its reserve left.
     Low(NodeIndex),
+    /// A node's disk has half of its reserve left, so no partition with data can move to it.
+    Small(NodeIndex),
     /// Each node receives so many bytes a millisecond; 0 for any number.
     Narrow(u32),
     /// The steady clients send so many writes at once.
@@ -38,6 +40,8 @@ pub enum Strain {
     Single,
     /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.
     Progress(u32),
+    /// No partition moves now, and from now on requests have their quorums. This is for any keyspace.
+    Settled,
 }
 
 impl Strain {
@@ -48,6 +52,8 @@ impl Strain {
             ("hang", [node, "log"]) => Strain::HungLog(parse_node(node)?),
             ("hang", [node, "reads"]) => Strain::HungReads(parse_node(node)?),
             ("disk", [node, "low"]) => Strain::Low(parse_node(node)?),
+            ("disk", [node, "small"]) => Strain::Small(parse_node(node)?),
+            ("settled", []) => Strain::Settled,
             ("narrow", [rate]) => Strain::Narrow(parse_bounded(rate, u32::MAX)?),
             ("burst", [count]) => Strain::Burst(parse_bounded(count, COUNT_MAX)?),
             ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
@@ -61,7 +67,7 @@ impl Strain {
     pub(super) fn is_fault(self) -> bool {
         match self {
             Strain::Sync(_, amount) | Strain::Narrow(amount) => amount > 0,
-            Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) => true,
+            Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) | Strain::Small(_) => true,
             _ => false,
         }
     }
@@ -74,6 +80,8 @@ impl fmt::Display for Strain {
             Strain::HungLog(node) => write!(f, "hang {node} log"),
             Strain::HungReads(node) => write!(f, "hang {node} reads"),
             Strain::Low(node) => write!(f, "disk {node} low"),
+            Strain::Small(node) => write!(f, "disk {node} small"),
+            Strain::Settled => f.write_str("settled"),
             Strain::Narrow(rate) => write!(f, "narrow {rate}"),
             Strain::Burst(count) => write!(f, "burst {count}"),
             Strain::Work(ms) => write!(f, "work {ms}"),
@@ -123,10 +131,11 @@ impl World {
             Strain::Sync(node, ms) if let Some(host) = self.host(node) => host.strains.sync = span(ms),
             Strain::HungLog(node) if let Some(host) = self.host(node) => host.strains.is_log_hung = true,
             Strain::HungReads(node) if let Some(host) = self.host(node) => host.strains.are_reads_hung = true,
-            Strain::Low(node) if let Some(host) = self.host(node) => {
+            Strain::Low(node) | Strain::Small(node) if let Some(host) = self.host(node) => {
                 host.mood = DiskMood::Full;
-                leave_little(&mut host.disks);
+                leave_little(&mut host.disks, if strain == Strain::Low(node) { 25 } else { 16 });
             }
+            Strain::Settled => self.demand_settled(),
             Strain::Narrow(rate) => self.network.rate = rate,
             Strain::Burst(count) => self.burst(count),
             Strain::Work(ms) => self.steady.work_ms = ms,

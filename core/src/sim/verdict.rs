@@ -85,6 +85,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         Bug::SiblingBoundIgnored | Bug::RepeatedPutAddsSibling => Checker::C10,
         Bug::ProcessDependentOrder => Checker::C11,
         Bug::DeadlineNeverArmed | Bug::LowDiskRefusesAll => Checker::C12,
+        Bug::UnreachedJoinerAdmitted | Bug::JoinNeverCalledOff | Bug::JoinerCannotDrain => Checker::C12,
         Bug::PartlyStoredCalledNotDone => Checker::C3,
         Bug::RequestStampedAgain
         | Bug::RequestNotRemembered

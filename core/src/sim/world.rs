@@ -138,6 +138,8 @@ pub struct World {
     seen_epochs: Vec<Epoch>,
     pub(super) violations: Vec<Violation>,
     pub(super) power_cut_at: Option<Micros>,
+    /// Since when the script demands that requests have their quorums.
+    pub(super) settled_at: Option<Micros>,
     /// When faults ended, if they have.
     pub(super) healed_at: Option<Micros>,
     /// When the judgement waits for the cluster to settle: until when.
@@ -219,6 +221,7 @@ impl World {
             seen_epochs: alloc::vec![Epoch(0); hosts_count],
             violations: Vec::new(),
             power_cut_at: None,
+            settled_at: None,
             healed_at: None,
             settle_until: None,
             is_judged: false,
@@ -601,6 +604,7 @@ impl World {
         }
         self.collect(at);
         if !is_member {
+            self.join_again(at);
             self.end_of_membership(at);
         }
         self.check_node(at);

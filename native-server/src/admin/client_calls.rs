@@ -116,7 +116,7 @@ async fn change_users(admin: &Admin, actor: &Actor, change: &Change) -> Result<u
 }
 
 /// Refuses if too few voters are up.
-fn check_voters(view: &View) -> Result<(), CommandError> {
+fn check_voters(view: &ClusterView) -> Result<(), CommandError> {
     if let Some(obstacle) = UsersRequest::obstacle(view) {
         return Err(not_done("CLUSTERDOWN", obstacle.why));
     }

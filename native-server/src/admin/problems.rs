@@ -41,6 +41,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
         |of: fn(&Counters) -> u64| snapshots.iter().map(|snapshot| of(&snapshot.counters)).max().unwrap_or(0);
     let facts = Facts {
         name: shared.settings.name.clone(),
+        uncalled_at: shared.uncalled_at(),
         disk: disk(shared, snapshots, refusals),
         certificate_left_seconds: shared.settings.certificates.seconds_left(),
         uncollected_seconds: most(|counters| counters.uncollected_seconds),

@@ -68,6 +68,7 @@ impl ControlDriver {
         if let Some(topology) = self.control.unstored() {
             shared.set_users(topology);
         }
+        shared.is_uncalled.store(self.control.is_uncalled(), Ordering::Relaxed);
         let is_behind = self.control.is_behind();
         if shared.is_behind.swap(is_behind, Ordering::Relaxed) != is_behind {
             match is_behind {

@@ -150,8 +150,15 @@ impl JoinNotices {
     pub fn new(seed: String) -> JoinNotices {
         JoinNotices { seed, since: None, told_at: None }
     }
-    /// The node still waits. `problem` says why it cannot reach the seed, if that is known.
-    pub fn waits(&mut self, now: Micros, is_connected: bool, problem: Option<&str>) {
+    /// The node still waits. `problem` says why it cannot reach the seed, if that is known. `uncalled_at` is its own address, if no
+    /// member has reached it there.
+    pub fn waits(
+        &mut self,
+        now: Micros,
+        is_connected: bool,
+        problem: Option<&str>,
+        uncalled_at: Option<String>,
+    ) {
         let (since, seed) = (*self.since.get_or_insert(now), &self.seed);
         let is_due = match self.told_at {
             None => problem.is_some() || since + WAIT_FIRST <= now,
@@ -161,9 +168,14 @@ impl JoinNotices {
             return;
         }
         self.told_at = Some(now);
-        if is_connected {
+        if is_connected && let Some(peer) = uncalled_at {
+            tracing::warn!(
+                "waiting to be taken in by {seed}: it answers, but no member has connected to this node at {peer}; check --advertise, \
+                 --peer, DNS and firewalls, and that {seed} is a member itself"
+            );
+        } else if is_connected {
             tracing::info!(
-                "waiting to be taken in by {seed}: it answers, and takes nodes in once it is a member itself, a majority of the voters is up and no partitions move; \
+                "waiting to be taken in by {seed}: it answers, and takes nodes in once a majority of the voters is up and no partitions move; \
                  `kvorum status` there says what is missing"
             );
         } else {
@@ -195,6 +207,12 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
                 "this node, {me}, has left its cluster: all that it held is with the others, and it ends"
             );
         }
+        Notice::JoinerUnreached { name, peer } => tracing::warn!(
+            "{name} asks to join, and is not admitted until it answers at {peer}: check its --advertise and --peer, DNS and firewalls"
+        ),
+        Notice::JoinCalledOff(name) => tracing::warn!(
+            "the join of {name} is called off, because it is down and owns nothing: to try again, start it with an empty data folder and --join"
+        ),
         Notice::WentDown(id, reporters) => {
             let reporters: Vec<_> = reporters.iter().map(|id| name(*id)).collect();
             tracing::warn!("member {} is down, as reported by {}", name(*id), reporters.join(", "));

@@ -201,7 +201,7 @@ impl Peers {
     /// Logs which seed a joining node waits for, and why.
     pub fn log_joining(&self, cx: &Context<'_>, joining: &mut JoinNotices) {
         let (is_up, problem) = (self.links.is_up(&joining.seed), self.links.problem_of(&joining.seed));
-        joining.waits(cx.now.mono, is_up, problem);
+        joining.waits(cx.now.mono, is_up, problem, cx.shared.uncalled_at());
     }
 
     pub fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage) {

@@ -116,6 +116,8 @@ pub struct Shared {
     users_epoch: AtomicU64,
     /// This node cannot store the newest topology.
     pub is_behind: AtomicBool,
+    /// It asks to join, and no member has reached it at its address.
+    pub is_uncalled: AtomicBool,
     stage: AtomicU8,
     /// Why the node cannot go on, if it cannot.
     fatal: Mutex<Option<String>>,
@@ -168,6 +170,7 @@ impl Shared {
             view_version: AtomicU64::new(0),
             users_epoch: AtomicU64::new(0),
             is_behind: AtomicBool::new(false),
+            is_uncalled: AtomicBool::new(false),
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
@@ -201,6 +204,10 @@ impl Shared {
             addresses: self.addresses.clone(),
             reach: self.reach.clone(),
         }
+    }
+    /// The peer address that the node advertises, if it asks to join and no member has reached it there.
+    pub fn uncalled_at(&self) -> Option<String> {
+        self.is_uncalled.load(Ordering::Relaxed).then(|| self.settings.peer.clone())
     }
     /// Hands trace records to those who listen.
     pub fn publish_trace(&self, words: Vec<u32>) {

@@ -42,7 +42,7 @@ fn ordeal(seed: u64, sabotage: Sabotage) -> World {
                     world.start(node);
                 }
             }
-            8 if !wiped && world.members_everywhere() >= 3 => {
+            8 if !wiped && world.voters_everywhere() >= 3 => {
                 wiped = true;
                 world.stop(node, Stop::Wipe);
             }

@@ -6,11 +6,11 @@ use crate::base::{Micros, Random};
 use crate::control::{Leave, Notice};
 use alloc::{format, string::String, vec::Vec};
 
-const REMOVE: Leave = Leave::Remove { accept_loss: true };
+pub(super) const REMOVE: Leave = Leave::Remove { accept_loss: true };
 
 /// Asks for all of it, again and again, until the others are a quiet cluster without them. Ends the processes of those that
 /// have left.
-fn leave(world: &mut World, leavers: &[usize], how: Leave) -> u64 {
+pub(super) fn leave(world: &mut World, leavers: &[usize], how: Leave) -> u64 {
     let begin = world.now;
     let asked = (0..).find(|node| !leavers.contains(node) && world.is_running(*node)).unwrap();
     for _ in 0..100 {

@@ -2,7 +2,9 @@
 
 mod faults;
 mod forming;
+mod joining;
 mod leaving;
 mod liveness;
 mod settings;
 mod world;
+mod zones;

@@ -276,6 +276,11 @@ impl World {
         let known = |node: &Node| node.view.as_ref().map_or(0, |view| view.topology.members.len());
         self.nodes.iter().filter(|node| node.control.is_some()).map(known).min().unwrap_or(0)
     }
+    /// The fewest voters that a running node knows of.
+    pub fn voters_everywhere(&self) -> usize {
+        let known = |node: &Node| node.view.as_ref().map_or(0, |view| view.voters().len());
+        self.nodes.iter().filter(|node| node.control.is_some()).map(known).min().unwrap_or(0)
+    }
     /// An operator asks the node at `asked` once that another one leaves.
     pub fn depart(&mut self, asked: usize, leaver: usize, how: Leave) {
         let member = self.view(asked).and_then(|view| view.topology.member_named(&format!("n{leaver}")));
@@ -382,7 +387,7 @@ impl World {
     fn clock(&self) -> Now {
         Now { mono: self.now, wall: self.now }
     }
-    fn feed(&mut self, index: usize, input: Input) {
+    pub fn feed(&mut self, index: usize, input: Input) {
         let now = self.clock();
         let node = &mut self.nodes[index];
         if let Some(waiting) = &mut node.paused {
