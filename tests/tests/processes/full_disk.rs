@@ -54,7 +54,7 @@ impl Drop for Mount {
 }
 
 /// Hard to compress, so that it takes its room.
-fn noise(index: usize, bytes: usize) -> Vec<u8> {
+pub fn noise(index: usize, bytes: usize) -> Vec<u8> {
     let mut state = index as u64 + 1;
     let step = |_| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);

@@ -10,35 +10,35 @@ use std::process::Command;
 
 const KEYS: usize = 200;
 
-fn start(count: usize, flags: &[&str]) -> Cluster {
+pub fn start(count: usize, flags: &[&str]) -> Cluster {
     Cluster::start(count, &[&["--partitions", "64"], flags].concat())
 }
 
-fn set(node: &Node, value: &str) {
+pub fn set(node: &Node, value: &str) {
     (0..2).for_each(|database| until_all(node, database, KEYS, &["SET", value], &Reply::ok()));
 }
 
-fn expect(node: &Node, value: &Reply) {
+pub fn expect(node: &Node, value: &Reply) {
     (0..2).for_each(|database| until_all(node, database, KEYS, &["GET"], value));
 }
 
-fn wait_down(asked: &Node, name: &str) {
+pub fn wait_down(asked: &Node, name: &str) {
     until_true(PATIENCE, "it is down", || {
         Status::of(&asked.url()).is_ok_and(|status| status.state_of(name) == "down")
     });
 }
 
-fn wait_logged(node: &Node, words: &str) {
+pub fn wait_logged(node: &Node, words: &str) {
     until(PATIENCE, words, || if node.log().contains(words) { Ok(()) } else { Err(node.log()) });
 }
 
-fn lose_disk(node: &mut Node) {
+pub fn lose_disk(node: &mut Node) {
     node.kill();
     std::fs::remove_dir_all(&node.data).unwrap();
 }
 
 /// Stops a node, copies its folder, and starts it again.
-fn take_copy(cluster: &mut Cluster, index: usize) {
+pub fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     let data = cluster[index].data.clone();
     assert!(
@@ -48,13 +48,13 @@ fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster.wait_whole();
 }
 
-fn put_back(node: &mut Node) {
+pub fn put_back(node: &mut Node) {
     lose_disk(node);
     std::fs::rename(node.data.with_extension("copy"), &node.data).unwrap();
 }
 
 /// Runs `kvorum node …` at a node, and returns whether it succeeded and all that it said.
-fn node_command(asked: &Node, words: &[&str]) -> (bool, String) {
+pub fn node_command(asked: &Node, words: &[&str]) -> (bool, String) {
     let output = kvorum(&[&["node"], words, &["--admin", &asked.url()]].concat());
     (output.status.success(), complaint(&output) + &String::from_utf8_lossy(&output.stdout))
 }

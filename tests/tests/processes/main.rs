@@ -57,14 +57,17 @@ mod scheduled_backups;
 mod settings;
 
 mod copies;
+mod failed_joins;
 mod joining;
 mod leaving;
 mod new_addresses;
 mod upgrade;
+mod zones;
 
 mod clocks;
 mod failures;
 mod full_disk;
+mod incomplete_backups;
 mod last_copies;
 mod lost_disks;
 mod network;
