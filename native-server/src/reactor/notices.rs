@@ -283,7 +283,7 @@ mod tests {
             let mut notices = JoinNotices::new("seed:7381".into());
             let is_told = |millis: &u64| {
                 let now = Micros::from_millis(*millis);
-                notices.waits(now, false, problem);
+                notices.waits(now, false, problem, None);
                 notices.told_at == Some(now)
             };
             (0..11_000).step_by(100).filter(is_told).collect()
