@@ -193,6 +193,7 @@ impl Control {
         {
             state.owners[0] = whole[0];
         }
+        extension.voters = super::voter_list::choose(&new, &[]);
         new.check().map_err(|_| FoundingError::Unreadable)?;
         let (slot, bytes, partitions) = (SLOT_TOPOLOGY, encoded(&new, &extension), new.partition_count());
         Ok(Founding {

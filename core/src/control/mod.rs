@@ -22,6 +22,7 @@
 //! - `introductions` finds out who runs at the address of a silent member, and `conflicts` keeps those that contradict this node;
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
 //!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
+//!   `newcomers` (joins that cannot finish), `voter_list` (who votes),
 //!   `repeated` (requests of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
@@ -50,6 +51,7 @@ mod departure;
 mod evolution;
 mod keyspaces;
 mod loss;
+mod newcomers;
 mod repeated;
 mod reports;
 mod round_trips;
@@ -57,6 +59,7 @@ mod safeguards;
 mod schedule;
 mod users;
 mod voter;
+mod voter_list;
 
 mod behind;
 mod fetcher;
@@ -75,6 +78,7 @@ pub use io::{Destination, Input, Notice, Output};
 pub use keyspaces::KeyspaceRequest;
 pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::{Dropped, Histories, Loss};
+pub use newcomers::CALL_OFF_SECONDS;
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use users::UsersRequest;
 
@@ -136,6 +140,7 @@ pub struct Control {
     voter: Voter,
     proposer: Proposer<Bytes>,
     admission: Admission,
+    joins: newcomers::Joins,
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
@@ -223,7 +228,8 @@ impl Control {
             broken: VecMap::new(),
             voter: Voter::new(config.sabotage),
             proposer,
-            admission: Admission::new(random.fork("admission")),
+            admission: Admission::new(random.fork("admission"), config.sabotage),
+            joins: Default::default(),
             departures: Repeated::default(),
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
@@ -455,6 +461,7 @@ impl Control {
                 }
             }
             ControlMessage::Who { nonce, reply_to } => {
+                self.joins.called_at = Some(now);
                 let JoinRequest { name, store, peer, .. } = self.request();
                 self.write_to(reply_to, ControlMessage::Here { nonce, name, store, peer });
             }
@@ -518,6 +525,7 @@ impl Control {
         self.folder.on_persisted(now, &self.keeper, &mut self.out);
         let durable = self.keeper.durable(SLOT_TOPOLOGY);
         if let Some(learned) = self.learned.take_if(|learned| learned.version <= durable) {
+            self.note_called_off(&learned.topology);
             self.adopt(now, learned);
             self.announce();
         }
@@ -660,6 +668,7 @@ impl Control {
             put_back,
             misled,
             emptied: self.admission.emptied(now, &current.topology),
+            unreached: self.admission.unreached(now),
             behind: self.ledger.members().filter(|id| self.is_member_behind(*id)).collect(),
             comparison: self.away.comparison(),
         };

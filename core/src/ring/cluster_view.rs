@@ -36,6 +36,8 @@ pub struct ClusterView {
     pub conflicts: Vec<Conflict>,
     /// Members under whose name a node with another folder waits to be admitted, sorted.
     pub emptied: Vec<MemberId>,
+    /// Nodes that ask to join and do not answer at their peer address: the name and that address.
+    pub unreached: Vec<(String, String)>,
     /// Members that have failed to adopt a topology for a while, as one does whose disk is full. A move counts them as down.
     pub behind: Vec<MemberId>,
     /// Set while this node wants a member marked away: its shards have the other owners compare their data first.
@@ -119,9 +121,14 @@ impl ClusterView {
             misled: Vec::new(),
             conflicts: Vec::new(),
             emptied: Vec::new(),
+            unreached: Vec::new(),
             behind: Vec::new(),
             comparison: None,
         }
+    }
+    /// The members that vote on the next topology.
+    pub fn voters(&self) -> Vec<MemberId> {
+        self.extension.voters_of(&self.topology)
     }
     /// The partition of a key.
     #[inline]

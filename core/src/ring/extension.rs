@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
-//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┤
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -40,6 +40,8 @@ pub struct Extension {
     pub recovered_epoch: Epoch,
     /// A bit for each strong keyspace whose keys are all in one partition.
     pub single: u16,
+    /// Members that have not owned a partition since they were admitted, sorted. No write has counted on them alone.
+    pub newcomers: Vec<MemberId>,
     /// The members that vote on the next topology, sorted. Empty until format 3 has decided them.
     pub voters: Vec<MemberId>,
     /// The topologies before this one, the latest last.
@@ -75,6 +77,11 @@ impl Extension {
     /// Whether it is not empty. From then on strong keys are in journals.
     pub fn is_in_force(&self) -> bool {
         self.protocol >= EXTENSION_PROTOCOL
+    }
+    /// The members that vote on what follows `topology`. Without a list the formula of the released formats holds, because a
+    /// vote may be open across the upgrade.
+    pub fn voters_of(&self, topology: &Topology) -> Vec<MemberId> {
+        if self.voters.is_empty() { topology.voters() } else { self.voters.clone() }
     }
     /// Whether all keys of a keyspace are in one partition.
     #[inline]
@@ -130,13 +137,15 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty() || self.recovered_hash != 0;
+        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
         }
         if has_lists {
-            w.varint(self.voters.len() as u64);
-            self.voters.iter().for_each(|member| w.u16(member.0));
+            for members in [&self.voters, &self.newcomers] {
+                w.varint(members.len() as u64);
+                members.iter().for_each(|member| w.u16(member.0));
+            }
             Ancestor::encode_all(&self.ancestors, w);
             for partitions in [&self.forked, &self.to_merge] {
                 w.varint(partitions.len() as u64);
@@ -175,8 +184,13 @@ impl Extension {
         extension.recovered_epoch = Epoch(r.varint()?);
         extension.single = if r.remaining() > 0 { r.u16()? } else { 0 };
         if r.remaining() > 0 {
-            for _ in 0..r.count(2)? {
-                extension.voters.push(MemberId(r.u16()?));
+            for members in [&mut extension.voters, &mut extension.newcomers] {
+                for _ in 0..r.count(2)? {
+                    members.push(MemberId(r.u16()?));
+                }
+                if !members.is_sorted_by(|a, b| a < b) {
+                    return Err(r.error("members in order"));
+                }
             }
             extension.ancestors = Ancestor::decode_all(r)?;
             for partitions in [&mut extension.forked, &mut extension.to_merge] {

@@ -8,8 +8,8 @@
 //!   and ends the hosts, and `operator` lets nodes leave and says where they stand, `remedies` follows the list of problems,
 //!   and `rescue` judges what is left then;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
-//!   adds the faults that destroy data, `folders` swaps data folders,
-//!   `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
+//!   adds the faults that destroy data, `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
+//! - `joins` draws and judges joins that cannot finish, and `folders` starts on any data folder;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
@@ -27,6 +27,7 @@ mod world;
 
 mod folders;
 mod hazards;
+mod joins;
 mod nemesis;
 mod profile;
 mod script;

@@ -3,9 +3,11 @@
 //! The operator knows which cluster is the wanted one and which folder each machine has, and nothing else about the run.
 
 use super::host::Host;
+use super::operator::Way;
 use super::script::NodeIndex;
 use super::world::{Event, World};
 use crate::base::Micros;
+use crate::control::Leave;
 use crate::node::{Input, Remedy};
 use crate::ring::{ClusterView, Member};
 use alloc::{sync::Arc, vec::Vec};
@@ -72,6 +74,7 @@ impl World {
             | Remedy::StartOrMergeWithout(_)
             | Remedy::StartOrLowerQuorum(_)
             | Remedy::KeepOthersRunning => _ = self.start_members(&view),
+            Remedy::MakeRoomOrDrain(_) => self.wish_to_leave(node, Way::Leave(Leave::Drain)),
             // The run fails if waiting does not help.
             Remedy::Wait
             | Remedy::AwaitReturn(_)

@@ -22,7 +22,7 @@ pub fn expect(node: &Node, value: &Reply) {
     (0..2).for_each(|database| until_all(node, database, KEYS, &["GET"], value));
 }
 
-fn wait_down(asked: &Node, name: &str) {
+pub fn wait_down(asked: &Node, name: &str) {
     until_true(PATIENCE, "it is down", || {
         Status::of(&asked.url()).is_ok_and(|status| status.state_of(name) == "down")
     });
@@ -38,7 +38,7 @@ pub fn lose_disk(node: &mut Node) {
 }
 
 /// Stops a node, copies its folder, and starts it again.
-fn take_copy(cluster: &mut Cluster, index: usize) {
+pub fn take_copy(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     let data = cluster[index].data.clone();
     assert!(

@@ -57,15 +57,18 @@ mod scheduled_backups;
 mod settings;
 
 mod copies;
+mod failed_joins;
 mod joining;
 mod leaving;
 mod new_addresses;
 mod upgrade;
+mod zones;
 
 mod any_folder;
 mod clocks;
 mod failures;
 mod full_disk;
+mod incomplete_backups;
 mod last_copies;
 mod lost_disks;
 mod network;
