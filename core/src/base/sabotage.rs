@@ -170,6 +170,8 @@ bugs! {
     RoundTrustsOneClock = "round-trusts-one-clock",
     /// A node alone removes what has expired by its wall clock.
     LoneNodeTrustsClock = "lone-node-trusts-clock",
+    /// A flush leaves the keys that a wrong clock hides.
+    FlushSkipsHidden = "flush-skips-hidden",
     /// A member is marked away although the other owners have not compared their data.
     AwayWithoutComparison = "away-without-comparison",
     /// A member is marked away although another owner is behind in a journal.

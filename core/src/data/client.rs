@@ -107,6 +107,8 @@ pub enum Op {
         from_hash: u32,
         /// Stop after about so many keys (keys of equal hash stay together).
         limit: u32,
+        /// Also the keys that have expired and are still stored. A flush deletes those too, for the clock may be wrong.
+        with_expired: bool,
     },
     /// An estimate of the live keys of one partition. Answered by [`Reply::Count`].
     Count {

@@ -24,6 +24,8 @@ use bytes::Bytes;
 const LIMIT_MAX: u32 = PAGE_COUNT_MAX as u32;
 /// Added to the limit of a page: the answer may be [`Listing::Dead`].
 const OR_DEAD: u32 = 1 << 30;
+/// Added likewise: keys that have expired count as live.
+const WITH_EXPIRED: u32 = 1 << 29;
 /// Most expired keys of a journal that a count leaves out.
 const ENDED_COUNT_MAX: u32 = 16_384;
 /// After this another owner is asked for one that is silent. A page may have to be read from a disk.
@@ -38,8 +40,8 @@ pub struct Scans {
 
 #[derive(Debug, Clone)]
 enum AfterPage {
-    /// List its keys.
-    List(Envelope),
+    /// List its keys, and whether those that have expired count as live.
+    List(Envelope, bool),
     /// It has the keys that have expired of so many.
     Count(Envelope, u64),
 }
@@ -66,6 +68,7 @@ struct ScanOp {
 struct MergedPage {
     from: u32,
     limit: u32,
+    with_expired: bool,
     /// The newest answer about each key.
     keys: BTreeMap<(u32, Bytes), ScannedKey>,
     /// Up to here, exclusive, all who listed their keys have told everything.
@@ -127,6 +130,7 @@ impl ScanOp {
         let ScanOp { id: op, keyspace, .. } = *self;
         let message = self.page.as_ref().map_or(DataMessage::Count { op, keyspace }, |page| {
             let limit = if page.is_full { page.limit } else { page.limit | OR_DEAD };
+            let limit = if page.with_expired { limit | WITH_EXPIRED } else { limit };
             DataMessage::Scan(Scan { op, epoch: cx.epoch(), keyspace, from: page.from, limit })
         });
         owners.iter().for_each(|to| cx.send(*to, self.partition, message.clone()));
@@ -186,8 +190,13 @@ impl Scans {
     }
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: &Op) {
         let (partition, needed, page) = match *op {
-            Op::Scan { partition, from_hash: from, limit } => {
-                let page = MergedPage { from, limit: limit.clamp(1, LIMIT_MAX), ..MergedPage::default() };
+            Op::Scan { partition, from_hash: from, limit, with_expired } => {
+                let page = MergedPage {
+                    from,
+                    limit: limit.clamp(1, LIMIT_MAX),
+                    with_expired,
+                    ..MergedPage::default()
+                };
                 (partition, cx.keyspace(client.keyspace).r, Some(page))
             }
             // An estimate, for which the answer of one owner is enough.
@@ -258,7 +267,8 @@ impl Scans {
         let Envelope { from, partition, .. } = head;
         let Scan { op, epoch, keyspace, from: hash, limit } = *scan;
         cx.saw_epoch(from, epoch);
-        let (may_skip, limit) = (limit & OR_DEAD != 0, (limit & !OR_DEAD).clamp(1, LIMIT_MAX));
+        let (may_skip, with_expired) = (limit & OR_DEAD != 0, limit & WITH_EXPIRED != 0);
+        let limit = (limit & !(OR_DEAD | WITH_EXPIRED)).clamp(1, LIMIT_MAX);
         let without_reading = if !cx.partition(partition).owners.contains(&cx.me())
             || cx.is_refilling()
             || cx.status.is_behind(partition)
@@ -267,7 +277,9 @@ impl Scans {
             Some((None, Listing::Refused))
         } else if may_skip && cx.store.rebuild().is_complete(partition) {
             match cx.store.trees().get(partition, keyspace).filter(|tree| !tree.is_empty()) {
-                Some(tree) => tree.dead_from(hash, cx.wall_ms(), limit).map(|next| (next, Listing::Dead)),
+                Some(tree) => tree
+                    .dead_from(hash, cx.listed_at_ms(with_expired), limit)
+                    .map(|next| (next, Listing::Dead)),
                 None => Some((None, Listing::Whole)),
             }
         } else {
@@ -278,14 +290,14 @@ impl Scans {
         }
         let range =
             HashRange { partition, keyspace, from: hash, to: u32::MAX }.page(limit.min(cx.page_limit()));
-        cx.read_page(range, Paging::ByHash, self.pages.add(AfterPage::List(head)));
+        cx.read_page(range, Paging::ByHash, self.pages.add(AfterPage::List(head, with_expired)));
     }
 }
 
 impl Part for Scans {
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
-        let Envelope { from: to, partition, op } = match self.pages.take(token) {
-            AfterPage::List(head) => head,
+        let (Envelope { from: to, partition, op }, at_ms) = match self.pages.take(token) {
+            AfterPage::List(head, with_expired) => (head, cx.listed_at_ms(with_expired)),
             AfterPage::Count(head, count) => {
                 let count = count.saturating_sub(page.map_or(0, |page| page.entries.len() as u64));
                 return cx.answer(head, DataMessage::CountAnswer { op: head.op, count });
@@ -298,7 +310,7 @@ impl Part for Scans {
         let keys = page.entries.iter().filter_map(|(cell_key, bytes)| {
             let (place, held) = (place_of(cell_key)?, Stored::decode(bytes).ok()?);
             let stamp = held.stamp();
-            let live = held.into_cell().is_some_and(|cell| cell.winner(cx.wall_ms()).is_some());
+            let live = held.into_cell().is_some_and(|cell| cell.winner(at_ms).is_some());
             Some(ScannedKey { hash: place.hash, key: place.key, stamp, live })
         });
         let (keys, next) = (keys.collect(), page.next.map(|next| next.hash));

@@ -44,8 +44,8 @@ pub enum Word {
     Nudge { through: u64 },
     /// To an owner: run this outside a step. Answered as [`Word::Ask`] is.
     Read(Box<Transaction>),
-    /// To an owner: list about `limit` keys from this hash on. Answered by [`Word::Keys`] or [`Word::Declined`].
-    List { from: u32, limit: u32 },
+    /// To an owner: list these keys. Answered by [`Word::Keys`] or [`Word::Declined`].
+    List(KeyRange),
     /// To a proposer: the clients of these transactions of that request have hung up.
     Abandoned { stamp: Hlc, numbers: Vec<u32> },
     /// Encoded [`crate::value::Answers`].
@@ -107,6 +107,17 @@ pub enum Word {
     /// To [`Word::List`] and [`Word::ListRegisters`]: keys with their types or their registers, from the hash `from` to the hash `next`,
     /// exclusive. The owner has `looked_at` so many.
     Keys { from: u32, entries: Vec<(Bytes, Bytes)>, next: Option<u32>, looked_at: u32 },
+}
+
+/// Which keys an owner is to list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct KeyRange {
+    /// From this hash on.
+    pub from: u32,
+    /// About so many.
+    pub limit: u32,
+    /// Also those that have expired and are still stored.
+    pub with_expired: bool,
 }
 
 /// Transactions of one node, to be carried out once.
@@ -225,7 +236,7 @@ impl Word {
             self,
             Ask(_)
                 | Read(_)
-                | List { .. }
+                | List(_)
                 | Prepare { .. }
                 | Accept { .. }
                 | Probe
@@ -250,7 +261,7 @@ impl JournalMessage {
             Word::Head(_) | Word::Wake { .. } => 44,
             Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) | Word::Abandoned { .. } => 45,
             Word::Answer { .. } | Word::Declined { .. } => 46,
-            Word::List { .. } | Word::ListRegisters { .. } => 15,
+            Word::List(_) | Word::ListRegisters { .. } => 15,
             Word::Keys { .. } => 16,
             Word::Decided { .. } => 53,
             Word::Fetch { .. } | Word::Inherit { .. } => 54,

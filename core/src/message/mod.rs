@@ -19,8 +19,8 @@ pub use data::{
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use journal::{
-    Ask, Awaited, Decline, Head, JournalMessage, Page as JournalPage, Step, StepId, StepParts, Summary,
-    Votes, Word as JournalWord,
+    Ask, Awaited, Decline, Head, JournalMessage, KeyRange, Page as JournalPage, Step, StepId, StepParts,
+    Summary, Votes, Word as JournalWord,
 };
 pub use vote::{Answer, Ballot, Proposal, Question};
 

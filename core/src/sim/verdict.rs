@@ -70,6 +70,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RecoverKeepsOneCopy
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
+        | Bug::FlushSkipsHidden
         | Bug::CollectedWithoutProof
         | Bug::RoundWithoutComparison
         | Bug::VoidDataKept

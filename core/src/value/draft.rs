@@ -177,6 +177,8 @@ pub(super) struct Entry<'k> {
     elements: Option<Elements>,
     /// Its value, unless that has expired.
     pub live: Option<Held>,
+    /// Its value if that has expired, and stays because the clock may be wrong.
+    pub hidden: Option<Held>,
     /// As it is stored; empty if there is none.
     pub record: Bytes,
 }
@@ -184,7 +186,16 @@ pub(super) struct Entry<'k> {
 impl<'k> Entry<'k> {
     #[inline]
     fn unstored(key: &'k [u8], hash: u32, record_key: Bytes, live: Option<Held>) -> Entry<'k> {
-        Entry { key, hash, record_key, stored: None, elements: None, live, record: Bytes::new() }
+        Entry {
+            key,
+            hash,
+            record_key,
+            stored: None,
+            elements: None,
+            live,
+            hidden: None,
+            record: Bytes::new(),
+        }
     }
     /// That of its value.
     pub fn version(&self) -> Version {
@@ -208,6 +219,8 @@ pub struct Draft<'a> {
     earlier: Vec<WriteSet>,
     latest: WriteSet,
     time: Time,
+    /// Set when a lookup has hidden a key.
+    pub(super) has_hidden: bool,
     /// Set when a command was stopped, for a script may swallow the error.
     stop: Option<Stop>,
     /// With the changes: a script that pops in a loop need not walk over what it has popped.
@@ -250,6 +263,7 @@ impl<'a> Draft<'a> {
             earlier: Vec::new(),
             latest: WriteSet { totals, ..WriteSet::default() },
             time,
+            has_hidden: false,
             stop: None,
             gaps: Gaps::default(),
             random: None,
@@ -344,12 +358,21 @@ impl<'a> Draft<'a> {
             if self.only_reads {
                 return Err(Stop::NeedsStep);
             }
-            entry.live = None;
+            let held = entry.live.take();
             if let Some(stored) = entry.stored.take_if(|_| ends_ms <= self.time.removes_through_ms) {
                 self.remove_expired((ends_ms, entry.hash), key, stored, entry.elements.take())?;
+            } else {
+                (entry.hidden, self.has_hidden) = (held, true);
             }
         }
         Ok(entry)
+    }
+    /// Does some work at the time before any key that is hidden has expired.
+    pub(super) fn unhidden<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let agreed_ms = self.time.agreed_ms.replace(self.time.removes_through_ms);
+        let done = work(self);
+        self.time.agreed_ms = agreed_ms;
+        done
     }
     /// The version of a key's record, expired or not.
     pub(super) fn stored_version(&mut self, key: &[u8]) -> Result<Option<Version>, Stop> {
@@ -380,7 +403,16 @@ impl<'a> Draft<'a> {
         };
         let held = Held::of_record(&record).map_err(|_| Stop::Unreadable)?;
         let (stored, elements) = Stored::of(&record_key, &record, &held);
-        Ok(Entry { key, hash, record_key, stored: Some(stored), elements, live: Some(held), record })
+        Ok(Entry {
+            key,
+            hash,
+            record_key,
+            stored: Some(stored),
+            elements,
+            live: Some(held),
+            hidden: None,
+            record,
+        })
     }
     /// A record as it is with the changes.
     #[inline]
@@ -416,7 +448,7 @@ impl<'a> Draft<'a> {
         let _ = self.store(entry, Some(held)); // Only the removal of elements can fail.
     }
     fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
-        let Entry { key, hash, record_key, stored, elements, live, .. } = entry;
+        let Entry { key, hash, record_key, stored, elements, live, hidden, .. } = entry;
         let record = next.as_ref().map(Held::to_record);
         let (new, kept) = next
             .as_ref()
@@ -443,7 +475,8 @@ impl<'a> Draft<'a> {
         if let Some(Held { kind, bytes: value, .. }) = &next {
             set.totals.add(new.bytes, new.element_count, new.ends_ms.map(|end| (end, hash)));
             set.adds |= *kind == Kind::String
-                && (value.len() > REWRITTEN_BYTES_MAX || live.is_none_or(|old| old.bytes != value));
+                && (value.len() > REWRITTEN_BYTES_MAX
+                    || live.or(hidden).is_none_or(|old| old.bytes != value));
         }
         // Those of a spread collection were counted as its elements went.
         set.freed_bytes += if old.element_count == 0 { old.bytes.saturating_sub(new.bytes) } else { 0 };

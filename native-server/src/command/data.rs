@@ -156,7 +156,13 @@ fn available(call: Arc<Call>, key: Bytes, session: &Session, now_ms: u64) -> Res
         }
         Available::Expire(expiry, when) => (Op::Expire { key, expiry, when }, Answer::Existed),
         Available::ReadThenExpire(expiry) => {
-            return Ok(Plan::Run(Task::boxed(TaskKind::GetThenExpire { key, expiry, value: None, step: 0 })));
+            return Ok(Plan::Run(Task::boxed(TaskKind::GetThenExpire {
+                key,
+                expiry,
+                value: None,
+                is_stored: false,
+                step: 0,
+            })));
         }
     };
     Ok(Plan::Ask { op, answer })

@@ -55,9 +55,9 @@ pub fn plan(
             let others = node.view().filter(|_| spec.verb == Verb::FlushAll);
             let others = others.into_iter().flat_map(|view| &view.topology.keyspaces);
             let others = others.map(|keyspace| keyspace.id).filter(|id| *id != session.keyspace);
-            let rest = others.map(|id| (id, Walk::new(partition_count))).collect();
+            let rest = others.map(|id| (id, Walk::with_expired(partition_count))).collect();
             TaskKind::Flush {
-                walk: Walk::new(partition_count),
+                walk: Walk::with_expired(partition_count),
                 keys: VecDeque::new(),
                 deleting: Vec::new(),
                 rest,

@@ -82,6 +82,8 @@ pub enum TaskKind {
         expiry: Expiry,
         /// What was read.
         value: Option<Bytes>,
+        /// The key has a value to change, or a hidden one to end.
+        is_stored: bool,
         /// 0 nothing asked, 1 read, 2 expiry asked.
         step: u8,
     },
@@ -319,12 +321,12 @@ impl Task {
         }
         let next = match &mut self.kind {
             TaskKind::KeyByKey(parts) => parts.pull(),
-            TaskKind::GetThenExpire { key, expiry, value, step } => match (*step, &value) {
+            TaskKind::GetThenExpire { key, expiry, is_stored, step, .. } => match (*step, *is_stored) {
                 (0, _) => {
                     *step = 1;
                     Some((0, get(key.clone())))
                 }
-                (1, Some(_)) if self.outstanding == 0 => {
+                (1, true) if self.outstanding == 0 => {
                     *step = 2;
                     let when = ExpireWhen::Always;
                     Some((1, Op::Expire { key: key.clone(), expiry: *expiry, when }))
@@ -401,9 +403,11 @@ impl Task {
                 }
             }
             TaskKind::Publish(_) => {}
-            TaskKind::GetThenExpire { value, .. } => {
-                if number == 0 {
+            TaskKind::GetThenExpire { value, expiry, is_stored, .. } => {
+                if let (0, Reply::Read(read)) = (number, &reply) {
                     *value = value_of(&reply, moment);
+                    *is_stored =
+                        read.winner(expiry.at_ms(None).unwrap_or(u64::MAX).min(moment.now_ms)).is_some();
                 }
             }
             TaskKind::Scan { walk, pattern, kind, found } => {

@@ -39,8 +39,11 @@ impl Available {
     /// The value that was read gets its new expiry, if the condition holds.
     pub(super) fn change_expiry(&mut self, cx: &mut Context, op: &GetOp, cell: Option<Cell>, new: NewExpiry) {
         let NewExpiry { expiry, when, since, stamp_until } = new;
-        let winner =
-            cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms())).map(|it| (it.dot, it.expires_at_ms()));
+        let live = cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms()));
+        // An end in the past also ends a value that has expired later, for the clock may be wrong.
+        let hidden = || cell.as_ref()?.winner(expiry.at_ms(None)?);
+        let (was_there, winner) =
+            (live.is_some(), live.or_else(hidden).map(|it| (it.dot, it.expires_at_ms())));
         let winner = winner.filter(|(_, old_ms)| when.allows(*old_ms, expiry.at_ms(*old_ms)));
         let Some((mut cell, (dot, old_ms))) = cell.zip(winner) else {
             let unchanged = WriteReply { existed: false, acks: 0, hinted: 0, stamp: None };
@@ -56,7 +59,7 @@ impl Available {
         }
         let stamp = self.hang_ups.first_stamp(cx, op.request, since);
         cell.set_expiry(dot, ExpiryMark { stamp, at_ms: expiry.at_ms(old_ms) });
-        let spec = PutSpec::of_cell(cx, op.cell_key.clone(), Before { stamp, was_there: true }, op.deadline);
+        let spec = PutSpec::of_cell(cx, op.cell_key.clone(), Before { stamp, was_there }, op.deadline);
         self.write_cell(cx, op.request, spec, cell.to_bytes());
     }
 }

@@ -19,6 +19,10 @@ impl Context {
     pub fn has_garbage(&self, partition: PartitionId) -> bool {
         self.store.has_garbage(partition, self.free_through(partition))
     }
+    /// A scan lists the keys that live at this time, in Unix milliseconds.
+    pub fn listed_at_ms(&self, with_expired: bool) -> u64 {
+        if with_expired && !self.has_bug(Bug::FlushSkipsHidden) { 0 } else { self.wall_ms() }
+    }
     /// The time that both this node's own clock and the one that it goes by have reached.
     pub fn earliest_time(&self) -> Hlc {
         if self.ignores_slower_clocks() {

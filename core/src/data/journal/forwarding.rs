@@ -11,7 +11,7 @@ use crate::data::calls::{ReplyKind, StepFacts};
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, Requester};
 use crate::data::context::{Context, STILL_EVERY};
 use crate::data::store::JournalId;
-use crate::message::{JournalWord as Word, OpId};
+use crate::message::{JournalWord as Word, KeyRange, OpId};
 use crate::value::{Answers, Kind, REQUEST_BYTES_MAX, Transaction, hash_of};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -35,8 +35,7 @@ pub(super) struct Forward {
 #[derive(Debug, Clone)]
 enum Query {
     Read(Transaction),
-    /// From that hash on, about so many keys.
-    List(u32, u32),
+    List(KeyRange),
 }
 
 impl Forward {
@@ -62,22 +61,13 @@ impl Journals {
         }
         self.forward(cx, id, asked.caller, Query::Read(asked.transaction));
     }
-    pub(super) fn start_list(
-        &mut self,
-        cx: &mut Context,
-        client: Client,
-        id: JournalId,
-        from: u32,
-        limit: u32,
-    ) {
+    pub(super) fn start_list(&mut self, cx: &mut Context, client: Client, id: JournalId, range: KeyRange) {
         if is_unused(cx, id) {
             return cx
                 .reply(client.id, Reply::Page(Page { entries: Vec::new(), next_hash: None, looked_at: 0 }));
         }
         match within_reach(cx, id.partition) {
-            Ok(()) => {
-                self.forward(cx, id, Caller::new(cx, client, ReplyKind::Read), Query::List(from, limit))
-            }
+            Ok(()) => self.forward(cx, id, Caller::new(cx, client, ReplyKind::Read), Query::List(range)),
             Err(refusal) => cx.refuse(client.id, refusal),
         }
     }
@@ -120,9 +110,9 @@ impl Journals {
         let mut owners = nearest(cx, &electorate(cx, id.partition));
         owners.retain(|owner| !cx.is_silent(*owner, id.partition));
         let (to, word) = match &forward.query {
-            Query::List(from, limit) => {
+            Query::List(range) => {
                 let to = owners.get(forward.tries as usize % owners.len().max(1));
-                (to.copied(), Word::List { from: *from, limit: *limit })
+                (to.copied(), Word::List(*range))
             }
             Query::Read(transaction) => match owners.into_iter().find(|owner| *owner != cx.me()) {
                 Some(to) if forward.tries == 0 => (Some(to), Word::Read(Box::new(transaction.clone()))),

@@ -68,7 +68,7 @@ use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRange, PageRead, PageResult, Paging, ReadResult, Until};
 use super::timers::Timer;
 use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random, VecMap};
-use crate::message::{JournalMessage, JournalWord as Word, OpId, RefusedWhy};
+use crate::message::{JournalMessage, JournalWord as Word, KeyRange, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
 use crate::value::{Stop, Transaction};
@@ -125,7 +125,7 @@ enum AfterPage {
     /// Send it to an owner that is behind.
     Fetch(Asker, PageRead),
     /// List its keys from that hash on, if the journal is still of that generation.
-    List(Asker, u32, u64),
+    List(Asker, KeyRange, u64),
     /// Send these registers, from that hash on.
     Registers(Asker, u32),
     /// The first expired keys are in a cache.
@@ -209,8 +209,9 @@ impl Journals {
     /// A client reads, changes or lists keys of a strong keyspace.
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         let keyspace = client.keyspace;
-        if let Op::Scan { partition, from_hash, limit } = op {
-            return self.start_list(cx, client, JournalId { partition, keyspace }, from_hash, limit);
+        if let Op::Scan { partition, from_hash: from, limit, with_expired } = op {
+            let range = KeyRange { from, limit, with_expired };
+            return self.start_list(cx, client, JournalId { partition, keyspace }, range);
         }
         let key = op.key().map_or(&[][..], |key| key);
         let id = JournalId { partition: cx.view().partition_of(keyspace, key), keyspace };
@@ -310,7 +311,7 @@ impl Journals {
                 say(cx, asker, Word::Head(head));
             }
             (Word::ListRegisters { from }, Ok(())) => self.on_list_registers(cx, asker, from),
-            (word @ (Word::Read(_) | Word::List { .. }), judged) => self.on_query(cx, asker, word, judged),
+            (word @ (Word::Read(_) | Word::List(_)), judged) => self.on_query(cx, asker, word, judged),
             (_, Err(why)) => say(cx, asker, Word::Refused(why)),
             (_, Ok(())) => {}
         }
@@ -492,8 +493,8 @@ impl Part for Journals {
                     page.map_or(Word::Refused(RefusedWhy::Storage), |page| Word::Page(page.into())),
                 );
             }
-            (AfterPage::List(asker, from, generation), page) => {
-                self.list_keys(cx, asker, (from, generation), page)
+            (AfterPage::List(asker, range, generation), page) => {
+                self.list_keys(cx, asker, (range, generation), page)
             }
             (AfterPage::Registers(asker, from), Ok(page)) => importing::send_registers(cx, asker, from, page),
             (AfterPage::Registers(..), _) => {}

@@ -15,7 +15,7 @@ use crate::data::client::{Refusal, Requester};
 use crate::data::context::Context;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
-use crate::message::{Decline, Head, JournalWord as Word, OpId, RefusedWhy};
+use crate::message::{Decline, Head, JournalWord as Word, KeyRange, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, Verdict, key_in, key_record};
 use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
@@ -30,8 +30,7 @@ const PATIENCE: Micros = Micros::from_millis(40);
 pub(super) enum Reader {
     Client(Asked),
     Peer(Asker, Box<Transaction>),
-    /// From that hash on, about so many keys.
-    List(Asker, u32, u32),
+    List(Asker, KeyRange),
 }
 
 /// The reads of one journal that have no operation.
@@ -134,7 +133,7 @@ impl Journals {
             }
             // A command of a later version counts as a write. A step refuses it.
             (Word::Read(_), _) => decline(cx, asker, RefusedWhy::Overloaded),
-            (Word::List { from, limit }, _) => self.add_reader(asker.id, Reader::List(asker, from, limit)),
+            (Word::List(keys), _) => self.add_reader(asker.id, Reader::List(asker, keys)),
             _ => {}
         }
     }
@@ -283,16 +282,18 @@ impl Journals {
         let transaction = match &reader {
             Reader::Client(asked) => &asked.transaction,
             Reader::Peer(_, transaction) => transaction,
-            Reader::List(asker, from, limit) => {
-                let (first, to) =
-                    (cx.store.record_key(id, &key_record(*from, b"")), cx.store.record_key(id, BEHIND_KEYS));
+            Reader::List(asker, keys) => {
+                let (first, to) = (
+                    cx.store.record_key(id, &key_record(keys.from, b"")),
+                    cx.store.record_key(id, BEHIND_KEYS),
+                );
                 let range = PageRange {
                     from: first,
                     to,
-                    limit: (*limit).clamp(1, cx.page_limit()),
+                    limit: keys.limit.clamp(1, cx.page_limit()),
                     bytes_max: 1 << 20,
                 };
-                let after = AfterPage::List(*asker, *from, cx.store.generation_of(id));
+                let after = AfterPage::List(*asker, *keys, cx.store.generation_of(id));
                 return self.read_page(cx, 0, (range, Paging::ByHash), after);
             }
         };
@@ -358,7 +359,7 @@ impl Journals {
         &mut self,
         cx: &mut Context,
         asker: Asker,
-        (from, generation): (u32, u64),
+        (KeyRange { from, with_expired, .. }, generation): (KeyRange, u64),
         page: PageResult,
     ) {
         let Some(page) =
@@ -366,7 +367,7 @@ impl Journals {
         else {
             return decline(cx, asker, RefusedWhy::Storage);
         };
-        let (now_ms, mut entries) = (cx.wall_ms(), Vec::new());
+        let (now_ms, mut entries) = (cx.listed_at_ms(with_expired), Vec::new());
         for (engine_key, record) in &page.entries {
             let held = Held::of_record(record).ok().filter(|held| held.lives_at(now_ms));
             if let Some(((_, key), held)) = key_in(&engine_key[RECORD_PREFIX_BYTES..]).zip(held) {

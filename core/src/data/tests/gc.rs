@@ -89,7 +89,12 @@ fn a_scan_gets_past_any_number_of_removed_keys() {
     alone.wait(Micros::from_secs(40));
     let (mut from_hash, mut found) = (Some(0), Vec::new());
     while let Some(hash) = from_hash {
-        let asked = alone.ask(Op::Scan { partition: PartitionId(0), from_hash: hash, limit: 100 });
+        let asked = alone.ask(Op::Scan {
+            partition: PartitionId(0),
+            from_hash: hash,
+            limit: 100,
+            with_expired: false,
+        });
         let Some(Reply::Page(page)) = alone.reply(asked) else { panic!("no page from {hash} on") };
         assert!(page.next_hash.is_none_or(|next| next > hash), "it goes on");
         found.extend(page.entries.iter().map(|entry| entry.key.clone()));

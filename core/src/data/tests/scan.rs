@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 #[test]
 fn a_list_of_keys_has_the_word_of_r_owners() {
-    let scan = || Op::Scan { partition: PartitionId(0), from_hash: 0, limit: 10 };
+    let scan = || Op::Scan { partition: PartitionId(0), from_hash: 0, limit: 10, with_expired: false };
     let page = |member: MemberId, message: &DataMessage| match message {
         DataMessage::Scan(Scan { op, .. }) if member == MemberId(2) => {
             let stamp = Stamp { hlc: Hlc(7), member };
@@ -88,7 +88,7 @@ fn asked_to_list_a_key() -> (Alone, RequestId, Bytes, u32) {
     let mut node = Alone::new(3, &[]);
     let key = node.key();
     node.hold(Reason::Client, &key, &cell(Some(b"v")));
-    let id = node.ask(Op::Scan { partition: PartitionId(0), from_hash: 0, limit: 10 });
+    let id = node.ask(Op::Scan { partition: PartitionId(0), from_hash: 0, limit: 10, with_expired: false });
     let hash = node.place(&key).1;
     (node, id, key, hash)
 }
@@ -137,7 +137,7 @@ fn delete(world: &mut World, keys: &[String]) {
 fn walk(world: &mut World, partition: PartitionId, limit: u32) -> (Vec<Bytes>, u32) {
     let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(0));
     while let Some(from_hash) = next {
-        let id = world.ask(1, 0, Op::Scan { partition, from_hash, limit });
+        let id = world.ask(1, 0, Op::Scan { partition, from_hash, limit, with_expired: false });
         world.run(10);
         let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
         found.extend(page.entries.iter().map(|entry| entry.key.clone()));
@@ -166,7 +166,7 @@ fn a_list_goes_past_a_partition_of_dead_keys_in_one_step() {
     let (partition, _) = world.place(&keys[0]);
     fill(&mut world, 0, &keys);
     delete(&mut world, &keys);
-    let id = world.ask(1, 0, Op::Scan { partition, from_hash: 0, limit: 3 });
+    let id = world.ask(1, 0, Op::Scan { partition, from_hash: 0, limit: 3, with_expired: false });
     world.run(100);
     let Some(Reply::Page(page)) = world.reply(id) else { panic!("{:?}", world.reply(id)) };
     assert_eq!((page.entries.len(), page.next_hash, page.looked_at), (0, None, 0));

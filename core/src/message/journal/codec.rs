@@ -1,6 +1,8 @@
 //! The bytes of the messages about journals. On the wire: add, never change.
 
-use super::{Ask, Awaited, Decline, Head, JournalMessage, Page, Step, StepId, Summary, Votes, Word};
+use super::{
+    Ask, Awaited, Decline, Head, JournalMessage, KeyRange, Page, Step, StepId, Summary, Votes, Word,
+};
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
 use crate::message::data::{read_members, write_members};
@@ -81,7 +83,9 @@ impl Word {
                 w.u8(2);
                 transaction.encode(w);
             }
-            Word::List { from, limit } => numbers(w, 3, &[u64::from(*from), u64::from(*limit)]),
+            Word::List(range) => {
+                numbers(w, 3, &[range.from.into(), range.limit.into(), range.with_expired.into()])
+            }
             Word::Answer { attempt, bytes } => {
                 numbers(w, 4, &[u64::from(*attempt)]);
                 return Some(bytes);
@@ -204,7 +208,11 @@ impl Word {
             29 => Word::PieceReceived { through: r.varint_u32()? },
             1 => Word::Nudge { through: r.varint()? },
             2 => Word::Read(Box::new(Transaction::decode(r)?)),
-            3 => Word::List { from: r.varint_u32()?, limit: r.varint_u32()? },
+            3 => Word::List(KeyRange {
+                from: r.varint_u32()?,
+                limit: r.varint_u32()?,
+                with_expired: r.u8()? != 0,
+            }),
             4 => Word::Answer { attempt: r.varint_u32()?, bytes: r.owned()? },
             5 => {
                 let (attempt, may_be_done) = (r.varint_u32()?, r.u8()? != 0);

@@ -80,7 +80,7 @@ fn samples() -> Vec<DataMessage> {
         Word::PieceReceived { through: 6 },
         Word::Nudge { through: 5 },
         Word::Read(Box::new(transaction())),
-        Word::List { from: 6, limit: 10 },
+        Word::List(KeyRange { from: 6, limit: 10, with_expired: true }),
         Word::Answer { attempt: 1, bytes: text("answers") },
         Word::Prepare { ballot, after: 4 },
         Word::Promise(votes(Some((ballot, step.clone())))),

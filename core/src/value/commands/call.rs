@@ -133,7 +133,13 @@ impl Call {
             // No right and no slot was checked for it, so it may see no key.
             return self.run_function(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
         }
-        self.run_function(draft)
+        draft.has_hidden = false;
+        let response = self.run_function(draft)?;
+        if draft.has_hidden && self.definition.deletes {
+            // The key returns if the clock was wrong. What was deleted of it must not.
+            draft.unhidden(|draft| self.run_function(draft))?;
+        }
+        Ok(response)
     }
     #[inline]
     fn run_function(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {

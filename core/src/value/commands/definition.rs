@@ -74,6 +74,8 @@ pub struct Definition {
     /// Whether it is one of the basic commands on strings and keys. `MULTI` checks their arguments when it queues them, and runs them one
     /// by one if they are too much for a step.
     pub is_basic: bool,
+    /// It removes what its arguments name, also from a key that a clock hides.
+    pub(super) deletes: bool,
     pub(super) effect: Effect,
     /// Replaces `effect` where that depends on an option.
     pub(super) effect_of: Option<fn(Args<'_>) -> Effect>,
@@ -102,6 +104,7 @@ impl Definition {
             keys,
             split: None,
             is_basic: false,
+            deletes: false,
             effect,
             effect_of: None,
             function,
@@ -113,6 +116,9 @@ impl Definition {
     /// It works in an available keyspace too.
     pub(super) const fn available(self, translation: Translation) -> Definition {
         Definition { translation: Some(translation), ..self }
+    }
+    pub(super) const fn deletes(self) -> Definition {
+        Definition { deletes: true, ..self }
     }
     pub(super) const fn splits(self, split: Split) -> Definition {
         Definition { split: Some(split), ..self }

@@ -17,7 +17,9 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("hmset", -4, &[UPDATE], Adds, |run| set(run, true)).wants(Wants::Fields),
     Definition::new("hsetnx", 4, &[INSERT], Adds, set_if_absent).wants(Wants::Fields),
     Definition::new("hmget", -3, &[READ], Reads, get_many).wants(Wants::Names(1)),
-    Definition::new("hdel", -3, &[DELETE], Removes, |run| named::remove(run, Hash)).wants(Wants::Names(1)),
+    Definition::new("hdel", -3, &[DELETE], Removes, |run| named::remove(run, Hash))
+        .wants(Wants::Names(1))
+        .deletes(),
     Definition::new("hlen", 2, &[INSPECT], Reads, |run| length(run, Hash)),
     Definition::new("hstrlen", 3, &[INSPECT], Reads, value_length).wants(Wants::Fields),
     Definition::new("hexists", 3, &[INSPECT], Reads, |run| named::contains(run, Hash)).wants(Wants::Fields),

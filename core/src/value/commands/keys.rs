@@ -107,12 +107,7 @@ fn as_expiry(args: Args<'_>, unit: Unit, now_ms: u64) -> Done<Option<Available>>
 fn expire(run: &mut Run<'_, '_>, unit: Unit) -> Done {
     let (lifetime, when) = parse_expiry(run.args, unit, run.draft.now_ms())?;
     let (expiry, entry) = (lifetime.in_step(run.draft)?, run.draft.find(run.args.get(0))?);
-    let is_changed = match lifetime {
-        // It is over by any clock, so the key need not stay hidden until the slowest one agrees.
-        Lifetime::For(..=0) if allows(&entry, expiry, when) => run.draft.write(entry, None).map(|()| true)?,
-        _ => change_end(run.draft, entry, expiry, when)?,
-    };
-    run.out.count(is_changed.into())
+    run.out.count(change_end(run.draft, entry, expiry, when)?.into())
 }
 
 fn persist(run: &mut Run<'_, '_>) -> Done {
@@ -120,20 +115,22 @@ fn persist(run: &mut Run<'_, '_>) -> Done {
     run.out.count(change_end(run.draft, entry, Expiry::Never, ExpireWhen::HasExpiry)?.into())
 }
 
-fn allows(entry: &Entry<'_>, expiry: Expiry, when: ExpireWhen) -> bool {
-    entry.live.as_ref().is_some_and(|held| when.allows(held.ends_ms, expiry.at_ms(held.ends_ms)))
-}
-
-/// Gives a key another end, if it is there and meets the condition. Returns whether it did.
+/// Gives a key another end, if it is there and meets the condition. Returns whether it did. A hidden key counts as absent, but
+/// takes an earlier end all the same.
 pub(super) fn change_end(
     draft: &mut Draft<'_>,
     entry: Entry<'_>,
     expiry: Expiry,
     when: ExpireWhen,
 ) -> Done<bool> {
-    let Some(held) = entry.live.clone().filter(|_| allows(&entry, expiry, when)) else { return Ok(false) };
+    let is_shortened = |held: &Held| ExpireWhen::Earlier.allows(held.ends_ms, expiry.at_ms(held.ends_ms));
+    let (is_live, held) =
+        (entry.live.is_some(), entry.live.clone().or(entry.hidden.clone().filter(is_shortened)));
+    let Some(held) = held.filter(|held| when.allows(held.ends_ms, expiry.at_ms(held.ends_ms))) else {
+        return Ok(false);
+    };
     draft.write(entry, Some((held.kind, held.bytes, expiry.at_ms(held.ends_ms))))?;
-    Ok(true)
+    Ok(is_live)
 }
 
 fn tell_end(run: &mut Run<'_, '_>, unit: Unit) -> Done {

@@ -22,6 +22,8 @@ impl Lifetime {
     pub fn at(self, now_ms: u64) -> Expiry {
         match self {
             Lifetime::Fixed(expiry) => expiry,
+            // It is over by any clock.
+            Lifetime::For(..=0) => Expiry::At(0),
             Lifetime::For(span_ms) => Expiry::At(now_ms.saturating_add_signed(span_ms).min(i64::MAX as u64)),
         }
     }

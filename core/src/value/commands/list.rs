@@ -38,8 +38,8 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("lindex", 3, &[READ], Reads, get),
     Definition::new("lset", 4, &[UPDATE], Adds, set),
     Definition::new("linsert", 5, &[INSERT], Adds, insert),
-    Definition::new("lrem", 4, &[DELETE], Removes, remove),
-    Definition::new("ltrim", 4, &[DELETE], Removes, trim),
+    Definition::new("lrem", 4, &[DELETE], Removes, remove).deletes(),
+    Definition::new("ltrim", 4, &[DELETE], Removes, trim).deletes(),
     Definition::new("lpos", -3, &[READ], Reads, find),
     Definition::new("lmove", 5, &[TAKE, INSERT.at(2)], Takes, |run| move_between(run, None))
         .wants(Wants::Ends),

@@ -16,7 +16,9 @@ use core::ops::Range;
 
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("sadd", -3, &[INSERT], Adds, add).wants(Wants::Names(1)),
-    Definition::new("srem", -3, &[DELETE], Removes, |run| named::remove(run, Set)).wants(Wants::Names(1)),
+    Definition::new("srem", -3, &[DELETE], Removes, |run| named::remove(run, Set))
+        .wants(Wants::Names(1))
+        .deletes(),
     Definition::new("scard", 2, &[INSPECT], Reads, |run| length(run, Set)),
     Definition::new("sismember", 3, &[INSPECT], Reads, |run| named::contains(run, Set))
         .wants(Wants::Names(1)),

@@ -38,7 +38,7 @@ const HEAD_BYTES: usize = 9;
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("zadd", -4, &[UPDATE], Adds, |run| add(run, false)).wants(Wants::Names(2)),
     Definition::new("zincrby", 4, &[EXCHANGE], Adds, |run| add(run, true)).wants(Wants::Names(2)),
-    Definition::new("zrem", -3, &[DELETE], Removes, remove).wants(Wants::Names(1)),
+    Definition::new("zrem", -3, &[DELETE], Removes, remove).wants(Wants::Names(1)).deletes(),
     Definition::new("zcard", 2, &[INSPECT], Reads, |run| length(run, KIND)),
     Definition::new("zscore", 3, &[READ], Reads, |run| scores(run, false)).wants(Wants::Names(1)),
     Definition::new("zmscore", -3, &[READ], Reads, |run| scores(run, true)).wants(Wants::Names(1)),
@@ -65,9 +65,10 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("zrangestore", -5, &[OVERWRITE, READ.at(2)], Adds, ranges::store),
     Definition::new("zcount", 4, &[READ], Reads, |run| ranges::count(run, By::Score)),
     Definition::new("zlexcount", 4, &[READ], Reads, |run| ranges::count(run, By::Member)),
-    Definition::new("zremrangebyrank", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Rank)),
-    Definition::new("zremrangebyscore", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Score)),
-    Definition::new("zremrangebylex", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Member)),
+    Definition::new("zremrangebyrank", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Rank)).deletes(),
+    Definition::new("zremrangebyscore", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Score))
+        .deletes(),
+    Definition::new("zremrangebylex", 4, &[DELETE], Removes, |run| ranges::remove(run, By::Member)).deletes(),
     Definition::new("zunion", -3, &[READ.counted()], Reads, |run| combine(run, Union, Output::Answer)),
     Definition::new("zinter", -3, &[READ.counted()], Reads, |run| combine(run, Intersection, Output::Answer)),
     Definition::new("zdiff", -3, &[READ.counted()], Reads, |run| combine(run, Difference, Output::Answer)),

@@ -27,8 +27,8 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("xrevrange", -4, &[READ], Reads, |run| range(run, true)),
     Definition::new("xread", -4, &[READ.half_behind("STREAMS")], Reads, read)
         .waits(Kind::Stream, Timeout::Block),
-    Definition::new("xtrim", -4, &[DELETE], Removes, trim),
-    Definition::new("xdel", -3, &[DELETE], Removes, delete),
+    Definition::new("xtrim", -4, &[DELETE], Removes, trim).deletes(),
+    Definition::new("xdel", -3, &[DELETE], Removes, delete).deletes(),
     Definition::new("xsetid", -3, &[UPDATE], Removes, set_id),
 ];
 

@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[Definition] = &basic([
         .available(|args, now_ms| put_for(args, Unit::Millis, now_ms)),
     Definition::new("setnx", 3, &[CREATE], Adds, |run| set_many(run, true)),
     Definition::new("getset", 3, &[EXCHANGE], Exchanges, get_and_set),
-    Definition::new("getdel", 2, &[TAKE], Exchanges, get_and_delete),
+    Definition::new("getdel", 2, &[TAKE], Exchanges, get_and_delete).deletes(),
     Definition::new("getex", -2, &[EXCHANGE], Exchanges, get_and_expire)
         .effect_of(|args| if args.len() > 1 { Exchanges } else { Reads })
         .available(read_then_expire),

@@ -41,13 +41,18 @@ pub struct Walk {
     /// Pages that go on.
     pages: VecDeque<(PartitionId, u32)>,
     in_flight: usize,
+    with_expired: bool,
 }
 
 impl Walk {
     /// Over `partition_count` partitions.
     pub fn new(partition_count: u16) -> Walk {
         let partition_count = u32::from(partition_count);
-        Walk { next_partition: 0, partition_count, pages: VecDeque::new(), in_flight: 0 }
+        Walk { next_partition: 0, partition_count, pages: VecDeque::new(), in_flight: 0, with_expired: false }
+    }
+    /// The same with the keys that have expired and are still stored: a wrong clock may only hide them.
+    pub fn with_expired(partition_count: u16) -> Walk {
+        Walk { with_expired: true, ..Walk::new(partition_count) }
     }
     /// The next page to ask for, with its partition; `None` when enough are in flight or none is left.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
@@ -63,7 +68,10 @@ impl Walk {
             None => return None,
         };
         self.in_flight += 1;
-        Some((u32::from(partition.0), Op::Scan { partition, from_hash, limit: PAGE_COUNT_MAX }))
+        Some((
+            u32::from(partition.0),
+            Op::Scan { partition, from_hash, limit: PAGE_COUNT_MAX, with_expired: self.with_expired },
+        ))
     }
     /// Takes a page of that partition.
     pub fn on_page(&mut self, partition: u32, page: &Page) {
@@ -104,7 +112,7 @@ impl ScanWalk {
     /// The next page to ask for, one at a time; `None` when this call has done its part.
     pub fn pull(&mut self) -> Option<Op> {
         let (partition, from_hash) = self.at.filter(|_| self.wanted > 0 && self.look_left > 0)?;
-        Some(Op::Scan { partition, from_hash, limit: self.limit })
+        Some(Op::Scan { partition, from_hash, limit: self.limit, with_expired: false })
     }
     /// Takes the page that was asked for, and returns those of its keys that belong to this call.
     pub fn on_page(&mut self, page: Page) -> Vec<PageEntry> {
@@ -191,7 +199,7 @@ impl RandomWalk {
         };
         self.in_flight += 1;
         let number = u32::from(partition.0) | u32::from(is_second) << 16;
-        Some((number, Op::Scan { partition, from_hash, limit: PAGE_COUNT_MAX }))
+        Some((number, Op::Scan { partition, from_hash, limit: PAGE_COUNT_MAX, with_expired: false }))
     }
     /// Takes the page of that number.
     pub fn on_page(&mut self, number: u32, page: Page) {
@@ -227,7 +235,7 @@ mod tests {
     type Held = BTreeMap<(u16, u32), bool>;
 
     fn page(held: &Held, op: &Op) -> Page {
-        let Op::Scan { partition, from_hash, limit } = op else { panic!("a walk asks for pages") };
+        let Op::Scan { partition, from_hash, limit, .. } = op else { panic!("a walk asks for pages") };
         let mut cells = held.range((partition.0, *from_hash)..=(partition.0, u32::MAX));
         let entry = |hash: u32| PageEntry {
             hash,
