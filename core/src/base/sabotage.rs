@@ -172,6 +172,8 @@ bugs! {
     LoneNodeTrustsClock = "lone-node-trusts-clock",
     /// A flush leaves the keys that a wrong clock hides.
     FlushSkipsHidden = "flush-skips-hidden",
+    /// A member that reaches no other one stamps a write before it refuses it.
+    RefusedWriteStamped = "refused-write-stamped",
     /// A member is marked away although the other owners have not compared their data.
     AwayWithoutComparison = "away-without-comparison",
     /// A member is marked away although another owner is behind in a journal.

@@ -124,7 +124,7 @@ impl fmt::Display for Remedy {
             Remedy::CorrectWrongClock => write!(f, "correct the clock that is wrong, for example with NTP"),
             Remedy::CheckClocksOrMove => write!(
                 f,
-                "check the clocks; to end it sooner, run `kvorum export` and import the keys into a new cluster"
+                "check the clocks; to end it sooner, run `kvorum backup`, and `kvorum restore --into-cluster` with a new cluster"
             ),
             Remedy::CheckLoneClock => write!(
                 f,

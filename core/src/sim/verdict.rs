@@ -77,6 +77,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::PromiseForgotten
         | Bug::FenceSkipped => Checker::C3,
         Bug::TreeKeepsOldHash
+        | Bug::RefusedWriteStamped
         | Bug::AwayLeavesTwoVoters
         | Bug::PartlyAppliedStepForgotten
         | Bug::PullForgetsKeyspace

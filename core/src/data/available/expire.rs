@@ -4,7 +4,7 @@
 use super::Available;
 use super::abandoned::{is_overtaken, stamp_until};
 use super::get::{GetOp, ReadFor};
-use super::put::{OVERTAKEN, PutSpec};
+use super::put::{OVERTAKEN, PutSpec, check_reach};
 use crate::base::Micros;
 use crate::data::client::{Client, Reply, Requester, WriteReply};
 use crate::data::context::Context;
@@ -56,6 +56,9 @@ impl Available {
         };
         if is_late {
             return cx.refuse(op.request, OVERTAKEN);
+        }
+        if let Err(refusal) = check_reach(cx, op.partition, cx.keyspace(op.keyspace).w.max(1)) {
+            return cx.refuse(op.request, refusal);
         }
         let stamp = self.hang_ups.first_stamp(cx, op.request, since);
         cell.set_expiry(dot, ExpiryMark { stamp, at_ms: expiry.at_ms(old_ms) });

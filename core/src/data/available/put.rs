@@ -132,6 +132,22 @@ pub fn gives_dots(cx: &Context, partition: PartitionId) -> bool {
         && Plan::fallbacks(view, partition).first() == Some(&view.me)
 }
 
+/// Refuses a write that needs other members while none answers, as after a start. This comes before the stamp: nobody would tell
+/// that the clock is ahead, and all later stamps would have to be above that one.
+#[inline]
+pub fn check_reach(cx: &Context, partition: PartitionId, w: u8) -> Result<(), Refusal> {
+    let (view, members) = (cx.view(), &cx.view().topology.members);
+    let is_cut_off = members.len() > 1 && members.iter().all(|it| it.id == view.me || !view.is_usable(it.id));
+    if !is_cut_off || cx.has_bug(Bug::RefusedWriteStamped) {
+        return Ok(());
+    }
+    let tally = cx.plan(partition, w, Purpose::Write).tally;
+    match tally.verdict() {
+        Verdict::Lost => Err(Refusal::ClusterDown { reachable: tally.possible(), needed: tally.needed() }),
+        _ => Ok(()),
+    }
+}
+
 impl Available {
     /// A client puts a value, or deletes its key with `None`.
     pub(super) fn start_put(
@@ -156,6 +172,10 @@ impl Available {
             since = since.map(|since| since.max(Micros::from_millis(context.hlc.millis())));
         }
         let (partition, cell_key) = cx.take_cell_key(keyspace, &key);
+        let w = w.unwrap_or_else(|| cx.keyspace(keyspace).w).max(1);
+        if let Err(refusal) = check_reach(cx, partition, w) {
+            return cx.refuse(id, refusal);
+        }
         let (value, expiry) = value.map_or((None, Expiry::Never), |(value, expiry)| (Some(value), expiry));
         let spec = PutSpec {
             partition,
@@ -165,7 +185,7 @@ impl Available {
             value,
             context: context.map(|context| context.seen),
             expiry,
-            w: w.unwrap_or_else(|| cx.keyspace(keyspace).w).max(1),
+            w,
             is_final: false,
             may_be_done: false,
             stamp_until: stamp_until(cx, since),
