@@ -22,3 +22,11 @@ impl Clock {
         Now { mono, wall: Micros(wall.as_micros() as u64) }
     }
 }
+
+/// Unix milliseconds as a date and a time of day, to the second.
+pub fn utc(unix_ms: u64) -> String {
+    let time = time::OffsetDateTime::from_unix_timestamp((unix_ms / 1_000) as i64);
+    let time = time.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
+    let (date, (hour, minute, second)) = (time.date(), time.to_hms());
+    format!("{date} {hour:02}:{minute:02}:{second:02} UTC")
+}

@@ -4,8 +4,8 @@
 use super::client::{Op, ReadReply, Refusal, Reply, WriteReply, check_size};
 use super::store::cell_of;
 use crate::ring::slot_of;
-use crate::value::{Call, Command, Draft, Held, Response, Script, Stop, Transaction, Verdict};
-use crate::version::{ExpireWhen, Expiry, Stamp};
+use crate::value::{Call, Command, Draft, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
+use crate::version::{ExpireWhen, Stamp};
 use alloc::string::ToString;
 use bytes::Bytes;
 
@@ -45,7 +45,11 @@ pub fn transaction_of(op: Op) -> Result<(Transaction, ReplyKind), Refusal> {
         Op::Put { .. } | Op::Delete { .. } => {
             return Err(Refusal::Invalid("a strong keyspace has versions, not contexts: use KV.CAS"));
         }
-        Op::Expire { key, expiry: Expiry::At(at_ms), when: ExpireWhen::Always } => {
+        Op::Expire {
+            key,
+            expiry: Expiry::At(at_ms) | Expiry::AfterSpan(at_ms),
+            when: ExpireWhen::Always,
+        } => {
             let at_ms = at_ms.min(i64::MAX as u64).to_string();
             (Call::of("pexpireat", &[&key, at_ms.as_bytes()]), ReplyKind::Written)
         }

@@ -3,8 +3,8 @@
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
-use crate::value::{Call, Command, Held, Kind, Response, Stop, Transaction, Version};
-use crate::version::{ExpireWhen, Expiry, Stamp};
+use crate::value::{Call, Command, Expiry, Held, Kind, Response, Stop, Transaction, Version};
+use crate::version::{ExpireWhen, Stamp};
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::fmt;

@@ -8,8 +8,8 @@ use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
 use crate::ring::{ClusterView, Folder};
-use crate::value::{Available, Call, Effect};
-use crate::version::{APART, Expiry};
+use crate::value::{Available, Call, Effect, Expiry};
+use crate::version::APART;
 use alloc::vec::Vec;
 
 /// Most requests, and most messages, that wait for the check of the folder.

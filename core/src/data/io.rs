@@ -346,6 +346,9 @@ pub struct Counters {
     pub collected_cells: u64,
     /// Gauge: how long the dead has waited for its removal that has waited longest.
     pub uncollected_seconds: u64,
+    /// Gauge: the same while a node alone does not trust its clock, else 0.
+    #[serde(skip)]
+    pub unconfirmed_seconds: u64,
     /// By how much the hybrid clock is ahead of the wall clock. Deleted keys stay for that long.
     pub stamps_ahead_seconds: u64,
     /// Gauge: tombstones held.

@@ -49,12 +49,14 @@ mod gc;
 mod parts;
 mod shard;
 
-pub use crate::version::{ExpireWhen, Expiry};
+pub use crate::value::Expiry;
+pub use crate::version::ExpireWhen;
 pub use blocked::{Blocked, Ending};
 pub use calls::call_from_script;
 pub use client::{
     Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Wait, Waiter, WriteReply,
 };
+pub use gc::Unconfirmed;
 pub use inspect::Inspected;
 #[cfg(feature = "std")]
 pub use inspect::backup::{BackupCopies, BackupKey, BackupRange, BackupSource, JournalRead};

@@ -5,6 +5,7 @@ mod views;
 use super::client::{Client, Refusal, Request, RequestId};
 use super::context::Context;
 use super::gate::{self, Gate};
+use super::gc::Unconfirmed;
 use super::io::{Config, Input, Output, StepJob, Wanted, WorkDone};
 use super::journal::{self, Tools};
 use super::parts::{IN_FLIGHT_MAX, Parts};
@@ -142,6 +143,14 @@ impl Shard {
     /// Whether such a compaction of all levels is under way.
     pub fn is_compacting(&self) -> bool {
         self.cx.store.is_compacting()
+    }
+    /// What [`Shard::confirm_clock`] would remove; `None` if the clock needs no confirmation.
+    pub fn unconfirmed(&mut self) -> Option<Unconfirmed> {
+        Unconfirmed::of(&mut self.cx)
+    }
+    /// An operator says that this wall time has come, so a node alone removes what has expired by then.
+    pub fn confirm_clock(&mut self, time: Micros) {
+        self.parts.gc.confirm_clock(&mut self.cx, time);
     }
 
     // --- routing ---

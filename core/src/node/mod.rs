@@ -175,6 +175,10 @@ impl Node {
             }
         }
     }
+    /// See [`Shard::confirm_clock`].
+    pub fn confirm_clock(&mut self, time: Micros) {
+        self.shards.iter_mut().for_each(|shard| shard.confirm_clock(time));
+    }
     /// See [`Shard::make_steps`].
     pub fn make_steps(&mut self, index: ShardIndex, tools: &mut data::Tools<'_>) {
         if let Some(shard) = self.shards.get_mut(usize::from(index.0)) {

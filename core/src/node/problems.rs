@@ -16,6 +16,8 @@ use serde::Serialize;
 
 /// Garbage collection counts as held up once something deleted or expired has stayed for so long.
 const UNCOLLECTED_SECONDS_MAX: u64 = 600;
+/// A node alone has removed within this time what it may remove.
+const SWEEP_SECONDS_MAX: u64 = 5;
 /// A certificate is a problem once it ends within this time.
 const CERTIFICATE_SECONDS_MIN: i64 = 14 * 86_400;
 /// A clock that differs by more than this is named, long before it stops agreeing.
@@ -207,6 +209,8 @@ pub struct Facts {
     pub certificate_left_seconds: Option<i64>,
     /// Age of the oldest deleted or expired key that a shard still keeps.
     pub uncollected_seconds: u64,
+    /// The same while a node alone does not trust its clock, else 0.
+    pub unconfirmed_seconds: u64,
     /// The most by which the hybrid clock of a shard is ahead of the wall clock.
     pub stamps_ahead_seconds: u64,
     /// The members that hear it but cannot answer.
@@ -271,12 +275,14 @@ impl List {
     }
     fn of_node(&mut self, facts: &Facts) {
         let name = &facts.name;
+        let waits_for_clock = facts.unconfirmed_seconds > SWEEP_SECONDS_MAX;
+        let make_room = if waits_for_clock { Remedy::ConfirmClockOrMakeRoom } else { Remedy::MakeRoom };
         match &facts.disk {
             Disk::Fine => {}
             Disk::Low { free_bytes } => self.warning(
                 Code::DiskLow,
                 format!("the disk of {name} is nearly full: {} MiB are free", free_bytes >> 20),
-                Remedy::MakeRoom,
+                make_room,
             ),
             Disk::Full { free_bytes } => self.critical(
                 Code::DiskFull,
@@ -284,7 +290,7 @@ impl List {
                     "the disk of {name} is full ({} MiB free): it refuses writes that add data",
                     free_bytes >> 20
                 ),
-                Remedy::MakeRoom,
+                make_room,
             ),
             Disk::Failed(why) => self.critical(
                 Code::DiskFailed,
@@ -520,7 +526,7 @@ impl List {
                 format!("{stays} until {missing} is back or removed"),
                 Remedy::StartOrRemoveIt,
             );
-        } else if view.topology.members.len() == 1 && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
+        } else if facts.unconfirmed_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
                 Code::RemovalHeldUp,
                 format!(

@@ -39,6 +39,8 @@ pub enum Remedy {
     FinishUpgrade,
     /// Make room on the disk.
     MakeRoom,
+    /// Confirm the clock of a node that is alone, or make room in another way.
+    ConfirmClockOrMakeRoom,
     /// Make room on this member's disk, or remove it.
     MakeRoomOrRemove(String),
     /// Check the disk, and restart the node.
@@ -55,7 +57,7 @@ pub enum Remedy {
     CorrectWrongClock,
     /// Wait for the time of the stamps, or move to a new cluster.
     CheckClocksOrMove,
-    /// Check the clock of a node that is alone.
+    /// Check the clock of a node that is alone, and confirm it.
     CheckLoneClock,
     /// Look what garbage collection waits for.
     SeeStatus,
@@ -105,6 +107,11 @@ impl fmt::Display for Remedy {
                 "finish the upgrade: restart these nodes with this version, on their data folders; do not remove them"
             ),
             Remedy::MakeRoom => write!(f, "delete keys, enlarge the disk, raise --disk-max, or add a node"),
+            Remedy::ConfirmClockOrMakeRoom => write!(
+                f,
+                "if the clock is right, run `kvorum node confirm-clock` to remove expired keys; or {}",
+                Remedy::MakeRoom
+            ),
             Remedy::MakeRoomOrRemove(name) => {
                 write!(f, "free some space on its disk, or stop it and run `kvorum node remove {name}`")
             }
@@ -128,7 +135,7 @@ impl fmt::Display for Remedy {
             ),
             Remedy::CheckLoneClock => write!(
                 f,
-                "check that clock; if it is right, wait: garbage collection catches up by two seconds per second"
+                "check that clock; if it is right, run `kvorum node confirm-clock`, which first shows what it removes"
             ),
             Remedy::SeeStatus => write!(
                 f,

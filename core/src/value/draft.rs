@@ -3,11 +3,15 @@
 //! A draft keeps the index of keys that expire and the [`Totals`] in step with the keys, and it decides when a key has expired.
 //! Nothing is stored until its [`WriteSet`] is applied. Changes can be taken back to the last [`Draft::begin`].
 
-use super::layout::{
-    End, Held, Kind, Totals, Version, element_record, end_in, end_record, hash_of, key_record,
+mod sweep;
+
+pub use sweep::Sweeping;
+
+use super::layout::{Held, Indexed, Kind, Totals, Version, element_record, end_record, hash_of, key_record};
+use super::{
+    ANSWER_BYTES_MAX, Budget, Entries, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet,
 };
-use super::{ANSWER_BYTES_MAX, Budget, Entries, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet};
-use crate::base::{BTreeMap, KeyspaceId, Random, Reader, Writer};
+use crate::base::{BTreeMap, KeyspaceId, Random};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -114,15 +118,18 @@ pub struct Time {
     pub agreed_ms: Option<u64>,
     /// A key that has expired later than this is hidden, but not removed.
     pub removes_through_ms: u64,
+    /// Set while a node alone does not trust its clock. It names the time since the node started or the clock was set. The index notes it
+    /// for each end that comes from a span, and a sweep in the same stretch can then remove the key.
+    pub stretch: Option<u64>,
 }
 
 impl Time {
     /// At which no key expires.
-    pub const UNKNOWN: Time = Time { own_ms: 0, agreed_ms: None, removes_through_ms: 0 };
+    pub const UNKNOWN: Time = Time { own_ms: 0, agreed_ms: None, removes_through_ms: 0, stretch: None };
 
     /// On which all agree.
     pub fn at(now_ms: u64) -> Time {
-        Time { own_ms: now_ms, agreed_ms: Some(now_ms), removes_through_ms: now_ms }
+        Time { own_ms: now_ms, agreed_ms: Some(now_ms), removes_through_ms: now_ms, stretch: None }
     }
 }
 
@@ -175,6 +182,8 @@ pub(super) struct Entry<'k> {
     stored: Option<Stored>,
     /// They are removed unless the key's next value has them too.
     elements: Option<Elements>,
+    /// The end that it is about to get comes from a span.
+    has_span: bool,
     /// Its value, unless that has expired.
     pub live: Option<Held>,
     /// Its value if that has expired, and stays because the clock may be wrong.
@@ -192,6 +201,7 @@ impl<'k> Entry<'k> {
             record_key,
             stored: None,
             elements: None,
+            has_span: false,
             live,
             hidden: None,
             record: Bytes::new(),
@@ -200,6 +210,11 @@ impl<'k> Entry<'k> {
     /// That of its value.
     pub fn version(&self) -> Version {
         self.live.as_ref().map(|held| held.version).unwrap_or_default()
+    }
+    /// Says where the end comes from that it is about to get.
+    #[inline]
+    pub fn ending(self, expiry: Expiry) -> Self {
+        Entry { has_span: matches!(expiry, Expiry::AfterSpan(_)), ..self }
     }
     /// Says which records belong to the key now.
     pub fn set_elements(&mut self, elements: Option<Elements>) {
@@ -409,6 +424,7 @@ impl<'a> Draft<'a> {
             record_key,
             stored: Some(stored),
             elements,
+            has_span: false,
             live: Some(held),
             hidden: None,
             record,
@@ -448,7 +464,7 @@ impl<'a> Draft<'a> {
         let _ = self.store(entry, Some(held)); // Only the removal of elements can fail.
     }
     fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
-        let Entry { key, hash, record_key, stored, elements, live, hidden, .. } = entry;
+        let Entry { key, hash, record_key, stored, elements, has_span, live, hidden, .. } = entry;
         let record = next.as_ref().map(Held::to_record);
         let (new, kept) = next
             .as_ref()
@@ -458,19 +474,29 @@ impl<'a> Draft<'a> {
         if let Some(elements) = elements.filter(|old| kept.is_none_or(|kept| kept.id != old.id)) {
             self.drop_elements(elements)?;
         }
-        let (old, set) = (stored.unwrap_or_default(), &mut self.latest);
+        let old = stored.unwrap_or_default();
+        if let Some(end) =
+            new.ends_ms.filter(|_| (old.ends_ms, old.indexed_bytes) != (new.ends_ms, new.indexed_bytes))
+        {
+            let end_key = end_record((end, hash), key);
+            let stretch = match self.time.stretch {
+                Some(stretch) if has_span => Some(stretch),
+                Some(_) if old.ends_ms == new.ends_ms => {
+                    self.record(&end_key)?.and_then(|it| Indexed::decode(&it).stretch)
+                }
+                _ => None,
+            };
+            if stretch.is_some() {
+                self.latest.timed_end_ms = Some(self.latest.timed_end_ms.map_or(end, |it| it.min(end)));
+            }
+            self.latest.insert(end_key, Some(Indexed { bytes: new.indexed_bytes, stretch }.encode()));
+        }
+        let set = &mut self.latest;
         if stored.is_some() {
             set.totals.remove(old.bytes, old.element_count, old.ends_ms);
         }
         if let Some(old_end) = old.ends_ms.filter(|_| old.ends_ms != new.ends_ms) {
             set.insert(end_record((old_end, hash), key), None);
-        }
-        if let Some(end) =
-            new.ends_ms.filter(|_| (old.ends_ms, old.indexed_bytes) != (new.ends_ms, new.indexed_bytes))
-        {
-            let mut size = Vec::new();
-            Writer(&mut size).varint(new.indexed_bytes);
-            set.insert(end_record((end, hash), key), Some(size.into()));
         }
         if let Some(Held { kind, bytes: value, .. }) = &next {
             set.totals.add(new.bytes, new.element_count, new.ends_ms.map(|end| (end, hash)));
@@ -583,55 +609,5 @@ impl<'a> Draft<'a> {
         let bytes: usize = entries.iter().map(|(record_key, record)| record_key.len() + record.len()).sum();
         let units = units + ELEMENT_UNITS * entries.len() as u64 + (bytes / BYTES_IN_UNIT) as u64;
         self.charge(RECORD_UNITS + units).map(|()| entries)
-    }
-
-    /// Removes the keys that have expired by `through_ms`. `entries` are the first ones of the index, and `next` is the record key
-    /// behind them if the index goes on. The draft may have no changes yet.
-    pub fn sweep(
-        &mut self,
-        entries: &mut dyn Iterator<Item = (&[u8], &[u8])>,
-        next: Option<&[u8]>,
-        through_ms: u64,
-    ) {
-        let mut first = next.and_then(end_in).map(|(end, _)| end);
-        for (record_key, size) in entries {
-            let Some((end, key)) = end_in(record_key) else { continue };
-            if end.0 > through_ms
-                || self.latest.bytes > ONE_BY_ONE_BYTES_MAX
-                || self.sweep_key(end, key, size).is_err()
-            {
-                first = Some(end);
-                break;
-            }
-        }
-        self.latest.totals.first_end = first.unwrap_or((u64::MAX, 0));
-    }
-    fn sweep_key(&mut self, end: End, key: &[u8], size: &[u8]) -> Result<(), Stop> {
-        match Reader::new(size).varint().unwrap_or(0) {
-            0 => {
-                let entry = self.entry(key)?;
-                self.remove_expired(end, key, entry.stored.unwrap_or_default(), entry.elements)
-            }
-            bytes => self.remove_expired(end, key, Stored { bytes, ..Stored::default() }, None),
-        }
-    }
-    fn remove_expired(
-        &mut self,
-        end: End,
-        key: &[u8],
-        stored: Stored,
-        elements: Option<Elements>,
-    ) -> Result<(), Stop> {
-        match elements {
-            Some(elements) => self.drop_elements(elements)?,
-            None => self.latest.freed_bytes += stored.bytes,
-        }
-        let set = &mut self.latest;
-        set.insert(key_record(end.1, key), None);
-        set.insert(end_record(end, key), None);
-        set.totals.remove(stored.bytes, stored.element_count, Some(end.0));
-        set.totals.expired += 1;
-        set.removed_end_ms = set.removed_end_ms.max(end.0);
-        Ok(())
     }
 }

@@ -3,8 +3,10 @@
 //! ```text
 //!  1 ‖ hash u32 ‖ key              →  3 ‖ 2 × type + has an end ‖ [end] ‖ version ‖ length ‖ value      a key
 //!  2 ‖ id u64 ‖ key of an element  →  the element                          of a large collection: see `commands/collection.rs`
-//!  3 ‖ end u64 ‖ hash u32 ‖ key    →  a string's size, or 0                the index of keys that expire
+//!  3 ‖ end u64 ‖ hash u32 ‖ key    →  a string's size, or 0 ‖ [stretch]    the index of keys that expire
 //! ```
+//!
+//! An entry of the index names a stretch if a node alone times the key in it: see [`super::Time::stretch`].
 //!
 //! Numbers in record keys are big-endian. On disk and on the wire: add, never change.
 
@@ -103,6 +105,26 @@ pub struct Held {
 
 /// A place in the index of keys that expire: an end in Unix milliseconds, and the hash of a key.
 pub type End = (u64, u32);
+
+/// What the index says of a key that expires.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Indexed {
+    /// The size of a string; 0 for a collection.
+    pub bytes: u64,
+    pub stretch: Option<u64>,
+}
+
+impl Indexed {
+    pub fn encode(self) -> Bytes {
+        let mut bytes = Vec::new();
+        [self.bytes].into_iter().chain(self.stretch).for_each(|number| Writer(&mut bytes).varint(number));
+        bytes.into()
+    }
+    pub fn decode(record: &[u8]) -> Indexed {
+        let mut r = Reader::new(record);
+        Indexed { bytes: r.varint().unwrap_or(0), stretch: r.varint().ok() }
+    }
+}
 
 /// What the records add up to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

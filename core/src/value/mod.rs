@@ -11,6 +11,7 @@ mod commands;
 mod content;
 mod decimal;
 mod draft;
+mod expiry;
 mod layout;
 mod span;
 mod transaction;
@@ -25,7 +26,8 @@ pub use commands::{
 };
 pub use content::Content;
 pub use decimal::Decimal;
-pub use draft::{Draft, NoRecords, Records, Stop, Time};
+pub use draft::{Draft, NoRecords, Records, Stop, Sweeping, Time};
+pub use expiry::Expiry;
 pub use layout::{
     BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, Held, KEY_MARK, Kind, Totals, Version,
     element_in, element_record, end_record, hash_of, key_head, key_in, key_record,

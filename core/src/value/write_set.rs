@@ -26,6 +26,8 @@ pub struct WriteSet {
     pub freed_bytes: u64,
     /// The latest end of a key that was removed as expired.
     pub removed_end_ms: u64,
+    /// The earliest end of a key that is timed from now on.
+    pub timed_end_ms: Option<u64>,
 }
 
 impl WriteSet {
@@ -88,5 +90,6 @@ impl WriteSet {
         (self.totals, self.adds) = (later.totals, self.adds || later.adds);
         self.freed_bytes += later.freed_bytes;
         self.removed_end_ms = self.removed_end_ms.max(later.removed_end_ms);
+        self.timed_end_ms = self.timed_end_ms.into_iter().chain(later.timed_end_ms).min();
     }
 }

@@ -52,7 +52,7 @@ impl Admin {
         replies.pop().unwrap_or(Reply::Refused(NOT_BEGUN))
     }
     /// What is seen of each shard, by its number, on whichever thread drives it.
-    async fn look<T: Send + 'static>(
+    pub(super) async fn look<T: Send + 'static>(
         &self,
         look: impl Fn(&mut Shard, &Disk, &Arc<ShardTables>) -> T + Clone + Send + 'static,
     ) -> Vec<T> {

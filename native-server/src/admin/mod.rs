@@ -7,6 +7,7 @@
 mod calls;
 mod members;
 
+mod clock;
 mod compaction;
 mod departure;
 mod history;
@@ -45,6 +46,7 @@ mod guard;
 mod login;
 mod loss;
 
+pub use clock::ClockReport;
 pub use compaction::Compaction;
 pub use early::answer_early;
 pub use elements::{Found, Page, Part, found_in, page_op};
@@ -195,6 +197,7 @@ fn router(admin: Admin) -> Router {
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
         .route("/zone", get(departure::plan::<ZoneQuery>).post(departure::begin::<ZoneQuery>))
         .route("/compaction", get(compaction::state).post(compaction::begin))
+        .route("/clock", get(clock::plan).post(clock::confirm))
         .route("/subscribers", get(subscribers::subscribers))
         .route("/loss", get(loss::plan).post(loss::accept))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))

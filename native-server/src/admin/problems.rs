@@ -44,6 +44,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
         disk: disk(shared, snapshots, refusals),
         certificate_left_seconds: shared.settings.certificates.seconds_left(),
         uncollected_seconds: most(|counters| counters.uncollected_seconds),
+        unconfirmed_seconds: most(|counters| counters.unconfirmed_seconds),
         stamps_ahead_seconds: most(|counters| counters.stamps_ahead_seconds),
         is_unreachable: answers.is_unreachable(),
         unanswering: answers

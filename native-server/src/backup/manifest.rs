@@ -132,12 +132,10 @@ impl fmt::Display for Manifest {
         for (name, why) in &self.without {
             writeln!(f, "Made without {name} ({why}). The other members had enough copies.")?;
         }
-        let began = time::OffsetDateTime::from_unix_timestamp((self.began_ms / 1_000) as i64);
-        let began = began.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
-        let (date, (hour, minute, second)) = (began.date(), began.to_hms());
+        let began = crate::clock::utc(self.began_ms);
         write!(
             f,
-            "It has every write acknowledged before {date} {hour:02}:{minute:02}:{second:02} UTC. Later writes and deletions \
+            "It has every write acknowledged before {began}. Later writes and deletions \
              may be missing."
         )
     }

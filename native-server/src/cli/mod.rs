@@ -5,6 +5,7 @@
 
 mod cert;
 mod client;
+mod clock;
 mod compact;
 mod completions;
 mod config;

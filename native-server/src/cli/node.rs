@@ -30,6 +30,8 @@ pub enum NodeCommand {
     },
     /// Resume serving partitions that may have lost acknowledged writes; shows the risk first
     AcceptLoss(AskOptions),
+    /// Let a node without other members remove the keys that expired while it was off; shows its time first
+    ConfirmClock(AskOptions),
     /// Replace a node with a new one
     Replace {
         /// The node that leaves
@@ -98,6 +100,7 @@ pub fn run(command: &NodeCommand) -> u8 {
             (leave(name, how, ask), !ask.plan)
         }
         NodeCommand::AcceptLoss(ask) => (super::loss::accept(ask), !ask.plan),
+        NodeCommand::ConfirmClock(ask) => (super::clock::confirm(ask), !ask.plan),
         NodeCommand::Replace { old, new, ask } => (replace(old, new, ask), !ask.plan),
         NodeCommand::Zone { name, zone, ask } => (set_zone(name, zone, ask), !ask.plan),
     };

@@ -15,6 +15,7 @@ use super::put::{OVERTAKEN, PutSpec};
 use crate::base::{Bug, Micros, PartitionId};
 use crate::data::client::{Client, RESTAMP_WITHIN, Refusal, RequestId, Requester};
 use crate::data::context::Context;
+use crate::data::store::TIMED;
 use crate::message::Before;
 use crate::version::{APART, Cell, Stamp};
 use alloc::{boxed::Box, collections::VecDeque};
@@ -82,7 +83,7 @@ fn stamp_before(cx: &mut Context, since: Micros) -> Stamp {
 /// Whether the key was written after `since`, other than by requests that had waited here too.
 pub fn is_overtaken(cx: &Context, cell: &Cell, since: Micros) -> bool {
     let newest = cell.newest();
-    let has_waited_too = newest.member == cx.me() && newest.hlc.is_late_and_awaited();
+    let has_waited_too = [cx.me(), TIMED].contains(&newest.member) && newest.hlc.is_late_and_awaited();
     newest.hlc > cx.store.clock().shown_by(since) && !has_waited_too
 }
 

@@ -4,9 +4,10 @@ use super::merge::{has_room_for_hint, outruns_hint};
 use super::put::PutSpec;
 use crate::base::{Bug, MemberId};
 use crate::data::context::Context;
-use crate::data::store::StoredCell;
 use crate::data::store::key::is_hint;
+use crate::data::store::{StoredCell, TIMED};
 use crate::lsm::{self, Purpose};
+use crate::value::Expiry;
 use crate::version::{
     Body, Cell, Cover, ExpiryMark, Merged, Resolve, SIBLING_COUNT_MAX, SIBLING_COUNT_WARN, Sibling, Stamp,
 };
@@ -74,8 +75,7 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
     }
     let stamp = spec.stamp;
     let winner = held_cell.and_then(|cell| cell.winner(cx.wall_ms()));
-    let at_ms = spec.expiry.at_ms(winner.and_then(Sibling::expires_at_ms));
-    let expiry = at_ms.map(|at| ExpiryMark { stamp, at_ms: Some(at) });
+    let expiry = Some(expiry_mark(cx, stamp, spec.expiry, winner)).filter(|mark| mark.at_ms.is_some());
     let actors = cx.store.actors();
     let dot = if held.is_some() && !is_hint { actors.next(partition) } else { actors.first() };
     let sibling = Sibling { dot, stamp, body, expiry };
@@ -100,6 +100,18 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
     dotted
 }
 
+/// The expiry that a write of this stamp gives to a value, in place of that of `old`.
+#[inline]
+pub fn expiry_mark(cx: &Context, stamp: Stamp, expiry: Expiry, old: Option<&Sibling>) -> ExpiryMark {
+    let is_timed = cx.store.stretch.as_ref().is_some_and(|stretch| match expiry {
+        Expiry::AfterSpan(_) => true,
+        Expiry::Keep => old.is_some_and(|old| stretch.is_timed(old)),
+        Expiry::Never | Expiry::At(_) => false,
+    });
+    let stamp = if is_timed { Stamp { member: TIMED, ..stamp } } else { stamp };
+    ExpiryMark { stamp, at_ms: expiry.at_ms(old.and_then(Sibling::expires_at_ms)) }
+}
+
 /// A client that heard no answer puts the same value with the same context again: that is the same write. Only its expiry
 /// may be another one. It keeps the stamp that it has.
 fn put_again(
@@ -115,7 +127,7 @@ fn put_again(
         return Dotted::Duplicate;
     }
     let mut cell = cell.clone();
-    cell.set_expiry(repeated.dot, ExpiryMark { stamp, at_ms });
+    cell.set_expiry(repeated.dot, expiry_mark(cx, stamp, spec.expiry, Some(repeated)));
     write(cx, spec, at, cell, true)
 }
 

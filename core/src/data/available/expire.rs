@@ -3,13 +3,15 @@
 
 use super::Available;
 use super::abandoned::{is_overtaken, stamp_until};
+use super::dot::expiry_mark;
 use super::get::{GetOp, ReadFor};
 use super::put::{OVERTAKEN, PutSpec, check_reach};
 use crate::base::Micros;
 use crate::data::client::{Client, Reply, Requester, WriteReply};
 use crate::data::context::Context;
 use crate::message::Before;
-use crate::version::{Cell, ExpireWhen, Expiry, ExpiryMark};
+use crate::value::Expiry;
+use crate::version::{Cell, ExpireWhen};
 use bytes::Bytes;
 
 /// The expiry that a value is to get.
@@ -42,10 +44,9 @@ impl Available {
         let live = cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms()));
         // An end in the past also ends a value that has expired later, for the clock may be wrong.
         let hidden = || cell.as_ref()?.winner(expiry.at_ms(None)?);
-        let (was_there, winner) =
-            (live.is_some(), live.or_else(hidden).map(|it| (it.dot, it.expires_at_ms())));
-        let winner = winner.filter(|(_, old_ms)| when.allows(*old_ms, expiry.at_ms(*old_ms)));
-        let Some((mut cell, (dot, old_ms))) = cell.zip(winner) else {
+        let (was_there, winner) = (live.is_some(), live.or_else(hidden).cloned());
+        let winner = winner.filter(|old| when.allows(old.expires_at_ms(), expiry.at_ms(old.expires_at_ms())));
+        let Some((mut cell, old)) = cell.zip(winner) else {
             let unchanged = WriteReply { existed: false, acks: 0, hinted: 0, stamp: None };
             return cx.reply(op.request, Reply::Written(unchanged));
         };
@@ -61,7 +62,7 @@ impl Available {
             return cx.refuse(op.request, refusal);
         }
         let stamp = self.hang_ups.first_stamp(cx, op.request, since);
-        cell.set_expiry(dot, ExpiryMark { stamp, at_ms: expiry.at_ms(old_ms) });
+        cell.set_expiry(old.dot, expiry_mark(cx, stamp, expiry, Some(&old)));
         let spec = PutSpec::of_cell(cx, op.cell_key.clone(), Before { stamp, was_there }, op.deadline);
         self.write_cell(cx, op.request, spec, cell.to_bytes());
     }

@@ -137,8 +137,19 @@ impl Available {
             (spec.deadline.since(cx.now().mono).as_millis() + age_ms).min(u64::from(u32::MAX)) as u32;
         let PutSpec { keyspace, key, stamp, value, context, expiry, w, is_final, .. } = spec;
         let (id, epoch) = (op.id, cx.epoch());
-        let put =
-            Forward { op: id, epoch, keyspace, key, stamp, value, context, expiry, w, lifetime_ms, is_final };
+        let put = Forward {
+            op: id,
+            epoch,
+            keyspace,
+            key,
+            stamp,
+            value,
+            context,
+            expiry: expiry.into(),
+            w,
+            lifetime_ms,
+            is_final,
+        };
         cx.trace_asked(op.id, to, false, None);
         cx.send(to, spec.partition, DataMessage::Forward(put));
         GOES_ON
@@ -275,7 +286,7 @@ fn accept(cx: &mut Context, head: Envelope, put: Forward) -> Result<PutSpec, For
         stamp,
         value,
         context,
-        expiry,
+        expiry: expiry.into(),
         w: w.max(1),
         is_final,
         may_be_done: false,

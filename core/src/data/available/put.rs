@@ -21,7 +21,8 @@ use crate::data::store::{ReadResult, StoredCell};
 use crate::data::timers::transfer_time;
 use crate::message::{Before, DataMessage, ForwardAnswer, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use crate::quorum::{Plan, Purpose, Verdict};
-use crate::version::{Cell, Expiry, Resolve, Stamp, VersionVector, decode_context};
+use crate::value::Expiry;
+use crate::version::{Cell, Resolve, Stamp, VersionVector, decode_context};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 

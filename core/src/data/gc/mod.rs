@@ -1,22 +1,26 @@
 //! Garbage collection: removes tombstones, expired values and old entries of version vectors, once nothing can need them.
 //!
 //! - In `rounds` the members establish through which time each group of partitions is repaired. A node alone has only its
-//!   `trusted_time`.
+//!   `trusted_time`, and the lifetimes that it measures itself (`store/stretch.rs`).
 //! - `sweep` deletes from the store what was dead by then. Elsewhere a tombstone goes only with its whole partition.
-//! - `census` counts the keys that have expired or will.
+//! - `census` counts the keys that have expired or will, and `unconfirmed` those that wait for the trusted time.
 
 mod census;
 mod rounds;
 mod sweep;
 mod trusted_time;
+mod unconfirmed;
+
+pub use unconfirmed::Unconfirmed;
 
 use super::context::{Context, Envelope, Part};
 use super::journal::Journals;
 use super::pending::{PartId, Token};
 use super::repair::Repair;
-use super::store::{PageResult, ReadResult};
+use super::store::{PageResult, ReadResult, Stretch};
 use crate::base::{Bug, Micros};
 use crate::message::DataMessage;
+use crate::ring::CLOCK_TOLERANCE_MS;
 use crate::version::Hlc;
 use bytes::Bytes;
 use census::Census;
@@ -91,7 +95,7 @@ impl Gc {
     pub fn advance_trusted_time(&mut self, cx: &mut Context) {
         let (now, kept) = (cx.now(), cx.store.trusted_kept());
         if cx.view().topology.members.len() > 1 {
-            self.trusted = None;
+            (self.trusted, cx.store.stretch) = (None, None);
             cx.store.set_alone_through(None);
             if kept.is_some() {
                 let _ = cx.store.keep_trusted(None); // Tried again with the next tick.
@@ -107,8 +111,20 @@ impl Gc {
         trusted.advance(now);
         let through = if cx.has_bug(Bug::LoneNodeTrustsClock) { now.wall } else { trusted.wall() };
         cx.store.set_alone_through(Some(Hlc::from_millis(through.as_millis())));
+        let stretch = cx.store.stretch.take().and_then(|stretch| stretch.advanced(now));
+        if now.wall.since(through).as_millis() > CLOCK_TOLERANCE_MS {
+            cx.store.stretch = Some(stretch.unwrap_or_else(|| Stretch::begin(now, cx.store.clock_mut())));
+        }
         let step = if cx.store.trees().expects_any() { KEEP_TRUSTED_EVERY } else { KEEP_TRUSTED_IDLE_EVERY };
         self.keep_trusted_time(cx, step);
+    }
+    /// An operator says that this time has come. Only a node alone needs that.
+    pub fn confirm_clock(&mut self, cx: &mut Context, time: Micros) {
+        if let Some(trusted) = &mut self.trusted {
+            trusted.confirm(cx.now(), time);
+            self.keep_trusted_time(cx, Micros(0));
+            self.advance_trusted_time(cx);
+        }
     }
     /// Writes the trusted time if it has advanced by so much. A write that fails only delays removal after the next start.
     pub fn keep_trusted_time(&self, cx: &mut Context, step: Micros) {

@@ -38,7 +38,7 @@ pub struct Sweep {
     rest: Option<(Bytes, Bytes)>,
     /// While a page of it is being read: how many flushes there had been before.
     reading: Option<u64>,
-    /// The latest expiry of a value that was removed, in Unix milliseconds.
+    /// The latest expiry of a value that was removed by the wall clock, in Unix milliseconds.
     removed_end_ms: u64,
 }
 
@@ -102,7 +102,9 @@ impl Sweep {
                     Ok(value) => self.on_read(cx, census, &cell_key, Ok(value)),
                     Err(miss) => cx.read_later(&cell_key, miss, Token::of(PartId::Gc)),
                 }
-            } else if let Some(time) = held.collectable_at() {
+            } else if let Stored::Cell(cell) = &held
+                && let Some(time) = cx.store.collectable_at(cell)
+            {
                 cx.store.expect(&place, time, held.weight(place.keyspace, place.key).until_ms);
             }
         }
@@ -137,8 +139,10 @@ impl Sweep {
             (Collected::Whole, _) => Ok(()),
             (Collected::Part(left), Stored::Cell(cell)) => replace(cx, cell, left),
             (_, held) => {
-                self.removed_end_ms =
-                    self.removed_end_ms.max(held.weight(place.keyspace, place.key).until_ms);
+                if !is_timed_out(cx, &held) {
+                    self.removed_end_ms =
+                        self.removed_end_ms.max(held.weight(place.keyspace, place.key).until_ms);
+                }
                 let removed = cx.store.remove(cx.now(), cell_key, &held);
                 removed.map(|_| census.count_expiry(cx, cell_key, held.into_cell()))
             }
@@ -169,10 +173,16 @@ fn has_imported_registers(cx: &Context, id: JournalId) -> bool {
 /// stamps say.
 fn free_through(cx: &Context, place: &Place<&[u8]>, held: &Stored) -> Hlc {
     let through = cx.free_through(place.partition);
-    if cx.is_only_member() && held.weight(place.keyspace, place.key).until_ms <= through.millis() {
+    let has_ended = || held.weight(place.keyspace, place.key).until_ms <= through.millis();
+    if cx.is_only_member() && (has_ended() || is_timed_out(cx, held)) {
         return cx.store.clock().last().max(Hlc::from_millis(cx.wall_ms()));
     }
     through
+}
+
+/// Whether this node has seen the whole lifetime of each value pass.
+fn is_timed_out(cx: &Context, held: &Stored) -> bool {
+    matches!(held, Stored::Cell(cell) if cx.store.timed_left_ms(cell) == Some(0))
 }
 
 /// Has a cell swept again, not before the next full second.

@@ -37,6 +37,11 @@ impl TrustedTime {
         let most = self.wall + Micros(2 * now.mono.since(self.at).0);
         (self.wall, self.at) = (now.wall.min(most), now.mono);
     }
+    /// An operator says that this time has come. It counts only as far as the wall clock agrees.
+    pub fn confirm(&mut self, now: Now, time: Micros) {
+        self.advance(now);
+        *self = TrustedTime::new(self.wall.max(time.min(now.wall)), now.mono);
+    }
     pub fn wall(&self) -> Micros {
         self.wall
     }

@@ -47,6 +47,13 @@ fn has_trees(cx: &Context, partition: PartitionId) -> bool {
     cx.owns(partition) && cx.store.rebuild().is_complete(partition)
 }
 
+/// About when the first of the stored values expires.
+fn first_end_ms(cx: &Context) -> Option<u64> {
+    let totals = cx.store.journals().iter().map(|(_, journal)| journal.state.summary.totals);
+    let of_journals = totals.filter(|totals| totals.expiring > 0).map(|totals| totals.first_end.0);
+    cx.store.trees().all().filter_map(|(.., tree)| tree.first_end_ms()).chain(of_journals).min()
+}
+
 /// The counters, with their gauges brought up to date.
 pub fn gauged(cx: &Context) -> Counters {
     let mut counters = cx.counters.clone();
@@ -78,6 +85,11 @@ pub fn gauged(cx: &Context) -> Counters {
         counters.expiring_seconds = counters.expiring_seconds.saturating_add(seconds);
     }
     counters.uncollected_seconds = counters.uncollected_seconds.max((now_ms / 1_000).saturating_sub(due));
+    if cx.store.stretch.is_some() {
+        // Leaves are due by the trusted time, so they do not tell how long anything has waited.
+        counters.unconfirmed_seconds = now_ms.saturating_sub(first_end_ms(cx).unwrap_or(now_ms)) / 1_000;
+        counters.uncollected_seconds = counters.unconfirmed_seconds;
+    }
     counters.stamps_ahead_seconds = cx.store.clock().last().millis().saturating_sub(now_ms) / 1_000;
     for (keyspace, live) in (0..=u8::MAX).zip(live) {
         if let Some(live) = live {

@@ -58,6 +58,7 @@ impl Journals {
                     self.waiters.on_changes(cx, id, set.records());
                     cx.counters.expirations += set.totals.expired - totals.expired;
                     self.removed_end_ms = self.removed_end_ms.max(set.removed_end_ms);
+                    cx.store.expect_timed(id, set.timed_end_ms);
                 }
                 Err(_) if needs_changes => return Some(asked),
                 Err(_) => {}

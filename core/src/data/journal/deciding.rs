@@ -28,6 +28,8 @@ pub(super) struct Made {
     pub answered: Vec<(Waiting, Bytes)>,
     /// See [`crate::value::WriteSet::removed_end_ms`].
     pub removed_end_ms: u64,
+    /// See [`crate::value::WriteSet::timed_end_ms`].
+    pub timed_end_ms: Option<u64>,
     /// An earlier proposer has made it, or it imports registers.
     pub is_recovered: bool,
     pub has_swept: bool,
@@ -46,7 +48,14 @@ pub(super) struct Flight {
 
 impl Made {
     pub fn recovered(step: Step) -> Made {
-        Made { step, answered: Vec::new(), removed_end_ms: 0, is_recovered: true, has_swept: false }
+        Made {
+            step,
+            answered: Vec::new(),
+            removed_end_ms: 0,
+            timed_end_ms: None,
+            is_recovered: true,
+            has_swept: false,
+        }
     }
 }
 
@@ -93,7 +102,7 @@ impl Flight {
 
 impl Journals {
     pub(super) fn begin_vote(&mut self, cx: &mut Context, id: JournalId, made: Made) {
-        let Made { step, answered, removed_end_ms, is_recovered, has_swept } = made;
+        let Made { step, answered, removed_end_ms, timed_end_ms, is_recovered, has_swept } = made;
         let (is_sliced, purpose) =
             (is_sliced(&step, cx.config().slice_changes), purpose_of_vote(&step, is_recovered));
         let bytes = step.bytes().len() + if is_sliced { step.change_size().1 } else { 0 };
@@ -105,6 +114,7 @@ impl Journals {
             return self.on_own_disk_full(cx, id, &step, answered);
         }
         self.removed_end_ms = self.removed_end_ms.max(removed_end_ms);
+        cx.store.expect_timed(id, timed_end_ms);
         let op = self.live.get_mut(id).proposer.op;
         for (Waiting { asker, ask, .. }, _) in answered.iter().filter(|_| cx.trace.on()).collect::<Vec<_>>() {
             let key = ask.transactions.first().map(Transaction::key).cloned().unwrap_or_default();

@@ -8,10 +8,10 @@ use super::{AfterPage, Journals, electorate, is_alone};
 use crate::base::{Bug, Micros, PartitionId};
 use crate::data::context::Context;
 use crate::data::io::Tables;
-use crate::data::store::{JournalId, PageRange, Paging};
+use crate::data::store::{JournalId, PageRange, Paging, Stretch};
 use crate::lsm::ScanPage;
 use crate::ring::CLOCK_TOLERANCE_MS;
-use crate::value::{Time, end_record};
+use crate::value::{BEHIND_ENDS, Sweeping, Time, end_record};
 
 /// Most keys that one step removes.
 const SWEPT_COUNT_MAX: u32 = 1_000;
@@ -46,6 +46,7 @@ pub(super) fn time_of(cx: &Context, partition: PartitionId) -> Time {
         own_ms,
         agreed_ms,
         removes_through_ms: if is_confirmed { time_ms } else { slowest_ms.min(time_ms) },
+        stretch: cx.store.stretch.as_ref().map(Stretch::id),
     }
 }
 
@@ -71,11 +72,22 @@ pub fn ended_range(cx: &Context, id: JournalId, through_ms: u64, limit: u32) -> 
     Some(PageRange { from, to, limit, bytes_max: 1 << 20 })
 }
 
-/// What a step is to sweep, and through which time. The range goes on behind that, to find the next end.
-fn sweep_range(cx: &Context, id: JournalId) -> Option<(PageRange, u64)> {
+/// What a step is to sweep. The range goes on behind that, to find the next end.
+fn sweep_range(cx: &Context, id: JournalId) -> Option<(PageRange, Sweeping)> {
     let through_ms = time_of(cx, id.partition).agreed_ms?.min(slowest_ms(cx));
-    let range = ended_range(cx, id, through_ms, SWEPT_COUNT_MAX.min(cx.config().page_cells_max))?;
-    Some((PageRange { to: cx.store.record_key(id, crate::value::BEHIND_ENDS), ..range }, through_ms))
+    let totals = cx.store.journal(id).state.summary.totals;
+    let all = Sweeping { from: totals.first_end, through_ms, stretch: None };
+    // Where both kinds of keys keep expiring, the kind that has waited longer comes first.
+    let due = totals.may_have_ended(through_ms).then_some(all).into_iter().chain(timed(cx, id, 0));
+    let sweeping = due.max_by_key(|it| it.through_ms - it.from.0)?;
+    let [from, to] = [&end_record(sweeping.from, b""), BEHIND_ENDS].map(|key| cx.store.record_key(id, key));
+    let limit = SWEPT_COUNT_MAX.min(cx.config().page_cells_max);
+    Some((PageRange { from, to, limit, bytes_max: 1 << 20 }, sweeping))
+}
+
+/// The sweep of the keys whose lifetime a node alone has seen pass, at least `ago_ms` ago.
+fn timed(cx: &Context, id: JournalId, ago_ms: u64) -> Option<Sweeping> {
+    cx.store.stretch.as_ref()?.sweeping(id, ago_ms)
 }
 
 /// Reads that, after [`Journals::begin_sweep`] has brought it into a cache.
@@ -83,17 +95,17 @@ pub(super) fn sweep_page(
     cx: &mut Context,
     id: JournalId,
     tables: &mut dyn Tables,
-) -> Option<(ScanPage, u64)> {
-    let (range, through_ms) = sweep_range(cx, id)?;
+) -> Option<(ScanPage, Sweeping)> {
+    let (range, sweeping) = sweep_range(cx, id)?;
     let page = cx.store.scan_in_place(&mut cx.out, range, tables)?;
-    Some((page, through_ms))
+    Some((page, sweeping))
 }
 
 impl Journals {
     pub(super) fn begin_sweeps(&mut self, cx: &mut Context) {
         let (slowest_ms, now, live) = (slowest_ms(cx), cx.now().mono, &self.live);
         let due = cx.store.journals().ids(&|id, journal| {
-            journal.state.summary.totals.may_have_ended(slowest_ms)
+            (journal.state.summary.totals.may_have_ended(slowest_ms) || timed(cx, id, 0).is_some())
                 && live.get(id).is_none_or(|live| live.proposer.sweep_at <= now)
                 && cx.owns(id.partition)
                 && self.proposer_of(cx, id) == Some(cx.me())
@@ -109,8 +121,8 @@ impl Journals {
     }
     /// After a step that has swept: goes on at once if that was not enough by far.
     pub(super) fn sweep_on(&mut self, cx: &mut Context, id: JournalId) {
-        let long_ago_ms = slowest_ms(cx).saturating_sub(SWEEP_EVERY.as_millis() / 2);
-        if cx.store.journal(id).state.summary.totals.may_have_ended(long_ago_ms) {
+        let (totals, ago_ms) = (cx.store.journal(id).state.summary.totals, SWEEP_EVERY.as_millis() / 2);
+        if totals.may_have_ended(slowest_ms(cx).saturating_sub(ago_ms)) || timed(cx, id, ago_ms).is_some() {
             self.begin_sweep(cx, id);
         }
     }

@@ -159,14 +159,15 @@ pub(super) struct Outcome {
     step: Step,
     answers: Vec<Bytes>,
     removed_end_ms: u64,
+    timed_end_ms: Option<u64>,
 }
 
 impl Outcome {
     /// Takes the requests that it has answered from the front of `requests`.
     pub fn with(self, requests: &mut Vec<Waiting>, has_swept: bool) -> Made {
-        let Outcome { step, answers, removed_end_ms } = self;
+        let Outcome { step, answers, removed_end_ms, timed_end_ms } = self;
         let answered = requests.drain(..answers.len()).zip(answers).collect();
-        Made { step, answered, removed_end_ms, is_recovered: false, has_swept }
+        Made { step, answered, removed_end_ms, timed_end_ms, is_recovered: false, has_swept }
     }
 }
 
@@ -183,14 +184,21 @@ pub(super) fn make_in_place(
     let mut maker = Maker::new(cx, id, name, false);
     let swept = sweeps.then(|| sweep_page(cx, id, tools.tables)).flatten();
     let mut disk = Disk::new(tools.tables);
-    let mut source = Source::new(cx, id, Some(&mut disk));
+    let mut source = Source::new(&mut *cx, id, Some(&mut disk));
     let mut draft = maker.setting.draft(&mut source, name, tools.meter.as_deref_mut());
-    if let Some((page, through_ms)) = swept {
+    let first_timed = swept.and_then(|(page, sweeping)| {
         let entries = &mut page.entries.iter().map(|(key, size)| (&key[RECORD_PREFIX_BYTES..], &size[..]));
-        draft.sweep(entries, page.next.as_ref().and_then(|next| next.get(RECORD_PREFIX_BYTES..)), through_ms);
-    }
+        let next = page.next.as_ref().and_then(|next| next.get(RECORD_PREFIX_BYTES..));
+        let first = draft.sweep(entries, next, sweeping);
+        sweeping.stretch.map(|_| first)
+    });
     let taken = requests.iter().take_while(|it| maker.take(it, &mut draft, tools.interpreter)).count();
-    (taken > 0 || sweeps || requests.is_empty()).then(|| maker.finish(draft).with(requests, sweeps))
+    let made =
+        (taken > 0 || sweeps || requests.is_empty()).then(|| maker.finish(draft).with(requests, sweeps));
+    if let Some((stretch, first)) = cx.store.stretch.as_mut().zip(first_timed) {
+        stretch.on_swept(id, first);
+    }
+    made
 }
 
 impl Maker {
@@ -310,7 +318,12 @@ impl Maker {
     pub fn finish(self, draft: Draft<'_>) -> Outcome {
         let set = draft.finish();
         let step = step_of(self.setting.last, self.name, self.summary, &set, self.stored);
-        Outcome { step, answers: self.answers, removed_end_ms: set.removed_end_ms }
+        Outcome {
+            step,
+            answers: self.answers,
+            removed_end_ms: set.removed_end_ms,
+            timed_end_ms: set.timed_end_ms,
+        }
     }
 }
 

@@ -11,6 +11,7 @@
 //! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
 //!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
+//! - `stretch` knows the values whose lifetime a node alone measures itself.
 //! - `audit` and `reshard` read an engine on which no shard runs, and `loader` fills one.
 
 pub mod key;
@@ -44,6 +45,7 @@ mod trees;
 mod actors;
 mod groups;
 mod repaired;
+mod stretch;
 
 mod audit;
 mod backed_up;
@@ -64,6 +66,7 @@ pub use record::Record;
 pub use reshard::{OldShard, ShardFacts, ShardRecord};
 pub use slices::is_sliced;
 pub use stored::{Stored, StoredCell, cell_of, read_cell, read_collection, version_of};
+pub use stretch::{Stretch, TIMED};
 pub use tree::{branch_of, leaves_range};
 
 use super::kept::KeptFiles;
@@ -126,6 +129,8 @@ pub struct Store {
     trusted_kept: Option<Micros>,
     /// While the node is alone: up to when it removes expired values.
     alone_through: Option<Hlc>,
+    /// While that is far behind the wall clock. Only `gc` begins and ends it.
+    pub stretch: Option<Stretch>,
     /// The newest stamp in the cells that were there before this start.
     newest_read: Hlc,
     /// The last ticket given.
@@ -203,6 +208,7 @@ impl Store {
             emptied: Epoch(emptied.unwrap_or_default()),
             trusted_kept: trusted,
             alone_through: trusted.map(|trusted| Hlc::from_millis(trusted.as_millis())),
+            stretch: None,
             newest_read: Hlc(0),
             last: Ticket(0),
             reported: Ticket(0),
@@ -306,6 +312,27 @@ impl Store {
     fn due(&self, time: Hlc, until_ms: u64) -> Hlc {
         let through = self.alone_through.filter(|_| until_ms >> 48 == 0);
         through.map_or(time, |through| through.max(Hlc::from_millis(until_ms)).min(time))
+    }
+    /// [`Cell::collectable_at`], or for a timed cell what the trusted time will be at its end. That time runs twice as fast.
+    #[inline]
+    pub fn collectable_at(&self, cell: &Cell) -> Option<Hlc> {
+        let time = cell.collectable_at()?;
+        let Some((left_ms, through)) = self.timed_left_ms(cell).zip(self.alone_through) else {
+            return Some(time);
+        };
+        Some(Hlc::from_millis(through.millis().saturating_add(left_ms.saturating_mul(2)).min(time.millis())))
+    }
+    /// See [`Stretch::left_ms`].
+    #[inline]
+    pub fn timed_left_ms(&self, cell: &Cell) -> Option<u64> {
+        self.stretch.as_ref()?.left_ms(cell)
+    }
+    /// See [`Stretch::expect`].
+    #[inline]
+    pub fn expect_timed(&mut self, id: JournalId, end_ms: Option<u64>) {
+        if let Some((stretch, end_ms)) = self.stretch.as_mut().zip(end_ms) {
+            stretch.expect(id, end_ms);
+        }
     }
     /// Keeps the trusted time, or removes it when the node is not alone any more.
     pub fn keep_trusted(&mut self, trusted: Option<Micros>) -> Result<(), lsm::Error> {
@@ -412,7 +439,7 @@ impl Store {
         let Some(place) = place_in(cell_key) else { return Ok(self.last) };
         let seed = sum_seed(place.keyspace, place.key);
         let weights = (held.map(|held| weight(seed, &held.cell)), Some(weight(seed, &new.cell)));
-        let change = self.change_at(&place, weights, new.cell.collectable_at());
+        let change = self.change_at(&place, weights, self.collectable_at(&new.cell));
         self.batch.put(cell_key, &new.bytes, new.cell.is_dead());
         let purpose = || purpose_of_cell(held.map(|held| &held.cell), &new.cell).max(least);
         let ticket = self.write_cell(now, cell_key, &change, transfer_time(Some(&new.bytes)), purpose)?;

@@ -2,7 +2,8 @@
 //! its function on the merged value, and a write becomes a put, a deletion or a change of the expiry.
 
 use super::run::{Args, Done};
-use crate::version::{ExpireWhen, Expiry};
+use crate::value::Expiry;
+use crate::version::ExpireWhen;
 use bytes::Bytes;
 
 /// A request about the only key of a call.

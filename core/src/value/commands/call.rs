@@ -8,8 +8,7 @@ use super::response::{Builder, Response};
 use super::run::{Args, Fail, Run};
 use super::{list, named, stream, string};
 use crate::base::{DecodeError, KeyspaceId, Reader, Writer};
-use crate::value::{BYTES_IN_UNIT, Draft, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
-use crate::version::Expiry;
+use crate::value::{BYTES_IN_UNIT, Draft, Expiry, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
 use alloc::{borrow::Cow, string::ToString, vec::Vec};
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
@@ -93,6 +92,7 @@ impl Call {
         match expiry {
             Expiry::Never => {}
             Expiry::Keep => words.push("keepttl".into()),
+            Expiry::AfterSpan(at_ms) => words.extend([string::AFTER_SPAN.into(), at_ms.to_string().into()]),
             Expiry::At(at_ms) => {
                 words.extend(["pxat".into(), at_ms.clamp(1, i64::MAX as u64).to_string().into()])
             }

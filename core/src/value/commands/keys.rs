@@ -9,8 +9,8 @@ use super::lifetime::Unit::{self, AtMillis, AtSeconds, Millis, Seconds};
 use super::response::Item;
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer};
 use super::whole::{copy_of, restore};
-use crate::value::{Draft, Entry, Held, Kind, Stop};
-use crate::version::{ExpireWhen, Expiry};
+use crate::value::{Draft, Entry, Expiry, Held, Kind, Stop};
+use crate::version::ExpireWhen;
 use alloc::{format, string::String};
 
 /// Key, version and index add about this much to each copy of a value.
@@ -129,7 +129,7 @@ pub(super) fn change_end(
     let Some(held) = held.filter(|held| when.allows(held.ends_ms, expiry.at_ms(held.ends_ms))) else {
         return Ok(false);
     };
-    draft.write(entry, Some((held.kind, held.bytes, expiry.at_ms(held.ends_ms))))?;
+    draft.write(entry.ending(expiry), Some((held.kind, held.bytes, expiry.at_ms(held.ends_ms))))?;
     Ok(is_live)
 }
 

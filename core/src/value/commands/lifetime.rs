@@ -1,8 +1,7 @@
 //! The arguments that say when a key ends.
 
 use super::run::{Args, Done, Fail, NOT_AN_INTEGER, SYNTAX, integer};
-use crate::value::{Draft, Stop};
-use crate::version::Expiry;
+use crate::value::{Draft, Expiry, Stop};
 use alloc::format;
 
 /// What a write says about the end of its value.
@@ -24,7 +23,9 @@ impl Lifetime {
             Lifetime::Fixed(expiry) => expiry,
             // It is over by any clock.
             Lifetime::For(..=0) => Expiry::At(0),
-            Lifetime::For(span_ms) => Expiry::At(now_ms.saturating_add_signed(span_ms).min(i64::MAX as u64)),
+            Lifetime::For(span_ms) => {
+                Expiry::AfterSpan(now_ms.saturating_add_signed(span_ms).min(i64::MAX as u64))
+            }
         }
     }
     /// What it means in a step, whose time has to be agreed on for a span.

@@ -9,14 +9,16 @@ use super::lifetime::{EndOption, Lifetime, Unit};
 use super::response::Item;
 use super::run::{Args, Done, Fail, NOT_A_FLOAT, NOT_AN_INTEGER, Run, SYNTAX, TOO_LONG, integer};
 use crate::base::checksum;
-use crate::value::{Decimal, Held, Kind};
-use crate::version::{ExpireWhen, Expiry};
+use crate::value::{Decimal, Expiry, Held, Kind};
+use crate::version::ExpireWhen;
 use alloc::{string::ToString, vec::Vec};
 use bytes::Bytes;
 
 /// What a put and a get of a strong key become. `GET` and `SET` without options take this way.
 pub(super) const GET: Definition = Definition::new(".get", 2, &[READ], Reads, get_record);
 pub(super) const PUT: Definition = Definition::new(".put", -3, &[OVERWRITE], Adds, put);
+/// The option of such a put for an [`Expiry::AfterSpan`].
+pub(super) const AFTER_SPAN: &str = "afterspan";
 
 pub(super) const COMMANDS: &[Definition] = &basic([
     GET,
@@ -151,7 +153,8 @@ impl<'a> Setting<'a> {
         let (is_met, old) = (self.when.is_met(entry.live.as_ref()), entry.live.clone());
         if is_met {
             let ends_ms = expiry.at_ms(old.as_ref().and_then(|old| old.ends_ms));
-            run.draft.write(entry, Some((Kind::String, run.args.shared(value_at), ends_ms)))?;
+            run.draft
+                .write(entry.ending(expiry), Some((Kind::String, run.args.shared(value_at), ends_ms)))?;
         }
         Ok((is_met, old))
     }
@@ -170,7 +173,11 @@ fn get_record(run: &mut Run<'_, '_>) -> Done {
 }
 
 fn put(run: &mut Run<'_, '_>) -> Done {
-    let (_, old) = Setting::parse(run.args, 0)?.store(run, 0, 1)?;
+    let setting = match run.args.is_option(2, AFTER_SPAN) {
+        true => Setting::plain(Lifetime::Fixed(Expiry::AfterSpan(run.args.at_least(3, 1, SYNTAX)?))),
+        false => Setting::parse(run.args, 0)?,
+    };
+    let (_, old) = setting.store(run, 0, 1)?;
     run.out.count(old.is_some().into())
 }
 

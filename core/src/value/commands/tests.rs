@@ -5,10 +5,10 @@ use super::collection::{Shape, unpack};
 use super::{Available, Call, Definition, Effect, Response, TABLES};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
 use crate::value::{
-    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Held, Kind, REMOVED_ONE_BY_ONE, Records, Span, Stop, Time,
-    Totals, Version, WriteSet, element_in, key_in,
+    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Expiry, Held, Kind, REMOVED_ONE_BY_ONE, Records, Span,
+    Stop, Time, Totals, Version, WriteSet, element_in, key_in,
 };
-use crate::version::{ExpireWhen, Expiry};
+use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
@@ -444,7 +444,7 @@ fn bits_are_counted_and_found_as_in_redis() {
 #[test]
 fn an_end_that_does_not_fit_is_refused() {
     let put = |line| command_of(line).call().unwrap().available(1_000);
-    let ending = |at_ms| Ok(Some(Available::Put("v".into(), Expiry::At(at_ms), None)));
+    let ending = |at_ms| Ok(Some(Available::Put("v".into(), Expiry::AfterSpan(at_ms), None)));
     assert_eq!([put("set k v ex 2"), put("psetex k 1 v")], [ending(3_000), ending(1_001)]);
     assert_eq!(put("pexpireat k -5"), Ok(Some(Available::Expire(Expiry::At(0), ExpireWhen::Always))));
     for line in [
