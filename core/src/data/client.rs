@@ -431,7 +431,10 @@ impl Refusal {
     /// The word before the message in RESP: what a client may do.
     pub fn code(&self) -> &'static str {
         match self {
-            Refusal::TryAgain(_) | Refusal::CameLate { .. } | Refusal::ClocksDisagree(_) => "TRYAGAIN",
+            Refusal::TryAgain(_)
+            | Refusal::CameLate { .. }
+            | Refusal::WrongClock { .. }
+            | Refusal::ClocksDisagree(_) => "TRYAGAIN",
             Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
             _ if self.is_in_doubt() => "INDOUBT",

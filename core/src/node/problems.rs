@@ -487,11 +487,20 @@ impl List {
         }
         for (member, ahead_ms) in differing_clocks(now, view, CLOCK_WARNING_MS) {
             let name = &member.name;
-            self.warning(
-                Code::Clock,
-                format!("the clock of {name} is {} that of {own_name}", difference(ahead_ms)),
-                Remedy::CorrectWrongClock,
-            );
+            let message = format!("the clock of {name} is {} that of {own_name}", difference(ahead_ms));
+            // Two owners have no third clock that would make a majority.
+            let is_pair =
+                |owners: &[MemberId]| owners == [view.me, member.id] || owners == [member.id, view.me];
+            if ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS
+                && view.topology.partitions.iter().any(|it| is_pair(&it.owners))
+            {
+                let message = format!(
+                    "{message}: strong writes that depend on the time are refused, and other writes may be"
+                );
+                self.critical(Code::Clock, message, Remedy::CorrectWrongClock);
+            } else {
+                self.warning(Code::Clock, message, Remedy::CorrectWrongClock);
+            }
         }
     }
     fn of_removal(&mut self, now: Now, view: &ClusterView, facts: &Facts) {

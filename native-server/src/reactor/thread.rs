@@ -348,7 +348,8 @@ impl<'a> DataThread<'a> {
         };
         let inputs = std::mem::take(&mut self.cx.out.control);
         if !inputs.is_empty() || control.is_due(self.cx.now) {
-            control.drive(self.cx.now, shared, inputs, |wanted| match wanted {
+            // Members compare their clocks by this time. That of the turn's start may be seconds old under load.
+            control.drive(shared.clock.now(), shared, inputs, |wanted| match wanted {
                 Wanted::View(view) => {
                     shared.set_view(view.clone());
                     self.cx.out.tell_all_shards(|| Input::View(view.clone()));
