@@ -47,11 +47,13 @@ fn has_trees(cx: &Context, partition: PartitionId) -> bool {
     cx.owns(partition) && cx.store.rebuild().is_complete(partition)
 }
 
-/// About when the first of the stored values expires.
+/// About when the first value expires that the trusted time has not reached.
 fn first_end_ms(cx: &Context) -> Option<u64> {
+    let trusted_ms = cx.store.alone_through()?.millis();
     let totals = cx.store.journals().iter().map(|(_, journal)| journal.state.summary.totals);
-    let of_journals = totals.filter(|totals| totals.expiring > 0).map(|totals| totals.first_end.0);
-    cx.store.trees().all().filter_map(|(.., tree)| tree.first_end_ms()).chain(of_journals).min()
+    let of_journals =
+        totals.filter(|totals| totals.expiring > 0).map(|totals| totals.first_end.0.max(trusted_ms));
+    cx.store.trees().all().filter_map(|(.., tree)| tree.first_end_ms(trusted_ms)).chain(of_journals).min()
 }
 
 /// The counters, with their gauges brought up to date.

@@ -45,9 +45,9 @@ impl Expiries {
     pub fn expired_at(&self, now_ms: u64) -> u32 {
         self.0.iter().take_while(|span| span.last_ms <= now_ms).map(|span| span.count).sum()
     }
-    /// A time by which some key has expired; the earliest that is known.
-    pub fn first_end_ms(&self) -> Option<u64> {
-        self.0.first().map(|span| span.last_ms)
+    /// A time by which some key has expired; the earliest that is known after `after_ms`.
+    pub fn first_end_ms(&self, after_ms: u64) -> Option<u64> {
+        self.0.get(self.place_of(after_ms + 1)).map(|span| span.last_ms)
     }
     /// As part of a tree's record.
     pub fn encode(&self, writer: &mut Writer<'_>) {

@@ -241,8 +241,8 @@ impl Tree {
         self.live - self.expiries.expired_at(now_ms)
     }
     /// See [`Expiries::first_end_ms`].
-    pub fn first_end_ms(&self) -> Option<u64> {
-        self.expiries.first_end_ms()
+    pub fn first_end_ms(&self, after_ms: u64) -> Option<u64> {
+        self.expiries.first_end_ms(after_ms)
     }
     /// If no key lives from that hash on, or about `count` dead keys come first: the hash at which one may live again.
     pub fn dead_from(&self, hash: u32, now_ms: u64, count: u32) -> Option<Option<u32>> {
