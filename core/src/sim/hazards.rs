@@ -36,6 +36,8 @@ impl Hazard {
         Some(match bug {
             Bug::RoundTrustsOneClock => (Hazard::Clocks, 4, 2),
             Bug::LoneNodeTrustsClock => (Hazard::Clocks, 4, 0),
+            Bug::FlushSkipsHidden => (Hazard::Clocks, 4, 0),
+            Bug::RefusedWriteStamped => (Hazard::Clocks, 16, 10),
             Bug::AwayWithoutComparison | Bug::AwayWithoutJournals => (Hazard::Away, 2, 1),
             Bug::AwayLeavesTwoVoters => (Hazard::Away, 8, 0),
             Bug::OldFolderBelieved => (Hazard::OldFolders, 8, 1),
@@ -73,7 +75,8 @@ impl Hazard {
         let collect_after = Some(Micros::from_millis([100, 400, 1_500][(seed % 3) as usize]));
         match self {
             Hazard::Slow => super::slow::options(seed),
-            Hazard::Clocks if seed.is_multiple_of(4) => {
+            Hazard::Clocks if has_wrong_start(seed) => Options { collect_after, ..options.calmer() },
+            Hazard::Clocks if seed.is_multiple_of(4) || seed % 16 == 13 => {
                 let faults = FaultLevels { kills: options.faults.kills, ..FaultLevels::NONE };
                 Options { nodes: 1, joiners: 0, n: 1, r: 1, w: 1, faults, collect_after, ..options }
             }
@@ -112,6 +115,7 @@ impl Hazard {
         random.shuffle(&mut nodes);
         let mut draft = Draft { random, nodes, script: usual_script(options), options };
         match self {
+            Hazard::Clocks if has_wrong_start(options.seed) => draft.wrong_start(),
             Hazard::Clocks => draft.clocks(),
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
@@ -121,6 +125,11 @@ impl Hazard {
         draft.script.sort();
         draft.script
     }
+}
+
+/// Whether a seed with wrong clocks has one at a start of the whole cluster.
+fn has_wrong_start(seed: u64) -> bool {
+    matches!(seed % 16, 7 | 10)
 }
 
 impl Options {
@@ -160,6 +169,19 @@ impl Draft<'_> {
                 self.script.push(end, Action::Clock(node, 0));
                 at = end + self.span(1_500, 3_000);
             }
+        }
+    }
+    /// All nodes stop. One starts first, with a clock that is a day ahead. That is corrected before the others start, or soon after.
+    fn wrong_start(&mut self) {
+        let (first, stops) = (self.nodes[0], FAULTS_AT + self.span(500, 1_500));
+        let starts = stops + self.span(100, 500);
+        let corrected = (starts + self.span(1_000, 2_000)).min(self.healed_at());
+        let others_start = corrected + self.span(0, 900) - Micros::from_millis(300);
+        self.script.push(starts, Action::Clock(first, 24 * 3_600_000));
+        self.script.push(corrected, Action::Clock(first, 0));
+        for node in &self.nodes {
+            self.script.push(stops, Action::Kill(*node));
+            self.script.push(if *node == first { starts } else { others_start }, Action::Start(*node));
         }
     }
     /// One owner misses writes, a second one is down for long, and a third one fails meanwhile.

@@ -120,6 +120,11 @@ impl World {
         // Stamps from a clock that was far ahead hold up garbage collection, and the list says so.
         let is_held_up =
             |problem: &Problem| problem.code == Code::RemovalHeldUp && problem.message.contains("stamped");
+        if let Some(problem) =
+            problems.iter().find(|it| is_held_up(it) && !self.clocks_ahead.excuses_stamps())
+        {
+            return Some(format!("a refused write has left its stamp: {}", problem.message));
+        }
         let is_lasting = |problem: &&Problem| {
             is_held_up(problem)
                 || self.hosts.iter().any(|host| {
@@ -239,6 +244,7 @@ impl World {
         }
         self.judge_history(&finals);
         self.judge_queues(&audits);
+        audits.iter().for_each(|(_, view, audit)| self.judge_sessions(view, audit));
         for (_, view, audit) in
             audits.iter().filter(|_| self.options.mode == Mode::Strong).collect::<Vec<_>>()
         {

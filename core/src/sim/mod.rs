@@ -9,7 +9,8 @@
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
 //!   adds the faults that destroy data, `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
-//!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress;
+//!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress.
+//!   `sessions` has those of a node alone whose clock jumps, and `clocks` notes when clocks were wrong;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
 //!   `rest` and `run` lead a world to its judgement;
 //! - `picture` shows a world to the page.
@@ -34,10 +35,12 @@ mod word;
 
 mod bank;
 mod client;
+mod clocks;
 mod filling;
 mod guest;
 mod history;
 mod requests;
+mod sessions;
 mod steady;
 mod workers;
 

@@ -55,6 +55,7 @@ impl World {
             for client in 0..self.clients.len() {
                 self.think(client as u16);
             }
+            self.let_sessions_act();
             if self.options.mode == Mode::Strong && !self.clients.is_empty() {
                 self.begin_banking();
                 self.start_workers();

@@ -20,6 +20,7 @@ use super::checkers::{
     StaleChecker,
 };
 use super::client::{Client, Habits};
+use super::clocks::ClocksAhead;
 use super::guest::Guest;
 use super::history::{History, OpNumber};
 use super::host::{Arrival, DiskCall, Host, WALL_AT_START_MS, failure};
@@ -29,6 +30,7 @@ use super::queue::Queue;
 use super::requests::{OpenRequest, Requester};
 use super::rescue::Rescue;
 use super::script::{Action, DiskMood, Line, NodeIndex, Script};
+use super::sessions::Sessions;
 use super::steady::Steady;
 use super::swarm::Options;
 use super::verdict::{Checker, Violation};
@@ -77,6 +79,8 @@ pub(super) enum Event {
     WorkersAct,
     /// The steady clients do.
     SteadyActs,
+    /// Those with sessions do.
+    SessionsAct,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -113,6 +117,9 @@ pub struct World {
     pub(super) banks: Banks,
     pub(super) workers: Option<Box<Workers>>,
     pub(super) steady: Steady,
+    /// If a node is alone, and its clock jumps.
+    pub(super) sessions: Option<Sessions>,
+    pub(super) clocks_ahead: ClocksAhead,
     /// If the script demands progress.
     pub(super) progress: Option<Progress>,
     pub(super) habits: Habits,
@@ -188,6 +195,9 @@ impl World {
             banks: Banks::new(options.seed),
             workers: None,
             steady: Steady::new(options.seed),
+            sessions: (has_wild_clocks && hosts_count == 1 && options.clients > 0)
+                .then(|| Sessions::new(options.seed)),
+            clocks_ahead: ClocksAhead::default(),
             habits: match () {
                 () if progress.is_some() => habits.patient(),
                 () if is_stubborn => habits.stubborn(),
@@ -481,6 +491,7 @@ impl World {
             Event::BankAsked => self.begin_banking(),
             Event::WorkersAct => self.let_workers_act(),
             Event::SteadyActs => self.let_steady_act(),
+            Event::SessionsAct => self.let_sessions_act(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
             Event::ClientGivesUp { requester, op } => self.give_up(requester, op),
@@ -562,6 +573,7 @@ impl World {
                     self.progress.iter_mut().for_each(|progress| progress.on_reply(id, &reply, self.now));
                     if let Some(reply) = self.on_bank_reply(id, reply)
                         && let Some(reply) = self.on_steady_reply(id, reply)
+                        && let Some(reply) = self.on_session_reply(id, reply)
                         && let Some(reply) = self.on_worker_reply(id, reply)
                     {
                         self.on_reply(id, reply);
@@ -605,6 +617,7 @@ impl World {
         }
         self.check_node(at);
         self.judge_removals(at);
+        self.watch_clock(at);
         self.schedule(at);
     }
     fn call(&mut self, at: NodeIndex, call: DiskCall) {
