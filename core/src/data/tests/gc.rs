@@ -59,6 +59,41 @@ fn a_member_alone_keeps_only_what_lives() {
 }
 
 #[test]
+fn a_member_alone_removes_the_spans_that_it_has_timed_and_the_rest_when_its_clock_is_confirmed() {
+    const JUMP_MS: u64 = 56 * 365 * 86_400_000;
+    let put = |alone: &mut Alone, number, end: fn(u64) -> Expiry, span_ms: u64| {
+        let expiry = end(alone.now.wall.as_millis() + span_ms);
+        alone.ask(Op::Put { key: key(number), value: key(number), context: None, expiry, w: None });
+    };
+    let jump = |alone: &mut Alone| {
+        alone.now.wall = alone.now.wall + Micros::from_millis(JUMP_MS);
+        alone.wait(Micros::from_secs(1));
+    };
+    let held_after = |alone: &mut Alone, seconds| {
+        alone.wait(Micros::from_secs(seconds));
+        let cells = audit(alone).cells;
+        (0..6).filter(|number| cells.keys().any(|place| place.2 == key(*number))).collect::<Vec<u64>>()
+    };
+    // It starts in 1970.
+    let mut alone = Alone::new(1, &[]);
+    put(&mut alone, 0, Expiry::AfterSpan, JUMP_MS + 5_000);
+    jump(&mut alone);
+    put(&mut alone, 0, |_| Expiry::Keep, 0);
+    put(&mut alone, 1, Expiry::At, 5_000);
+    put(&mut alone, 2, Expiry::AfterSpan, 20_000);
+    put(&mut alone, 2, |_| Expiry::Keep, 0);
+    put(&mut alone, 3, Expiry::AfterSpan, 3_600_000);
+    put(&mut alone, 4, Expiry::AfterSpan, JUMP_MS + 30_000);
+    assert_eq!(held_after(&mut alone, 19), [0, 1, 2, 3, 4]);
+    assert_eq!(held_after(&mut alone, 4), [0, 1, 3, 4]);
+    let seen = alone.now.wall;
+    jump(&mut alone);
+    assert_eq!(held_after(&mut alone, 20), [0, 1, 3, 4], "a jump ends no span");
+    alone.shard.confirm_clock(seen);
+    assert_eq!(held_after(&mut alone, 3), [3, 4], "the operator has not seen that jump");
+}
+
+#[test]
 fn what_was_removed_leaves_the_tables_although_nothing_is_written_any_more() {
     let mut alone = Alone::new(1, &[]);
     let table_bytes = |alone: &Alone| alone.shard.engine().table_bytes.iter().sum::<u64>();

@@ -202,7 +202,7 @@ fn an_owner_tells_a_late_put_from_one_of_a_clock_that_is_ahead() {
             stamp: Stamp { hlc: Hlc::from_millis(millis), member: MemberId(1) },
             value: Some(key.clone()),
             context: None,
-            expiry: Expiry::Never,
+            expiry: Expiry::Never.into(),
             w: 2,
             lifetime_ms: 1_000,
             is_final: false,

@@ -100,6 +100,27 @@ fn a_clock_that_holds_up_removal_is_named() {
 }
 
 #[test]
+fn two_owners_whose_clocks_disagree_are_critical() {
+    let severity = |members, ahead_ms: i64| {
+        let clocks = vec![(MemberId(1), wall_offset_ms(NOW) + ahead_ms)];
+        list(&ClusterView { clocks, ..ClusterView::plain(fixture::view(members, members as u8)) })[0].severity
+    };
+    assert_eq!([severity(2, 15_000), severity(2, -15_000)], [Severity::Critical; 2]);
+    assert_eq!([severity(2, 5_000), severity(3, 15_000)], [Severity::Warning; 2]);
+}
+
+#[test]
+fn a_full_disk_names_confirm_clock_only_where_that_frees_space() {
+    let remedies = |unconfirmed_seconds| {
+        let facts = Facts { disk: Disk::Full { free_bytes: 0 }, unconfirmed_seconds, ..Facts::default() };
+        let list = problems(NOW, Some(&ClusterView::plain(fixture::view(1, 1))), &facts);
+        list.into_iter().map(|problem| problem.remedy).collect::<Vec<_>>()
+    };
+    assert_eq!(remedies(1), [Remedy::MakeRoom]);
+    assert_eq!(remedies(3_600), [Remedy::ConfirmClockOrMakeRoom, Remedy::CheckLoneClock]);
+}
+
+#[test]
 fn the_disk_and_the_certificate_are_problems_before_they_fail() {
     let found = |disk, certificate_left_seconds| {
         let facts = Facts { disk, certificate_left_seconds, ..Facts::default() };

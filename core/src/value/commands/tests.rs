@@ -442,6 +442,38 @@ fn bits_are_counted_and_found_as_in_redis() {
 }
 
 #[test]
+fn a_deletion_answers_as_if_a_hidden_key_were_absent_and_acts_as_if_it_were_there() {
+    for (kind, line) in [
+        (Kind::String, "unlink k"),
+        (Kind::String, "getdel k"),
+        (Kind::String, "getex k pxat 5"),
+        (Kind::Hash, "expire k 0"),
+        (Kind::Hash, "pexpireat k 5 xx"),
+        (Kind::Hash, "hdel k 1"),
+        (Kind::Set, "srem k 1"),
+        (Kind::List, "lrem k 0 1"),
+        (Kind::List, "ltrim k 1 -1"),
+        (Kind::SortedSet, "zrem k 1"),
+        (Kind::SortedSet, "zremrangebyscore k 0 5"),
+        (Kind::Stream, "xdel k 1-1"),
+        (Kind::Stream, "xtrim k maxlen 1"),
+    ] {
+        let mut absent = Partition { agreed_ms: Some(10), ..Partition::default() };
+        let mut there = absent.clone();
+        there.fill(kind, "k", 0..300);
+        there.run("pexpireat k 100");
+        let mut hidden = Partition { agreed_ms: Some(200), ..there.clone() };
+        for harmless in ["expire k 50", "pexpireat k 150", "expire k 0 nx", "persist k", "lpop k"] {
+            hidden.run(harmless);
+            assert_eq!(hidden.records, there.records, "{harmless}");
+        }
+        assert_eq!(hidden.run(line).responses, absent.run(line).responses, "{line}");
+        assert!(there.run(line).written_count > 0, "{line}");
+        assert_eq!((hidden.records, hidden.totals), (there.records, there.totals), "{line}");
+    }
+}
+
+#[test]
 fn an_end_that_does_not_fit_is_refused() {
     let put = |line| command_of(line).call().unwrap().available(1_000);
     let ending = |at_ms| Ok(Some(Available::Put("v".into(), Expiry::AfterSpan(at_ms), None)));
