@@ -3,8 +3,8 @@
 
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
-use crate::value::{Call, Command, Held, Kind, Response, Stop, Transaction, Version};
-use crate::version::{ExpireWhen, Expiry, Stamp};
+use crate::value::{Call, Command, Expiry, Held, Kind, Response, Stop, Transaction, Version};
+use crate::version::{ExpireWhen, Stamp};
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -107,6 +107,8 @@ pub enum Op {
         from_hash: u32,
         /// Stop after about so many keys (keys of equal hash stay together).
         limit: u32,
+        /// Also the keys that have expired and are still stored. A flush deletes those too, for the clock may be wrong.
+        with_expired: bool,
     },
     /// An estimate of the live keys of one partition. Answered by [`Reply::Count`].
     Count {
@@ -429,7 +431,10 @@ impl Refusal {
     /// The word before the message in RESP: what a client may do.
     pub fn code(&self) -> &'static str {
         match self {
-            Refusal::TryAgain(_) | Refusal::CameLate { .. } | Refusal::ClocksDisagree(_) => "TRYAGAIN",
+            Refusal::TryAgain(_)
+            | Refusal::CameLate { .. }
+            | Refusal::WrongClock { .. }
+            | Refusal::ClocksDisagree(_) => "TRYAGAIN",
             Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
             _ if self.is_in_doubt() => "INDOUBT",

@@ -75,6 +75,11 @@ impl World {
             | Remedy::StartOrLowerQuorum(_)
             | Remedy::KeepOthersRunning => _ = self.start_members(&view),
             Remedy::MakeRoomOrDrain(_) => self.wish_to_leave(node, Way::Leave(Leave::Drain)),
+            Remedy::CheckLoneClock | Remedy::ConfirmClockOrMakeRoom => {
+                if self.hosts[usize::from(node.0)].offset_ms == 0 {
+                    self.confirm_clock(node);
+                }
+            }
             // The run fails if waiting does not help.
             Remedy::Wait
             | Remedy::AwaitReturn(_)
@@ -89,8 +94,7 @@ impl World {
             | Remedy::CheckAddress(_)
             | Remedy::CorrectOwnClock
             | Remedy::CorrectWrongClock
-            | Remedy::CheckClocksOrMove
-            | Remedy::CheckLoneClock => {}
+            | Remedy::CheckClocksOrMove => {}
             // Only a server has these problems.
             Remedy::FinishUpgrade | Remedy::CorrectFile | Remedy::RenewCertificate => {}
         }

@@ -57,8 +57,16 @@ impl World {
         let Some(node) = &host.node else { return Vec::new() };
         let stamps_ahead_seconds =
             node.shards().iter().map(|shard| shard.gauged().stamps_ahead_seconds).max().unwrap_or(0);
+        let unconfirmed_seconds =
+            node.shards().iter().map(|shard| shard.gauged().unconfirmed_seconds).max().unwrap_or(0);
         let disk = Disk::of(node.shards().iter().map(|shard| shard.disk()));
-        let facts = Facts { name: host.name.clone(), disk, stamps_ahead_seconds, ..Facts::default() };
+        let facts = Facts {
+            name: host.name.clone(),
+            disk,
+            stamps_ahead_seconds,
+            unconfirmed_seconds,
+            ..Facts::default()
+        };
         problems(host.now(self.now), node.view().map(|view| &**view), &facts)
     }
     pub(super) fn accept_loss(&mut self) {

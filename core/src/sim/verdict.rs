@@ -76,12 +76,14 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RecoverKeepsOneCopy
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
+        | Bug::FlushSkipsHidden
         | Bug::CollectedWithoutProof
         | Bug::RoundWithoutComparison
         | Bug::VoidDataKept
         | Bug::PromiseForgotten
         | Bug::FenceSkipped => Checker::C3,
         Bug::TreeKeepsOldHash
+        | Bug::RefusedWriteStamped
         | Bug::AwayLeavesTwoVoters
         | Bug::PartlyAppliedStepForgotten
         | Bug::PullForgetsKeyspace

@@ -137,9 +137,7 @@ impl fmt::Display for Manifest {
         for (name, why) in &self.without {
             writeln!(f, "Made without {name} ({why}).{enough}")?;
         }
-        let began = time::OffsetDateTime::from_unix_timestamp((self.began_ms / 1_000) as i64);
-        let began = began.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
-        let (date, (hour, minute, second)) = (began.date(), began.to_hms());
+        let began = crate::clock::utc(self.began_ms);
         let mut subject = "It has";
         if !self.at_risk.is_empty() {
             writeln!(
@@ -152,7 +150,7 @@ impl fmt::Display for Manifest {
         }
         write!(
             f,
-            "{subject} every write acknowledged before {date} {hour:02}:{minute:02}:{second:02} UTC. Later writes and deletions \
+            "{subject} every write acknowledged before {began}. Later writes and deletions \
              may be missing."
         )
     }
