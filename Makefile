@@ -211,9 +211,9 @@ SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --
 .PHONY: soak-quick soak-ci soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
 # With --all the profiles take turns, so 26 runs are two seeds of each.
 soak-quick: process-build
-	$(STEP) 'target/debug/soak seeds 0..26 --all'
+	$(STEP) 'target/debug/soak seeds 0..30 --all'
 soak-ci: process-build
-	$(STEP) 'target/debug/soak seeds 26..130 --all && target/debug/soak seeds 10..20'
+	$(STEP) 'target/debug/soak seeds 30..135 --all && target/debug/soak seeds 10..20'
 soak-long: optimized-library ## 1,560 new runs of all profiles, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
 		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1560)) --all --twice 20'

@@ -202,6 +202,7 @@ impl Control {
         let Some(Current { topology, extension, .. }) = &self.current else { return };
         if topology.partition(partition).is_some_and(|state| state.since == since)
             && !extension.is_at_risk(partition)
+            && !extension.is_forked(partition)
             && let Err(at) = self.forked.binary_search(&partition)
         {
             self.forked.insert(at, partition);

@@ -1,6 +1,6 @@
 //! Founds a new cluster from members that still hold the data.
 //!
-//! This is for a cluster that has lost too many voters to decide anything. A member whose own data is whole founds a new
+//! This is for a cluster that has lost too many voters to decide anything. A surviving member founds a new
 //! lineage, so members of the old one cannot mix with it. It may keep other survivors: they change over with their data
 //! when they start, and each partition is merged from all of them before it serves. Other nodes then join as they join any
 //! young cluster.
@@ -62,8 +62,6 @@ pub enum FoundingError {
     NoMember,
     /// What it kept cannot be read.
     Unreadable,
-    /// Its own data was lost and had not come back.
-    Refilling,
     /// No member has this name, as far as it knows.
     Unknown(String),
 }
@@ -74,7 +72,6 @@ impl fmt::Display for FoundingError {
             FoundingError::Unknown(name) => return write!(f, "it knows no member called {name}. If that one has joined later, run this command on its folder"),
             FoundingError::NoMember => "it belongs to no cluster",
             FoundingError::Unreadable => "its stored cluster state cannot be read",
-            FoundingError::Refilling => "its own data was lost and had not been refilled yet",
         })
     }
 }
@@ -100,9 +97,7 @@ impl Control {
         let stays = |member: &&Member| member.id == me.id || keep.contains(&member.name);
         let is_whole =
             |id: &&MemberId| old.member(**id).is_some_and(|member| stays(&member) && !member.refilling);
-        if !old.members.iter().any(|member| is_whole(&&member.id)) {
-            return Err(FoundingError::Refilling);
-        }
+        let has_whole = old.members.iter().any(|member| is_whole(&&member.id));
         let n = old.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
         let w = old.keyspaces.iter().map(|keyspace| usize::from(keyspace.w)).min().unwrap_or(1);
         let (mut owners_left, mut at_risk) = (vec![0; n + 1], 0);
@@ -122,7 +117,8 @@ impl Control {
             let mut owned = old.partitions.iter().filter(|state| state.owners.contains(&member.id));
             // While partitions are merged, any member may have what their owners lack.
             let is_source = !before.merging.is_empty() && !before.redundant.contains(&member.id);
-            (is_source && !before.spare.contains(&member.id))
+            !has_whole
+                || (is_source && !before.spare.contains(&member.id))
                 || owned
                     .any(|state| !state.owners.iter().any(|owner| *owner != member.id && is_whole(&owner)))
         };
@@ -276,12 +272,12 @@ mod tests {
     }
 
     #[test]
-    fn strangers_and_members_that_lost_their_data_found_nothing() {
+    fn strangers_found_nothing_and_a_member_that_is_refilled_counts_as_no_owner() {
         let mut old = (*fixture::view(3, 3).topology).clone();
         let store = old.members[1].store;
         assert_eq!(Control::founding(&Kept::default(), store, 9, &[]), Err(FoundingError::NoMember));
         assert_eq!(Control::founding(&kept(&old), 12345, 9, &[]), Err(FoundingError::NoMember));
         old.members[1].refilling = true;
-        assert_eq!(Control::founding(&kept(&old), store, 9, &[]), Err(FoundingError::Refilling));
+        assert_eq!(Control::founding(&kept(&old), store, 9, &[]).unwrap().owners_left[0], 64);
     }
 }

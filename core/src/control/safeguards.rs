@@ -93,8 +93,6 @@ pub(super) fn extend(
     if requests.inheritance.is_none() && lost.is_empty() {
         end_merges(next, &mut extension, topology, requests);
     }
-    add(&mut extension.at_risk, requests.forked);
-    add(&mut extension.forked, requests.forked);
     lost.iter().for_each(|member| note_old_source(next, &mut extension, *member));
     for member in next.members.iter().filter(|member| member.refilling) {
         let Some(before) = topology.member(member.id) else { continue };
@@ -114,6 +112,11 @@ pub(super) fn extend(
         // The plan that the operator has seen lacks the journals of a member that is down.
         accept_loss(next, &mut extension, requests.accepts_loss && requests.are_all_up(next));
     }
+    // An operator who accepts with this decision has not seen these, unless they are merged anyway.
+    let is_new = |id: &PartitionId| !extension.is_at_risk(*id) && !extension.is_forked(*id);
+    let forked: Vec<PartitionId> = requests.forked.iter().copied().filter(is_new).collect();
+    add(&mut extension.at_risk, &forked);
+    add(&mut extension.forked, &forked);
     if requests.are_all_up(next) {
         let Extension { to_merge, at_risk, merging, .. } = &mut extension;
         let due: Vec<PartitionId> =

@@ -120,7 +120,7 @@ impl World {
         let has_left = self
             .best_view()
             .is_some_and(|(_, view)| view.topology.former.iter().any(|former| former.store == host.store));
-        if has_left && host.leaving.is_none() {
+        if has_left && host.leaving.is_none() && self.folders.is_none() {
             self.crash(node, false);
             self.wipe(node);
             self.queue.add(self.now, Event::StartsAgain(node));

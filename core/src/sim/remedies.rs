@@ -7,7 +7,7 @@ use super::operator::Way;
 use super::script::NodeIndex;
 use super::world::{Event, World};
 use crate::base::Micros;
-use crate::control::Leave;
+use crate::control::{Departure, Leave};
 use crate::node::{Input, Remedy};
 use crate::ring::{ClusterView, Member};
 use alloc::{sync::Arc, vec::Vec};
@@ -68,8 +68,15 @@ impl World {
                 return founder.is_some_and(|founder| self.recover(founder));
             }
             Remedy::ChooseCluster { .. } => return self.end_other_clusters(),
-            Remedy::StartOrRemove(_)
-            | Remedy::StartOrRemoveAll
+            Remedy::StartOrRemove(name) => match view.topology.member_named(name) {
+                Some(member) if self.host_of(member).is_none() && !self.start_members(&view) => {
+                    let how = Leave::Remove { accept_loss: false };
+                    self.handle(node, Input::Depart(Departure { member: member.id, how }));
+                    self.drive(node);
+                }
+                _ => _ = self.start_members(&view),
+            },
+            Remedy::StartOrRemoveAll
             | Remedy::StartOrRemoveIt
             | Remedy::StartOrMergeWithout(_)
             | Remedy::StartOrLowerQuorum(_)

@@ -28,6 +28,12 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     }
     if loss.is_open {
         ask_operator(ask, &describe(&plan))?;
+        let later: LossPlan = client.get("/loss")?.read()?;
+        if !ask.yes && later.loss.is_open && describe(&later) != describe(&plan) {
+            return Err(
+                "the loss has changed meanwhile, and nothing was accepted: run this command again".into()
+            );
+        }
     }
     let (began, mut told) = (Instant::now(), String::new());
     // A loss that comes later is not what the operator has seen.

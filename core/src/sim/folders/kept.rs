@@ -6,14 +6,13 @@
 
 use crate::base::{BTreeMap, KeyspaceId, Micros, PartitionId, Random};
 use crate::control::{Founding, Histories, Loss};
-use crate::data::{Audit, Op, Reply, Request, RequestId, read_cell};
+use crate::data::{Audit, Expiry, Op, Reply, Request, RequestId, read_cell};
 use crate::node::Input;
 use crate::ring::{ClusterView, Folder, partition_of_key};
 use crate::sim::host::Arrival;
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::Checker;
 use crate::sim::world::{Event, World};
-use crate::version::Expiry;
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 
@@ -180,7 +179,7 @@ impl World {
             };
             // A node that has handed it over vouches no more. If no node has it, it is reported at the end.
             vouching.retain(|node| {
-                holders.is_empty() || (holders.contains(node) && owns(node) && Some(*node) != swapped)
+                Some(*node) != swapped && (holders.is_empty() || (holders.contains(node) && owns(node)))
             });
         }
         self.folders = Some(folders);

@@ -170,6 +170,8 @@ impl World {
             known
                 .heard
                 .retain(|(store, ..)| view.topology.members.iter().any(|member| member.store == *store));
+            // It may call other nodes now.
+            folders.told.hosts.iter_mut().for_each(|other| other.told_by.retain(|it| it.0 != at));
         }
         let last = before.as_ref().and_then(|before| before.extension.ancestors.last());
         if last.is_some_and(|last| !view.extension.ancestors.contains(last)) {
