@@ -127,7 +127,8 @@ impl Loss {
                 let Some(kept) = History::kept(&ranked, keyspace.durability == Durability::Always) else {
                     continue;
                 };
-                for (member, history) in all().filter(|(id, _)| is_merged || !is_current(*id)) {
+                // Also where no owner has reported the fork yet: it may do so while the acceptance is decided.
+                for (member, history) in all() {
                     if kept.lacks(history.last()) {
                         dropped.push(Dropped {
                             member,

@@ -40,10 +40,15 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     let mut is_decided = !loss.is_open;
     while !is_decided || loss.merging > 0 {
         loss = if is_decided { client.get("/loss") } else { client.post("/loss", b"") }?.read()?;
-        if is_decided && loss.is_open {
+        // The plan has named all forks, also those that the owners report only now.
+        let is_named = !plan.dropped.is_empty()
+            && plan.not_compared.is_empty()
+            && loss.forked > 0
+            && loss.forked == loss.at_risk;
+        if is_decided && loss.is_open && !is_named {
             return Err("the loss is accepted, but the merge has found a further one: run this command again to see it".into());
         }
-        is_decided |= !loss.is_open;
+        is_decided = !loss.is_open;
         let waiting = waiting(&loss, is_decided);
         if began.elapsed() > SAY_WAITING_AFTER && !loss.down.is_empty() && waiting != told {
             complain(&waiting);

@@ -69,7 +69,7 @@ pub struct AskOptions {
     pub(super) plan: bool,
     /// Do not ask for confirmation
     #[arg(long)]
-    yes: bool,
+    pub(super) yes: bool,
     #[command(flatten)]
     pub(super) admin: AdminOptions,
 }
