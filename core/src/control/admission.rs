@@ -179,6 +179,15 @@ impl Admission {
             }
         }
     }
+    /// A member speaks. Another folder that has asked from its address runs there no longer.
+    pub fn on_member_heard(&mut self, member: &Member) {
+        self.pending.retain(|name, Pending { request, is_gone, .. }| {
+            !(*is_gone
+                && *name == member.name
+                && request.store != member.store
+                && request.peer == member.peer)
+        });
+    }
     /// The names and addresses of the nodes that wait because they do not answer there.
     pub fn unreached(&self, now: Micros) -> Vec<(String, String)> {
         let waiting = self

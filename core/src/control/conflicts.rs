@@ -41,7 +41,7 @@ impl Conflicts {
         let count = |kind| self.0.values().filter(|(conflict, _)| conflict.kind == kind).count();
         // One forgotten folder must not stop a larger cluster.
         let is_outnumbered = count(ConflictKind::Namesake) >= member_count;
-        if is_outnumbered || count(ConflictKind::FirstBranch) + count(ConflictKind::Successor) > 0 {
+        if is_outnumbered || count(ConflictKind::OriginalBranch) + count(ConflictKind::Successor) > 0 {
             return Some(Folder::SecondCluster);
         }
         (count(ConflictKind::Replacement) > 0).then_some(Folder::Replaced)

@@ -41,6 +41,7 @@ impl Control {
             }
             return false;
         };
+        self.admission.on_member_heard(member);
         self.conflicts.end(|conflict| conflict.peer == member.peer && header.epoch <= epoch);
         if header.epoch > epoch {
             self.on_newer(header);

@@ -6,7 +6,7 @@
 
 use super::{Control, Current, Notice};
 use crate::base::{Bug, MemberId, Micros};
-use crate::message::{ControlMessage, Expected, Introduction, JoinRequest};
+use crate::message::{ControlMessage, Expected, Introduction, JoinRequest, Trust};
 use crate::ring::{Conflict, ConflictKind, Folder, Liveness, Member};
 use alloc::{boxed::Box, string::String, vec::Vec};
 
@@ -49,12 +49,34 @@ impl Control {
         let mark = self.folder.mark_of(member.store).filter(|_| member.peer == address);
         Expected { id: member.id, name: member.name.clone(), store: member.store, mark }
     }
+    /// See [`Introduction::trust`]. The members of one branch come to the same result.
+    fn trust(&mut self) -> Trust {
+        let put_back = self.put_back.requested(self.now);
+        let is_sound = |id| !self.is_unanswering(id) && put_back.iter().all(|(member, _)| *member != id);
+        match self.folder.put_back() {
+            None if put_back.is_empty() => Trust::Intact,
+            Some(_) if !self.ledger.members().any(is_sound) => Trust::Old,
+            _ => Trust::Misled,
+        }
+    }
     fn introduce(&mut self, address: String, expected: Option<Expected>, is_answer: bool) {
+        let trust = self.trust();
         let Some(Current { topology, extension, ancestry, .. }) = &self.current else { return };
         let JoinRequest { name, store, peer, .. } = self.request();
         let (lineage, former_lineages) = (topology.lineage, extension.former_lineages.clone());
-        let ancestry = ancestry.clone();
-        let own = Introduction { name, store, peer, lineage, former_lineages, ancestry, expected, is_answer };
+        let (ancestry, put_back_epoch) = (ancestry.clone(), extension.put_back_epoch());
+        let own = Introduction {
+            name,
+            store,
+            peer,
+            lineage,
+            former_lineages,
+            ancestry,
+            trust,
+            put_back_epoch,
+            expected,
+            is_answer,
+        };
         self.write_to(address, ControlMessage::Introduction(Box::new(own)));
     }
     pub(super) fn on_introduction(&mut self, now: Micros, mut other: Introduction) {
@@ -64,16 +86,21 @@ impl Control {
         if member.is_none() && is_related && self.config.sabotage.is(Bug::NewcomerNotHeard) {
             return;
         }
+        other.expected.take_if(|expected| expected.name != self.config.name);
+        // A former member needs no password to learn that it has left, so its word counts for nothing.
+        let has_left = self.has_left(other.store);
+        let mark = other.expected.as_ref().filter(|it| it.store == self.config.store).and_then(|it| it.mark);
+        if is_related && !has_left && self.folder.judge(now, mark) {
+            self.schedule.look_again(now);
+        }
         if !other.is_answer {
             // Two clusters may use the same names.
             let member = member.filter(|member| is_related || member.peer == other.peer);
             self.introduce(other.peer.clone(), member.map(|member| self.expected(member, &other.peer)), true);
         }
-        if self.has_left(other.store) {
-            // It needs no password to learn that, so its word counts for nothing.
+        if has_left {
             return self.welcome(other.peer);
         }
-        other.expected.take_if(|expected| expected.name != self.config.name);
         let kind = if is_related {
             self.meet_related(now, &current, &other)
         } else {
@@ -89,13 +116,15 @@ impl Control {
     /// The other node is of the same lineage.
     fn meet_related(&mut self, now: Micros, own: &Current, other: &Introduction) -> Option<ConflictKind> {
         let (expected, sabotage) = (other.expected.as_ref(), self.config.sabotage);
-        if self.folder.judge(now, expected.filter(|it| it.store == self.config.store).and_then(|it| it.mark))
-        {
-            self.schedule.look_again(now);
-        }
         if own.ancestry.is_forked_from(&other.ancestry) && !sabotage.is(Bug::ForkedTopologyAdopted) {
-            let is_first = other.ancestry.began_before(&own.ancestry);
-            return Some(if is_first { ConflictKind::FirstBranch } else { ConflictKind::LaterBranch });
+            // A branch that has refilled its old copies still began with them. Clocks decide only where the evidence does not.
+            let common = own.ancestry.forked_after(&other.ancestry);
+            let [trust, theirs] =
+                [(self.trust(), own.extension.put_back_epoch()), (other.trust, other.put_back_epoch)]
+                    .map(|(trust, epoch)| if epoch > common { trust.max(Trust::Misled) } else { trust });
+            let is_original =
+                theirs < trust || (theirs == trust && other.ancestry.began_before(&own.ancestry));
+            return Some(if is_original { ConflictKind::OriginalBranch } else { ConflictKind::SecondBranch });
         }
         if other.ancestry.epoch < own.topology.epoch {
             self.welcome(other.peer.clone());

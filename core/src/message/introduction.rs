@@ -2,6 +2,7 @@
 //!
 //! The two may differ in who is a member, and even in their cluster. So this message goes by names and stores, and says where to answer.
 
+use super::Trust;
 use super::control::{StartMark, read_mark, text, write_mark};
 use crate::base::{DecodeError, Epoch, MemberId, Reader, Writer};
 use crate::ring::{Ancestor, Ancestry};
@@ -22,6 +23,10 @@ pub struct Introduction {
     pub former_lineages: Vec<u64>,
     /// Its topology.
     pub ancestry: Ancestry,
+    /// Whether none, some or all of the members that answer there are known to be old copies.
+    pub trust: Trust,
+    /// The last epoch in which its cluster took note of an old copy, or 0.
+    pub put_back_epoch: Epoch,
     /// The member of that topology for which this is meant.
     pub expected: Option<Expected>,
     /// It answers an introduction, and gets no answer.
@@ -52,6 +57,8 @@ impl Introduction {
         w.varint(self.ancestry.epoch.0);
         w.u64(self.ancestry.hash);
         Ancestor::encode_all(&self.ancestry.ancestors, w);
+        w.u8(self.trust as u8);
+        w.varint(self.put_back_epoch.0);
         w.u8(u8::from(self.expected.is_some()));
         if let Some(Expected { id, name, store, mark }) = &self.expected {
             w.u16(id.0);
@@ -73,6 +80,8 @@ impl Introduction {
                 hash: r.u64()?,
                 ancestors: Ancestor::decode_all(r)?,
             },
+            trust: *[Trust::Intact, Trust::Misled].get(usize::from(r.u8()?)).unwrap_or(&Trust::Old),
+            put_back_epoch: Epoch(r.varint()?),
             expected: match r.u8()? {
                 0 => None,
                 _ => Some(Expected {

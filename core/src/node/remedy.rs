@@ -15,7 +15,7 @@ pub enum Remedy {
     StartOrRecover,
     /// Start members on their own folders; `recover` if those are lost.
     MountOrRecover,
-    /// Recover the cluster from this node, whose branch of the topologies began first.
+    /// Recover the cluster from this node, whose branch of the topologies is the original.
     RecoverOn(String),
     /// Decide between this node's cluster and another one.
     ChooseCluster {
@@ -94,7 +94,7 @@ impl fmt::Display for Remedy {
             Remedy::RecoverOn(name) => write!(
                 f,
                 "stop all nodes, run `kvorum recover --data DIR --keep NAME…` on {name} with all of its members that have their folders, and start them; \
-                 move the folders of other nodes aside, and let those --join"
+                 move the folders of other nodes aside, and let those --join; keyspaces and users that only the second cluster has are lost"
             ),
             Remedy::ChooseCluster { others, peer } => write!(
                 f,

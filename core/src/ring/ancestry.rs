@@ -60,14 +60,18 @@ impl Ancestry {
     }
     /// Whether this branch of a fork began first. The other one was then decided by folders that had forgotten it.
     pub fn began_before(&self, other: &Ancestry) -> bool {
-        let epochs = self.epoch.0.saturating_sub(self.ancestors.len() as u64)..self.epoch.0;
-        match epochs
-            .filter_map(|epoch| self.at(epoch).zip(other.at(epoch)))
-            .find(|(own, theirs)| own != theirs)
-        {
+        let epoch = self.forked_after(other).0;
+        match self.at(epoch).zip(other.at(epoch)) {
             Some((own, theirs)) => own < theirs,
             None => (self.epoch, self.hash) < (other.epoch, other.hash),
         }
+    }
+    /// The last epoch that two branches have in common, or the earliest that both remember.
+    pub fn forked_after(&self, other: &Ancestry) -> Epoch {
+        let mut epochs = self.epoch.0.saturating_sub(self.ancestors.len() as u64)..self.epoch.0;
+        let differs =
+            |epoch: &u64| self.at(*epoch).zip(other.at(*epoch)).is_some_and(|(own, theirs)| own != theirs);
+        epochs.find(differs).map_or(self.epoch.min(other.epoch), Epoch)
     }
     fn at(&self, epoch: u64) -> Option<Ancestor> {
         let back = usize::try_from(self.epoch.0.checked_sub(epoch)?).ok()?;

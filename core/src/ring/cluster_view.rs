@@ -77,10 +77,10 @@ pub struct Conflict {
 pub enum ConflictKind {
     /// Its later topology has another folder under this node's name.
     Replacement,
-    /// The topologies have forked, and its branch began first.
-    FirstBranch,
-    /// They have forked, and its branch began later.
-    LaterBranch,
+    /// The topologies have forked, and its branch is the original.
+    OriginalBranch,
+    /// They have forked, and the branch of this node is the original.
+    SecondBranch,
     /// Its cluster is another one, and has a member of this node's name at this address.
     Namesake,
     /// The same, and that cluster was recovered from this one.
@@ -94,7 +94,7 @@ pub enum ConflictKind {
 impl ConflictKind {
     /// Whether the two topologies are branches of one history.
     pub fn is_fork(self) -> bool {
-        matches!(self, ConflictKind::FirstBranch | ConflictKind::LaterBranch)
+        matches!(self, ConflictKind::OriginalBranch | ConflictKind::SecondBranch)
     }
 }
 

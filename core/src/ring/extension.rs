@@ -114,6 +114,10 @@ impl Extension {
     pub fn knows_put_back(&self, member: MemberId, start: u64) -> bool {
         self.put_back.iter().any(|noted| (noted.member, noted.start) == (member, start))
     }
+    /// The last epoch that took note of an old copy, or 0.
+    pub fn put_back_epoch(&self) -> Epoch {
+        self.put_back.iter().map(|noted| noted.epoch).max().unwrap_or_default()
+    }
     /// Whether `member` is being refilled because its folder was put back.
     pub fn is_put_back(&self, topology: &Topology, member: MemberId) -> bool {
         let void = topology.member(member).map(|member| member.void);

@@ -197,7 +197,8 @@ impl Draft {
         let copy_of = |draft: &Draft, node: NodeIndex| {
             draft.copies[usize::from(node.0)].iter().position(|era| *era == common)
         };
-        let absent = self.absent;
+        // A restored machine may have the time of its snapshot.
+        let (absent, is_behind) = (self.absent, self.random.chance(1, 4));
         nodes.order_by_key(|node| (Some(*node) != absent, copy_of(self, *node).is_none()));
         let count = nodes.iter().filter(|node| copy_of(self, **node).is_some()).count() as u64;
         let first_count = (count / 2 + 1 + self.random.below(4) / 3).max(1 + u64::from(absent.is_some()));
@@ -206,6 +207,9 @@ impl Draft {
                 self.copy(node, era_count);
                 self.push(Action::Mount(node, copy_of(self, node).map(|copy| copy as u8)));
             }
+            if index <= first_count && is_behind {
+                self.push(Action::Clock(node, -600_000));
+            }
             self.push(Action::Start(node));
             if index == first_count {
                 for _ in 0..self.random.below(3) {
@@ -213,6 +217,9 @@ impl Draft {
                     self.wait(500, 2_500);
                 }
                 self.wait(1_000, 3_000);
+                if is_behind {
+                    self.nodes().into_iter().for_each(|node| self.push(Action::Clock(node, 0)));
+                }
             }
             self.wait(0, 600);
         }

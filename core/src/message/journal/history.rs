@@ -17,10 +17,11 @@ const BALLOT_COUNT_MAX: usize = 32;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History(Vec<StepId>);
 
-/// How much a member's journals count in a merge, the most first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// How much a member's branch of a fork counts, the most first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trust {
     /// Nothing speaks against its folder.
+    #[default]
     Intact,
     /// It has worked with an old copy before that was found.
     Misled,

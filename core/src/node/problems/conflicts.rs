@@ -27,7 +27,7 @@ impl List {
                 format!("{name} is not in the cluster of {others}, {cause}{effect}"),
                 Remedy::ChooseCluster { others, peer: first.peer.clone() },
             );
-        } else if let Some((first, others)) = find(view, &[FirstBranch]) {
+        } else if let Some((first, others)) = find(view, &[OriginalBranch]) {
             self.critical(
                 Code::SecondCluster,
                 format!("{name} is in a second cluster, which old copies of data folders have formed beside that of {others}{effect}"),
@@ -39,7 +39,7 @@ impl List {
                 format!("the data folder of {name} is an old copy: another one has replaced it{effect}"),
                 Remedy::AwaitReturn(first.name.clone()),
             );
-        } else if let Some((_, others)) = find(view, &[LaterBranch]) {
+        } else if let Some((_, others)) = find(view, &[SecondBranch]) {
             self.critical(
                 Code::SecondCluster,
                 format!("old copies of data folders have formed a second cluster beside that of {name}, with {others}"),
