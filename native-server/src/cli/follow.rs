@@ -132,7 +132,17 @@ impl Witnesses {
                 if progress.is_done {
                     return Ok(());
                 }
-                waits_for = progress.waits_for;
+                let holds_up =
+                    |code: &str| progress.left > 0 && matches!(code, "loss-not-accepted" | "disk-full");
+                waits_for = match status.problems.iter().find(|problem| holds_up(&problem.code)) {
+                    Some(problem) if progress.waits_for.is_empty() => {
+                        format!(
+                            "the move may wait, for `kvorum status` lists {}: {}",
+                            problem.code, problem.next_step
+                        )
+                    }
+                    _ => progress.waits_for,
+                };
                 bar.show(status, progress.left);
             } else if matches!(state, RequestState::Gone) {
                 return Ok(());

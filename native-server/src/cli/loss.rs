@@ -101,6 +101,9 @@ fn describe(LossPlan { loss, dropped, not_compared }: &LossPlan) -> String {
     }
     if !loss.down.is_empty() {
         text += &format!(". {} may have more of the data: start them first if you can", loss.down.join(", "));
+        if loss.forked > 0 || !loss.old_copies.is_empty() {
+            text += ". A merge needs all members: these partitions then serve no key until those are back or removed";
+        }
     }
     text
 }

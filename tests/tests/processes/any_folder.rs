@@ -98,6 +98,10 @@ fn an_intact_owner_does_not_follow_one_old_copy_and_one_member_that_was_down() {
     set(&cluster[1], "forked");
     cluster.spawn(2);
     wait_problem(&cluster[1], "loss-not-accepted", "accept-loss");
+    until(PATIENCE, "a backup is written, and is incomplete", || {
+        let output = kvorum(&["backup", "-", "--admin", &cluster[1].url()]);
+        if output.status.code() == Some(3) { Ok(()) } else { Err(complaint(&output)) }
+    });
     let said = accept_until(&cluster[1], "intact");
     assert!(said.contains("different histories") && said.contains("Dropped from n2: "), "{said}");
 }
@@ -115,6 +119,20 @@ fn a_replaced_disk_that_returns_revives_no_key() {
     cluster.wait_whole();
     cluster.wait_agreed(PATIENCE);
     expect(&cluster[2], &Reply::Null);
+}
+
+#[test]
+fn an_empty_folder_that_has_waited_does_not_replace_the_volume_that_returns() {
+    let mut cluster = copied();
+    cluster.nodes[1..].iter_mut().for_each(lose_disk);
+    (0..3).for_each(|index| cluster.spawn(index));
+    cluster[0].wait_ready();
+    wait_problem(&cluster[0], "majority-lost", "start them with their folders");
+    put_back(&mut cluster[2]);
+    cluster.spawn(2);
+    cluster.wait_whole();
+    assert!(!cluster[2].log().contains("old copy"), "{}", cluster[2].log());
+    expect(&cluster[2], &Reply::bulk("old"));
 }
 
 #[test]

@@ -262,7 +262,10 @@ impl<'a, M: Members> Collector<'a, M> {
                 .or(own().map(|(_, head, _)| head.top).max());
             let applied = own().map(|(_, head, _)| head.applied.index).max().filter(|index| *index > 0);
             let top = if is_at_risk { applied } else { top };
-            let best = own().max_by_key(|(_, head, _)| head.applied).map(|(.., member)| member);
+            // Of a journal that has forked, the branch with the later ballot may be the shorter one.
+            let best = own()
+                .max_by_key(|(_, head, _)| (is_at_risk.then_some(head.applied.index), head.applied))
+                .map(|(.., member)| member);
             self.journals.extend(top.zip(best).map(|found| (keyspace, found)));
         }
     }
