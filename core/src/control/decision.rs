@@ -259,7 +259,7 @@ impl Control {
         self.mention_move(now);
         if let Some((start, me)) = self.folder.put_back().zip(self.current.as_ref().map(|current| current.me))
         {
-            let misled = self.folder.misled().to_vec();
+            let misled = self.folder.misled();
             self.on_put_back(now, me, start, &misled);
             self.ledger
                 .members()

@@ -34,8 +34,6 @@ pub(super) struct FolderCheck {
     /// The folder was empty at this start, so no member has a mark of it.
     is_new: bool,
     has_topology: bool,
-    /// The members that had worked with this folder when it was found to be an old copy.
-    misled: Vec<MemberId>,
     /// Until when the start waits for answers; `None` once it does not any more.
     waits_until: Option<Micros>,
     /// Until when the start on a folder of format 1 waits for the switch to journals.
@@ -81,7 +79,6 @@ impl FolderCheck {
             sabotage,
             is_new,
             has_topology: false,
-            misled: Vec::new(),
             waits_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             switch_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             peers: VecMap::new(),
@@ -109,8 +106,9 @@ impl FolderCheck {
     pub fn put_back(&self) -> Option<u64> {
         self.starts.put_back()
     }
-    pub fn misled(&self) -> &[MemberId] {
-        &self.misled
+    /// The members that had worked with this folder when it was found to be an old copy.
+    pub fn misled(&self) -> Vec<MemberId> {
+        self.peers.iter().filter(|(_, peer)| self.starts.has_misled(peer.store)).map(|(id, _)| *id).collect()
     }
     /// The newest state of another member's folder that this node knows.
     pub fn mark_of(&self, store: u64) -> Option<StartMark> {
@@ -216,8 +214,8 @@ impl FolderCheck {
     fn note_put_back(&mut self, now: Micros, number: u64) -> u64 {
         let start = self.random.next_u64();
         // Only a member that knew no better has taken a mark of this start.
-        self.misled = self.peers.iter().filter(|(_, peer)| peer.is_informed).map(|(id, _)| *id).collect();
-        self.starts.note_put_back(number, start);
+        let misled = self.peers.values().filter(|peer| peer.is_informed).map(|peer| peer.store).collect();
+        self.starts.note_put_back(number, start, misled);
         (self.durable, self.writing) = (None, None);
         self.peers.iter_mut().for_each(|(_, peer)| peer.is_informed = false);
         self.write_soon(now);

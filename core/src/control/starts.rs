@@ -5,7 +5,7 @@
 //! always has every mark that another member knows, whatever crashes there were, unless it was put back.
 //!
 //! ```text
-//!  ├ 1 ┼ lineage u64 ┼ put back: 0, or 1 and a start u64 ┼ own marks ┼ (store u64 ┼ mark) of other members ┤
+//!  ├ 1 ┼ lineage u64 ┼ put back: 0, or 1 and a start u64 ┼ own marks ┼ (store u64 ┼ mark) of other members ┼ misled store u64… ┤
 //! ```
 //!
 //! This file only keeps the record; `folder_check` sends and receives the marks.
@@ -27,6 +27,8 @@ pub(super) struct Starts {
     lineage: u64,
     /// The start in which this folder was found to be an old copy, until the topology shows that.
     put_back: Option<u64>,
+    /// Meanwhile: the stores of the members that had worked with it.
+    misled: Vec<u64>,
     /// Oldest first, with consecutive numbers.
     own: Vec<StartMark>,
     /// By store.
@@ -68,17 +70,22 @@ impl Starts {
         self.own.first().is_some_and(|oldest| known.number >= oldest.number) && !self.own.iter().any(is_had)
     }
     /// This folder lacks a state of the start of that number. It begins a new history, in a start with that random number.
-    pub fn note_put_back(&mut self, number: u64, id: u64) {
+    pub fn note_put_back(&mut self, number: u64, id: u64, misled: Vec<u64>) {
         let newest = self.latest().map_or(0, |latest| latest.number).max(number);
         self.own = vec![StartMark { number: newest.saturating_add(NUMBERS_SKIPPED), id, counter: 0 }];
         self.put_back = Some(id);
+        self.misled.extend(misled);
     }
     /// The start in which this folder was found to be an old copy, until [`Starts::forget_put_back`].
     pub fn put_back(&self) -> Option<u64> {
         self.put_back
     }
     pub fn forget_put_back(&mut self) {
-        self.put_back = None;
+        (self.put_back, self.misled) = Default::default();
+    }
+    /// Whether a member had worked with this old copy before it was found.
+    pub fn has_misled(&self, store: u64) -> bool {
+        self.misled.contains(&store)
     }
     /// The newest mark that a store has told.
     pub fn of(&self, store: u64) -> Option<StartMark> {
@@ -117,6 +124,7 @@ impl Starts {
             w.u64(*store);
             mark.encode(&mut w);
         }
+        self.misled.iter().for_each(|store| w.u64(*store));
         bytes.into()
     }
     pub fn decode(bytes: &[u8]) -> Result<Starts, DecodeError> {
@@ -132,7 +140,9 @@ impl Starts {
         for _ in 0..r.count(18)? {
             starts.others.insert(r.u64()?, StartMark::decode(&mut r)?);
         }
-        r.finish()?;
+        while r.remaining() > 0 {
+            starts.misled.push(r.u64()?);
+        }
         Ok(starts)
     }
 }
@@ -158,7 +168,7 @@ mod tests {
         assert!([first, counted, second].iter().all(|mark| !folder.lacks(*mark)));
         copy.begin(13);
         assert_eq!([first, counted, second].map(|mark| copy.lacks(mark)), [false, true, true]);
-        copy.note_put_back(counted.number, 14);
+        copy.note_put_back(counted.number, 14, vec![7]);
         assert!(!copy.lacks(second), "it is found out once, whatever other members know");
         assert_eq!(Starts::decode(&copy.encode()), Ok(copy));
     }

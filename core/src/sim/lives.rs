@@ -72,7 +72,7 @@ impl World {
         match host.start(now, config, &engine, &options) {
             Ok(founding) => {
                 host.strains.started_at = now;
-                founding.iter().for_each(|founding| self.read_founding(founding));
+                founding.iter().for_each(|it| self.release_kept(it.is_old_copy || !it.outdated.is_empty()));
                 self.emit(node, Kind::Restarted, &[]);
                 self.tell_links(node, true);
                 self.drive(node);

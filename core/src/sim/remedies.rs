@@ -70,8 +70,15 @@ impl World {
             Remedy::ChooseCluster { .. } => return self.end_other_clusters(),
             Remedy::StartOrRemove(name) => match view.topology.member_named(name) {
                 Some(member) if self.host_of(member).is_none() && !self.start_members(&view) => {
-                    let how = Leave::Remove { accept_loss: false };
-                    self.handle(node, Input::Depart(Departure { member: member.id, how }));
+                    let removal =
+                        |accept_loss| Departure { member: member.id, how: Leave::Remove { accept_loss } };
+                    // No new disk can take the place of a member that leaves, so the operator does what the refusal says.
+                    let is_forced = member.leaving
+                        && removal(false).plan(&view).is_err_and(|it| it.why.contains("--accept-loss"));
+                    if is_forced {
+                        self.release_kept(true);
+                    }
+                    self.handle(node, Input::Depart(removal(is_forced)));
                     self.drive(node);
                 }
                 _ => _ = self.start_members(&view),

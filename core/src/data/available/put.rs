@@ -133,7 +133,7 @@ pub fn gives_dots(cx: &Context, partition: PartitionId) -> bool {
         && Plan::fallbacks(view, partition).first() == Some(&view.me)
 }
 
-/// Refuses a write that needs other members while none answers, as after a start. This comes before the stamp: nobody would tell
+/// Refuses a write that needs other members while none answers, as after a start. This comes before the stamp: no member would tell
 /// that the clock is ahead, and all later stamps would have to be above that one.
 #[inline]
 pub fn check_reach(cx: &Context, partition: PartitionId, w: u8) -> Result<(), Refusal> {

@@ -5,7 +5,7 @@
 //! - A key that was deleted from all disks stays so, unless a command has warned of that, or an old copy has spread it unnoticed.
 
 use crate::base::{BTreeMap, KeyspaceId, Micros, PartitionId, Random};
-use crate::control::{Founding, Histories, Loss};
+use crate::control::{Histories, Loss};
 use crate::data::{Audit, Expiry, Op, Reply, Request, RequestId, read_cell};
 use crate::node::Input;
 use crate::ring::{ClusterView, Folder, partition_of_key};
@@ -231,11 +231,11 @@ impl World {
         }
         self.folders = Some(folders);
     }
-    /// The same for `recover`.
-    pub(in crate::sim) fn read_founding(&mut self, founding: &Founding) {
+    /// The operator goes on without some members. `merges_old_data`: deleted keys may return.
+    pub(in crate::sim) fn release_kept(&mut self, merges_old_data: bool) {
         let Some(folders) = &mut self.folders else { return };
         folders.kept.late.clear();
-        if founding.is_old_copy || !founding.outdated.is_empty() {
+        if merges_old_data {
             folders.kept.gone.clear();
         }
     }

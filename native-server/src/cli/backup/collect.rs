@@ -245,7 +245,7 @@ impl<'a, M: Members> Collector<'a, M> {
         Ok(())
     }
     fn note_journals(&mut self, partition: PartitionId, pages: &[(Source, Page)]) {
-        // Nobody decides the open steps of a partition at risk, so it is read as far as it is applied.
+        // No owner decides the open steps of a partition at risk, so it is read as far as it is applied.
         let is_at_risk = self.at_risk.contains(&partition.0);
         let owned = || pages.iter().filter(|(source, _)| source.hints_for.is_none());
         let heads = || {
