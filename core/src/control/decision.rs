@@ -19,7 +19,9 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{Ancestry, ConflictKind, Extension, Liveness, Member, PartitionState, Report, Topology};
+use crate::ring::{
+    Ancestry, ConflictKind, Extension, Folder, Liveness, Member, PartitionState, Report, Topology,
+};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -409,7 +411,9 @@ impl Control {
             true => {
                 let is_forked =
                     ancestry(&topology, &extension, &bytes).contradicts(newest.epoch, Control::hash_of(own));
+                // A second cluster must not refill its old copies: they show which branch is the original.
                 topology.epoch > newest.epoch
+                    && self.conflict_verdict() != Some(Folder::SecondCluster)
                     && (!is_forked || self.config.sabotage.is(Bug::ForkedTopologyAdopted))
             }
             // Only the members that `kvorum recover` has kept change over.
@@ -550,6 +554,9 @@ impl Control {
         self.folder.follow(now, &topology, &extension, me);
         if before.is_some() {
             self.folder.on_written();
+            if !is_open {
+                self.folder.set_misled(now, self.config.store, false);
+            }
         }
         self.join_at = None;
         self.schedule = Schedule::default();

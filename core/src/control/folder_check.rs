@@ -108,7 +108,16 @@ impl FolderCheck {
     }
     /// The members that had worked with this folder when it was found to be an old copy.
     pub fn misled(&self) -> Vec<MemberId> {
-        self.peers.iter().filter(|(_, peer)| self.starts.has_misled(peer.store)).map(|(id, _)| *id).collect()
+        self.peers.iter().filter(|(_, peer)| self.starts.is_misled(peer.store)).map(|(id, _)| *id).collect()
+    }
+    /// Whether this node, on that store, has worked with an old copy that the topology does not show.
+    pub fn is_misled(&self, store: u64) -> bool {
+        self.starts.is_misled(store)
+    }
+    pub fn set_misled(&mut self, now: Micros, store: u64, is_misled: bool) {
+        if self.starts.set_misled(store, is_misled) {
+            self.write_soon(now);
+        }
     }
     /// The newest state of another member's folder that this node knows.
     pub fn mark_of(&self, store: u64) -> Option<StartMark> {

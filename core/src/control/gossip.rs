@@ -170,6 +170,9 @@ impl Control {
         }
         self.put_back.note(now, (member, start), |known, new| known.0 == new.0);
         misled.iter().for_each(|member| self.misled.note(now, *member, MemberId::eq));
+        if misled.iter().any(|member| self.is_me(*member)) {
+            self.folder.set_misled(now, self.config.store, true);
+        }
     }
     pub(super) fn on_ack(&mut self, now: Micros, from: MemberId, nonce: u64) {
         let Some(started) = self.prober.on_ack(from, nonce, &mut self.out) else { return };

@@ -54,7 +54,7 @@ impl Control {
         let put_back = self.put_back.requested(self.now);
         let is_sound = |id| !self.is_unanswering(id) && put_back.iter().all(|(member, _)| *member != id);
         match self.folder.put_back() {
-            None if put_back.is_empty() => Trust::Intact,
+            None if put_back.is_empty() && !self.folder.is_misled(self.config.store) => Trust::Intact,
             Some(_) if !self.ledger.members().any(is_sound) => Trust::Old,
             _ => Trust::Misled,
         }

@@ -27,7 +27,8 @@ pub(super) struct Starts {
     lineage: u64,
     /// The start in which this folder was found to be an old copy, until the topology shows that.
     put_back: Option<u64>,
-    /// Meanwhile: the stores of the members that had worked with it.
+    /// Meanwhile: the stores of the members that had worked with it. Its own store is here while it has itself worked with an
+    /// old copy that the topology does not show.
     misled: Vec<u64>,
     /// Oldest first, with consecutive numbers.
     own: Vec<StartMark>,
@@ -83,8 +84,15 @@ impl Starts {
     pub fn forget_put_back(&mut self) {
         (self.put_back, self.misled) = Default::default();
     }
-    /// Whether a member had worked with this old copy before it was found.
-    pub fn has_misled(&self, store: u64) -> bool {
+    /// Returns whether that is a change.
+    pub fn set_misled(&mut self, store: u64, is_misled: bool) -> bool {
+        let was_misled = self.is_misled(store);
+        self.misled.retain(|known| *known != store);
+        self.misled.extend(is_misled.then_some(store));
+        was_misled != is_misled
+    }
+    /// Whether a member had worked with an old copy before that was found.
+    pub fn is_misled(&self, store: u64) -> bool {
         self.misled.contains(&store)
     }
     /// The newest mark that a store has told.

@@ -202,6 +202,7 @@ impl Draft {
         nodes.order_by_key(|node| (Some(*node) != absent, copy_of(self, *node).is_none()));
         let count = nodes.iter().filter(|node| copy_of(self, **node).is_some()).count() as u64;
         let first_count = (count / 2 + 1 + self.random.below(4) / 3).max(1 + u64::from(absent.is_some()));
+        let first_count = first_count.min(nodes.len() as u64);
         for (index, node) in (1..).zip(nodes) {
             if index <= first_count && Some(node) != absent {
                 self.copy(node, era_count);
@@ -257,7 +258,10 @@ impl World {
         let copy = copy.and_then(|number| host.copies.get(usize::from(number))).cloned();
         self.crash(node, true);
         self.review_kept(Some(node));
-        // The operator has other worries now.
+        if let Some(folders) = &mut self.folders {
+            folders.told.has_lost_copy |= folders.told.hosts[usize::from(node.0)].copied_at.is_some();
+        }
+        // A drain that was under way is not asked for again.
         self.hosts.iter_mut().for_each(|host| (host.leaving, host.refusal) = (None, None));
         self.note_folder(node, copy.as_ref().map(|copy| copy.at));
         match copy {
@@ -268,7 +272,9 @@ impl World {
     /// The operator stops a node, keeps its folder elsewhere, and gives it an empty one.
     pub(super) fn move_aside(&mut self, node: NodeIndex) {
         self.crash(node, false);
-        self.review_kept(None);
+        // Without the old copies that have made a fork, the advice may be for the wrong branch. The folder is not erased.
+        let lacks_evidence = self.folders.as_ref().is_some_and(|folders| folders.told.has_lost_copy);
+        self.review_kept(Some(node).filter(|_| lacks_evidence));
         self.wipe(node);
     }
 }
