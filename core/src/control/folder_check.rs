@@ -151,7 +151,9 @@ impl FolderCheck {
                 && topology.partitions.iter().any(|state| state.owners.contains(&id))
         };
         // A copy from before it had stored its first topology looks new.
-        self.is_new &= !has_served(me) || topology.members.len() == 1 || self.has_topology;
+        if self.is_new && !self.has_topology && has_served(me) && topology.members.len() > 1 {
+            (self.is_new, self.waits_until) = (false, Some(now + ANSWER_TIMEOUT));
+        }
         self.has_topology = true;
         self.peers.retain(|id, peer| topology.member(*id).is_some_and(|member| member.store == peer.store));
         for member in topology.members.iter().filter(|member| member.id != me) {
@@ -160,9 +162,6 @@ impl FolderCheck {
             }
             // One that only joins knows nothing yet. Any other may know more than the earlier members, if those were put back too.
             let is_awaited = !self.is_new && (is_first || has_served(member.id));
-            if is_awaited && has_served(member.id) {
-                self.waits_until.get_or_insert(now + ANSWER_TIMEOUT);
-            }
             let peer = Peer { store: member.store, is_awaited, has_answered: false, is_informed: false };
             self.peers.insert(member.id, peer);
         }

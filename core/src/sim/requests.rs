@@ -6,7 +6,7 @@ use super::client::{outcome_of, told_by};
 use super::history::{Asked, OpNumber, Outcome, value_of};
 use super::host::{Arrival, Host};
 use super::operator::{Leaving, Way};
-use super::script::{GuestNumber, NodeIndex};
+use super::script::{Action, GuestNumber, NodeIndex};
 use super::swarm::FaultLevels;
 use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
@@ -195,7 +195,8 @@ impl World {
             // Where owners answer late, and with `siblings`, a put may be told another stamp than the one it has.
             let faults = self.options.faults;
             let is_prompt = faults == FaultLevels { kills: faults.kills, ..FaultLevels::NONE }
-                && !self.is_beyond_quorums();
+                && !self.is_beyond_quorums()
+                && !self.script.lines.iter().any(|line| matches!(line.action, Action::Slow(..)));
             if self.options.resolve == Resolve::Lww && is_prompt {
                 self.stale_checker.on_ended(number, record, quorum, self.now);
                 // If an owner crashes or a partition begins to move in the midst of a delete, nobody may know any more.
