@@ -147,8 +147,7 @@ impl FolderCheck {
         }
         let is_first = !self.peers.values().any(|peer| peer.has_answered);
         let has_served = |id: MemberId| {
-            topology.member(id).is_some_and(|member| !member.refilling)
-                && topology.partitions.iter().any(|state| state.owners.contains(&id))
+            topology.member(id).is_some_and(|member| !member.refilling) && topology.is_owner(id)
         };
         // A copy from before it had stored its first topology looks new.
         if self.is_new && !self.has_topology && has_served(me) && topology.members.len() > 1 {

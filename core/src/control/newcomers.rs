@@ -33,7 +33,7 @@ impl Control {
             && self.learned.is_none()
             && self.joins.called_at.is_none_or(|at| self.now.since(at) > CALLED_WITHIN)
     }
-    /// Asks who is at the address of a node that waits to be admitted.
+    /// Asks for the name and the store behind the address of a node that waits to be admitted.
     pub(super) fn call_back(&mut self, now: Micros, request: &JoinRequest) {
         let Some(call) = self.admission.call(now, request) else { return };
         let JoinRequest { name, peer, .. } = request;

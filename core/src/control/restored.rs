@@ -3,6 +3,7 @@
 //! It has one member, which owns everything, and a new lineage, so that nodes of the old cluster cannot mix with it. The
 //! restore does not know that member's name and addresses. Each start fills them in, until the next topology is decided.
 
+use super::decision::encoded;
 use super::keeper::SLOT_TOPOLOGY;
 use super::{Config, Control, PROTOCOL};
 use crate::base::{Epoch, Kept, MemberId, Reader};
@@ -46,7 +47,5 @@ impl Control {
 }
 
 fn keep(kept: &mut Kept, topology: &Topology, extension: &Extension) {
-    let mut bytes = Vec::new();
-    topology.encode_extended(extension, &mut bytes);
-    kept[usize::from(SLOT_TOPOLOGY)] = Some(bytes.into());
+    kept[usize::from(SLOT_TOPOLOGY)] = Some(encoded(topology, extension));
 }

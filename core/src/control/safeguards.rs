@@ -232,7 +232,7 @@ pub(super) fn becomes_at_risk(
         && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2
 }
 
-/// The members whose old data is merged if the loss of a partition is accepted. `is_old` says who has such data.
+/// The members whose old data is merged if the loss of a partition is accepted. `is_old` selects the members with such data.
 pub(super) fn old_sources(
     topology: &Topology,
     extension: &Extension,

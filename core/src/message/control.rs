@@ -3,6 +3,7 @@
 //! Everything a member says carries a [`Header`]: who speaks, which topology it has, and what it has heard about the
 //! others. Messages have no order and no certain answer: each may be lost, doubled or late.
 
+use super::data::{read_members, write_members};
 use super::{Ballot, Introduction};
 use crate::base::{DecodeError, Epoch, MemberId, Micros, PartitionId, Reader, Writer};
 use crate::ring::{Member, Report};
@@ -463,8 +464,7 @@ impl Word {
             }
             Word::PutBack { start, misled } => {
                 w.u64(*start);
-                w.varint(misled.len() as u64);
-                misled.iter().for_each(|member| w.u16(member.0));
+                write_members(w, misled);
             }
         }
     }
@@ -515,10 +515,7 @@ impl Word {
                 let (nonce, sent) = (r.u64()?, Micros(r.varint()?));
                 Word::StartKnown { nonce, sent, wall_ms: r.u64()?, mark: read_mark(r)? }
             }
-            27 => Word::PutBack {
-                start: r.u64()?,
-                misled: (0..r.count(2)?).map(|_| r.u16().map(MemberId)).collect::<Result<_, _>>()?,
-            },
+            27 => Word::PutBack { start: r.u64()?, misled: read_members(r)? },
             28 => Word::AcceptLoss,
             _ => return Err(r.error("a known control message")),
         })

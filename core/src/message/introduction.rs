@@ -1,6 +1,6 @@
 //! What a member says at the address of another that does not answer it, and what it hears back.
 //!
-//! The two may differ in who is a member, and even in their cluster. So this message goes by names and stores, and says where to answer.
+//! The two may differ in their members, and even in their cluster. So this message goes by names and stores, and says where to answer.
 
 use super::Trust;
 use super::control::{StartMark, read_mark, text, write_mark};

@@ -107,7 +107,9 @@ impl fmt::Display for Remedy {
             ),
             Remedy::AcceptLoss => write!(f, "run `kvorum node accept-loss`, which shows the risk first"),
             Remedy::SeeAcceptLoss => write!(f, "see `kvorum node accept-loss`"),
-            Remedy::KeepOthersRunning => write!(f, "keep all other members running: they refill it"),
+            Remedy::KeepOthersRunning => {
+                write!(f, "keep all other members running: they refill it once the cluster has a quorum")
+            }
             Remedy::Wait => write!(f, "wait: `kvorum status` shows the progress"),
             Remedy::StartOrRemoveAll => write!(
                 f,

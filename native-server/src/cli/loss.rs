@@ -28,8 +28,8 @@ pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     }
     if loss.is_open {
         ask_operator(ask, &describe(&plan))?;
-        let later: LossPlan = client.get("/loss")?.read()?;
-        if !ask.yes && later.loss.is_open && describe(&later) != describe(&plan) {
+        let has_changed = |later: LossPlan| later.loss.is_open && describe(&later) != describe(&plan);
+        if !ask.yes && has_changed(client.get("/loss")?.read()?) {
             return Err(
                 "the loss has changed meanwhile, and nothing was accepted: run this command again".into()
             );

@@ -3,7 +3,7 @@
 //! An owner never replaces its journal by one that does not continue it. It stops voting, and has the partition put at risk. Once an
 //! operator has seen what is dropped, the partition is merged: each owner picks the same branch, and those of the other one copy it.
 
-use crate::base::{Bug, MemberId};
+use crate::base::{Bug, MemberId, PartitionId};
 use crate::data::context::Context;
 use crate::data::io::ToControl;
 use crate::data::store::{JournalId, Until};
@@ -22,6 +22,12 @@ fn is_complete_owner(cx: &Context, id: JournalId) -> bool {
 fn note_fork(cx: &mut Context, id: JournalId) {
     let since = cx.partition(id.partition).since;
     cx.status.forked.insert(id.partition, since);
+}
+
+/// Whether this node knows of a fork that the topology does not show yet. Once it does, no step is proposed, and keys can be listed.
+#[inline]
+pub(super) fn is_unreported(cx: &Context, partition: PartitionId) -> bool {
+    cx.status.is_forked(partition) && !cx.view().extension.is_at_risk(partition)
 }
 
 /// Tells the control plane of forks, until the topology shows them.

@@ -582,7 +582,7 @@ fn is_alone(cx: &Context, partition: PartitionId) -> bool {
 
 /// Whether a majority of a partition's owners can be reached.
 fn within_reach(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
-    if cx.status.is_forked(partition) && !cx.view().extension.is_at_risk(partition) {
+    if forks::is_unreported(cx, partition) {
         return Err(Refusal::LossNotAccepted);
     }
     let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));

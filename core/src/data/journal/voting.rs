@@ -24,9 +24,11 @@ pub(super) fn judge(cx: &Context, id: JournalId, since: Epoch) -> Result<(), Ref
     if !cx.owns(id.partition) {
         return Err(RefusedWhy::NotOwner);
     }
-    // Once the partition is at risk, no step is proposed, and keys can be listed.
-    let is_forked = cx.status.is_forked(id.partition) && !cx.view().extension.is_at_risk(id.partition);
-    if is_forked || has_void_data(cx) { Err(RefusedWhy::Refilling) } else { Ok(()) }
+    if super::forks::is_unreported(cx, id.partition) || has_void_data(cx) {
+        Err(RefusedWhy::Refilling)
+    } else {
+        Ok(())
+    }
 }
 
 /// Whether this node's data is about to be deleted.

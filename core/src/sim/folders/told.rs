@@ -1,7 +1,7 @@
 //! The checker `Told`: a node on an old folder, or in a second cluster, stops serving soon after a node that knows better has spoken
 //! to it. In a run without such folders, no node is accused or stopped.
 //!
-//! The world knows when each mounted copy was made, and sees in the messages who has heard of a later state.
+//! The world knows when each mounted copy was made, and sees in the messages which node has heard of a later state.
 
 use crate::base::{BTreeMap, Micros};
 use crate::message::{ControlMessage, PeerMessage, Word};
