@@ -256,15 +256,15 @@ pub(super) fn old_sources(
 /// `drops_branches`: otherwise a journal that has forked puts its partition at risk again.
 fn accept_loss(next: &mut Topology, extension: &mut Extension, drops_branches: bool) {
     let at_risk = core::mem::take(&mut extension.at_risk);
-    let (mut kept, mut merging) = (Vec::new(), Vec::new());
+    let mut kept = Vec::new();
     for (id, state) in partitions(next).filter(|(id, _)| at_risk.binary_search(id).is_ok()) {
-        let old =
-            old_sources(next, extension, (id, state), &|it| it.has_void_data() && !extension.is_forked(id));
-        if !old.is_empty() || extension.is_forked(id) || extension.is_merging(id) {
-            merging.push(id);
-        }
-        kept.extend(old);
+        kept.extend(old_sources(next, extension, (id, state), &|it| {
+            it.has_void_data() && !extension.is_forked(id)
+        }));
     }
+    // An old copy may also have a partition that has since moved to owners which then lost their disks.
+    let mut merging = at_risk;
+    merging.retain(|id| !kept.is_empty() || extension.is_forked(*id) || extension.is_merging(*id));
     add(&mut extension.old_copies, &kept);
     extension.forked.retain(|id| merging.binary_search(id).is_err());
     if drops_branches {
@@ -290,4 +290,22 @@ fn add<T: Ord + Copy>(sorted: &mut Vec<T>, more: &[T]) {
     sorted.extend_from_slice(more);
     sorted.order();
     sorted.dedup();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::fixture;
+
+    #[test]
+    fn an_old_copy_is_merged_also_into_the_lost_partitions_of_other_owners() {
+        let at_risk = alloc::vec![PartitionId(0), PartitionId(1)];
+        for (void, merging) in [(Epoch(1), &at_risk[..]), (Epoch(0), &[])] {
+            let mut topology = Topology::clone(&fixture::view(3, 1).topology);
+            topology.members[0].void = void;
+            let mut extension = Extension { at_risk: at_risk.clone(), ..Extension::default() };
+            accept_loss(&mut topology, &mut extension, true);
+            assert_eq!(extension.merging, merging);
+        }
+    }
 }
