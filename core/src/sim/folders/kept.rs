@@ -28,6 +28,8 @@ pub(super) struct Kept {
     early: Option<BTreeMap<usize, Vec<NodeIndex>>>,
     /// The same for what the operator has found.
     late: BTreeMap<usize, Vec<NodeIndex>>,
+    /// Copies of keys whose loss a command has named. They may still be there when the next one runs.
+    named: Vec<(usize, NodeIndex)>,
     /// Keys that have to stay deleted.
     gone: Vec<usize>,
     /// The keys of the last attempt to write through every node.
@@ -51,6 +53,7 @@ impl Kept {
             states: Vec::new(),
             early: None,
             late: BTreeMap::new(),
+            named: Vec::new(),
             gone: Vec::new(),
             last_probes: 0..0,
         }
@@ -222,10 +225,14 @@ impl World {
                     && dropped.iter().any(|it| (Some(it.member), it.partition) == (member, partition))
             };
             let holders = self.holders(&audits, key);
+            kept.named.extend(holders.iter().copied().filter(is_named).map(|node| (key, node)));
             if !holders.is_empty() {
                 kept.late.insert(
                     key,
-                    holders.into_iter().filter(|node| vouches(node) && !is_named(node)).collect(),
+                    holders
+                        .into_iter()
+                        .filter(|node| vouches(node) && !kept.named.contains(&(key, *node)))
+                        .collect(),
                 );
             }
         }

@@ -109,8 +109,8 @@ impl World {
         }) = message
         {
             let first_sent = *told.marks.entry((mark.id, mark.counter)).or_insert(sent);
-            // What a copy says of itself proves nothing against it.
-            if told.hosts[sender].copied_at.is_none() {
+            // What a copy says of itself proves nothing against it. A node that is no member yet keeps no marks.
+            if told.hosts[sender].copied_at.is_none() && told.hosts[receiver].view.is_some() {
                 told.hosts[receiver].heard.push((store, first_sent, self.now));
             }
         }
