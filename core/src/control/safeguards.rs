@@ -52,11 +52,19 @@ impl Requests<'_> {
             .chain(&state.next)
             .filter(|owner| topology.member(**owner).is_some_and(Member::has_copy));
         !self.extension.is_at_risk(id)
+            && !awaits_refill(topology, state)
             && owners.all(|owner| {
                 self.is_ready(id, state, *owner)
                     || self.reports.has(Subject::Refilled(id), *owner, state.since)
             })
     }
+}
+
+/// Whether all owners that have a copy are still refilled. Once a merge has ended, a new owner pulls from complete owners only, and
+/// without one it would take the partition for empty.
+fn awaits_refill(topology: &Topology, state: &PartitionState) -> bool {
+    let holders = || state.owners.iter().filter_map(|id| topology.member(*id)).filter(|it| it.has_copy());
+    holders().next().is_some() && holders().all(|holder| holder.refilling)
 }
 
 fn has_other_voter(topology: &Topology, member: MemberId) -> bool {
@@ -296,6 +304,20 @@ fn add<T: Ord + Copy>(sorted: &mut Vec<T>, more: &[T]) {
 mod tests {
     use super::*;
     use crate::ring::fixture;
+
+    #[test]
+    fn a_merge_lasts_until_one_owner_can_hand_the_partition_on() {
+        let mut topology = Topology::clone(&fixture::view(3, 2).topology);
+        for member in 0..2 {
+            assert!(!awaits_refill(&topology, &topology.partitions[0]));
+            topology.members[member].refilling = true;
+        }
+        for member in 0..2 {
+            assert!(awaits_refill(&topology, &topology.partitions[0]));
+            topology.members[member].leaving = true;
+        }
+        assert!(!awaits_refill(&topology, &topology.partitions[0]), "removed members never end their refill");
+    }
 
     #[test]
     fn an_old_copy_is_merged_also_into_the_lost_partitions_of_other_owners() {
