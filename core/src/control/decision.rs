@@ -509,6 +509,15 @@ impl Control {
             // Its votes were about the other lineage, whose epoch may be the same.
             self.voter = Voter::new(self.config.sabotage);
             self.conflicts.end(|_| true);
+            // Two branches of a topology may have given one id to different members.
+            let is_same = |id: MemberId| {
+                let [old, new] = [&former.topology, &topology].map(|topology| topology.member(id));
+                old.zip(new).is_some_and(|(old, new)| old.name == new.name)
+            };
+            self.departures.keep(|departure| is_same(departure.member));
+            self.assignments.keep(|assignment| is_same(assignment.member));
+            self.put_back.keep(|(member, _)| is_same(*member));
+            self.misled.keep(|member| is_same(*member));
         }
         self.conflicts.end(|conflict| conflict.kind == ConflictKind::Replacement);
         self.forked.clear();
