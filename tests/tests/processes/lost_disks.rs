@@ -107,6 +107,8 @@ fn a_node_whose_data_is_damaged_is_refilled_by_the_others() {
     });
     assert_eq!(cluster[2].log().matches("it is thrown away").count(), 1, "{}", cluster[2].log());
     cluster.wait_agreed(FILLED_WITHIN);
+    // Every node must know that the refill has ended.
+    cluster.wait_whole();
     cluster[0].kill();
     assert_eq!(count_there(&mut cluster[2].client(), 40_000), 800);
     // A start meets nothing of the damage.
