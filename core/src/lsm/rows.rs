@@ -5,7 +5,7 @@
 //! may be evicted at any time; a linked one is handed to the memtable then.
 //!
 //! ```text
-//!  row:  half of the hash u32 ‖ (key length × 16 + padding) u32 ‖ link u32 ‖ key ‖ value ‖ padding
+//!  row:  half of the hash u32 ‖ (key length × 256 + padding) u32 ‖ link u32 ‖ key ‖ value ‖ padding
 //! ```
 //!
 //! Rows lie in chunks, each cut into slots of one size, so that a new value of about the size of the old one is written in
@@ -22,6 +22,10 @@ use bytes::{Bytes, BytesMut};
 const HEAD_BYTES: usize = 12;
 /// Sizes of slots are multiples of this.
 const STEP_BYTES: usize = 16;
+/// The padding of a row is less than this.
+const PADDING_END: usize = 256;
+/// A value that has shrunk keeps its slot, unless more than this part of that is spare.
+const SPARE_PART: usize = 4;
 /// A chunk has at most so many slots, for its number and that of a slot share 32 bits.
 const SLOT_BITS: u32 = 12;
 /// Chunks that can be numbered.
@@ -36,6 +40,8 @@ const ROW_PART: u64 = 16;
 const ROW_BYTES_MAX: u64 = 256 << 10;
 /// Values are handed out as slices of buffers of this size.
 const HANDED_BYTES: usize = 32 << 10;
+/// Rows of removed ranges are swept out beside other work: one slot for each use of the rows, and so many for each range.
+const SWEPT_BY_RANGE: usize = 1 << 10;
 /// In place of the lengths, in a slot without a row.
 const FREE: u32 = u32::MAX;
 
@@ -82,7 +88,7 @@ impl<'a> Row<'a> {
         let (head, rest) = slot.split_first_chunk::<HEAD_BYTES>()?;
         let word = |at: usize| u32::from_le_bytes(head.as_chunks().0[at]);
         let (half, lengths, link) = (word(0), word(1), word(2).checked_sub(1));
-        let (key_len, padding) = (lengths as usize / STEP_BYTES, lengths as usize % STEP_BYTES);
+        let (key_len, padding) = (lengths as usize / PADDING_END, lengths as usize % PADDING_END);
         (lengths != FREE).then(|| Row { half, bytes: &rest[..rest.len() - padding], key_len, link })
     }
     /// Writes one without a link.
@@ -90,7 +96,7 @@ impl<'a> Row<'a> {
         let value_at = HEAD_BYTES + key.len();
         let padding = slot.len() - value_at - value.len();
         slot[..4].copy_from_slice(&half.to_le_bytes());
-        slot[4..8].copy_from_slice(&((key.len() * STEP_BYTES + padding) as u32).to_le_bytes());
+        slot[4..8].copy_from_slice(&((key.len() * PADDING_END + padding) as u32).to_le_bytes());
         slot[8..HEAD_BYTES].fill(0);
         slot[HEAD_BYTES..value_at].copy_from_slice(key);
         slot[value_at..value_at + value.len()].copy_from_slice(value);
@@ -146,9 +152,12 @@ pub(super) struct Rows {
     queue: VecDeque<u32>,
     /// Slots without a row, by their size in steps.
     free: Vec<Vec<Place>>,
-    /// Removed ranges whose rows may still be there, and the first chunk that was not yet looked through for them.
-    removed: Ranges,
+    /// Removed ranges whose rows may still be there: those that the sweep looks for, and those that came after it began. Their keys get
+    /// no new rows.
+    removed: [Ranges; 2],
+    /// The first chunk that the sweep has not looked through, and how many slots it may look at.
     swept: usize,
+    sweep_credit: usize,
     /// What is left of the buffer that values are copied to.
     handed: BytesMut,
     evicted: Vec<Evicted>,
@@ -177,10 +186,10 @@ impl Rows {
     /// The newest value of `key`, if there is a row of it.
     #[inline]
     pub(super) fn get(&mut self, key: &[u8], hash: u64) -> Option<Bytes> {
-        let place = self.find(key, hash as u32)?;
-        if !self.removed.is_empty() && self.removed.covers(key) {
+        if self.sweep_and_test(key) {
             return None;
         }
+        let place = self.find(key, hash as u32)?;
         let chunk = &mut self.chunks[place.chunk()];
         chunk.reads = chunk.reads.saturating_add(1);
         let row = Row::read(chunk.slot(place.slot()))?;
@@ -204,7 +213,7 @@ impl Rows {
     }
     /// Whether there is a row of `key`. Counts as no use of it.
     pub(super) fn holds(&self, key: &[u8], hash: u64) -> bool {
-        self.find(key, hash as u32).is_some() && !self.removed.covers(key)
+        self.find(key, hash as u32).is_some() && !self.is_removed(key)
     }
     /// False if there is surely no row with this hash. Reads no row.
     #[inline]
@@ -240,16 +249,16 @@ impl Rows {
         if self.is_off() {
             return (None, None);
         }
-        if !self.removed.is_empty() {
-            // What comes after a removed range must not be taken for what was removed.
-            if self.removed.covers(key) { self.sweep(usize::MAX) } else { self.sweep(1) }
+        if self.sweep_and_test(key) {
+            return (None, None);
         }
         let (half, mut link) = (hash as u32, None);
         let slot_bytes = (HEAD_BYTES + key.len() + value.len()).next_multiple_of(STEP_BYTES);
         if let Some(place) = self.find(key, half) {
             link = self.at(place).link;
             let chunk = &mut self.chunks[place.chunk()];
-            if chunk.slot_bytes == slot_bytes {
+            let spare_max = (chunk.slot_bytes / SPARE_PART).min(PADDING_END - STEP_BYTES);
+            if (slot_bytes..=slot_bytes + spare_max).contains(&chunk.slot_bytes) {
                 chunk.reads = chunk.reads.saturating_add(1);
                 Row::write(chunk.slot_mut(place.slot()), half, key, value);
                 return (link, Some(place));
@@ -268,7 +277,7 @@ impl Rows {
     }
     /// `value` was read from a table: the newest one, unless it was written or removed since.
     pub(super) fn remember(&mut self, key: &[u8], hash: u64, value: &[u8]) {
-        if !self.removed.covers(key) && self.link_of(key, hash).is_none() {
+        if self.link_of(key, hash).is_none() {
             self.put(key, hash, value);
         }
     }
@@ -281,9 +290,9 @@ impl Rows {
     }
     /// All keys of a range are removed. None of their rows may be linked any more.
     pub(super) fn remove_range(&mut self, from: &Bytes, to: &Bytes) {
-        if self.index.len() > 0 {
-            self.removed.insert(from.clone(), to.clone());
-            self.swept = 0;
+        if self.index.len() > 0 && from < to {
+            self.removed[usize::from(self.swept > 0)].insert(from.clone(), to.clone());
+            self.sweep(SWEPT_BY_RANGE);
         }
     }
     /// Whether the limit is lowered.
@@ -425,22 +434,32 @@ impl Rows {
             _ => self.queue.retain(|other| *other != number),
         }
     }
-    /// Looks through so many chunks for rows of removed ranges.
-    fn sweep(&mut self, chunks: usize) {
-        let end = self.swept.saturating_add(chunks).min(self.chunks.len());
-        for number in self.swept..end {
-            for slot in 0..self.chunks[number].slot_count() {
-                if let Some(row) = Row::read(self.chunks[number].slot(slot))
-                    && self.removed.covers(row.key())
+    fn is_removed(&self, key: &[u8]) -> bool {
+        self.removed.iter().any(|ranges| ranges.covers(key))
+    }
+    /// Lets the sweep go on. Returns whether `key` is still in a removed range.
+    #[inline]
+    fn sweep_and_test(&mut self, key: &[u8]) -> bool {
+        !self.removed[0].is_empty() && {
+            self.sweep(1);
+            self.is_removed(key)
+        }
+    }
+    /// Looks for rows of removed ranges in whole chunks, and on average in so many slots.
+    fn sweep(&mut self, slot_count: usize) {
+        self.sweep_credit += slot_count;
+        while let Some(count) = self.chunks.get(self.swept).map(Chunk::slot_count) {
+            let Some(credit) = self.sweep_credit.checked_sub(count) else { return };
+            for slot in 0..count {
+                if let Some(row) = Row::read(self.chunks[self.swept].slot(slot))
+                    && self.removed[0].covers(row.key())
                 {
-                    self.remove_at(Place::new(number as u32, slot), row.half);
+                    self.remove_at(Place::new(self.swept as u32, slot), row.half);
                 }
             }
+            (self.swept, self.sweep_credit) = (self.swept + 1, credit);
         }
-        self.swept = end;
-        if end == self.chunks.len() {
-            self.removed = Ranges::default();
-        }
+        (self.removed[0], self.swept, self.sweep_credit) = (core::mem::take(&mut self.removed[1]), 0, 0);
     }
 }
 
@@ -454,7 +473,7 @@ mod tests {
     #[test]
     fn rows_tell_the_newest_value_or_nothing() {
         let mut hits = 0;
-        for seed in 0..60 {
+        for seed in 0..80 {
             let mut random = Random::new(seed);
             let mut rows = Rows::new([0, 3_000, 40_000, 1 << 20][(seed % 4) as usize]);
             let mut model: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
