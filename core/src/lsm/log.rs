@@ -200,6 +200,8 @@ pub(super) struct Log {
     /// The buffer of an earlier write, empty: growing a new one for each write costs copies and page faults.
     spare: Vec<u8>,
     flight: Option<Vec<u64>>,
+    /// That write ends with a sync, which covers all that was written before it.
+    is_flight_synced: bool,
     /// A write that failed for lack of space, to go out again before the queue.
     retry: Vec<Part>,
     /// Whether that write was to be synced: somebody waits for it.
@@ -250,6 +252,7 @@ impl Log {
             queued_bytes: 0,
             spare: Vec::new(),
             flight: None,
+            is_flight_synced: false,
             retry: Vec::new(),
             is_retry_synced: false,
             is_stalled: false,
@@ -418,12 +421,12 @@ impl Log {
             syncs.dedup();
         }
         touched.extend_from_slice(&syncs);
-        self.flight = Some(touched);
+        (self.flight, self.is_flight_synced) = (Some(touched), is_synced);
         Some(LogWrite { parts, through: self.issued, is_synced, syncs, sync_dir })
     }
     /// `Err` is final; what fails for lack of something is kept for a retry instead.
     pub(super) fn on_write(&mut self, done: LogDone) -> Result<(), StorageError> {
-        self.flight = None;
+        (self.flight, self.is_flight_synced) = (None, false);
         let LogDone { write, result } = done;
         match result {
             Ok(()) => {
@@ -463,7 +466,10 @@ impl Log {
     }
 
     pub(super) fn sync(&mut self) -> Option<LogSync> {
-        if self.sync_flight.is_some() || (self.unsynced.is_empty() && !self.is_dir_unsynced) {
+        if self.sync_flight.is_some()
+            || self.is_flight_synced
+            || (self.unsynced.is_empty() && !self.is_dir_unsynced)
+        {
             return None;
         }
         let syncs: Vec<u64> = core::mem::take(&mut self.unsynced).into_iter().collect();

@@ -17,7 +17,8 @@ use std::{
 /// microseconds.
 const OPEN_FILE_COUNT_MAX: usize = 128;
 /// Zeros are written in pieces of this size when space is reserved. Linux caches a file in units as large as the writes that
-/// made it, and every later write and sync walks a whole unit.
+/// made it, and every later write and sync walks a whole unit. It also charges that unit to the `write_bytes` of the process, although the
+/// device gets only the blocks that have changed.
 const ZERO_BYTES: usize = 32 << 10;
 const ENOSPC: i32 = 28;
 const EDQUOT: i32 = 122;
