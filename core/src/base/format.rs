@@ -15,7 +15,8 @@
 //! topology says of members that leave, zones and keyspaces (`ring/topology`). Format 2 brings the extension of a
 //! topology (`ring/extension.rs`), the record of a folder's starts (`control/starts.rs`), annotations in the log
 //! (`lsm/annotations.rs`), checkpoints (`data/store/checkpoint.rs`) and journals (`data/store/journal.rs`, `value/layout.rs`).
-//! Format 3 keeps out the builds of peer protocols 1 to 4. What has not changed keeps its number.
+//! Format 3 keeps out the builds of peer protocols 1 to 4. It brings trees and chunks (`value/commands/tree.rs`, `chunks.rs`), and
+//! references in the log (`lsm/batch.rs`). What has not changed keeps its number.
 //!
 //! Each place has the readers and writers of format n in a module `vn` beside it, and a `match` that chooses one.
 //!

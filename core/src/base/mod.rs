@@ -16,6 +16,7 @@ mod random;
 mod kept;
 pub mod trace;
 
+mod keys;
 mod map;
 mod order;
 
@@ -31,6 +32,7 @@ pub use hash::{checksum, checksum_seeded, hash_key, hash128, hash128_seeded};
 pub use hex::{from_hex, to_hex};
 pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slot};
 pub use kept::{KEPT_SLOT_COUNT, Kept};
+pub(crate) use keys::compare;
 pub use map::{VecMap, VecSet};
 pub use order::Order;
 pub use random::Random;

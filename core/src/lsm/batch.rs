@@ -2,17 +2,21 @@
 //!
 //! ```text
 //!  op:  kind u8 ┼ key length varint ┼ value length varint ┼ key ┼ value
+//!  value of a reference:  offset ┼ length ┼ key of the source
 //! ```
 //!
 //! A batch is kept as the bytes that the log holds of it, so that a write encodes nothing twice. On disk: add kinds,
 //! never change them.
+//!
+//! Only the log has *references*. One stands for a put whose value is a part of another record, as that was before the batch.
 
 use super::{
     Error,
     entry::{Kind, LARGE_BYTES},
 };
 use crate::base::{DecodeError, Reader, Writer};
-use alloc::vec::Vec;
+use alloc::{borrow::ToOwned, vec::Vec};
+use bytes::Bytes;
 
 /// Longest key: 64 KiB of a user's, and room for what stands before it.
 pub const KEY_BYTES_MAX: usize = (64 << 10) + 64;
@@ -22,12 +26,22 @@ pub const BATCH_BYTES_MAX: usize = 256 << 20;
 const OP_DELETE_RANGE: u8 = 8;
 /// Since format 2. It has no key.
 const OP_ANNOTATE: u8 = 9;
+/// Since format 3.
+const OP_REFERENCE: u8 = 10;
+/// A shorter value is not worth a reference.
+const REFERENCE_BYTES_MIN: usize = if cfg!(test) { 64 } else { 2 << 10 };
 
 /// Changes that happen together or not at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch {
     bytes: Vec<u8>,
     key_bytes_max: usize,
+    /// The key of a record from which values are taken.
+    source: Vec<u8>,
+    /// The offsets of their puts, each with the distance of its value from the end of that record.
+    taken: Vec<(usize, usize)>,
+    /// Its only change is the put of a key that has no value yet.
+    pub(super) creates_key: bool,
 }
 
 impl Batch {
@@ -39,6 +53,22 @@ impl Batch {
     /// of such records can be stepped over.
     pub fn put(&mut self, key: &[u8], value: &[u8], dead: bool) {
         self.push(if dead { Kind::Dead } else { Kind::Live } as u8, key, value);
+    }
+    /// [`Batch::put`] of a value that probably begins `distance` bytes before the end of the record of `source`. If that is so, the log
+    /// refers to it. A batch has one source.
+    pub(crate) fn put_from(&mut self, key: &[u8], value: &[u8], source: &[u8], distance: usize) {
+        if value.len() >= REFERENCE_BYTES_MIN {
+            source.clone_into(&mut self.source);
+            self.taken.push((self.bytes.len(), distance));
+        }
+        self.put(key, value, false);
+    }
+    /// [`Batch::put`] of a key that surely has no value now. If that is the whole batch, and the key is deleted before the next flush, no
+    /// table gets a tombstone.
+    pub(crate) fn create(&mut self, key: &[u8], value: &[u8]) {
+        let is_first = self.bytes.is_empty();
+        self.put(key, value, false);
+        self.creates_key = is_first;
     }
     /// Removes `key`.
     pub fn delete(&mut self, key: &[u8]) {
@@ -71,9 +101,12 @@ impl Batch {
         self.bytes.clear();
         self.bytes.shrink_to(LARGE_BYTES);
         self.key_bytes_max = 0;
+        self.taken.clear();
+        self.creates_key = false;
     }
 
     fn push(&mut self, kind: u8, key: &[u8], value: &[u8]) {
+        self.creates_key = false;
         self.key_bytes_max = self.key_bytes_max.max(key.len());
         if value.len() >= LARGE_BYTES {
             self.bytes.reserve_exact(key.len() + value.len() + 256); // Growing by doubling would copy it.
@@ -87,6 +120,54 @@ impl Batch {
     }
     pub(super) fn as_bytes(&self) -> &[u8] {
         &self.bytes
+    }
+    /// The key of the record from which it takes values.
+    #[inline]
+    pub(super) fn source(&self) -> Option<&[u8]> {
+        (!self.taken.is_empty()).then_some(&self.source)
+    }
+    /// The same changes with references to that record. `None` if it does not have the values.
+    pub(super) fn with_references(&self, record: &[u8]) -> Option<Batch> {
+        let (mut short, mut copied) = (Batch::new(), 0);
+        for &(start, distance) in &self.taken {
+            let op = &self.bytes[start..];
+            let Op::Write { key, key_len, end, .. } = Ops::new(op).next().ok()?? else { return None };
+            let ((key, value), offset) =
+                (op[key..end].split_at(key_len), record.len().checked_sub(distance)?);
+            let mut reference = record[offset..].starts_with(value).then(Vec::new)?;
+            [offset, value.len()].into_iter().for_each(|number| Writer(&mut reference).varint(number as u64));
+            reference.extend_from_slice(&self.source);
+            short.bytes.extend_from_slice(&self.bytes[copied..start]);
+            short.push(OP_REFERENCE, key, &reference);
+            copied = start + end;
+        }
+        short.bytes.extend_from_slice(&self.bytes[copied..]);
+        Some(short)
+    }
+    /// A batch of the log with values in place of its references, if it has any. `read` finds the source. What cannot be resolved is left as
+    /// it is, and then does not decode.
+    pub(super) fn resolved(
+        bytes: &[u8],
+        read: &mut dyn FnMut(&[u8]) -> Result<Option<Bytes>, Error>,
+    ) -> Result<Option<Batch>, Error> {
+        let (mut whole, mut r, mut copied, mut source) = (Batch::new(), Reader::new(bytes), 0, None);
+        while let (start, Ok((kind, key, value))) = (r.offset(), read_op(&mut r)) {
+            if kind != OP_REFERENCE {
+                continue;
+            }
+            let reference = &mut Reader::new(value);
+            let (Ok(offset), Ok(length)) = (reference.varint_u32(), reference.varint_u32()) else { break };
+            if source.is_none() {
+                source = read(&value[reference.offset()..])?;
+            }
+            let value =
+                source.as_ref().and_then(|record| record.get(offset as usize..)?.get(..length as usize));
+            let Some(value) = value.filter(|_| whole.bytes.len() <= BATCH_BYTES_MAX) else { break };
+            whole.bytes.extend_from_slice(&bytes[copied..start]);
+            whole.put(key, value, false);
+            copied = r.offset();
+        }
+        Ok((copied > 0).then(|| whole.bytes.extend_from_slice(&bytes[copied..])).map(|()| whole))
     }
     pub(super) fn validate(&self) -> Result<(), Error> {
         if self.key_bytes_max > KEY_BYTES_MAX {
@@ -110,6 +191,17 @@ pub(super) enum Op {
     Annotate { start: usize, end: usize },
 }
 
+/// The kind, the key and the value of a change.
+#[inline]
+fn read_op<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8], &'a [u8]), DecodeError> {
+    let (kind, key_len, value_len) =
+        (reader.u8()?, reader.varint_u32()? as usize, reader.varint_u32()? as usize);
+    if key_len > KEY_BYTES_MAX {
+        return Err(reader.error("a key of at most 65600 bytes"));
+    }
+    Ok((kind, reader.raw(key_len)?, reader.raw(value_len)?))
+}
+
 /// Reads the changes of a batch.
 pub(super) struct Ops<'a>(Reader<'a>);
 
@@ -123,16 +215,9 @@ impl<'a> Ops<'a> {
         if reader.remaining() == 0 {
             return Ok(None);
         }
-        let kind = reader.u8()?;
-        let key_len = reader.varint_u32()? as usize;
-        let value_len = reader.varint_u32()? as usize;
-        if key_len > KEY_BYTES_MAX {
-            return Err(reader.error("a key of at most 65600 bytes"));
-        }
-        let key = reader.offset();
-        reader.raw(key_len)?;
-        let value = reader.raw(value_len)?;
-        let end = reader.offset();
+        let (kind, key, value) = read_op(reader)?;
+        let (key_len, end) = (key.len(), reader.offset());
+        let key = end - value.len() - key_len;
         if kind == OP_DELETE_RANGE {
             if value.len() > KEY_BYTES_MAX {
                 return Err(reader.error("a key of at most 65600 bytes"));

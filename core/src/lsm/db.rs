@@ -190,15 +190,21 @@ impl Db {
     }
     #[inline(always)] // Of its two callers one does it for every write.
     fn apply(&mut self, batch: &Batch) -> Ticket {
+        let short = batch.source().and_then(|key| batch.with_references(&self.get_in_memory(key)??));
         let (bytes, new_number) = (batch.as_bytes(), || self.upkeep.next_number());
         self.reserve.spend(bytes.len());
-        let (ticket, applied) = if bytes.len() < LARGE_BYTES {
-            (self.log.append(bytes, new_number), self.active.apply(bytes))
+        let count = self.active.count();
+        let (ticket, applied) = if bytes.len() < LARGE_BYTES || short.is_some() {
+            let logged = short.as_ref().unwrap_or(batch).as_bytes();
+            (self.log.append(logged, new_number), self.active.apply_logged(bytes, logged.len()))
         } else {
             let (ticket, shared) = self.log.append_large(bytes, new_number);
             (ticket, self.active.apply_shared(&shared))
         };
         self.removals += applied.expect("a batch reads back what its own methods wrote");
+        if batch.creates_key && self.active.count() > count {
+            self.active.note_created();
+        }
         if self.active.annotations.are_many() {
             self.active.store_annotations(ticket);
         }
@@ -443,6 +449,10 @@ impl Db {
     /// Removals in the memtable that takes writes: what they remove stays in tables at least until it is flushed.
     pub fn unflushed_removals(&self) -> u64 {
         self.active.removals()
+    }
+    /// Whether the active memtable has a record of `key`. If that is replaced now, it reaches no table.
+    pub(crate) fn is_unflushed(&self, key: &[u8]) -> bool {
+        self.active.peek(key).is_some()
     }
     /// The tickets in the keys of the records that were made of annotations since the last call, or by the start.
     pub(crate) fn take_annotation_tickets(&mut self) -> Vec<u64> {

@@ -1,6 +1,6 @@
 //! Kinds of records, and the prefix and hashes by which their keys are found. All parts of the engine share them.
 
-use core::cmp::Ordering;
+pub(super) use crate::base::compare;
 
 /// Values from this size on are large: they are copied as rarely as possible, have a block of their own in a table, and empty
 /// buffers do not keep room for them. Small in tests, so that they come by.
@@ -63,36 +63,4 @@ const KEY_HASH_SEED: u64 = 0x6b76_6f72_756d_0002;
 #[inline]
 pub(super) fn key_hash(key: &[u8]) -> u64 {
     crate::base::checksum_seeded(key, KEY_HASH_SEED)
-}
-
-/// The order of two keys. Most differ within their first bytes, where a call of `memcmp` costs more than the comparison.
-#[inline]
-pub(super) fn compare(mut one: &[u8], mut two: &[u8]) -> Ordering {
-    while let (Some((a, rest_one)), Some((b, rest_two))) = (one.split_first_chunk(), two.split_first_chunk())
-    {
-        if a != b {
-            return u64::from_be_bytes(*a).cmp(&u64::from_be_bytes(*b));
-        }
-        (one, two) = (rest_one, rest_two);
-    }
-    one.iter().cmp(two)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::base::Random;
-    use alloc::vec::Vec;
-
-    #[test]
-    fn keys_compare_as_slices_do() {
-        let mut random = Random::new(4);
-        for _ in 0..crate::base::tests::rounds(20_000) {
-            let mut key = || -> Vec<u8> {
-                (0..random.below(28)).map(|_| 200 * u8::from(random.chance(1, 20))).collect()
-            };
-            let (one, two) = (key(), key());
-            assert_eq!(compare(&one, &two), one.cmp(&two));
-        }
-    }
 }

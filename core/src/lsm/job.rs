@@ -330,7 +330,9 @@ impl Flush {
             }
             self.memtable.look_ahead(position);
             let (key, value) = (slot.key(), slot.value_slice());
-            self.writer.push(storage, key, slot.kind, value)?;
+            if slot.kind != Kind::Deleted || !self.memtable.is_created(position) {
+                self.writer.push(storage, key, slot.kind, value)?;
+            }
             done += (key.len() + value.len()) as u64;
             position = self.memtable.next(position);
         }

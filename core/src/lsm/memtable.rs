@@ -56,10 +56,14 @@ pub(super) struct Memtable {
     bytes_max: u64,
     /// Of all batches that were applied.
     batch_bytes: u64,
+    /// Of those, what the log has as references.
+    referenced_bytes: u64,
     /// Bytes of the largest batch that it shares with the log.
     largest: u64,
     /// Removals of keys and ranges.
     removals: u64,
+    /// The slots of keys that had no value before this memtable, as far as that is known. In ascending order.
+    created: Vec<u32>,
     pub(super) annotations: Annotations,
 }
 
@@ -109,9 +113,11 @@ impl Memtable {
     pub(super) fn hash(&self, key: &[u8]) -> u64 {
         self.tree.slots.hash(key)
     }
-    /// Its size, by which it is frozen. Overwritten records count, because the log holds them.
+    /// Its size, by which it is frozen. It bounds its memory and its part of the log, so overwritten records count.
     pub(super) fn bytes(&self) -> u64 {
-        self.batch_bytes + self.tree.count * SLOT_OVERHEAD_BYTES + self.ranges.bytes()
+        self.batch_bytes - self.referenced_bytes.min(self.tree.slots.freed_bytes)
+            + self.tree.count * SLOT_OVERHEAD_BYTES
+            + self.ranges.bytes()
     }
     /// Records in it.
     pub(super) fn count(&self) -> u64 {
@@ -132,6 +138,12 @@ impl Memtable {
     /// before it applied.
     pub(super) fn apply(&mut self, batch: &[u8]) -> Result<u64, DecodeError> {
         self.apply_from(batch, None)
+    }
+    /// The same for a batch that takes `logged_bytes` in the log.
+    #[inline]
+    pub(super) fn apply_logged(&mut self, batch: &[u8], logged_bytes: usize) -> Result<u64, DecodeError> {
+        self.referenced_bytes += batch.len().saturating_sub(logged_bytes) as u64;
+        self.apply(batch)
     }
     /// The same for a large batch, whose bytes it shares with the log.
     pub(super) fn apply_shared(&mut self, batch: &Bytes) -> Result<u64, DecodeError> {
@@ -265,6 +277,14 @@ impl Memtable {
         let sort = || Box::new(self.tree.slots.select(0, &[], None, usize::MAX, false));
         Some(self.sorted.get_or_init(sort))
     }
+    /// The key that was added last had no value before.
+    pub(super) fn note_created(&mut self) {
+        self.created.push(self.tree.slots.count - 1);
+    }
+    /// Whether a tombstone there would hide nothing.
+    pub(super) fn is_created(&self, position: Position) -> bool {
+        self.number(position).is_some_and(|number| self.created.binary_search(&number).is_ok())
+    }
     /// A record of a frozen memtable.
     pub(super) fn slot(&self, position: Position) -> Option<&Slot> {
         Some(self.tree.slots.shared(self.number(position)?))
@@ -369,7 +389,7 @@ mod tests {
             let is_sequential = random.chance(1, 4);
             let key = |number: u64| match seed % 3 {
                 0 => number.to_be_bytes().to_vec(),
-                1 => alloc::format!("a long common prefix {number}").into_bytes(),
+                1 => alloc::format!("{}{number}", "-".repeat(2 * seed as usize)).into_bytes(),
                 _ => alloc::format!("{number}").into_bytes(),
             };
             let scan_every = [2, 50, 500, u64::MAX][random.below(4) as usize];

@@ -83,7 +83,7 @@ impl TableRead {
 }
 
 /// Asks the runs for a key, newest first.
-fn look_up<'a>(
+pub(super) fn look_up<'a>(
     runs: impl Iterator<Item = &'a Arc<Run>>,
     loader: &mut Loader<'_>,
     key: &[u8],

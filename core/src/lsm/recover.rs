@@ -12,19 +12,23 @@
 //! once there is room.
 
 use super::{
-    Error, Options,
+    Batch, Error, Options,
+    cache::Cache,
     error::final_failure,
     frame::SegmentBytes,
     log::{FIRST_SEGMENT_BYTES_MAX, log_file},
     manifest::{self, CURRENT, InstallError, NUMBER_MAX, Place, State, manifest_file},
     memtable::{Frozen, Memtable},
+    read::look_up,
     record::Record,
     rewrite::{self, Kept, Segment},
+    table::Loader,
 };
 use crate::base::VecSet;
 use crate::base::{Bug, Format, Reader};
 use crate::storage::{FileId, FileKind, Storage};
 use alloc::{sync::Arc, vec::Vec};
+use bytes::Bytes;
 
 /// What opening found, beside the engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -112,7 +116,7 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
     let mut replay = Replay::new(options, &state, format);
     let logs = files.iter().filter(|file| file.kind == FileKind::Log).map(|file| file.number);
     for number in logs.clone().filter(|number| *number >= state.log_first) {
-        replay.segment(number, &manifest::read_file(storage, log_file(number))?)?;
+        replay.segment(storage, number, &manifest::read_file(storage, log_file(number))?)?;
     }
     let Replay { mut active, frozen, segments, kept, last, recovery, .. } = replay;
     active.store_annotations(last);
@@ -319,7 +323,7 @@ impl<'a> Replay<'a> {
             _ => Ok(()),
         }
     }
-    fn segment(&mut self, number: u64, bytes: &[u8]) -> Result<(), Error> {
+    fn segment(&mut self, storage: &dyn Storage, number: u64, bytes: &[u8]) -> Result<(), Error> {
         let sealed = self.state.sealed.get(&number).copied();
         let bytes = match sealed {
             // An earlier recovery cut it there, or the engine was closed; what is behind was never part of the log.
@@ -353,7 +357,7 @@ impl<'a> Replay<'a> {
                     // Records are missing before this one. They were never written if nobody relied on them.
                     break;
                 }
-                self.record(number, &record)?;
+                self.record(storage, number, &record)?;
                 offset = record.end();
             }
             if sealed.is_some() && offset != bytes.len() {
@@ -386,7 +390,17 @@ impl<'a> Replay<'a> {
         self.recovery.bytes_cut += records.torn_bytes(at);
         Ok(())
     }
-    fn record(&mut self, number: u64, record: &Record<'_>) -> Result<(), Error> {
+    /// The value of a key that is there after the batches so far.
+    fn value_of(&self, storage: &dyn Storage, key: &[u8]) -> Result<Option<Bytes>, Error> {
+        for memtable in [&self.active].into_iter().chain(self.frozen.iter().rev().map(|it| &*it.table)) {
+            if let Some(slot) = memtable.peek(key) {
+                return Ok(Some(slot.value()));
+            }
+        }
+        let mut loader = Loader { storage, cache: Cache::None, space: self.options.cache_space };
+        look_up(self.state.version.runs(), &mut loader, key, 0, drop)
+    }
+    fn record(&mut self, storage: &dyn Storage, number: u64, record: &Record<'_>) -> Result<(), Error> {
         let corrupt = |_| Error::Corruption {
             file: log_file(number),
             offset: record.offset as u64,
@@ -407,7 +421,9 @@ impl<'a> Replay<'a> {
         for ticket in record.first..record.first + u64::from(record.count) {
             let batch = reader.bytes().map_err(corrupt)?;
             if ticket > self.last {
-                self.active.apply(batch).map_err(corrupt)?;
+                let whole = Batch::resolved(batch, &mut |key| self.value_of(storage, key))?;
+                let changes = whole.as_ref().map_or(batch, Batch::as_bytes);
+                self.active.apply_logged(changes, batch.len()).map_err(corrupt)?;
                 self.last = ticket;
                 if self.active.annotations.are_many() {
                     self.active.store_annotations(ticket);

@@ -9,6 +9,7 @@ mod faults;
 mod files;
 mod golden;
 mod index;
+mod logging;
 mod lying;
 mod model;
 mod older;
@@ -133,6 +134,13 @@ impl History {
                 1..6 => {
                     model.remove(&key);
                     batch.delete(&key);
+                }
+                6..9 if let Some((source, record)) =
+                    model.range(key.clone()..).find(|it| it.1.len() > 64) =>
+                {
+                    let value = record[1..].to_vec();
+                    batch.put_from(&key, &value, source, value.len());
+                    model.insert(key, value);
                 }
                 _ => {
                     let value = alloc::format!("{} of {}", self.models.len(), random.below(1 << 40));

@@ -54,7 +54,11 @@ pub fn decides_alone(cx: &Context, partition: PartitionId, purpose: Purpose, nee
 pub fn get_directly(cx: &mut Context, request: RequestId, key: &Bytes, cell_key: &Bytes) -> bool {
     let Some(held) = cx.store.read_in_memory(cell_key) else { return false };
     cx.trace_memory_read();
-    let Ok(cell) = held.as_ref().map(Cell::decode).transpose() else { return false };
+    // Not `transpose`, which would move the cell.
+    let cell = held.as_ref().and_then(|bytes| Cell::decode(bytes).ok());
+    if cell.is_none() && held.is_some() {
+        return false;
+    }
     if cx.trace.on() {
         let (id, (partition, _)) = (cx.op_id(), key::place(key, cx.view().topology.partition_count()));
         cx.trace_started(id, Requester::Client(request), Verb::Read, partition, [1, 0], key);

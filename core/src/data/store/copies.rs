@@ -126,6 +126,7 @@ impl Store {
             (state.last_copy, None),
             &[],
             &mut records.iter().map(|(key, record)| (&key[..], Some(&record[..]))),
+            None,
         );
         self.write_state(id, state, purpose)?;
         self.journals.all.get_mut(id).copied = history;
@@ -139,7 +140,7 @@ impl Store {
         let copied = &mut self.journals.all.get_mut(id).copied;
         *copied = core::mem::take(copied).through(step.before());
         if !self.sabotage.is(crate::base::Bug::CopyWithoutSteps) {
-            self.push_changes(id, (state.last_copy, None), &step.removed, &mut step.changes());
+            self.push_changes(id, (state.last_copy, None), &step.removed, &mut step.changes(), None);
         }
         self.write_state(id, state, purpose)
     }

@@ -104,7 +104,8 @@ impl Journal {
     }
     /// The highest index that it has applied or accepted.
     pub fn top(&self) -> u64 {
-        self.accepted.last_key_value().map_or(self.state.applied.index, |(index, _)| *index)
+        // An iterator knows that it is empty without a look at the map's root, which would miss the CPU's caches.
+        self.accepted.keys().next_back().copied().unwrap_or(self.state.applied.index)
     }
     /// What owners that agree have in common; 0 without a step.
     pub fn root(&self) -> u128 {

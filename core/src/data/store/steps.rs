@@ -185,12 +185,17 @@ impl Store {
             state.kept_bytes += step.bytes().len() as u64;
         } else if held.is_some() {
             self.batch.delete(&step_key(id, index));
-            freed_bytes +=
-                Some(step.bytes().len() as u64).filter(|bytes| *bytes >= FLUSHED_BYTES_MIN).unwrap_or(0);
+            freed_bytes += self.flushed_bytes(id, index, step.bytes().len() as u64);
         }
         match was_sliced {
             true => self.batch.delete(&marker_key(id)),
-            false => self.push_changes(id, (state.copy, Some(step.id)), &step.removed, &mut step.changes()),
+            false => self.push_changes(
+                id,
+                (state.copy, Some(step.id)),
+                &step.removed,
+                &mut step.changes(),
+                Some(step),
+            ),
         }
         (state.applied, state.promised) = (step.id, state.promised.max(step.id.name));
         state.summary.clone_from(&step.summary);
@@ -228,7 +233,7 @@ impl Store {
             && journal.state.summary.totals == set.totals
             // A start takes the list of deletions for complete after the stored step.
             && set.records().all(|(_, record)| record.is_some());
-        self.push_changes(id, (journal.state.copy, Some(applied)), &set.removed, &mut set.records());
+        self.push_changes(id, (journal.state.copy, Some(applied)), &set.removed, &mut set.records(), None);
         if is_same {
             self.write(|| purpose)?;
         } else {
@@ -325,7 +330,11 @@ impl Store {
             state.kept_bytes / state.kept_count * count
         };
         (state.kept_count, state.kept_bytes) = (state.kept_count - count, state.kept_bytes - bytes);
-        if bytes >= FLUSHED_BYTES_MIN { bytes } else { 0 }
+        self.flushed_bytes(id, first, bytes)
+    }
+    /// About how much tables have of the steps from `first` on, which take `bytes`.
+    fn flushed_bytes(&self, id: JournalId, first: u64, bytes: u64) -> u64 {
+        if bytes < FLUSHED_BYTES_MIN || self.db.is_unflushed(&step_key(id, first)) { 0 } else { bytes }
     }
     /// `end` is exclusive.
     pub(super) fn push_steps_deleted(&mut self, id: JournalId, first: u64, end: u64) {
@@ -339,16 +348,22 @@ impl Store {
         let mut record = Vec::with_capacity(20 + step.bytes().len());
         ballot.encode(&mut Writer(&mut record));
         record.extend_from_slice(step.bytes());
-        self.batch.put(&step_key(id, step.id.index), &record, false);
+        // Most steps are deleted within moments, and their tombstones would start compactions of all levels.
+        match step.id.index > self.journal(id).top() {
+            true => self.batch.create(&step_key(id, step.id.index), &record),
+            false => self.batch.put(&step_key(id, step.id.index), &record, false),
+        }
     }
-    /// `step` is that of the changes, if they are made to the records in use.
+    /// `step` is that of the changes, if they are made to the records in use. `source` has their bytes, and may be stored already.
     pub(super) fn push_changes(
         &mut self,
         id: JournalId,
         (copy, step): (u8, Option<StepId>),
         removed: &[Span],
         changes: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
+        source: Option<&Step>,
     ) {
+        let source = source.map(|step| (step_key(id, step.id.index), step.bytes().as_ptr_range().end.addr()));
         let key = &mut core::mem::take(&mut self.journals.scratch);
         for span in removed.iter() {
             push_record_key(key, id, copy, &[]);
@@ -362,9 +377,12 @@ impl Store {
             if record.is_some() && element_in(record_key).is_some() {
                 self.journals.gaps.on_put(key);
             }
-            match record {
-                Some(record) => self.batch.put(key, record, false),
-                None => self.batch.delete(key),
+            match (record, &source) {
+                (Some(record), Some((source, end))) => {
+                    self.batch.put_from(key, record, source, end - record.as_ptr().addr())
+                }
+                (Some(record), None) => self.batch.put(key, record, false),
+                (None, _) => self.batch.delete(key),
             }
             if let (None, Some(step), Some((hash, _))) = (record, step, key_in(record_key)) {
                 self.note_deleted(id, step.position(), hash);

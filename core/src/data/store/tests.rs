@@ -86,7 +86,7 @@ fn a_record_that_is_written_and_flushed_during_its_read_is_read_again() {
     let mut store = Store::open(&mut disk, cache, options, 0, None).unwrap().0;
     let id = super::JournalId { partition: PartitionId(3), keyspace: KeyspaceId(1) };
     let write = |store: &mut Store, disk: &mut MemoryDisk, record: &[u8]| {
-        store.push_changes(id, (0, None), &[], &mut [(&b"k"[..], Some(record))].into_iter());
+        store.push_changes(id, (0, None), &[], &mut [(&b"k"[..], Some(record))].into_iter(), None);
         store.write(|| Purpose::Adding).unwrap();
         flush(store, disk);
     };

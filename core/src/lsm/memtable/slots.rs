@@ -19,6 +19,12 @@ const SLOT_CHUNK_COUNT: usize = 1 << 10;
 const CHUNK_BYTES: usize = 256 << 10;
 /// Larger records go to the arena at once: a scan copies what lies in rows, and shares what lies in the arena.
 const LINKED_BYTES_MAX: usize = 2 << 10;
+/// From this size on a record has a chunk of its own, which is freed when the record is replaced.
+const OWN_CHUNK_BYTES: usize = if cfg!(test) { 512 } else { 32 << 10 };
+/// Fewer keys that begin alike are sorted by comparing them.
+const RADIX_COUNT_MIN: usize = 8;
+/// And so are those that have this many bytes in common.
+const RADIX_BYTES_MAX: usize = 64;
 
 /// A record that other threads may read: key and value are neighbours.
 #[derive(Debug, Clone)]
@@ -62,6 +68,9 @@ struct Arena {
 impl Arena {
     #[inline]
     fn copy(&mut self, bytes: &[u8]) -> Bytes {
+        if bytes.len() >= OWN_CHUNK_BYTES {
+            return Bytes::copy_from_slice(bytes);
+        }
         if self.rest.capacity() < bytes.len() {
             self.rest = BytesMut::with_capacity(self.chunk_bytes.max(bytes.len()));
             if self.chunk_bytes * 2 <= self.memtable_bytes as usize / 8 {
@@ -85,6 +94,8 @@ pub(super) struct Slots {
     pub(super) count: u32,
     /// No record below this number lies in a row.
     pub(super) unlinked: u32,
+    /// Of replaced records that had a chunk of their own.
+    pub(super) freed_bytes: u64,
     hash_seed: u64,
 }
 
@@ -200,8 +211,10 @@ impl Slots {
                 Home::Row(place, kind)
             }
             _ => {
-                if indexed.is_none() {
-                    self.homes.index.insert(hash as u32, number);
+                match indexed.map(|old| self.shared(old).bytes.len()) {
+                    None => self.homes.index.insert(hash as u32, number),
+                    Some(old_bytes @ OWN_CHUNK_BYTES..) => self.freed_bytes += old_bytes as u64,
+                    Some(_) => {}
                 }
                 let bytes =
                     shared.map_or_else(|| self.homes.arena.copy(bytes), |shared| shared.slice_ref(bytes));
@@ -308,8 +321,27 @@ impl Slots {
             found.select_nth_unstable_by(limit, order);
             found.truncate(limit);
         }
-        found.sort_by(order);
+        self.sort(&mut found, 0);
+        if reverse {
+            found.reverse();
+        }
         found.into_iter().take(limit).map(|(_, number)| number).collect()
+    }
+    /// Sorts slots whose keys agree up to `offset`, and that come with their next eight bytes. The keys of a collection all begin alike, and a
+    /// look at a key misses the CPU's caches, so each is looked at once for eight bytes, and not for each comparison.
+    fn sort(&self, slots: &mut [(u64, u32)], offset: usize) {
+        slots.sort_unstable_by_key(|(bytes, _)| *bytes);
+        let offset = offset + size_of::<u64>();
+        for alike in slots.chunk_by_mut(|one, other| one.0 == other.0) {
+            if alike.len() < RADIX_COUNT_MIN || offset >= RADIX_BYTES_MAX {
+                alike.sort_unstable_by(|one, other| compare(self.key(one.1), self.key(other.1)));
+                continue;
+            }
+            for (bytes, number) in alike.iter_mut() {
+                *bytes = key_prefix(self.key(*number).get(offset..).unwrap_or_default());
+            }
+            self.sort(alike, offset);
+        }
     }
 }
 

@@ -41,7 +41,10 @@ fn change(random: &mut Random, style: u64, count: u64, model: &mut Model) -> Bat
             dice => {
                 let len = if dice == 59 { random.between(500, 3000) } else { random.below(100) };
                 let value = alloc::vec![random.next_u64() as u8; len as usize];
-                batch.put(&key, &value, dice < 15);
+                match model.contains_key(&key) || dice < 15 {
+                    true => batch.put(&key, &value, dice < 15),
+                    false => batch.create(&key, &value),
+                }
                 model.insert(key, value);
             }
         }

@@ -41,9 +41,9 @@ fn a_store_of_format_0_waits_for_room_and_is_converted() {
     let mut history = History::new();
     let (mut rig, _) = Rig::open(MemoryDisk::new(), &tiny()).unwrap();
     for _ in 0..40 {
+        rig.work();
         history.write(&mut rig, &mut random).unwrap();
         rig.write_log(true);
-        rig.work();
     }
     let mut disk = rig.disk;
     to_format_0(&mut disk);
