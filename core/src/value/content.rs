@@ -86,7 +86,7 @@ impl Held {
     /// Reads what [`Held::encode`] wrote.
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Held, DecodeError> {
         let flags = r.u8()?;
-        let kind = Kind::of(flags >> 1).ok_or(r.error("the type of a value"))?;
+        let kind = Kind::stored(flags >> 1).ok_or(r.error("the type of a value"))?;
         let ends_ms = if flags & 1 == 1 { Some(r.varint()?) } else { None };
         let version = Version { actor: Actor(r.u64()?), stamp: Hlc(r.u64()?), index: r.varint_u32()? };
         Ok(Held { kind, ends_ms, version, bytes: r.owned()? })

@@ -44,6 +44,8 @@ pub trait Records {
     fn may_be_deleted(&mut self, _hash: u32, _since: Position) -> Result<bool, Stop> {
         Ok(false)
     }
+    /// The collection of this key has elements that its tree lacks. `.index` adds them.
+    fn ask_for_index(&mut self, _key: &[u8]) {}
     /// Units for the reads of the disk since the last call.
     fn take_units(&mut self) -> u64 {
         0
@@ -515,6 +517,10 @@ impl<'a> Draft<'a> {
     /// For a command that chooses by chance.
     pub(super) fn random(&mut self) -> &mut Random {
         self.random.get_or_insert_with(|| Random::new(self.seed))
+    }
+    /// See [`Records::ask_for_index`].
+    pub(super) fn ask_for_index(&mut self, entry: &Entry<'_>) {
+        self.records.ask_for_index(entry.key);
     }
     /// An id for the elements of a collection.
     pub(super) fn new_id(&mut self) -> u64 {

@@ -34,10 +34,12 @@ pub enum Kind {
     SortedSet = 3,
     Hash = 4,
     Stream = 5,
+    /// A long string in several records. Only those have this type: see [`Kind::for_clients`].
+    Chunked = 6,
 }
 
 impl Kind {
-    /// All types, by their numbers.
+    /// All types that clients know, by their numbers.
     pub const ALL: [Kind; 6] =
         [Kind::String, Kind::List, Kind::Set, Kind::SortedSet, Kind::Hash, Kind::Stream];
 
@@ -46,14 +48,24 @@ impl Kind {
     pub fn of(number: u8) -> Option<Kind> {
         Kind::ALL.get(usize::from(number)).copied()
     }
+    /// The same in a record.
+    #[inline]
+    pub(super) fn stored(number: u8) -> Option<Kind> {
+        Kind::of(number).or((number == Kind::Chunked as u8).then_some(Kind::Chunked))
+    }
+    /// The type that clients see.
+    #[inline]
+    pub fn for_clients(self) -> Kind {
+        if self == Kind::Chunked { Kind::String } else { self }
+    }
     /// The type in the record of a key.
     #[inline]
     pub fn of_record(record: &[u8]) -> Option<Kind> {
-        if let [KEY_MARK, flags, ..] = record { Kind::of(flags >> 1) } else { None }
+        if let [KEY_MARK, flags, ..] = record { Kind::stored(flags >> 1) } else { None }
     }
     /// As `TYPE` calls it.
     pub fn name(self) -> &'static str {
-        ["string", "list", "set", "zset", "hash", "stream"][self as usize]
+        ["string", "list", "set", "zset", "hash", "stream"][self.for_clients() as usize]
     }
     /// The type of that name, in any case.
     pub fn named(name: &[u8]) -> Option<Kind> {

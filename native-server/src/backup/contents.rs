@@ -5,7 +5,7 @@ use crate::admin::{self, Found, Part, found_in, page_op};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Reader, from_hex};
 use kvorum_core::data::{BackedUp, Reply, read_cell};
-use kvorum_core::value::{Draft, Held, Kind, Time, Totals, element_in, hash_of, key_record};
+use kvorum_core::value::{Call, Draft, Held, Kind, Response, Time, Totals, element_in, hash_of, key_record};
 use std::collections::{BTreeMap, HashMap};
 
 /// Elements of a part.
@@ -19,6 +19,8 @@ struct Collection {
     record_count: u64,
     /// Its elements so far.
     offset: u64,
+    /// Of a chunked string, which is written when all have come.
+    chunks: BTreeMap<Bytes, Bytes>,
 }
 
 /// Takes the entries of a checked backup in their order.
@@ -52,8 +54,13 @@ impl Contents {
                 let held = Held::of_record(&Bytes::copy_from_slice(&entry.stored)).map_err(damaged)?;
                 let shape = held.shape().unwrap_or_default();
                 let record_count = if shape.id > 0 { shape.record_count } else { 0 };
-                let mut collection =
-                    Collection { key: Bytes::copy_from_slice(&entry.key), held, record_count, offset: 0 };
+                let mut collection = Collection {
+                    key: Bytes::copy_from_slice(&entry.key),
+                    held,
+                    record_count,
+                    offset: 0,
+                    chunks: BTreeMap::new(),
+                };
                 if record_count == 0 {
                     return collection.parts_of(BTreeMap::new(), now_ms);
                 }
@@ -92,9 +99,18 @@ impl Collection {
         mut records: BTreeMap<Bytes, Bytes>,
         now_ms: u64,
     ) -> Result<Vec<admin::Entry>, String> {
-        let (mut writes, mut cursor) = (Vec::new(), self.held.lives_at(now_ms).then(Vec::new));
+        if !self.held.lives_at(now_ms) {
+            return Ok(Vec::new());
+        }
         let lasting = Held { ends_ms: None, ..self.held.clone() };
         records.insert(key_record(hash_of(&self.key), &self.key), lasting.to_record());
+        if self.held.kind == Kind::Chunked {
+            self.chunks.extend(records);
+            return (self.record_count == 0).then(|| self.string()).into_iter().collect();
+        }
+        // The order of scores would need all pages of a tree.
+        let (mut writes, mut cursor) =
+            (Vec::new(), Some(if self.held.kind == Kind::SortedSet { vec![0] } else { Vec::new() }));
         while let Some(from) = cursor.take() {
             let (mut records, op) = (&records, page_op(&self.key, &from, PART_COUNT_MAX));
             let mut draft = Draft::new(&mut records, Totals::default(), Time::UNKNOWN);
@@ -109,5 +125,14 @@ impl Collection {
             writes.extend(part.into_entry(self.key.clone(), self.held.kind, self.held.ends_ms.unwrap_or(0)));
         }
         Ok(writes)
+    }
+    fn string(&self) -> Result<admin::Entry, String> {
+        let records = &mut &self.chunks;
+        match Call::of("get", &[&self.key]).run(&mut Draft::new(records, Totals::default(), Time::UNKNOWN)) {
+            Ok(Response::Value(value)) => {
+                Ok(admin::Entry::new(self.key.clone(), Kind::String, value, self.held.ends_ms.unwrap_or(0)))
+            }
+            _ => Err(format!("the value of key {} cannot be read", self.key.escape_ascii())),
+        }
     }
 }

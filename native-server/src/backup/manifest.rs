@@ -17,8 +17,9 @@ use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// The newest one. Format 2 has collections. A backup without any has format 1, so that older builds can restore it.
-const FORMAT: u32 = 2;
+/// The newest one. Format 2 has collections, and format 3 their trees and chunked strings. A backup without any has
+/// format 1, so that older builds can restore it.
+const FORMAT: u32 = 3;
 /// Far more than the topology of the largest cluster needs.
 pub(super) const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
@@ -114,7 +115,7 @@ impl Manifest {
             return Err(damaged("its checksum is wrong"));
         }
         let manifest: Manifest = serde_json::from_str(envelope.backup.get()).map_err(damaged)?;
-        if format != manifest.format() {
+        if format.min(2) != manifest.format().min(2) {
             return Err(damaged("its format is wrong"));
         }
         let topology = BASE64_STANDARD.decode(&manifest.topology).map_err(damaged)?;

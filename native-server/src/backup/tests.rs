@@ -109,7 +109,7 @@ fn unknown_fields_are_ignored_and_later_formats_are_refused() {
     let sum = checksum(backup.to_string().as_bytes());
     let text = format!(r#"{{"format":1,"checksum":"{sum:016x}","backup":{backup}}}"#);
     assert_eq!(Manifest::decode(text.as_bytes()).unwrap().1, topology());
-    assert!(Manifest::decode(br#"{"format":3}"#).unwrap_err().contains("newer kvorum"));
+    assert!(Manifest::decode(br#"{"format":4}"#).unwrap_err().contains("newer kvorum"));
 }
 
 #[test]

@@ -107,7 +107,10 @@ fn fill(client: &mut Client) -> usize {
         client,
         "DEL deleted\n PEXPIRE expired 1\n LTRIM trimmed 2000 2200\n XADD empty MAXLEN 0 5-5 f v\n SET string v",
     );
-    16
+    // A string in chunks, with a hole.
+    run(client, &[b"SETRANGE", b"chunked", b"50000", &b"chunk".repeat(30_000)]);
+    play(client, "SETBIT chunked 9 1\n EXPIRE chunked 9999");
+    17
 }
 
 /// The type, the end and the elements of each key.
@@ -181,7 +184,7 @@ fn collections_survive_a_restore_a_join_a_reshard_and_a_recovery() {
     let said = done(&["backup", "verify", text(&backup)]);
     assert!(said.contains(&format!("keyspace 1: {count} keys\nkeyspace 2: {count} keys\n")), "{said}");
     // Builds that know no collections refuse format 2.
-    assert_eq!([format_of(&strings), format_of(&backup)], [1, 2]);
+    assert_eq!([format_of(&strings), format_of(&backup)], [1, 3]);
 
     let mut new = restored(&backup);
     let is_as_before = |node: &Node| {

@@ -114,9 +114,13 @@ fn cell_text(json: &mut String, cell: &Cell, collection: Option<(Kind, Shape)>, 
             sibling.stamp.hlc.millis(),
             sibling.stamp.member.0,
             sibling.is_live(wall_ms),
-            collection.map_or(own_bytes, |(_, shape)| shape.bytes as i64),
+            collection.map_or(own_bytes, |(kind, shape)| if kind == Kind::Chunked {
+                shape.length
+            } else {
+                shape.bytes
+            } as i64),
         );
-        if let Some((kind, shape)) = collection {
+        if let Some((kind, shape)) = collection.filter(|(kind, _)| *kind != Kind::Chunked) {
             let _ = write!(json, ",\"type\":\"{}\",\"length\":{}", kind.name(), shape.length);
         }
         if let Some(at) = sibling.expires_at_ms() {

@@ -371,7 +371,7 @@ impl Journals {
         for (engine_key, record) in &page.entries {
             let held = Held::of_record(record).ok().filter(|held| held.lives_at(now_ms));
             if let Some(((_, key), held)) = key_in(&engine_key[RECORD_PREFIX_BYTES..]).zip(held) {
-                let kind = usize::from(held.kind as u8);
+                let kind = usize::from(held.kind.for_clients() as u8);
                 entries
                     .push((engine_key.slice_ref(key), Bytes::from_static(&[0, 1, 2, 3, 4, 5][kind..=kind])));
             }

@@ -1,6 +1,7 @@
-//! Strings as bits, the highest bit of the first byte in front, and numbers at any bit. A change writes the whole string.
+//! Strings as bits, the highest bit of the first byte in front, and numbers at any bit.
 
 use super::available::read;
+use super::chunks::Text;
 use super::definition::Definition;
 use super::definition::Effect::{Adds, Reads};
 use super::key_spec::{EXCHANGE, KeySpec, READ};
@@ -8,8 +9,11 @@ use super::response::Item;
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer};
 use super::string::{is_reversed, part_of};
 use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 const BAD_OFFSET: Fail = Fail::error("ERR bit offset is not an integer or out of range");
+/// `BITPOS` reads so many bits at a time.
+const SEARCHED_BITS: u64 = 8 << 16;
 const BIT: Type = Type { is_signed: false, width: 1 };
 const FIELDS: KeySpec = KeySpec { flags: "RW,access,update,variable_flags", ..EXCHANGE };
 
@@ -74,13 +78,17 @@ impl Type {
 }
 
 impl Field {
+    fn bytes(&self) -> core::ops::Range<u64> {
+        self.offset / 8..(self.offset + u64::from(self.of.width)).div_ceil(8)
+    }
+    /// Within those bytes.
     fn bits(&self) -> core::ops::Range<u64> {
-        self.offset..self.offset + u64::from(self.of.width)
+        self.offset % 8..self.offset % 8 + u64::from(self.of.width)
     }
     fn read(&self, bytes: &[u8]) -> i64 {
         self.of.wrapped(self.bits().fold(0, |bits, at| bits << 1 | u64::from(bit_at(bytes, at))))
     }
-    /// Carries it out on a string that is long enough. `None` if it overflows and is to fail.
+    /// Carries it out on its bytes. `None` if it overflows and is to fail.
     fn apply(&self, bytes: &mut [u8]) -> Option<i64> {
         let old = self.read(bytes);
         let Some((change, overflow)) = self.change else { return Some(old) };
@@ -109,18 +117,31 @@ fn offset_of(text: &[u8], width: Option<u32>) -> Done<u64> {
 
 /// Carries fields out on the string of the first argument.
 fn apply(run: &mut Run<'_, '_>, fields: &[Field]) -> Done<Vec<Option<i64>>> {
-    let entry = run.open_string(0)?;
-    let old = entry.live.as_ref().map(|held| held.bytes.clone()).unwrap_or_default();
-    let written = fields.iter().filter(|field| field.change.is_some());
-    let Some(end) = written.map(|field| field.bits().end.div_ceil(8)).max() else {
-        return Ok(fields.iter().map(|field| Some(field.read(&old))).collect());
-    };
+    let (mut text, mut numbers) = (Text::open(run)?, Vec::with_capacity(fields.len()));
+    let end = fields
+        .iter()
+        .filter(|field| field.change.is_some())
+        .map(|field| field.bytes().end)
+        .max()
+        .unwrap_or(0);
     run.check_length(end)?;
-    let mut bytes = old.to_vec();
-    bytes.resize(bytes.len().max(end as usize), 0);
-    let numbers = fields.iter().map(|field| field.apply(&mut bytes)).collect();
-    if bytes != old {
-        run.save_string(entry, bytes)?;
+    let mut is_changed = end > text.length();
+    if is_changed {
+        text = text.grown_to(run, end)?;
+    }
+    for field in fields {
+        let old = text.read(run.draft, field.bytes())?;
+        let mut new = SmallVec::<[u8; 9]>::from_slice(&old);
+        numbers.push(field.apply(&mut new));
+        if new[..] != old {
+            if !core::mem::replace(&mut is_changed, true) {
+                text = text.grown_to(run, end)?;
+            }
+            text.write(run.draft, field.bytes().start, &new)?;
+        }
+    }
+    if is_changed {
+        text.save(run)?;
     }
     Ok(numbers)
 }
@@ -173,8 +194,8 @@ fn bit_at(bytes: &[u8], at: u64) -> bool {
 }
 
 fn get_bit(run: &mut Run<'_, '_>) -> Done {
-    let (offset, value) = (offset_of(run.args.get(1), None)?, run.string(0)?);
-    run.out.count(bit_at(&value.unwrap_or_default(), offset).into())
+    let (offset, text) = (offset_of(run.args.get(1), None)?, Text::open(run)?);
+    run.out.count(bit_at(&text.read(run.draft, offset / 8..offset / 8 + 1)?, offset % 8).into())
 }
 
 /// From one place to another, both included; a negative one counts from the end.
@@ -199,9 +220,9 @@ impl Range {
         let place = |at| (at < args.len()).then(|| args.integer(at)).transpose();
         Ok(Range { from: place(at)?.unwrap_or(0), to: place(at + 1)?, unit })
     }
-    /// The first bit that it means in a value, and the one behind the last.
-    fn bits(self, value: &[u8]) -> (u64, u64) {
-        let (from, to) = part_of(self.from, self.to.unwrap_or(-1), value.len() as u64 * 8 / self.unit);
+    /// The first bit that it means in a string, and the one behind the last.
+    fn bits(self, text: &Text<'_>) -> (u64, u64) {
+        let (from, to) = part_of(self.from, self.to.unwrap_or(-1), text.length() * 8 / self.unit);
         (from * self.unit, to * self.unit)
     }
 }
@@ -210,15 +231,15 @@ fn count(run: &mut Run<'_, '_>) -> Done {
     if run.args.len() == 2 {
         return Err(SYNTAX);
     }
-    let (range, value) = (Range::parse(run.args, 1)?, run.string(0)?.unwrap_or_default());
-    let (from, to) = range.bits(&value);
+    let (range, text) = (Range::parse(run.args, 1)?, Text::open(run)?);
+    let (from, to) = range.bits(&text);
     if from == to || is_reversed(range.from, range.to.unwrap_or(-1)) {
         return run.out.count(0);
     }
-    let (first, last) = ((from / 8) as usize, ((to - 1) / 8) as usize);
-    let whole: u64 = value[first..=last].iter().map(|byte| u64::from(byte.count_ones())).sum();
-    let before = value[first] & !(0xff >> (from % 8));
-    let behind = value[last] & (0xff_u16 >> ((to - 1) % 8 + 1)) as u8;
+    let value = text.read(run.draft, from / 8..to.div_ceil(8))?;
+    let whole: u64 = value.iter().map(|byte| u64::from(byte.count_ones())).sum();
+    let before = value[0] & !(0xff >> (from % 8));
+    let behind = value[value.len() - 1] & (0xff_u16 >> ((to - 1) % 8 + 1)) as u8;
     run.out.count(whole - u64::from(before.count_ones()) - u64::from(behind.count_ones()))
 }
 
@@ -227,13 +248,20 @@ fn find(run: &mut Run<'_, '_>) -> Done {
         bit @ (0 | 1) => bit == 1,
         _ => return Err(Fail::error("ERR The bit argument must be 1 or 0.")),
     };
-    let range = Range::parse(run.args, 2)?;
-    let Some(value) = run.string(0)? else { return run.out.push(Item::Integer(-i64::from(is_set))) };
-    let ((from, to), other) = (range.bits(&value), if is_set { 0 } else { 0xff });
-    let mut at = from;
-    while at < to && bit_at(&value, at) != is_set {
-        // Bytes without such a bit are passed over as a whole.
-        at += if at % 8 == 0 && value[(at / 8) as usize] == other { 8 } else { 1 };
+    let (range, text) = (Range::parse(run.args, 2)?, Text::open(run)?);
+    if !text.exists() {
+        return run.out.push(Item::Integer(-i64::from(is_set)));
+    }
+    let ((from, to), other) = (range.bits(&text), if is_set { 0 } else { 0xff });
+    let (mut at, mut end) = (from, from);
+    while at < to && at >= end {
+        let start = at - at % 8;
+        end = to.min(start + SEARCHED_BITS);
+        let part = text.read(run.draft, start / 8..end.div_ceil(8))?;
+        while at < end && bit_at(&part, at - start) != is_set {
+            // Bytes without such a bit are passed over as a whole.
+            at += if at % 8 == 0 && part[((at - start) / 8) as usize] == other { 8 } else { 1 };
+        }
     }
     let is_found = at < to || (!is_set && range.to.is_none() && from < to);
     run.out.push(Item::Integer(if is_found { at as i64 } else { -1 }))

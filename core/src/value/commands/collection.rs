@@ -69,7 +69,7 @@ impl Shape {
 }
 
 impl Held {
-    /// `None` for a string.
+    /// `None` for a string that is one record.
     #[inline]
     pub fn shape(&self) -> Option<Shape> {
         let is_collection = self.kind != Kind::String;
@@ -123,6 +123,20 @@ impl<'k> Collection<'k> {
         draft.write(entry, None)?;
         Collection::of(draft.find_to_replace(key)?, kind)
     }
+    /// An empty spread one in place of a string or of nothing. It keeps the key's end.
+    pub fn spread_in_place_of(entry: Entry<'k>, kind: Kind, draft: &mut Draft<'_>) -> Collection<'k> {
+        let (shape, ends_ms) = (
+            Shape { id: draft.new_id(), ..Shape::default() },
+            entry.live.as_ref().and_then(|held| held.ends_ms),
+        );
+        Collection { entry, kind, shape, inline: Bytes::new(), ends_ms, is_changed: true, adds: true }
+    }
+    /// Its tree lacks elements, and is to get them in the background if it is spread.
+    pub fn ask_for_index(&self, draft: &mut Draft<'_>) {
+        if !self.is_inline() {
+            draft.ask_for_index(&self.entry);
+        }
+    }
     /// What was put since it was opened does not count as new data.
     pub fn forget_added(&mut self) {
         self.adds = false;
@@ -165,30 +179,45 @@ impl<'k> Collection<'k> {
         element: &[u8],
         old_bytes: Option<usize>,
     ) -> Done {
-        self.count_out(key, old_bytes);
-        self.shape.record_count += 1;
-        self.shape.bytes += (ELEMENT_PREFIX_BYTES + key.len() + element.len()) as u64;
         self.adds = true;
-        let inline_bytes =
-            self.shape.bytes.saturating_sub(self.shape.record_count * ELEMENT_PREFIX_BYTES as u64);
-        if self.is_inline() && (self.shape.record_count > INLINE_COUNT_MAX || inline_bytes > INLINE_BYTES_MAX)
-        {
-            self.shape.id = draft.new_id();
-            for (key, element, _) in unpack(&core::mem::take(&mut self.inline)) {
-                draft.change_element(
-                    element_record(self.shape.id, key),
-                    Some(Bytes::copy_from_slice(element)),
-                    0,
-                )?;
-            }
-        }
         if self.is_inline() {
-            self.splice(key, old_bytes.is_some(), Some(element));
-            return Ok(draft.charge(self.inline_units())?);
+            let old_count = u64::from(old_bytes.is_some());
+            let inline_bytes = (self.shape.bytes + (key.len() + element.len()) as u64).saturating_sub(
+                self.shape.record_count * ELEMENT_PREFIX_BYTES as u64
+                    + old_bytes.map_or(0, |it| key.len() + it) as u64,
+            );
+            if self.shape.record_count < INLINE_COUNT_MAX + old_count && inline_bytes <= INLINE_BYTES_MAX {
+                self.count_in(key, element.len(), old_bytes);
+                self.splice(key, old_bytes.is_some(), Some(element));
+                return Ok(draft.charge(self.inline_units())?);
+            }
+            self.spread(draft)?;
         }
-        let (record_key, freed) =
-            (element_record(self.shape.id, key), old_bytes.unwrap_or(0).saturating_sub(element.len()));
-        Ok(draft.change_element(record_key, Some(Bytes::copy_from_slice(element)), freed)?)
+        self.put_record(draft, key, Bytes::copy_from_slice(element), old_bytes)
+    }
+    /// The same in a spread collection, for a record that does not count as new data.
+    pub fn put_record(
+        &mut self,
+        draft: &mut Draft<'_>,
+        key: &[u8],
+        record: Bytes,
+        old_bytes: Option<usize>,
+    ) -> Done {
+        self.count_in(key, record.len(), old_bytes);
+        let freed = old_bytes.unwrap_or(0).saturating_sub(record.len());
+        Ok(draft.change_element(element_record(self.shape.id, key), Some(record), freed)?)
+    }
+    /// Gives each element of a small collection a record.
+    pub fn spread(&mut self, draft: &mut Draft<'_>) -> Done {
+        self.shape.id = draft.new_id();
+        for (key, element, _) in unpack(&core::mem::take(&mut self.inline)) {
+            draft.change_element(
+                element_record(self.shape.id, key),
+                Some(Bytes::copy_from_slice(element)),
+                0,
+            )?;
+        }
+        Ok(())
     }
     /// Removes an element of `old_bytes`. The caller counts the length.
     pub fn remove(&mut self, draft: &mut Draft<'_>, key: &[u8], old_bytes: usize) -> Done {
@@ -200,6 +229,11 @@ impl<'k> Collection<'k> {
         let record_key = element_record(self.shape.id, key);
         let freed = record_key.len() + old_bytes;
         Ok(draft.change_element(record_key, None, freed)?)
+    }
+    fn count_in(&mut self, key: &[u8], bytes: usize, old_bytes: Option<usize>) {
+        self.count_out(key, old_bytes);
+        self.shape.record_count += 1;
+        self.shape.bytes += (ELEMENT_PREFIX_BYTES + key.len() + bytes) as u64;
     }
     fn count_out(&mut self, key: &[u8], old_bytes: Option<usize>) {
         self.is_changed = true;

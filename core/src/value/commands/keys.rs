@@ -188,6 +188,7 @@ fn encoding(run: &mut Run<'_, '_>) -> Done {
         Kind::String if held.bytes.len() > 44 => b"raw",
         Kind::String if integer(&held.bytes).is_some() => b"int",
         Kind::String => b"embstr",
+        Kind::Chunked => b"raw",
         Kind::Stream => b"stream",
         _ if held.shape().is_none_or(|shape| shape.id == 0) => b"listpack",
         Kind::List => b"quicklist",

@@ -13,10 +13,12 @@ mod call;
 mod response;
 mod run;
 
+mod chunks;
 mod collection;
 mod lifetime;
 mod named;
 mod score;
+mod tree;
 
 mod bits;
 mod hash;

@@ -22,6 +22,8 @@ pub(super) const NAME_BYTES_MAX: usize = 1 << 10;
 const HEAD_BYTES: usize = 5;
 /// A random element of a large collection is one of so many behind a random hash. That evens out the distances between hashes.
 const NEIGHBOUR_COUNT: u64 = 8;
+/// A larger sample is chosen among neighbours, which one scan reads.
+const SCATTERED_COUNT_MAX: u64 = 32;
 /// One call of `HSCAN` returns about so many elements or bytes at most.
 const SCAN_COUNT_MAX: u64 = 100_000;
 const SCAN_BYTES_MAX: usize = 4 << 20;
@@ -121,15 +123,23 @@ impl Collection<'_> {
         }
         Ok(all)
     }
-    fn any(&self, draft: &mut Draft<'_>) -> Done<(Bytes, Bytes)> {
-        let (mut near, hash) = (Vec::new(), draft.random().next_u64() as u32);
+    /// So many elements behind a random hash.
+    fn neighbours(&self, draft: &mut Draft<'_>, count: u64) -> Done<Entries> {
+        let (mut near, mut bytes, hash) = (Vec::new(), 0, draft.random().next_u64() as u32);
         for span in [hashes_from(hash), Span::new(&head_of(0), &head_of(hash))] {
-            let mut walk = self.walk(span, false, NEIGHBOUR_COUNT - near.len() as u64);
-            while let Some(found) = walk.next(draft)? {
-                near.push(found);
+            let mut names = Names(self.walk(span, false, count - near.len() as u64));
+            while let Some((name, value)) = names.next(draft)? {
+                if count > NEIGHBOUR_COUNT {
+                    within_memory(&mut bytes, name.len() + value.len())?;
+                }
+                near.push((name, value));
             }
         }
-        name_in(draft.random().pick(&near).ok_or(Stop::Unreadable)?.clone())
+        Ok(near)
+    }
+    fn any(&self, draft: &mut Draft<'_>) -> Done<(Bytes, Bytes)> {
+        let near = self.neighbours(draft, NEIGHBOUR_COUNT)?;
+        Ok(draft.random().pick(&near).ok_or(Stop::Unreadable)?.clone())
     }
     /// Whether it is cheaper to read all elements than to look for so many.
     fn is_small_for(&self, count: u64) -> bool {
@@ -138,8 +148,10 @@ impl Collection<'_> {
     }
     /// So many different elements by chance, or all.
     pub fn sample(&self, draft: &mut Draft<'_>, count: u64) -> Done<Entries> {
-        if self.is_small_for(count) || count >= self.length() / 2 {
-            let mut all = self.all(draft)?;
+        let reads_all = self.is_small_for(count.min(SCATTERED_COUNT_MAX)) || count >= self.length() / 2;
+        if reads_all || count > SCATTERED_COUNT_MAX {
+            let mut all =
+                if reads_all { self.all(draft)? } else { self.neighbours(draft, count + count.min(1_000))? };
             while all.len() as u64 > count {
                 all.swap_remove(draft.random().below(all.len() as u64) as usize);
             }

@@ -157,8 +157,8 @@ impl<'a> Run<'a, '_> {
     /// The key in that argument, which holds a string or nothing.
     #[inline]
     pub fn open_string(&mut self, at: usize) -> Done<Entry<'a>> {
-        let entry = self.draft.find(self.args.get(at))?;
-        // Most commands go through a part of it only. This has the meter asked after those that do not.
+        let entry = self.find_whole(at)?;
+        // Most commands share its bytes. This has the meter asked after those that go through them.
         self.draft.charge((entry.record.len() / (4 * BYTES_IN_UNIT)) as u64)?;
         if entry.live.as_ref().is_some_and(|held| held.kind != Kind::String) {
             Err(WRONG_TYPE)

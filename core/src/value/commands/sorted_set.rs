@@ -1,27 +1,23 @@
-//! Sorted sets: each member has two records, one by its name as `named` stores it, and one in the order of the scores.
+//! Sorted sets. `order` has their records, `ranges` the commands on ranges, and `combining` those on several sets.
 //!
-//! ```text
-//!  0 ‖ hash ‖ member    →  score
-//!  1 ‖ score ‖ member   →  nothing
-//! ```
-//!
-//! Differs from Redis: a rank is found by a walk from the nearer end. Members of one score that share their first 1,024 bytes are in the order of
-//! their hashes. `ranges` has the commands on ranges, and `combining` those on several sets.
+//! Differs from Redis: members of one score that share their first 1,024 bytes are in the order of their hashes.
 
 mod combining;
+mod order;
 mod ranges;
 mod removal;
 
-use super::collection::Collection;
+pub(super) use order::{SortedSet, key_of};
+
 use super::definition::Effect::{Adds, Reads, Removes, Takes};
 use super::definition::{Definition, Timeout, Wants};
 use super::key_spec::{DELETE, EXCHANGE, INSPECT, OVERWRITE, READ, TAKE, UPDATE};
-use super::named::{self, Key};
+use super::named;
 use super::response::Item;
 use super::run::{Done, Fail, NOT_A_FLOAT, NOT_POSITIVE, Run, SYNTAX, length};
 use super::score::Score;
 use super::set::Operation::{Difference, Intersection, Union};
-use crate::value::{Draft, Kind, Span, after};
+use crate::value::{Draft, Kind};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use combining::{Output, combine};
@@ -30,10 +26,6 @@ use ranges::By;
 use smallvec::SmallVec;
 
 const KIND: Kind = Kind::SortedSet;
-/// Its marks: no score is below the first or above the second. They spare a node that has just started the walk over popped members.
-const LEAST: usize = 0;
-const GREATEST: usize = 1;
-const HEAD_BYTES: usize = 9;
 
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("zadd", -4, &[UPDATE], Adds, |run| add(run, false)).wants(Wants::Names(2)),
@@ -86,86 +78,31 @@ pub(super) const COMMANDS: &[Definition] = &[
     }),
 ];
 
-/// The first key of a score.
-fn head_of(score: Score) -> [u8; HEAD_BYTES] {
-    let mut head = [1; HEAD_BYTES];
-    head[1..].copy_from_slice(&score.0.to_be_bytes());
-    head
-}
-
-fn key_of(score: Score, member: &[u8]) -> Key {
-    named::key_behind(&head_of(score), member)
-}
-
-/// The score and the member of an element in the order of scores.
-pub(super) fn member_in(element: (Bytes, Bytes)) -> Done<(Score, Bytes)> {
-    let score = Score::decode(element.0.get(1..).unwrap_or_default());
-    Ok((score, named::split(element, HEAD_BYTES)?.0))
-}
-
-/// The keys of the scores from one through another.
-fn span_of(least: Score, greatest: Score) -> Span {
-    Span::new(&head_of(least), &head_of(Score(greatest.0.saturating_add(1))))
-}
-
-struct SortedSet<'k>(Collection<'k>);
-
-impl<'k> SortedSet<'k> {
-    fn open(run: &mut Run<'k, '_>, at: usize) -> Done<SortedSet<'k>> {
-        run.open(at, KIND).map(SortedSet)
-    }
-    fn span(&self) -> Span {
-        span_of(Score(self.0.shape.marks[LEAST]), Score(self.0.shape.marks[GREATEST]))
-    }
-    /// The keys of its scores from one through another.
-    fn span_between(&self, least: Score, greatest: Score) -> Span {
-        let marks = self.0.shape.marks;
-        span_of(least.max(Score(marks[LEAST])), greatest.min(Score(marks[GREATEST])))
-    }
+impl SortedSet<'_> {
     /// The score of its members, if they all have the same.
     fn only_score(&self, draft: &mut Draft<'_>) -> Done<Option<Score>> {
-        let mut score_at =
-            |reverse| self.0.walk(self.span(), reverse, 1).next(draft)?.map(member_in).transpose();
+        let mut score_at = |reverse| self.walk(draft, self.span(), reverse, 1)?.next(self, draft);
         let ends = score_at(false)?.zip(score_at(true)?);
         Ok(ends.filter(|(least, greatest)| least.0 == greatest.0).map(|((score, _), _)| score))
     }
-    fn score_of(&self, draft: &mut Draft<'_>, member: &[u8]) -> Done<Option<Score>> {
-        Ok(self.0.value_of(draft, member)?.map(|value| Score::decode(&value)))
-    }
-    /// Gives a member a score in place of the `old` one.
-    fn set(&mut self, draft: &mut Draft<'_>, member: &[u8], score: Score, old: Option<Score>) -> Done {
-        let (element, shape) = (named::element_of(member, &[]), &mut self.0.shape);
-        let [least, greatest, ..] = if shape.length == 0 { [score.0; 6] } else { shape.marks };
-        (shape.marks[LEAST], shape.marks[GREATEST]) = (least.min(score.0), greatest.max(score.0));
-        if let Some(old) = old {
-            self.0.remove(draft, &key_of(old, member), element.len())?;
-        }
-        // Only its size counts.
-        let old_value = old.map(|_| Bytes::from_static(&[0; 8]));
-        self.0.set(draft, member, &score.0.to_be_bytes(), old_value.as_ref())?;
-        self.0.put(draft, &key_of(score, member), &element, None)
-    }
-    fn remove(&mut self, draft: &mut Draft<'_>, member: &[u8], score: Score) -> Done {
-        self.0.unset(draft, member, &score.0.to_be_bytes())?;
-        self.0.remove(draft, &key_of(score, member), named::element_of(member, &[]).len())
-    }
     /// Pops so many members into the answer, each behind `head` if there is one, and saves the set.
     fn pop_into(mut self, run: &mut Run<'_, '_>, is_max: bool, count: u64, head: Option<Item<'_>>) -> Done {
-        let (mut walk, takes_all) = (self.0.walk(self.span(), is_max, count), count >= self.0.length());
-        while let Some((score, member)) = walk.next(run.draft)?.map(member_in).transpose()? {
+        let (mut walk, takes_all) =
+            (self.walk(run.draft, self.span(), is_max, count)?, count >= self.length());
+        while let Some((score, member)) = walk.next(&self, run.draft)? {
             head.map(|head| run.out.push(head)).transpose()?;
             run.out.bulk(&member)?;
             run.out.score(score)?;
-            self.0.shape.marks[if is_max { GREATEST } else { LEAST }] = score.0;
-            if takes_all && count > 1 { self.0.clear() } else { self.remove(run.draft, &member, score)? }
+            self.set_bound(is_max, score);
+            if takes_all && count > 1 { self.map.clear() } else { self.remove(run.draft, &member, score)? }
         }
-        self.0.save(run.draft)
+        self.into_map(run.draft)?.save(run.draft)
     }
     /// Replaces whatever the key of the first argument holds, and answers with the number of members.
     fn store(run: &mut Run<'_, '_>, members: Vec<(Score, Bytes)>) -> Done {
-        let mut target = SortedSet(Collection::replacing(run.draft, run.args.get(0), KIND)?);
-        members.iter().try_for_each(|(score, member)| target.set(run.draft, member, *score, None))?;
-        run.save(target.0, members.len() as u64)
+        let (mut target, count) = (SortedSet::replacing(run)?, members.len() as u64);
+        members.into_iter().try_for_each(|(score, member)| target.set(run.draft, &member, score, None))?;
+        target.save(run, count)
     }
 }
 
@@ -211,7 +148,7 @@ fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
             count += u64::from(old.is_none() || counts_changed);
         }
     }
-    set.0.save(run.draft)?;
+    set.into_map(run.draft)?.save(run.draft)?;
     if increments { run.out.push(item_of(last)) } else { run.out.count(count) }
 }
 
@@ -227,7 +164,7 @@ fn remove(run: &mut Run<'_, '_>) -> Done {
             count += 1;
         }
     }
-    run.save(set.0, count)
+    set.save(run, count)
 }
 
 fn scores(run: &mut Run<'_, '_>, are_many: bool) -> Done {
@@ -249,17 +186,8 @@ fn rank(run: &mut Run<'_, '_>, reverse: bool) -> Done {
     let Some(score) = set.score_of(run.draft, member)? else {
         return run.out.push(if has_score { Item::NullArray } else { Item::Null });
     };
-    let (key, Span { from, to }) = (key_of(score, member), set.span());
-    let sides = [Span { from, to: Bytes::copy_from_slice(&key) }, Span { from: after(&key), to }];
-    // Both sides are counted in turns, until the smaller one ends.
-    let (mut walks, mut counts) = (sides.map(|span| set.0.walk(span, false, u64::MAX)), [0; 2]);
-    let mut side = 0;
-    while walks[side].next(run.draft)?.is_some() {
-        counts[side] += 1;
-        side = 1 - side;
-    }
-    let rank =
-        if (side == 1) == reverse { counts[side] } else { set.0.length().saturating_sub(counts[side] + 1) };
+    let rank = set.rank_of(run.draft, member, score)?;
+    let rank = if reverse { set.length().saturating_sub(rank + 1) } else { rank };
     if !has_score {
         return run.out.count(rank);
     }
@@ -275,7 +203,7 @@ fn pop(run: &mut Run<'_, '_>, is_max: bool) -> Done {
         _ => return Err(SYNTAX),
     };
     let set = SortedSet::open(run, 0)?;
-    let popped = count.unwrap_or(1).min(set.0.length());
+    let popped = count.unwrap_or(1).min(set.length());
     match count {
         Some(_) => run.out.begin(Item::Pairs, popped)?,
         None => run.out.begin(Item::Array, 2 * popped)?,
@@ -287,7 +215,7 @@ fn pop(run: &mut Run<'_, '_>, is_max: bool) -> Done {
 fn first_of<'a>(run: &mut Run<'a, '_>, keys: Range<usize>, size: u32) -> Done<Option<SortedSet<'a>>> {
     for at in keys {
         let set = SortedSet::open(run, at)?;
-        if set.0.exists() {
+        if set.map.exists() {
             run.out.push(Item::Array(size))?;
             return run.out.bulk(run.args.get(at)).map(|()| Some(set));
         }
@@ -308,7 +236,7 @@ fn pop_many(run: &mut Run<'_, '_>, at: usize) -> Done {
         run.args.timeout_ms(0)?;
     }
     let Some(set) = first_of(run, keys, 2)? else { return Ok(()) };
-    let count = count.min(set.0.length());
+    let count = count.min(set.length());
     run.out.begin(Item::Array, count)?;
     set.pop_into(run, is_max, count, Some(Item::Array(2)))
 }

@@ -1,6 +1,7 @@
 //! Strings: any bytes, which some commands read as a number.
 
 use super::available::{Available, read};
+use super::chunks::Text;
 use super::definition::Effect::{Adds, Exchanges, Reads};
 use super::definition::{Definition, Split, basic};
 use super::key_spec::{CREATE, EXCHANGE, INSERT, INSPECT, OVERWRITE, READ, TAKE, UPDATE};
@@ -9,7 +10,7 @@ use super::lifetime::{EndOption, Lifetime, Unit};
 use super::response::Item;
 use super::run::{Args, Done, Fail, NOT_A_FLOAT, NOT_AN_INTEGER, Run, SYNTAX, TOO_LONG, integer};
 use crate::base::checksum;
-use crate::value::{Decimal, Expiry, Held, Kind};
+use crate::value::{Decimal, Entry, Expiry, Held, Kind};
 use crate::version::ExpireWhen;
 use alloc::{string::ToString, vec::Vec};
 use bytes::Bytes;
@@ -168,8 +169,8 @@ impl<'a> Setting<'a> {
 }
 
 fn get_record(run: &mut Run<'_, '_>) -> Done {
-    let entry = run.draft.find(run.args.get(0))?;
-    run.out.value(entry.live.is_some().then_some(entry.record))
+    let Entry { live, record, .. } = run.find_whole(0)?;
+    run.out.value(live.map(|held| if record.is_empty() { held.to_record() } else { record }))
 }
 
 fn put(run: &mut Run<'_, '_>) -> Done {
@@ -266,31 +267,31 @@ fn set_range(run: &mut Run<'_, '_>) -> Done {
 
 /// Writes `part` at an offset, with zeros before it if the string is shorter, or else at the end. Answers with the new length.
 fn overwrite(run: &mut Run<'_, '_>, offset: Option<u32>, part: &[u8]) -> Done {
-    let entry = run.open_string(0)?;
-    let old = entry.live.as_ref().map_or(&[][..], |held| &held.bytes);
-    if part.is_empty() && (entry.live.is_some() || offset.is_some()) {
-        return run.out.count(old.len() as u64);
+    let text = Text::open(run)?;
+    if part.is_empty() && (text.exists() || offset.is_some()) {
+        return run.out.count(text.length());
     }
-    let offset = offset.map_or(old.len(), |offset| offset as usize);
-    run.check_length(offset as u64 + part.len() as u64)?;
-    let (end, length) = (offset + part.len(), old.len().max(offset + part.len()));
-    let mut bytes = Vec::with_capacity(length);
-    bytes.extend_from_slice(old);
-    bytes.resize(length, 0);
-    bytes[offset..end].copy_from_slice(part);
-    run.save_string(entry, bytes)?;
-    run.out.count(length as u64)
+    let offset = offset.map_or(text.length(), u64::from);
+    let mut text = text.grown_to(run, offset + part.len() as u64)?;
+    text.write(run.draft, offset, part)?;
+    run.out.count(text.length())?;
+    text.save(run)
 }
 
 fn get_many(run: &mut Run<'_, '_>) -> Done {
-    let mut values = Vec::with_capacity(run.args.len());
-    for at in 0..run.args.len() {
-        values.push(run.held(at)?.filter(|held| held.kind == Kind::String).map(|held| held.bytes));
-    }
+    let values = (0..run.args.len()).map(|at| run.held(at)).collect::<Done<Vec<_>>>()?;
     // All at once, so that an answer that needs more room says how much.
-    run.out.check(values.iter().flatten().fold(0, |sum, value| value.len().saturating_add(sum)))?;
+    run.out.check(values.iter().flatten().filter_map(Held::string_bytes).fold(0, usize::saturating_add))?;
     run.out.begin(Item::Array, values.len() as u64)?;
-    values.into_iter().try_for_each(|value| run.out.bulk_or_null(value))
+    for (at, held) in values.into_iter().enumerate() {
+        let value = match held {
+            Some(Held { kind: Kind::String, bytes, .. }) => Some(bytes),
+            Some(Held { kind: Kind::Chunked, .. }) => run.string(at)?,
+            _ => None,
+        };
+        run.out.bulk_or_null(value)?;
+    }
+    Ok(())
 }
 
 fn set_many(run: &mut Run<'_, '_>, only_if_absent: bool) -> Done {
@@ -310,15 +311,15 @@ fn set_many(run: &mut Run<'_, '_>, only_if_absent: bool) -> Done {
 }
 
 fn length(run: &mut Run<'_, '_>) -> Done {
-    let value = run.string(0)?;
-    run.out.count(value.map_or(0, |value| value.len() as u64))
+    let length = Text::open(run)?.length();
+    run.out.count(length)
 }
 
 fn get_range(run: &mut Run<'_, '_>) -> Done {
     let (from, to) = (run.args.integer(1)?, run.args.integer(2)?);
-    let value = run.string(0)?.unwrap_or_default();
-    let (from, to) = if is_reversed(from, to) { (0, 0) } else { part_of(from, to, value.len() as u64) };
-    run.out.bulk(&value[from as usize..to as usize])
+    let text = Text::open(run)?;
+    let (from, to) = if is_reversed(from, to) { (0, 0) } else { part_of(from, to, text.length()) };
+    run.out.bulk(&text.read(run.draft, from..to)?)
 }
 
 /// Whether two places from the end are in the wrong order. Redis takes such a range for empty before it looks where they lie.

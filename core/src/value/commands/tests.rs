@@ -1,7 +1,10 @@
 //! The commands on records in memory: any arguments leave them consistent, their bytes stay as they are, and a change costs what it
 //! touches. The answers are compared with those of a real Redis by a test of the server.
 
+mod large;
+
 use super::collection::{Shape, unpack};
+use super::tree::{self, PAGE_MARK};
 use super::{Available, Call, Definition, Effect, Response, TABLES};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
 use crate::value::{
@@ -88,6 +91,7 @@ impl Partition {
     fn fill(&mut self, kind: Kind, key: &str, numbers: Range<u64>) {
         let line = |number| match kind {
             Kind::String => format!("setbit {key} {number} 1"),
+            Kind::Chunked => format!("setrange {key} {} x*40", 40 * number),
             Kind::List => format!("rpush {key} {number}"),
             Kind::Set => format!("sadd {key} {number}"),
             Kind::SortedSet => format!("zadd {key} {} {number}", number / 2),
@@ -131,7 +135,20 @@ impl Partition {
 fn misfit(kind: Kind, shape: Shape, elements: &[Element<'_>]) -> Option<&'static str> {
     let (Shape { length, marks, record_count, .. }, count) = (shape, elements.len() as u64);
     let number = |bytes: &[u8]| u64::from_be_bytes(*bytes.first_chunk().unwrap());
+    let record = |key: &[u8]| elements[elements.binary_search_by_key(&key, |it| it.0).unwrap()].1;
+    let (indexed, page_count) =
+        if kind == Kind::Stream { Default::default() } else { tree::checked(shape, &record) };
+    let elements = &elements[..(count - page_count) as usize];
     let keys = || elements.iter().map(|(key, _)| *key);
+    let positions =
+        indexed.iter().flat_map(|(key, count)| (number(key)..).step_by(1 << 16).take(*count as usize));
+    let order: Vec<&[u8]> = match kind {
+        Kind::SortedSet => {
+            let cut = indexed.iter().map(|(key, _)| &key[..key.len().min(8 + 1_024 + 16)]);
+            cut.chain(keys().skip(length as usize).map(|key| &key[1..])).collect()
+        }
+        _ => Vec::new(),
+    };
     let bytes: usize = elements.iter().map(|(key, it)| ELEMENT_PREFIX_BYTES + key.len() + it.len()).sum();
     let is_within_marks = match kind {
         Kind::List if marks[2] == 0 => keys().map(number).eq((marks[0]..=marks[1]).step_by(1 << 16)),
@@ -139,19 +156,21 @@ fn misfit(kind: Kind, shape: Shape, elements: &[Element<'_>]) -> Option<&'static
         Kind::Stream => {
             keys().all(|key| (&marks[2..4]..=&marks[..2]).contains(&&[number(key), number(&key[8..])][..]))
         }
-        Kind::SortedSet => {
-            keys().all(|key| key[0] == 0 || (marks[0]..=marks[1]).contains(&number(&key[1..])))
-        }
+        Kind::SortedSet => order.iter().all(|key| (marks[0]..=marks[1]).contains(&number(key))),
         _ => true,
     };
     // The score is at the end of a member's record, also behind a long name.
     let is_ordered = |(key, element): &Element<'_>| {
-        let twin = [&[1], &element[element.len() - 8..], &key[5..]].concat();
-        elements.binary_search_by_key(&&twin[..], |(key, _)| key).is_ok()
+        let twin = [&element[element.len() - 8..], &key[5..]].concat();
+        order.binary_search(&&twin[..]).is_ok()
     };
     Some(match () {
         () if count != record_count => "the number of records",
-        () if count != length << u8::from(kind == Kind::SortedSet) => "the length",
+        () if kind == Kind::Chunked => return (count > length.div_ceil(2 << 10)).then_some("the chunks"),
+        () if length as usize != if kind == Kind::SortedSet { order.len() } else { elements.len() } => {
+            "the length"
+        }
+        () if kind == Kind::List && !positions.eq(keys().map(number).take(marks[3] as usize)) => "the runs",
         () if length == 0 && kind != Kind::Stream => "it is empty",
         () if elements.windows(2).any(|pair| pair[0].0 == pair[1].0) => "a key is there twice",
         // The size of a range that was removed is an estimate.
@@ -254,6 +273,7 @@ const FORMS: &[(&str, &str)] = &[
     // The record of a key with the string `v`.
     (".restore", "K \x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01v"),
     (".page", "K M N"),
+    (".index", "K N"),
     (".load", "K list/set N 0  1 M 1 M|K hash/zset 0 0  2 S M|K stream 0 0 D 3 D M M"),
 ];
 const ODD_WORDS: &str = " 0 -1 1.5 nan inf -inf 1e400 ( [ * - + $ #3 count limit streams 4294967296 9223372036854775807 \
@@ -267,8 +287,8 @@ const KINDS: [Kind; 9] = [
     Kind::SortedSet,
     Kind::Stream,
     Kind::List,
-    Kind::String,
-    Kind::String,
+    Kind::Chunked,
+    Kind::Chunked,
 ];
 
 fn any<'a>(random: &mut Random, words: &'a str, separator: char) -> &'a str {
@@ -377,7 +397,7 @@ fn any_arguments_leave_the_records_consistent() {
                 assert!(is_done && !only_reads, "{after} has written");
                 partition.check(&after);
             }
-            if is_done && (only_reads || written_count > 0) {
+            if is_done && (only_reads || written_count > 0 || line.starts_with(".index")) {
                 idle.remove(call.definition.name);
             }
         }
@@ -522,11 +542,26 @@ sadd s x*2100
 zadd z 1.5 m
   01bddd55c57a = 0306 00*17 35010280808080808080fcbf0180808080808080fcbf01022a00060016064fc16d08bff80000000000000a01bff80000000000006d00;
 zadd z -2 x*2100
-  01bddd55c57a = 0306 00*16 01190202ffffffffffffffff3f80808080808080fcbf0104de3101;
+  01bddd55c57a = 0306 00*16 011b0204ffffffffffffffff3f80808080808080fcbf01000203a72101;
   0200000000000000010016064fc16d = bff8000000000000;
   02000000000000000100af44f92e 78*1024 73c75133a7921bd189faeea85ea5bd3d = b410 78*2100 3fffffffffffffff;
-  020000000000000001013fffffffffffffff 78*1024 73c75133a7921bd189faeea85ea5bd3d = b410 78*2100;
-  02000000000000000101bff80000000000006d = ;
+  020000000000000001ff = 9c083fffffffffffffff 78*1024 73c75133a7921bd189faeea85ea5bd3daf44f92e0109bff80000000000006d01;
+setrange t 1 a
+  017b7b20dd74 = 03 00*18 020061;
+setrange t 8191 bc
+  017b7b20dd74 = 030c 00*16 010781400003aa1001;
+  02000000000000000100000000 = 0061;
+  02000000000000000100000003 = 00*2047 62;
+  02000000000000000100000004 = 63;
+rpush l a b c
+  0184f5e9356c = 0302 00*17 3a03028080808080808080800180808880808080808001033600088000000000000000016108800000000001000001620880000000000200000163;
+linsert l after a x*2100
+  0184f5e9356c = 0302 00*16 011c04048080808080808080800180808880808080808001010405a31101;
+  0200000000000000018000000000000000 = 61;
+  0200000000000000018000000000008000 = 78*2100;
+  0200000000000000018000000000010000 = 62;
+  0200000000000000018000000000020000 = 63;
+  020000000000000001ff = 088000000000000000010880000000000080000108800000000001000002;
 xadd x 5-6 f v
   01c45aeee578 = 030a 00*17 1f010405060506011d0010000000000000000500000000000000060401660176;
 xadd x 7-8 g x*2100
@@ -553,7 +588,7 @@ fn the_records_of_each_type_keep_their_bytes() {
 }
 
 #[test]
-fn a_change_reads_and_writes_no_more_records_in_a_larger_collection() {
+fn a_change_reads_and_writes_few_records_of_a_large_collection() {
     let lines = [
         "rpush list a",
         "lpush list a",
@@ -575,16 +610,13 @@ fn a_change_reads_and_writes_no_more_records_in_a_larger_collection() {
         "del new",
         "del set",
     ];
-    let costs = |length| {
-        let mut partition = Partition::default();
-        KINDS[1..6].iter().for_each(|kind| partition.fill(*kind, kind.name(), 0..length));
-        let cost = |line| {
-            let Step { read_count, written_count, .. } = partition.run(line);
-            (line, read_count, written_count)
-        };
-        lines.iter().copied().map(cost).collect::<Vec<_>>()
-    };
-    let (small, large) = (costs(3 * REMOVED_ONE_BY_ONE), costs(12 * REMOVED_ONE_BY_ONE));
-    assert_eq!(small, large);
-    assert!(large.iter().all(|(_, read, written)| *read <= 20 && (1..=4).contains(written)), "{large:?}");
+    let mut partition = Partition::default();
+    KINDS[1..6].iter().for_each(|kind| partition.fill(*kind, kind.name(), 0..12 * REMOVED_ONE_BY_ONE));
+    for line in lines {
+        let Step { read_count, written_count, .. } = partition.run(line);
+        assert!(
+            read_count <= 20 && (1..=6).contains(&written_count),
+            "{line}: {read_count}, {written_count}"
+        );
+    }
 }

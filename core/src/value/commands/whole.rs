@@ -1,16 +1,21 @@
 //! What is done alike to a collection of any type. The server uses these commands for `RENAME` across slots, for blocked clients and for
-//! the admin port. No client can name them.
+//! the admin port, and a shard uses one to build trees. No client can name them.
 
+use super::call::Call;
 use super::collection::{Collection, Shape, everything, unpack};
 use super::definition::Definition;
 use super::definition::Effect::{Adds, Reads};
-use super::key_spec::{INSPECT, OVERWRITE, READ};
-use super::response::Item;
-use super::run::{Done, Fail, Run, SYNTAX};
-use super::{named, sorted_set, stream};
+use super::key_spec::{INSPECT, OVERWRITE, READ, UPDATE};
+use super::list::List;
+use super::response::{Builder, Item};
+use super::run::{Done, Fail, Run, SYNTAX, WRONG_TYPE};
+use super::score::Score;
+use super::sorted_set::{self, SortedSet};
+use super::tree::PAGE_MARK;
+use super::{named, stream};
 use crate::base::Writer;
 use crate::value::{Draft, Held, Kind, Span, Stop};
-use alloc::vec::Vec;
+use alloc::{string::ToString, vec::Vec};
 use bytes::Bytes;
 
 /// A page of elements ends with the one that reaches this size.
@@ -21,6 +26,7 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new(".dump", 2, &[READ], Reads, dump),
     Definition::new(".restore", 3, &[OVERWRITE], Adds, restore_dumped),
     Definition::new(".page", 4, &[READ], Reads, page),
+    Definition::new(".index", 3, &[UPDATE], Adds, index),
 ];
 
 fn stop_of(fail: Fail) -> Stop {
@@ -57,8 +63,12 @@ pub(super) fn restore(draft: &mut Draft<'_>, key: &[u8], held: Held) -> Result<(
         let entry = draft.find_to_replace(key)?;
         return draft.write(entry, Some((held.kind, held.bytes, held.ends_ms)));
     }
-    let (Shape { length, marks, .. }, inline) = Shape::decode(&held.bytes).map_err(|_| Stop::Unreadable)?;
+    let (shape @ Shape { length, marks, .. }, inline) =
+        Shape::decode(&held.bytes).map_err(|_| Stop::Unreadable)?;
     let mut target = Collection::replacing(draft, key, held.kind).map_err(stop_of)?;
+    if held.kind == Kind::Chunked || (held.kind != Kind::Stream && shape.indexed_count() > 0) {
+        target.spread(draft).map_err(stop_of)?;
+    }
     unpack(&inline)
         .try_for_each(|(key, element, _)| target.put(draft, key, element, None))
         .map_err(stop_of)?;
@@ -67,12 +77,38 @@ pub(super) fn restore(draft: &mut Draft<'_>, key: &[u8], held: Held) -> Result<(
     target.save(draft).map_err(stop_of)
 }
 
+impl Call {
+    /// For the simulator: stores a sorted set as format 2 has it, without a tree. Its members are these numbers, each its own score.
+    pub(crate) fn old_sorted_set(key: &[u8], numbers: core::ops::Range<u64>) -> Call {
+        let (mut inline, mut shape) = (Vec::new(), Shape::default());
+        for member in numbers.map(|number| number.to_string().into_bytes()) {
+            let score = Score::parse(&member).unwrap_or(Score(0));
+            let records = [
+                &named::key_of(&member),
+                &score.0.to_be_bytes()[..],
+                &sorted_set::key_of(score, &member),
+                &[],
+            ];
+            records.into_iter().for_each(|bytes| Writer(&mut inline).bytes(bytes));
+            (shape.length, shape.marks[1]) = (shape.length + 1, score.0);
+        }
+        let held = Held {
+            kind: Kind::SortedSet,
+            bytes: shape.encode(&inline),
+            ends_ms: None,
+            version: Default::default(),
+        };
+        Call::of(".restore", &[key, &held.to_record()])
+    }
+}
+
 /// For each key, its type as a number or nothing, and the last id that it has given if it is a stream.
 fn peek(run: &mut Run<'_, '_>) -> Done {
     run.out.begin(Item::Array, 2 * run.args.len() as u64)?;
     for key in run.args.from(0) {
         let held = run.draft.find(key)?.live;
-        run.out.push(held.as_ref().map_or(Item::Null, |held| Item::Integer(held.kind as i64)))?;
+        run.out
+            .push(held.as_ref().map_or(Item::Null, |held| Item::Integer(held.kind.for_clients() as i64)))?;
         let shape = held.filter(|held| held.kind == Kind::Stream).and_then(|held| held.shape());
         run.out.bulk(stream::text_of(shape.map_or(0, |shape| stream::last_id(shape.marks))).as_bytes())?;
     }
@@ -90,8 +126,36 @@ fn restore_dumped(run: &mut Run<'_, '_>) -> Done {
     run.out.push(Item::Ok)
 }
 
+/// Takes a key and a count, and adds up to so many elements to the tree of a list or a sorted set. Answers whether it has added any.
+fn index(run: &mut Run<'_, '_>) -> Done {
+    let (count, entry, draft) =
+        (run.args.at_least(1, 1, SYNTAX)?, run.draft.find(run.args.get(0))?, &mut *run.draft);
+    let (version, map) = (entry.version(), Collection::of(entry, Kind::List)?);
+    let map = match map.kind() {
+        Kind::List if !map.is_inline() => {
+            let mut list = List::of(map, draft);
+            list.index(draft, count, PAGE_BYTES)?;
+            list.into_map(draft)?
+        }
+        Kind::SortedSet if !map.is_inline() => {
+            let mut set = SortedSet::of(map, draft)?;
+            set.index(draft, count, PAGE_BYTES)?;
+            set.into_map(draft)?
+        }
+        _ => map,
+    };
+    run.out.count(map.is_changed.into())?;
+    // A full disk keeps its reserve for deletions. The value is the same, so it keeps its version, and a `WATCH` of it holds.
+    draft.note_added(map.is_changed);
+    let next = core::mem::replace(&mut draft.version, version);
+    let saved = map.save(draft);
+    draft.version = next;
+    saved
+}
+
 /// Takes a key, a cursor that is empty at first, and a count. Answers with nothing, or with the type, the length, the end or 0, the last id of a stream,
-/// the elements, and the next cursor or nothing. Each element is an array of the arguments that add it.
+/// the elements, and the next cursor or nothing. Each element is an array of the arguments that add it. From the cursor `\0` on, a sorted
+/// set comes in the order of its names, which needs no other records.
 fn page(run: &mut Run<'_, '_>) -> Done {
     let (collection, count) =
         (Collection::of(run.draft.find(run.args.get(0))?, Kind::List)?, run.args.at_least(2, 1, SYNTAX)?);
@@ -99,13 +163,21 @@ fn page(run: &mut Run<'_, '_>) -> Done {
     if !collection.exists() {
         return out.push(Item::Null);
     }
+    if kind == Kind::Chunked {
+        return Err(WRONG_TYPE);
+    }
     out.push(Item::Array(6))?;
     [kind as u64, collection.length(), collection.ends_ms.unwrap_or(0)]
         .into_iter()
         .try_for_each(|it| out.count(it))?;
     out.bulk(stream::text_of(stream::last_id(collection.shape.marks)).as_bytes())?;
-    let from = run.args.get(1).max(if kind == Kind::SortedSet { &[1] } else { &[] });
-    let span = Span { from: Bytes::copy_from_slice(from), ..everything() };
+    let from = run.args.get(1);
+    let span = match kind {
+        Kind::SortedSet if from.first() != Some(&0) => return page_by_score(run, collection, count),
+        Kind::SortedSet => Span::new(from, &[1]),
+        Kind::List => Span::new(from, &[PAGE_MARK]),
+        _ => Span::new(from, &everything().to),
+    };
     let is_whole =
         collection.is_inline() && kind == Kind::Hash && from.is_empty() && collection.length() <= count;
     let mut walk = if is_whole {
@@ -121,7 +193,7 @@ fn page(run: &mut Run<'_, '_>) -> Done {
         };
         (found, bytes) = (found + 1, bytes + key.len() + element.len());
         match kind {
-            Kind::List | Kind::String => {
+            Kind::List | Kind::String | Kind::Chunked => {
                 [Item::Array(1), Item::Bulk(&element)].into_iter().try_for_each(|it| out.push(it))?
             }
             Kind::Stream => {
@@ -130,10 +202,8 @@ fn page(run: &mut Run<'_, '_>) -> Done {
                 stream::answer_fields(out, &element)?;
             }
             Kind::SortedSet => {
-                let (score, member) = sorted_set::member_in((key, element))?;
-                [Item::Array(2), Item::DoubleText(score.bits()), Item::Bulk(&member)]
-                    .into_iter()
-                    .try_for_each(|it| out.push(it))?;
+                let (member, score) = named::name_in((key, element))?;
+                push_member(out, Score::decode(&score), &member)?;
             }
             Kind::Hash | Kind::Set => {
                 let ((name, value), size) =
@@ -145,4 +215,31 @@ fn page(run: &mut Run<'_, '_>) -> Done {
     };
     out.close(place, found)?;
     out.bulk_or_null(next)
+}
+
+fn push_member(out: &mut Builder, score: Score, member: &[u8]) -> Done {
+    [Item::Array(2), Item::DoubleText(score.bits()), Item::Bulk(member)]
+        .into_iter()
+        .try_for_each(|it| out.push(it))
+}
+
+/// The elements and the cursor of a [`page`] of a sorted set.
+fn page_by_score(run: &mut Run<'_, '_>, map: Collection<'_>, count: u64) -> Done {
+    let set = SortedSet::of(map, run.draft)?;
+    let mut members = set.walk(run.draft, Span::new(run.args.get(1), &[2]), false, u64::MAX)?;
+    let (place, mut found, mut bytes) = (run.out.open(Item::Array), 0, 0);
+    let next = loop {
+        match members.next(&set, run.draft)? {
+            Some((score, member)) if found < count && bytes < PAGE_BYTES => {
+                (found, bytes) = (found + 1, bytes + size_of::<Score>() + member.len());
+                push_member(&mut run.out, score, &member)?;
+            }
+            next => {
+                break next
+                    .map(|(score, member)| Bytes::copy_from_slice(&sorted_set::key_of(score, &member)));
+            }
+        }
+    };
+    run.out.close(place, found)?;
+    run.out.bulk_or_null(next)
 }

@@ -41,7 +41,7 @@ impl Pages {
             [self.offset, self.offset + self.count as u64 - 1].map(|it| it.to_string()),
         );
         let (command, rest): (_, &[&str]) = match self.kind {
-            Kind::List | Kind::String => ("LRANGE", &[&range[0], &range[1]]),
+            Kind::List | Kind::String | Kind::Chunked => ("LRANGE", &[&range[0], &range[1]]),
             Kind::Set => ("SSCAN", &[cursor, "COUNT", &count]),
             Kind::SortedSet => ("ZSCAN", &[cursor, "COUNT", &count]),
             Kind::Hash => ("HSCAN", &[cursor, "COUNT", &count]),

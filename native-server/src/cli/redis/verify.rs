@@ -97,7 +97,9 @@ impl Questions<'_> {
         let [from, to, count] =
             [offset, offset + elements.len() - 1, elements.len()].map(|it| it.to_string().into_bytes());
         match kind {
-            Kind::List | Kind::String => self.add("LRANGE", key, &[&from, &to], all(|words| text(words[0]))),
+            Kind::List | Kind::String | Kind::Chunked => {
+                self.add("LRANGE", key, &[&from, &to], all(|words| text(words[0])))
+            }
             Kind::Stream => {
                 let entry = |words: &Vec<&[u8]>| {
                     Reply::Array(vec![

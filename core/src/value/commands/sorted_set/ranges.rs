@@ -1,11 +1,11 @@
 //! The commands on a range of a sorted set: by rank, by score, or by member among equal scores.
 
-use super::super::collection::Walk;
 use super::super::named::{NAME_BYTES_MAX, within_memory};
 use super::super::response::Item;
 use super::super::run::{Args, Done, Fail, Run, SYNTAX, indexes};
 use super::super::score::Score;
-use super::{GREATEST, LEAST, SortedSet, head_of, member_in, removal, span_of};
+use super::order::{self, SortedSet, head_of, span_of};
+use super::removal;
 use crate::value::{Draft, REMOVED_ONE_BY_ONE, Span, after};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -90,6 +90,23 @@ impl<'a> Range<'a> {
                 .ok_or(Fail::error("ERR min or max not valid string range item")),
         }
     }
+    /// The ranks of its members, if the tree tells them.
+    fn ranks(
+        self,
+        set: &SortedSet<'_>,
+        draft: &mut Draft<'_>,
+        reverse: bool,
+    ) -> Done<Option<core::ops::Range<u64>>> {
+        match self {
+            _ if !set.is_indexed() => Ok(None),
+            Range::Ranks(start, stop) => {
+                let (first, count) = indexes(start, stop, set.length());
+                let first = if reverse { set.length() - first - count } else { first };
+                Ok(Some(first..first + count))
+            }
+            _ => self.exact_span(set, draft)?.map(|span| set.indexed_ranks(draft, &span)).transpose(),
+        }
+    }
     /// At most `count` of its members.
     fn members(
         self,
@@ -98,18 +115,13 @@ impl<'a> Range<'a> {
         reverse: bool,
         count: u64,
     ) -> Done<Members<'a>> {
-        let (mut span, length, mut limits, mut count) = (set.span(), set.0.length(), None, count);
+        let (mut span, length, mut limits, mut count) = (set.span(), set.length(), None, count);
         match self {
             Range::Ranks(start, stop) => {
                 let first;
                 (first, count) = indexes(start, stop, length);
                 if first > 0 {
-                    let key = set.0.key_at(
-                        draft,
-                        span.clone(),
-                        length,
-                        if reverse { length - 1 - first } else { first },
-                    )?;
+                    let key = set.key_at(draft, if reverse { length - 1 - first } else { first })?;
                     span.take_until(Span::bound_before(&key, reverse), reverse);
                 }
             }
@@ -121,16 +133,16 @@ impl<'a> Range<'a> {
                 (limits, count) = (Some((lower, upper, reverse)), u64::MAX);
             }
         }
-        Ok(Members { walk: set.0.walk(span, reverse, count), limits })
+        Ok(Members { walk: set.walk(draft, span, reverse, count)?, limits })
     }
-    /// The span that has its members and no others, if there is one. It must have members.
+    /// The span that has its members and no others, if there is one. A range of ranks must have members.
     fn exact_span(self, set: &SortedSet<'_>, draft: &mut Draft<'_>) -> Done<Option<Span>> {
         let is_long =
             |limit| matches!(limit, Limit::Before(it) | Limit::After(it) if it.len() >= NAME_BYTES_MAX);
         Ok(match self {
             Range::Ranks(start, stop) => {
-                let (first, count) = indexes(start, stop, set.0.length());
-                let mut key_at = |rank| set.0.key_at(draft, set.span(), set.0.length(), rank);
+                let (first, count) = indexes(start, stop, set.length());
+                let mut key_at = |rank| set.key_at(draft, rank);
                 Some(Span { from: key_at(first)?, to: after(&key_at(first + count - 1)?) })
             }
             Range::Scores(least, greatest) => Some(set.span_between(least, greatest)),
@@ -142,10 +154,10 @@ impl<'a> Range<'a> {
     }
     /// Whether it has every member of a set.
     fn has_all(self, set: &SortedSet<'_>) -> bool {
-        let (marks, length) = (set.0.shape.marks, set.0.length());
+        let (bounds, length) = (set.bounds(), set.length());
         match self {
             Range::Ranks(start, stop) => indexes(start, stop, length).1 == length,
-            Range::Scores(least, greatest) => least.0 <= marks[LEAST] && marks[GREATEST] <= greatest.0,
+            Range::Scores(least, greatest) => least <= bounds[0] && bounds[1] <= greatest,
             Range::Members(lower, upper) => matches!((lower, upper), (Limit::First, Limit::Last)),
         }
     }
@@ -153,14 +165,14 @@ impl<'a> Range<'a> {
 
 /// Goes through a range.
 struct Members<'a> {
-    walk: Walk,
+    walk: order::Members,
     /// Those of a range by member, and whether it goes backward.
     limits: Option<(Limit<'a>, Limit<'a>, bool)>,
 }
 
 impl Members<'_> {
-    fn next(&mut self, draft: &mut Draft<'_>) -> Done<Option<(Score, Bytes)>> {
-        while let Some((score, member)) = self.walk.next(draft)?.map(member_in).transpose()? {
+    fn next(&mut self, set: &SortedSet<'_>, draft: &mut Draft<'_>) -> Done<Option<(Score, Bytes)>> {
+        while let Some((score, member)) = self.walk.next(set, draft)? {
             let place = match self.limits {
                 Some((lower, _, reverse)) if !lower.is_below(&member) => {
                     if reverse {
@@ -236,9 +248,25 @@ impl<'a> Query<'a> {
     ) -> Done<u64> {
         let Ok(offset) = u64::try_from(self.offset) else { return Ok(0) };
         let end = u64::try_from(self.count).map_or(u64::MAX, |count| offset + count);
-        let (mut members, mut passed) = (self.range.members(set, run.draft, self.reverse, end)?, 0);
+        let (mut members, mut passed) = match self.range.ranks(set, run.draft, self.reverse)? {
+            Some(all) => {
+                let ranks = if self.reverse {
+                    all.start..all.end.saturating_sub(offset)
+                } else {
+                    all.start + offset..all.end
+                };
+                (
+                    Members {
+                        walk: order::Members::of_ranks(ranks, self.reverse, end - offset),
+                        limits: None,
+                    },
+                    offset,
+                )
+            }
+            None => (self.range.members(set, run.draft, self.reverse, end)?, 0),
+        };
         while passed < end
-            && let Some((score, member)) = members.next(run.draft)?
+            && let Some((score, member)) = members.next(set, run.draft)?
         {
             passed += 1;
             if passed > offset {
@@ -279,10 +307,13 @@ pub(super) fn store(run: &mut Run<'_, '_>) -> Done {
 pub(super) fn count(run: &mut Run<'_, '_>, by: By) -> Done {
     let (range, set) = (Range::parse(run.args, by, [1, 2])?, SortedSet::open(run, 0)?);
     if range.has_all(&set) {
-        return run.out.count(set.0.length());
+        return run.out.count(set.length());
+    }
+    if let Some(ranks) = range.ranks(&set, run.draft, false)? {
+        return run.out.count(ranks.end.saturating_sub(ranks.start));
     }
     let (mut members, mut count) = (range.members(&set, run.draft, false, u64::MAX)?, 0);
-    while members.next(run.draft)?.is_some() {
+    while members.next(&set, run.draft)?.is_some() {
         count += 1;
     }
     run.out.count(count)
@@ -290,14 +321,14 @@ pub(super) fn count(run: &mut Run<'_, '_>, by: By) -> Done {
 
 pub(super) fn remove(run: &mut Run<'_, '_>, by: By) -> Done {
     let (range, mut set) = (Range::parse(run.args, by, [1, 2])?, SortedSet::open(run, 0)?);
-    let before = set.0.length();
+    let before = set.length();
     if before > 0 && range.has_all(&set) {
-        set.0.clear();
-        return run.save(set.0, before);
+        set.map.clear();
+        return set.save(run, before);
     }
     let (mut members, mut first) = (range.members(&set, run.draft, false, u64::MAX)?, Vec::new());
     while first.len() as u64 <= REMOVED_ONE_BY_ONE
-        && let Some(member) = members.next(run.draft)?
+        && let Some(member) = members.next(&set, run.draft)?
     {
         first.push(member);
     }
@@ -307,9 +338,9 @@ pub(super) fn remove(run: &mut Run<'_, '_>, by: By) -> Done {
         return removal::remove_span(run, set, span);
     }
     first.iter().try_for_each(|(score, member)| set.remove(run.draft, member, *score))?;
-    while let Some((score, member)) = members.next(run.draft)? {
+    while let Some((score, member)) = members.next(&set, run.draft)? {
         set.remove(run.draft, &member, score)?;
     }
-    let count = before - set.0.length();
-    run.save(set.0, count)
+    let count = before - set.length();
+    set.save(run, count)
 }
