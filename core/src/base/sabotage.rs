@@ -208,6 +208,8 @@ bugs! {
     ForkedJournalFollowed = "forked-journal-followed",
     /// A merge keeps the journal with the latest ballot.
     LatestJournalWins = "latest-journal-wins",
+    /// A batch goes on behind a transaction that its client will ask again.
+    BatchPassesRefusal = "batch-passes-refusal",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

@@ -15,6 +15,10 @@ pub enum ReplyKind {
     Read,
     Written,
     Ran,
+    /// One of those for each transaction.
+    Batch,
+    /// The shard has asked itself.
+    Nothing,
 }
 
 /// What replies say about the step or the read in which a transaction ran.
@@ -37,6 +41,7 @@ impl StepFacts {
 pub fn transaction_of(op: Op) -> Result<(Transaction, ReplyKind), Refusal> {
     let (call, kind) = match op {
         Op::Run(transaction) => return Ok((*transaction, ReplyKind::Ran)),
+        Op::Batch(mut first) if first.len() == 1 => return Ok((first.remove(0), ReplyKind::Batch)),
         Op::Get { key, .. } => (Call::get(key), ReplyKind::Read),
         Op::Put { key, context: None, value, expiry, .. } => {
             (Call::put(key, value, expiry), ReplyKind::Written)
@@ -61,6 +66,22 @@ pub fn transaction_of(op: Op) -> Result<(Transaction, ReplyKind), Refusal> {
     Ok((Transaction::of([call.into()]), kind))
 }
 
+impl Op {
+    /// Runs gets, puts and transactions of one journal in this order, until their answers have about so many bytes. `None` if one of them is
+    /// anything else.
+    pub fn batch(ops: impl IntoIterator<Item = Op>, bytes_max: u32) -> Option<Op> {
+        let member = |(number, op)| {
+            let (transaction, kind) = transaction_of(op).ok()?;
+            (kind == ReplyKind::of(&transaction)).then(|| Transaction {
+                answer_bytes_max: transaction.answer_bytes_max.min(bytes_max),
+                batch_bytes_max: if number == 0 { 0 } else { bytes_max.max(1) },
+                ..transaction
+            })
+        };
+        ops.into_iter().enumerate().map(member).collect::<Option<_>>().map(Op::Batch)
+    }
+}
+
 /// Whether all these keys are of the slot of `first`.
 pub fn is_of_slot<'k>(mut keys: impl Iterator<Item = &'k Bytes>, first: &[u8]) -> bool {
     let mut slot = None;
@@ -68,6 +89,14 @@ pub fn is_of_slot<'k>(mut keys: impl Iterator<Item = &'k Bytes>, first: &[u8]) -
 }
 
 impl ReplyKind {
+    /// That of a transaction in a batch.
+    pub fn of(transaction: &Transaction) -> ReplyKind {
+        match transaction.only_call().map(|call| call.definition.name) {
+            Some(".get") => ReplyKind::Read,
+            Some(".put") => ReplyKind::Written,
+            _ => ReplyKind::Ran,
+        }
+    }
     /// The reply for a transaction. `Err`: why it did nothing.
     #[inline]
     pub fn reply_to(self, verdict: Verdict, facts: StepFacts) -> Result<Reply, Stop> {

@@ -97,6 +97,9 @@ pub enum Op {
     /// Run commands of a strong keyspace as one step. All their keys are of one slot, unless the keyspace has one journal. Answered by
     /// [`Reply::Ran`] or [`Reply::Changed`].
     Run(Box<Transaction>),
+    /// Run transactions of one journal in their order, in one step. [`Op::batch`] makes it. Answered by [`Reply::Batch`], or by a refusal
+    /// that holds for all of them.
+    Batch(Vec<Transaction>),
     /// Wait until a key of a strong keyspace is worth another look. Answered by [`Reply::Woken`], whatever the request's deadline.
     Wait(Box<Wait>),
     /// The live keys of one partition in order of their hash. Answered by [`Reply::Page`].
@@ -159,6 +162,15 @@ impl Op {
     pub fn call(call: impl Into<Arc<Call>>) -> Op {
         Op::Run(Box::new(Transaction::of([Command::Call(call.into())])))
     }
+    /// What it runs in a step as it is.
+    #[inline]
+    pub fn transactions(&self) -> &[Transaction] {
+        match self {
+            Op::Run(transaction) => core::slice::from_ref(transaction),
+            Op::Batch(all) => all,
+            _ => &[],
+        }
+    }
     /// Its call, if it runs one and no more.
     #[inline]
     pub fn only_call(&self) -> Option<&Arc<Call>> {
@@ -168,7 +180,9 @@ impl Op {
     #[inline]
     pub(super) fn check_sizes(&self, key_bytes_max: u32, value_bytes_max: u32) -> Result<(), Refusal> {
         let key_bytes = match self {
-            Op::Run(transaction) => transaction.keys().map(Bytes::len).max(),
+            Op::Run(_) | Op::Batch(_) => {
+                self.transactions().iter().flat_map(Transaction::keys).map(Bytes::len).max()
+            }
             op => op.key().map(Bytes::len),
         };
         check_size("key", key_bytes.unwrap_or(0), key_bytes_max)?;
@@ -179,17 +193,22 @@ impl Op {
     pub fn value_bytes(&self) -> usize {
         match self {
             Op::Put { value, .. } => value.len(),
-            Op::Run(transaction) => transaction.calls().map(|call| call.value_bytes()).max().unwrap_or(0),
+            Op::Run(_) | Op::Batch(_) => self
+                .transactions()
+                .iter()
+                .flat_map(Transaction::calls)
+                .map(|call| call.value_bytes())
+                .max()
+                .unwrap_or(0),
             _ => 0,
         }
     }
     /// The bytes of all values that it brings.
     #[inline]
     pub fn carried_bytes(&self) -> usize {
-        if let Op::Run(transaction) = self {
-            transaction.message_bytes() as usize
-        } else {
-            self.value_bytes()
+        match self.transactions() {
+            [] => self.value_bytes(),
+            all => all.iter().map(Transaction::message_bytes).sum::<u64>() as usize,
         }
     }
     /// The key that the request is about, or one of its keys.
@@ -201,6 +220,7 @@ impl Op {
             | Op::Expire { key, .. }
             | Op::Explain { key } => Some(key),
             Op::Run(transaction) => Some(transaction.key()),
+            Op::Batch(all) => all.first().map(Transaction::key),
             Op::Wait(wait) => wait.keys.first(),
             Op::Scan { .. } | Op::Count { .. } => None,
         }
@@ -218,6 +238,9 @@ pub enum Reply {
     Ran(SmallVec<[Response; 1]>),
     /// To [`Op::Run`]: not done, for a watched key has changed.
     Changed,
+    /// To [`Op::Batch`]: the replies to its first transactions, at least one. The others are not done. A transaction that is refused for its
+    /// size, its time or its answer is the last.
+    Batch(Vec<Reply>),
     /// To [`Op::Wait`]: whether a key is known to have got elements.
     Woken(bool),
     /// To [`Op::Scan`].

@@ -148,9 +148,10 @@ fn depends_on_time(op: &Op) -> bool {
         Op::Get { .. } | Op::Delete { .. } | Op::Scan { .. } | Op::Count { .. } | Op::Explain { .. } => false,
         Op::Put { expiry, .. } => *expiry != Expiry::Never,
         Op::Expire { .. } => true,
-        Op::Run(transaction) => {
-            !transaction.watched.is_empty() || transaction.calls().any(|call| meets_expiry(call))
-        }
+        Op::Run(_) | Op::Batch(_) => op
+            .transactions()
+            .iter()
+            .any(|it| !it.watched.is_empty() || it.calls().any(|call| meets_expiry(call))),
         Op::Wait(_) => false,
     }
 }

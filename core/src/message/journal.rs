@@ -70,10 +70,10 @@ pub enum Word {
     /// A majority has accepted this step.
     Decided { id: StepId, floor: u64 },
 
-    /// For a read: how far does your journal go?
-    Probe,
-    /// To [`Word::Probe`].
-    Head(Head),
+    /// For a read: how far do these journals go? One shard serves them all.
+    Probe(Vec<Probed>),
+    /// To [`Word::Probe`], by their numbers.
+    Heads(Vec<(u32, Result<Head, RefusedWhy>)>),
 
     /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send nothing if the records
     /// have more than `bytes_max` bytes.
@@ -207,6 +207,19 @@ pub struct Votes {
     pub next: Option<(Ballot, Step)>,
 }
 
+/// A journal in a [`Word::Probe`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Probed {
+    /// It comes back with the answer.
+    pub number: u32,
+    /// Of the journal.
+    pub partition: PartitionId,
+    /// Of the journal.
+    pub keyspace: KeyspaceId,
+    /// As [`JournalMessage::since`].
+    pub since: Epoch,
+}
+
 /// The answer to a [`Word::Fetch`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Page {
@@ -241,7 +254,7 @@ impl Word {
                 | List(_)
                 | Prepare { .. }
                 | Accept { .. }
-                | Probe
+                | Probe(_)
                 | Fetch { .. }
                 | ListRegisters { .. }
                 | Still(_)
@@ -259,8 +272,8 @@ impl JournalMessage {
         match self.word {
             Word::Prepare { .. } | Word::Accept { .. } => 41,
             Word::Promise(_) | Word::Accepted { .. } | Word::Rejected { .. } | Word::Refused(_) => 42,
-            Word::Probe | Word::Watch { .. } => 43,
-            Word::Head(_) | Word::Wake { .. } => 44,
+            Word::Probe(_) | Word::Watch { .. } => 43,
+            Word::Heads(_) | Word::Wake { .. } => 44,
             Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) | Word::Abandoned { .. } => 45,
             Word::Answer { .. } | Word::Declined { .. } => 46,
             Word::List(_) | Word::ListRegisters { .. } => 15,
@@ -297,6 +310,8 @@ impl JournalMessage {
                 Page::Records { records, .. } => of_pairs(records),
                 Page::Gone => 0,
             },
+            Word::Probe(list) => 8 * list.len(),
+            Word::Heads(heads) => 32 * heads.len(),
             Word::Positions { steps, .. } => 24 * steps.len(),
             Word::Keys { entries, .. } => of_pairs(entries),
             _ => 0,

@@ -22,7 +22,7 @@ pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_byte
 pub use introduction::{Expected, Introduction};
 pub use journal::{
     Ask, Awaited, Decline, Head, History as JournalHistory, JournalMessage, KeyRange, Page as JournalPage,
-    Step, StepId, StepParts, Summary, Trust, Votes, Word as JournalWord,
+    Probed, Step, StepId, StepParts, Summary, Trust, Votes, Word as JournalWord,
 };
 pub use vote::{Answer, Ballot, Proposal, Question};
 

@@ -2,13 +2,15 @@
 //!
 //! Each transfer also appends its number to its bank's ledger. So the answers say in which order the transfers took effect, and
 //! `checkers/ledger.rs` can judge the history of all those keys as a whole. Some clients write keys that expire soon.
+//!
+//! Some clients pipeline: they send a batch, and then what is left of it. Each of their commands has to take effect behind the earlier ones.
 
 use super::checkers::{ACCOUNT_COUNT, Ledger, Transfer};
 use super::host::Arrival;
 use super::verdict::{Checker, Violation};
 use super::world::{Event, World};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
-use crate::data::{Audit, Op, Reply, Request, RequestId, call_from_script, read_cell, version_of};
+use crate::data::{Audit, Op, Refusal, Reply, Request, RequestId, call_from_script, read_cell, version_of};
 use crate::node::Input;
 use crate::value::{Call, Command, Draft, Interpreter, Item, Response, Script, Transaction, Watch};
 use alloc::{boxed::Box, format, vec, vec::Vec};
@@ -28,9 +30,21 @@ const UNITS_IN_MS: u64 = 10_000;
 pub(super) struct Banks {
     random: Random,
     ledgers: [Ledger; BANK_COUNT],
-    /// By request id: the bank, what was asked, and how long its ledger was known to be then.
-    open: BTreeMap<u64, (usize, Asked, usize)>,
+    /// By request id.
+    open: BTreeMap<u64, Pipeline>,
     last_id: u64,
+}
+
+/// The commands of one client.
+#[derive(Debug, Clone)]
+struct Pipeline {
+    bank: usize,
+    /// How long the ledger was known to be when it began.
+    floor: usize,
+    /// Those that have no answer, each with its number.
+    open: Vec<(usize, Asked, Op)>,
+    /// By number: the length of the ledger before and after each command that has told it.
+    seen: BTreeMap<usize, (usize, usize)>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -164,18 +178,29 @@ impl World {
     pub(super) fn begin_banking(&mut self) {
         if self.load > 0 {
             let bank = self.banks.random.below(BANK_COUNT as u64) as usize;
-            let drawn = self.banks.draw(bank);
+            let count = if self.banks.random.chance(1, 4) { self.banks.random.between(2, 6) } else { 1 };
+            let drawn = (0..count).map(|_| self.banks.draw(bank)).collect();
             self.ask_bank(bank, drawn);
-            let pause = Micros(self.banks.random.below(4_000_000 / u64::from(self.load) + 1));
+            let pause = Micros(self.banks.random.below(count * 4_000_000 / u64::from(self.load) + 1));
             self.queue.add(self.now + pause, Event::BankAsked);
         }
     }
-    fn ask_bank(&mut self, bank: usize, (asked, op): (Asked, Op)) {
+    fn ask_bank(&mut self, bank: usize, commands: Vec<(Asked, Op)>) {
+        let open =
+            commands.into_iter().enumerate().map(|(number, (asked, op))| (number, asked, op)).collect();
+        let floor = self.banks.ledgers[bank].known_length();
+        self.send_pipeline(Pipeline { bank, floor, open, seen: BTreeMap::new() });
+    }
+    fn send_pipeline(&mut self, pipeline: Pipeline) {
+        // The first size is too small for a ledger.
+        let bytes_max = if self.banks.random.chance(1, 2) { 64 } else { 1 << 20 };
+        let mut ops = pipeline.open.iter().map(|(.., op)| op.clone());
+        let Some(op) = (if ops.len() > 1 { Op::batch(ops, bytes_max) } else { ops.next() }) else { return };
         let Some(host) = self.banks.random.pick(&self.hosts).filter(|host| host.node.is_some()) else {
             return;
         };
         self.banks.last_id += 1;
-        self.banks.open.insert(self.banks.last_id, (bank, asked, self.banks.ledgers[bank].known_length()));
+        self.banks.open.insert(self.banks.last_id, pipeline);
         let request = Request {
             keyspace: KeyspaceId(0),
             deadline: self.now + self.habits.request_time(),
@@ -187,23 +212,52 @@ impl World {
     }
     /// Takes a reply if it is for a bank, else gives it back.
     pub(super) fn on_bank_reply(&mut self, id: RequestId, reply: Reply) -> Option<Reply> {
-        let Some((bank, asked, floor)) = self.banks.open.remove(&id.0) else { return Some(reply) };
-        let ledger = &mut self.banks.ledgers[bank];
+        let Some(mut pipeline) = self.banks.open.remove(&id.0) else { return Some(reply) };
+        let mut replies =
+            if let Reply::Batch(replies) = reply { replies } else { vec![reply; pipeline.open.len()] }
+                .into_iter();
+        let Pipeline { bank, floor, open, seen } = &mut pipeline;
+        open.retain(|(number, asked, _)| match replies.next() {
+            None | Some(Reply::Refused(Refusal::AnswerTooLarge(_))) => true,
+            Some(reply) => {
+                seen.extend(
+                    self.on_bank_answer(*bank, *asked, reply, *floor).map(|lengths| (*number, lengths)),
+                );
+                false
+            }
+        });
+        if !seen.values().is_sorted_by(|earlier, later| earlier.1 <= later.0) {
+            self.report_bank(*bank, Err("a command took effect before an earlier one of its pipeline"));
+        }
+        self.send_pipeline(pipeline);
+        None
+    }
+    /// Returns the length of the ledger before and after the command, if its answer tells.
+    fn on_bank_answer(
+        &mut self,
+        bank: usize,
+        asked: Asked,
+        reply: Reply,
+        floor: usize,
+    ) -> Option<(usize, usize)> {
+        let (ledger, mut lengths) = (&mut self.banks.ledgers[bank], None);
         let judged = match (asked, reply) {
             (_, Reply::Refused(refusal)) if refusal.is_in_doubt() => Ok(()),
             (Asked::Read, Reply::Ran(all)) => {
                 let items = all.iter().flat_map(Response::items).skip(1);
                 let mut values = items.map(|item| if let Item::Bulk(value) = item { value } else { &[] });
                 let numbers = values.next().unwrap_or_default();
+                lengths = Some((numbers.len() / 4, numbers.len() / 4));
                 ledger.on_read(numbers, Some(&values.map(balance_of).collect::<Vec<_>>()), floor)
             }
             (Asked::Watch, Reply::Read(read)) => {
                 let numbers = read.winner(0).and_then(|it| it.value()).cloned().unwrap_or_default();
                 let judged = ledger.on_read(&numbers, None, floor);
+                lengths = Some((numbers.len() / 4, numbers.len() / 4));
                 let watch = read.cell.as_ref().map(|cell| Watch::Present(version_of(cell)));
                 let watched = (watch.unwrap_or_default(), numbers.len() / 4);
                 let transfer = self.banks.multi(bank, Some(watched));
-                self.ask_bank(bank, transfer);
+                self.ask_bank(bank, vec![transfer]);
                 judged
             }
             (Asked::Transfer(number, watched), reply) => {
@@ -214,12 +268,14 @@ impl World {
                     }
                     _ => 0,
                 };
-                ledger.on_transfer(number, (bytes as usize / 4).checked_sub(1), watched, floor)
+                let place = (bytes as usize / 4).checked_sub(1);
+                lengths = place.map(|place| (place, place + 1));
+                ledger.on_transfer(number, place, watched, floor)
             }
             _ => Ok(()),
         };
         self.report_bank(bank, judged);
-        None
+        lengths
     }
     /// What an owner's disk holds at the end is one more read.
     pub(super) fn judge_banks(

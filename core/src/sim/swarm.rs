@@ -495,6 +495,7 @@ impl Options {
                 strict_quorum(self);
             }
             Bug::RequestStampedAgain
+            | Bug::BatchPassesRefusal
             | Bug::RequestNotRemembered
             | Bug::AnsweredBeforeDecision
             | Bug::VersionIsIndex

@@ -96,6 +96,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         Bug::UnreachedJoinerAdmitted | Bug::JoinNeverCalledOff | Bug::JoinerCannotDrain => Checker::C12,
         Bug::PartlyStoredCalledNotDone => Checker::C3,
         Bug::RequestStampedAgain
+        | Bug::BatchPassesRefusal
         | Bug::RequestNotRemembered
         | Bug::AnsweredBeforeDecision
         | Bug::VoteBeforeSync

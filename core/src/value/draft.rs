@@ -109,6 +109,8 @@ pub enum Stop {
     OutOfMemory,
     /// It has a command of a later version.
     UnknownCommand,
+    /// Its batch has ended before it.
+    Skipped,
 }
 
 /// What time it is, in Unix milliseconds.

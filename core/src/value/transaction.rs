@@ -18,6 +18,9 @@ pub struct Transaction {
     pub commands: SmallVec<[Command; 1]>,
     /// Nothing is done if the responses are larger.
     pub answer_bytes_max: u32,
+    /// Above zero if it continues the batch of the transaction before it. It is skipped if the earlier answers of that batch have so many
+    /// bytes, or if one of them [ends it](Verdict::ends_batch).
+    pub batch_bytes_max: u32,
 }
 
 /// What became of a transaction.
@@ -50,6 +53,7 @@ impl Transaction {
             watched: Vec::new(),
             commands: commands.into_iter().collect(),
             answer_bytes_max: ANSWER_BYTES_MAX,
+            batch_bytes_max: 0,
         }
     }
     /// Its calls, without those that scripts make.
@@ -79,9 +83,9 @@ impl Transaction {
         let watched = || self.watched.first().map(|(key, _)| key);
         self.commands.iter().find_map(Command::key).or_else(watched).unwrap_or(&NONE)
     }
-    /// Whether it names elements, which can be read ahead only once their keys are known.
+    /// Whether it may need elements, which can be read ahead only once their keys are known.
     pub fn wants_elements(&self) -> bool {
-        self.calls().any(|call| call.wants_elements())
+        self.calls().any(|call| !call.definition.is_basic)
     }
     /// Whether it may change anything.
     #[inline]
@@ -143,6 +147,7 @@ impl Transaction {
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
         w.varint(u64::from(self.answer_bytes_max));
+        w.varint(u64::from(self.batch_bytes_max));
         w.varint(self.watched.len() as u64);
         for (key, watch) in &self.watched {
             w.bytes(key);
@@ -153,19 +158,20 @@ impl Transaction {
     }
     /// Reads what [`Transaction::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Transaction, DecodeError> {
-        let (answer_bytes_max, mut watched, mut commands) = (r.varint_u32()?, Vec::new(), SmallVec::new());
+        let (answer_bytes_max, batch_bytes_max) = (r.varint_u32()?, r.varint_u32()?);
+        let (mut watched, mut commands) = (Vec::new(), SmallVec::new());
         for _ in 0..r.count(2)? {
             watched.push((r.owned()?, Watch::decode(r)?));
         }
         for _ in 0..r.count(3)? {
             commands.push(Command::decode(r)?);
         }
-        Ok(Transaction { watched, commands, answer_bytes_max })
+        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max })
     }
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 11] = [
+const STOPS: [Stop; 12] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -177,6 +183,7 @@ const STOPS: [Stop; 11] = [
     Stop::OutOfMemory,
     Stop::Abandoned,
     Stop::TooLargeForDisk,
+    Stop::Skipped,
 ];
 const FIRST_STOP: u8 = 4;
 
@@ -185,6 +192,13 @@ fn message_bytes(response: &Response) -> u64 {
 }
 
 impl Verdict {
+    /// Whether its client may ask again, with more room or in parts. No later transaction of that client must run before then.
+    pub fn ends_batch(&self) -> bool {
+        matches!(
+            self,
+            Verdict::Stopped(Stop::AnswerTooLarge(_) | Stop::TooLarge | Stop::TooLong | Stop::Skipped)
+        )
+    }
     /// The bytes of its values.
     pub fn byte_count(&self) -> u64 {
         if let Verdict::Done(responses) = self {

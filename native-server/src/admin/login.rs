@@ -84,7 +84,7 @@ impl Need {
 /// Refuses a user that lacks the command which reads, or which writes, the elements of a type. Its route has checked the keys.
 pub fn permit_elements(login: &Login, kind: Kind, wanted: KeyUse) -> Result<(), Box<Response>> {
     let (reads, writes) = match kind {
-        Kind::String => return Ok(()),
+        Kind::String | Kind::Chunked => return Ok(()),
         Kind::List => ("lrange", "rpush"),
         Kind::Set => ("sscan", "sadd"),
         Kind::SortedSet => ("zrange", "zadd"),

@@ -92,6 +92,7 @@ fn rare_reply_bytes(reply: &Reply) -> usize {
     match reply {
         Reply::Read(read) => read.cell.iter().flat_map(Cell::siblings).map(value_bytes).sum(),
         Reply::Ran(responses) => responses.iter().map(Response::byte_count).sum(),
+        Reply::Batch(replies) => replies.iter().map(reply_bytes).sum(),
         Reply::Page(page) => page.entries.iter().map(|entry| entry.key.len() + LISTED_KEY_BYTES).sum(),
         _ => 0,
     }

@@ -24,7 +24,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Command, Kind};
+use kvorum_core::value::{Command, Kind, Transaction};
 use kvorum_core::version::Sibling;
 use std::collections::VecDeque;
 
@@ -216,6 +216,20 @@ impl Task {
     /// Its command, if it is a step of one.
     pub(super) fn only_command(&self) -> Option<&Command> {
         if let TaskKind::Step(step) = &self.kind { step.only_command() } else { None }
+    }
+    /// Its transaction, if it is a step that its connection can ask for in place of [`Task::pull`].
+    pub fn step(&self) -> Option<&Transaction> {
+        if let TaskKind::Step(step) = &self.kind { step.for_batch() } else { None }
+    }
+    /// The request for that.
+    pub fn step_request(&mut self) -> Option<Op> {
+        if let TaskKind::Step(step) = &mut self.kind { Some(step.request()) } else { None }
+    }
+    /// Takes the reply to that request. Returns false if it is not finished, and has to be pulled from now on.
+    pub fn on_step_reply(&mut self, reply: Reply, moment: Moment) -> bool {
+        self.outstanding += 1;
+        self.on_reply(0, reply, moment);
+        matches!(self.kind, TaskKind::Step(_)) && !self.can_continue()
     }
     /// Its blocking command, if it is one.
     pub fn blocking(&mut self) -> Option<&mut Blocking> {

@@ -3,13 +3,14 @@
 //! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
-//! `dispatch` reads commands and starts them, `loading` answers while the node starts, `stalls` watches clients that stop,
+//! `dispatch` reads commands and starts them, `queued` starts those that had to wait, `loading` answers while the node starts, `stalls` watches clients that stop,
 //! `messages` delivers to subscribers, and `facts` answers what commands ask about the node.
 
 mod dispatch;
 mod facts;
 mod loading;
 mod messages;
+mod queued;
 mod repeated_puts;
 mod stalls;
 
@@ -208,7 +209,7 @@ impl Clients {
             cx.hang_up(command(first), command(u32::MAX));
             cx.hang_up(command(0), command(next));
         }
-        if matches!(connection.blocked(), Blocked::Task { .. }) {
+        if connection.has_task() {
             cx.out.tasks.push_back(TaskEvent::HangUp { connection: place, disconnect });
         }
     }
@@ -231,6 +232,9 @@ impl Clients {
     #[inline]
     pub fn on_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, reply: &Reply) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return cx.count_reply(reply) };
+        if connection.pipeline.queue.is_batch(sequence) {
+            return self.dispatcher.end_batch(cx, connection, reply);
+        }
         if let Reply::Refused(Refusal::AnswerTooLarge(bytes)) = reply
             && connection.repeat_with_room(sequence, *bytes)
         {
@@ -293,8 +297,7 @@ impl Clients {
                     connection.close();
                 }
             }
-            connection.unblock();
-            connection.pipeline.set_gathered(0);
+            connection.end_task();
             self.dispatcher.after_answer(connection);
         }
     }
@@ -483,7 +486,9 @@ impl Clients {
                 self.resumable.extend(connection.may_resume().then_some(place));
                 self.stalls.watch(cx.now.mono, connection);
             }
-            if connection.may_continue() {
+            if connection.may_continue()
+                || (connection.may_start_queued() && !cx.publishing.is_waiting(place))
+            {
                 ready.add(place);
             }
         }

@@ -14,8 +14,10 @@ mod input;
 mod intake;
 mod output;
 mod pipeline;
+mod queue;
 
 pub use pipeline::{Effect, Pending, Timing, WINDOW_BYTES, take_silence};
+pub use queue::{QUEUED_BYTES_MAX, Queued, Work};
 
 use super::disconnect::Disconnect;
 use super::large::large_bytes;
@@ -72,6 +74,7 @@ pub struct Connection {
     phase: Phase,
     input_end: InputEnd,
     blocked: Blocked,
+    task: TaskState,
     /// It was last served with input left that it could not parse yet.
     has_input_waiting: bool,
     /// Set while its input may be from before a pause of the node.
@@ -111,8 +114,6 @@ pub enum Blocked {
     No,
     /// A parsed command waits for earlier ones, or for its turn with a large value.
     Deferred(Deferred),
-    /// A task runs. `paused` has its place while it waits for room.
-    Task { paused: Option<u32> },
     /// It has written while shards were behind.
     Throttled { since: Now, until: Micros },
     /// The admin thread works for it.
@@ -121,8 +122,19 @@ pub enum Blocked {
     Start,
 }
 
-/// A parsed command that has not started.
+/// Whether the first command of a connection runs as a task. No later one is parsed meanwhile.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TaskState {
+    None,
+    Running,
+    /// The task at this place waits for room.
+    Paused(u32),
+}
+
+/// A command that starts when all earlier ones are answered.
 pub enum Deferred {
+    /// It is still in the receive buffer.
+    Unparsed,
     Request(Op, Answer),
     Task(Box<Task>),
 }
@@ -152,6 +164,7 @@ impl Connection {
             phase: Phase::Open,
             input_end: InputEnd::Unknown,
             blocked: Blocked::No,
+            task: TaskState::None,
             has_input_waiting: false,
             paused: None,
             disconnect: None,
@@ -194,6 +207,13 @@ impl Connection {
     pub fn may_start_deferred(&self) -> bool {
         matches!(self.blocked, Blocked::Deferred(_)) && self.pipeline.count() == 0
     }
+    /// Whether it is the turn of its queue, and its client takes the answers.
+    #[inline]
+    pub fn may_start_queued(&self) -> bool {
+        self.pipeline.is_queue_due()
+            && !self.is_broken()
+            && (self.pipeline.backlog() == 0 || self.has_margin())
+    }
     /// Takes the deferred command, if all commands before it are answered.
     #[inline]
     pub fn take_deferred(&mut self) -> Option<Deferred> {
@@ -209,17 +229,30 @@ impl Connection {
     }
     /// Notes the place of its task if that waits for room, or that it does not.
     pub fn set_paused_task(&mut self, paused: Option<u32>) {
-        self.blocked = Blocked::Task { paused };
+        self.task = paused.map_or(TaskState::Running, TaskState::Paused);
         self.allowance.is_in_use |= paused.is_some();
     }
     pub fn take_paused_task(&mut self) -> Option<u32> {
-        if let Blocked::Task { paused } = &mut self.blocked { paused.take() } else { None }
+        let TaskState::Paused(place) = self.task else { return None };
+        self.task = TaskState::Running;
+        Some(place)
+    }
+    pub fn has_task(&self) -> bool {
+        self.task != TaskState::None
+    }
+    pub fn end_task(&mut self) {
+        self.task = TaskState::None;
+        self.pipeline.set_gathered(self.session.queued_answer_bytes());
     }
     #[inline(always)] // Runs for each command.
     pub fn may_parse(&self) -> bool {
-        matches!((&self.phase, &self.blocked), (Phase::Open, Blocked::No))
+        matches!((&self.phase, &self.blocked, self.task), (Phase::Open, Blocked::No, TaskState::None))
             && self.pipeline.takes_commands()
-            && self.pipeline.output_bytes() + PAUSE_MARGIN_BYTES <= self.allowance.bytes_max(Side::Output)
+            && self.has_margin()
+    }
+    #[inline(always)]
+    fn has_margin(&self) -> bool {
+        self.pipeline.output_bytes() + PAUSE_MARGIN_BYTES <= self.allowance.bytes_max(Side::Output)
     }
     /// Whether it had to stop parsing, and need not wait any more.
     #[inline]
@@ -244,7 +277,7 @@ impl Connection {
     /// Whether the client may have sent commands that have not started.
     #[inline]
     pub fn has_unstarted(&self) -> bool {
-        self.has_input() || matches!(self.blocked, Blocked::Deferred(_))
+        self.has_input() || matches!(self.blocked, Blocked::Deferred(_)) || !self.pipeline.queue.is_empty()
     }
     /// Whether it may have sent commands that are not answered.
     pub fn has_work(&self) -> bool {
@@ -451,7 +484,8 @@ impl Connection {
         match self.phase {
             Phase::Open | Phase::Draining { .. } => false,
             Phase::Closing => self.pipeline.is_flushed() && !matches!(self.blocked, Blocked::AdminCall),
-            Phase::Broken => true,
+            // Other clients wait for the messages of its batch.
+            Phase::Broken => self.pipeline.queue.batch.is_empty() || !self.pipeline.queue.may_publish(),
         }
     }
     /// Ends TLS in order, before the connection is dropped.
@@ -558,7 +592,7 @@ impl Connection {
     /// Whether a read, its task or a message waits for room, and the client has taken all answers.
     pub fn may_resume(&self) -> bool {
         let is_waiting = self.pipeline.has_unsent_reads()
-            || matches!(self.blocked, Blocked::Task { paused: Some(_) })
+            || matches!(self.task, TaskState::Paused(_))
             || self.session.subscriptions().is_some_and(|all| all.next_bytes().is_some());
         is_waiting && self.pipeline.backlog() == 0
     }

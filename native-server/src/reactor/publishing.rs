@@ -6,6 +6,7 @@ use super::mailbox::Mail;
 use super::shared::Shared;
 use crate::peer::Broadcast;
 use crate::pubsub::Publication;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Publishers wait while a link has more to send. It drops messages at twice this.
@@ -18,7 +19,7 @@ pub struct Publishing {
     /// What the fullest link has to send, with `queued`.
     backlog_bytes: usize,
     /// Connections whose next command waits for the links.
-    waiting: Vec<u32>,
+    waiting: BTreeSet<u32>,
 }
 
 /// Hands a message or the news of a gap to the subscribers of this node. Returns how many it concerns.
@@ -60,7 +61,10 @@ impl Publishing {
         self.backlog_bytes > BACKLOG_BYTES_MAX
     }
     pub fn add_waiting(&mut self, connection: u32) {
-        self.waiting.push(connection);
+        self.waiting.insert(connection);
+    }
+    pub fn is_waiting(&self, connection: u32) -> bool {
+        self.waiting.contains(&connection)
     }
     /// Whether the end of the turn has anything to do for it.
     #[inline]
@@ -71,8 +75,8 @@ impl Publishing {
         std::mem::take(&mut self.queued)
     }
     /// The links have written what they could. Returns the connections that may go on.
-    pub fn on_flushed(&mut self, backlog_bytes: usize) -> Vec<u32> {
+    pub fn on_flushed(&mut self, backlog_bytes: usize) -> BTreeSet<u32> {
         self.backlog_bytes = backlog_bytes;
-        if self.is_behind() { Vec::new() } else { std::mem::take(&mut self.waiting) }
+        if self.is_behind() { BTreeSet::new() } else { std::mem::take(&mut self.waiting) }
     }
 }

@@ -14,14 +14,13 @@ use super::context::{Context, TaskEvent, TaskOrigin};
 use super::disconnect::Disconnect;
 use super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, next_generation, pack};
 use super::mailbox::Calls;
-use super::read_turns::{ReadSize, Reader};
+use super::read_turns::{ReadSize, Reader, tells_size};
 use super::transit::is_repeatable;
 use super::work_list::WorkList;
 use super::workers::{Job, Workers};
 use crate::command::{Interruption, Task, reply_bytes};
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::value::Response;
 use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
@@ -411,12 +410,6 @@ impl Entry {
         self.running.task().filter(|_| has_room).into_iter().for_each(Task::grant_room);
         has_room
     }
-}
-
-/// Whether a reply shows how large the values or elements of its client are.
-fn tells_size(reply: &Reply) -> bool {
-    matches!(reply, Reply::Read(_))
-        || matches!(reply.response(), Some(Response::Null | Response::Value(_) | Response::Items(_)))
 }
 
 /// What a request counts toward [`TURN_WORK_MAX`], after `request_count` earlier ones of its task.

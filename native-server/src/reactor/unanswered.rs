@@ -13,7 +13,7 @@ pub const UNANSWERED_WRITE: Refusal = Refusal::InDoubt { acks: 0, needed: 1 };
 /// The refusal for a request that was sent and never answered.
 pub fn unanswered(op: &Op) -> Refusal {
     match op {
-        Op::Run(transaction) if transaction.may_write() => UNANSWERED_WRITE,
+        _ if op.transactions().iter().any(|it| it.may_write()) => UNANSWERED_WRITE,
         Op::Put { .. } | Op::Delete { .. } | Op::Expire { .. } => UNANSWERED_WRITE,
         _ => UNANSWERED_READ,
     }

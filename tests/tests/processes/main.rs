@@ -31,6 +31,7 @@ mod watching;
 
 mod backlogs;
 mod bad_input;
+mod batches;
 mod beyond_memory;
 mod client_memory;
 mod connections;

@@ -8,23 +8,23 @@ use rustix::process::Signal;
 use std::time::Duration;
 
 // Scripts have tabs for spaces, which separate the words of a command here.
-const INCR: &str = "return\tredis.call('incr',KEYS[1])";
+pub const INCR: &str = "return\tredis.call('incr',KEYS[1])";
 const ENDLESS: &str = "while(true)do\tend";
 
-fn client(node: &Node, database: &str) -> Client {
+pub fn client(node: &Node, database: &str) -> Client {
     let mut client = node.client();
     assert_eq!(client.ask(&["SELECT", database]).unwrap(), Reply::ok());
     client
 }
 
-fn send(client: &mut Client, lines: &[impl AsRef<str>]) {
+pub fn send(client: &mut Client, lines: &[impl AsRef<str>]) {
     for line in lines {
         client.push(&line.as_ref().split(' ').map(str::as_bytes).collect::<Vec<_>>());
     }
     client.flush().unwrap();
 }
 
-fn pipeline(client: &mut Client, lines: &[impl AsRef<str>]) -> Vec<Reply> {
+pub fn pipeline(client: &mut Client, lines: &[impl AsRef<str>]) -> Vec<Reply> {
     send(client, lines);
     lines.iter().map(|_| client.receive().unwrap()).collect()
 }

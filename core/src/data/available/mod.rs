@@ -109,7 +109,7 @@ impl Available {
             Op::Delete { key, context, w } => self.start_put(cx, client, key, None, context, w),
             Op::Expire { key, expiry, when } => self.start_expire(cx, client, key, expiry, when),
             Op::Explain { key } => self.start_explain(cx, client, key),
-            Op::Run(_) | Op::Wait(_) => {
+            Op::Run(_) | Op::Batch(_) | Op::Wait(_) => {
                 cx.refuse(client.id, Refusal::Invalid("only a strong keyspace reads and decides"));
             }
             Op::Scan { .. } | Op::Count { .. } => unreachable!("the shard hands these to `scan`"),

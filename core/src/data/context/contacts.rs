@@ -7,7 +7,7 @@
 use super::Context;
 use super::pieces::{Incoming, Outgoing};
 use super::stalls::{DiskWait, Stalls};
-use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId};
+use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId, ShardIndex};
 use crate::data::store::JournalId;
 use crate::data::timers::Timer;
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId};
@@ -83,6 +83,11 @@ fn time_for(bytes: usize) -> Micros {
 impl Context {
     pub fn lane(&self, member: MemberId, partition: PartitionId) -> Lane {
         let count = self.contacts.lane_counts.get(&member).copied().unwrap_or(self.config.shard_count);
+        (member, PartitionId(partition.0 % u16::from(count)))
+    }
+    /// The same, but it leads to one shard also at a member that has not told its number of shards.
+    pub fn sure_lane(&self, member: MemberId, partition: PartitionId) -> Lane {
+        let count = self.contacts.lane_counts.get(&member).copied().unwrap_or(ShardIndex::COUNT_MAX);
         (member, PartitionId(partition.0 % u16::from(count)))
     }
     pub(super) fn contact(&mut self, lane: Lane) -> &mut Contact {

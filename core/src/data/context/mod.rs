@@ -24,7 +24,7 @@ pub use stalls::DiskWait;
 use super::client::{Refusal, Reply, RequestId};
 use super::io::{Config, Counters, Outbox, Output, ToControl};
 use super::pending::{PartId, Token};
-use super::store::{Miss, PageRange, PageResult, Paging, ReadResult, Store};
+use super::store::{JournalId, Miss, PageRange, PageResult, Paging, ReadResult, Store};
 use super::timers::{Timer, Timers};
 use crate::base::trace::Trace;
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
@@ -84,6 +84,10 @@ pub struct Context {
     pub peers: Peers,
     /// Only `repair` changes it.
     pub status: PartitionStatus,
+    /// Some keys whose trees transactions have found incomplete. Only `journal` uses it.
+    pub unindexed: VecDeque<(JournalId, Bytes)>,
+    /// Until then transactions are expected to miss memory, because one has. Only `journal` uses it.
+    pub cold_until: Micros,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,
     contacts: Contacts,

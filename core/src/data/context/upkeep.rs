@@ -51,6 +51,8 @@ impl Context {
             peers: Peers::default(),
             contacts: Contacts::default(),
             status: PartitionStatus::default(),
+            unindexed: VecDeque::new(),
+            cold_until: Micros(0),
             out: Outbox::default(),
             pressures: Pressures::default(),
             config,

@@ -3,6 +3,7 @@
 //! An owner takes a journal over only from a proposer that is silent, or that the asker has passed over.
 
 use super::line::wait_max;
+use super::loading::LOAD_COUNT_MAX;
 use super::proposing::{NUDGED_FOR, Phase, can_propose};
 use super::{AfterRead, Asker, Journals, proposers, say};
 use crate::base::{Bug, MemberId, Micros};
@@ -36,8 +37,8 @@ pub(super) struct Waiting {
     patience: Micros,
     /// Its records that are still being read.
     pub missing: u32,
-    /// Its keys are being read, and elements may follow.
-    loads_again: bool,
+    /// How often more may be read after these.
+    loads_left: u8,
     /// It is or was in a step whose end is not known.
     pub may_be_done: bool,
     /// It was given back, and its step is still voted on.
@@ -113,7 +114,7 @@ impl Journals {
             deadline: now + left.max(Micros::from_millis(lifetime_ms).min(PATIENCE_MIN)),
             patience: left.max(PATIENCE_MIN),
             missing: 0,
-            loads_again: true,
+            loads_left: LOAD_COUNT_MAX - 1,
             may_be_done: false,
             is_declined: false,
             room_bytes: u64::MAX,
@@ -173,9 +174,10 @@ impl Journals {
         let waiting = &mut queue[at];
         waiting.missing = waiting.missing.saturating_sub(1);
         if waiting.missing == 0
-            && core::mem::take(&mut waiting.loads_again)
+            && waiting.loads_left > 0
             && waiting.ask.transactions.iter().any(Transaction::wants_elements)
         {
+            waiting.loads_left -= 1;
             let transactions = waiting.ask.transactions.clone();
             let count = self.load(cx, id, &transactions, AfterRead::Request(id, actor, stamp));
             self.live.get_mut(id).proposer.queue[at].missing = count;

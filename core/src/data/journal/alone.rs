@@ -8,7 +8,7 @@ use super::records::Source;
 use super::{AfterSync, Journals, is_alone};
 use crate::base::Bug;
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::data::calls::StepFacts;
+use crate::data::calls::{ReplyKind, StepFacts};
 use crate::data::client::{Refusal, Requester};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
@@ -30,6 +30,7 @@ impl Journals {
         let has_job = live.is_some_and(|live| matches!(live.proposer.phase(), Some(Phase::Making(_))));
         let is_next = || !may_write || (!has_job && live.is_none_or(|live| live.line.is_idle()));
         if !is_alone(cx, id.partition)
+            || asked.caller.reply_kind == ReplyKind::Batch
             || !cx.store.keeps_no_steps(id)
             || cx.store.has_registers(id)
             || !is_next()
@@ -91,7 +92,7 @@ impl Journals {
         verdict: Verdict,
         facts: StepFacts,
     ) {
-        let Asked { caller: caller @ Caller { client, deadline, reply_kind, .. }, transaction } = asked;
+        let Asked { caller: caller @ Caller { client, deadline, reply_kind, .. }, transaction, .. } = asked;
         let until = cx.until(id.keyspace);
         match reply_kind.reply_to(verdict, facts) {
             Err(stop) => cx.refuse(client, super::refusal_of(cx, id, stop, &[])),
@@ -99,7 +100,8 @@ impl Journals {
                 cx.reply(client, reply)
             }
             Ok(reply) => {
-                let refusal = about(&transaction, Refusal::InDoubt { acks: 0, needed: 1 });
+                let refusal =
+                    about(core::slice::from_ref(&transaction), Refusal::InDoubt { acks: 0, needed: 1 });
                 cx.begin_waits(until.into(), 1);
                 cx.store.wait(
                     until,

@@ -82,6 +82,7 @@ impl Journals {
         cx.counters.expirations += step.summary.totals.expired.saturating_sub(expired);
         follower.remember_answers(cx, step);
         self.waiters.on_changes(cx, id, step.changes());
+        super::comparing::tell_large(cx, id, step);
         self.on_applied(cx, id);
         Ok(())
     }

@@ -3,17 +3,17 @@
 //! A request goes to the first owner that is up, and stays there for as long as that owner is heard. If it falls silent or declines, the
 //! next one gets the request under the same stamp. A proposer that finds it done returns the stored answers.
 
-use super::line::{Caller, Line, about};
+use super::line::{Caller, Line, about, batch_at};
 use super::scripts::texts_of;
 use super::{Asker, Journals, PART, electorate, proposers, refusal_of, send};
 use crate::base::trace::{Answered, Ended};
 use crate::base::{Bug, MemberId, Members, Micros};
-use crate::data::calls::StepFacts;
-use crate::data::client::Refusal;
+use crate::data::calls::{ReplyKind, StepFacts};
+use crate::data::client::{Refusal, Reply};
 use crate::data::context::{Context, QUIET, STILL_EVERY};
 use crate::data::store::JournalId;
 use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
-use crate::value::{Answers, Effect, Transaction};
+use crate::value::{Answers, Effect, Stop, Transaction, Verdict};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -40,7 +40,7 @@ pub(super) struct Request {
     stamp: Hlc,
     pub transactions: Arc<[Transaction]>,
     bytes: u64,
-    /// The client of each transaction; `None` after it has timed out.
+    /// The client of each transaction; `None` after it has timed out, and for the rest of a batch.
     pub callers: Vec<Option<Caller>>,
     /// By number.
     attempts: SmallVec<[Attempt; 2]>,
@@ -269,12 +269,34 @@ impl Journals {
         let (acks, stamp) =
             (cx.votes_needed(id.partition), Some(Stamp { hlc: request.stamp, member: cx.me() }));
         let facts = StepFacts { time_ms, acks, stamp };
-        for (caller, verdict) in request.callers.into_iter().zip(verdicts) {
+        let reply_to = |cx: &mut Context, kind: ReplyKind, verdict| {
+            kind.reply_to(verdict, facts).unwrap_or_else(|stop| {
+                cx.counters.refused += 1;
+                Reply::Refused(refusal_of(cx, id, stop, &full))
+            })
+        };
+        let mut all = request.callers.into_iter().zip(request.transactions.iter().zip(verdicts)).peekable();
+        while let Some((caller, first)) = all.next() {
             let Some(Caller { client, reply_kind, .. }) = caller else { continue };
-            match reply_kind.reply_to(verdict, facts) {
-                Ok(reply) => cx.reply(client, reply),
-                Err(stop) => cx.refuse(client, refusal_of(cx, id, stop, &full)),
-            }
+            let reply = match reply_kind {
+                ReplyKind::Nothing => {
+                    self.on_indexed(cx, &first.1);
+                    continue;
+                }
+                ReplyKind::Batch => {
+                    let follows = |(_, (transaction, verdict)): &(_, (&Transaction, Verdict))| {
+                        transaction.batch_bytes_max > 0 && !matches!(verdict, Verdict::Stopped(Stop::Skipped))
+                    };
+                    let done =
+                        [first].into_iter().chain(core::iter::from_fn(|| Some(all.next_if(follows)?.1)));
+                    Reply::Batch(
+                        done.map(|(transaction, verdict)| reply_to(cx, ReplyKind::of(transaction), verdict))
+                            .collect(),
+                    )
+                }
+                kind => reply_to(cx, kind, first.1),
+            };
+            cx.reply(client, reply);
         }
     }
     pub(super) fn on_declined(
@@ -336,10 +358,10 @@ impl Journals {
     fn refuse_request(&mut self, cx: &mut Context, id: JournalId, refusal: &Refusal) {
         let ended = if refusal.is_in_doubt() { Ended::Unknown } else { Ended::NotDone };
         let Some(request) = self.end_request(cx, id, usize::MAX, ended) else { return };
-        for (caller, transaction) in request.callers.into_iter().zip(request.transactions.iter()) {
-            caller
-                .into_iter()
-                .for_each(|caller| cx.refuse(caller.client, about(transaction, refusal.clone())));
+        for (at, caller) in request.callers.into_iter().enumerate() {
+            if let Some(caller) = caller {
+                caller.refuse(cx, about(batch_at(&request.transactions, at), refusal.clone()));
+            }
         }
     }
 }

@@ -3,12 +3,15 @@
 
 use super::voting::has_void_data;
 use super::{Asker, Journals, say, send};
-use crate::base::{KeyspaceId, MemberId, PartitionId, Writer, hash128};
+use crate::base::{KeyspaceId, MemberId, Members, PartitionId, Writer, hash128};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::{JournalId, group_of};
-use crate::message::{JournalWord as Word, OpId, StepId};
+use crate::message::{JournalWord as Word, OpId, Step, StepId};
 use crate::ring::Liveness;
 use alloc::vec::Vec;
+
+/// A step of this size costs more to flush than the messages that let all owners drop it.
+const TOLD_BYTES_MIN: usize = 8 << 10;
 
 type Positions = Vec<(PartitionId, KeyspaceId, StepId)>;
 
@@ -46,6 +49,18 @@ fn digest(positions: &Positions) -> u128 {
         step.encode(w);
     }
     hash128(&bytes)
+}
+
+/// Tells the other owners at once that a large step is applied, so that they drop it before it reaches a table.
+pub(super) fn tell_large(cx: &mut Context, id: JournalId, step: &Step) {
+    if step.bytes().len() >= TOLD_BYTES_MIN && !cx.view().extension.is_merging(id.partition) {
+        let others: Members =
+            super::electorate(cx, id.partition).members().filter(|it| *it != cx.me()).collect();
+        for owner in others {
+            let steps = alloc::vec![(id.partition, id.keyspace, step.id)];
+            send(cx, id, owner, 0, Word::Positions { steps, wants_answer: false });
+        }
+    }
 }
 
 impl Journals {

@@ -3,7 +3,7 @@
 
 use super::asking::WORKS_AFTER;
 use super::line::{Asked, Caller};
-use super::reading::nearest;
+use super::rounds::nearest;
 use super::{Asker, Journals, PART, Running, electorate, is_unused, refusal_of, send, within_reach};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{MemberId, Micros};
@@ -117,7 +117,7 @@ impl Journals {
             Query::Read(transaction) => match owners.into_iter().find(|owner| *owner != cx.me()) {
                 Some(to) if forward.tries == 0 => (Some(to), Word::Read(Box::new(transaction.clone()))),
                 _ => {
-                    let asked = Asked { caller: forward.caller, transaction: transaction.clone() };
+                    let asked = Asked::new(forward.caller, transaction.clone());
                     self.ops.remove(op);
                     return self.queue(cx, id, asked);
                 }

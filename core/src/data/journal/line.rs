@@ -51,6 +51,22 @@ pub(super) struct Caller {
 pub(super) struct Asked {
     pub caller: Caller,
     pub transaction: Transaction,
+    /// Those that follow it in a batch.
+    pub rest: Vec<Transaction>,
+}
+
+impl Asked {
+    pub fn new(caller: Caller, transaction: Transaction) -> Asked {
+        Asked { caller, transaction, rest: Vec::new() }
+    }
+    fn message_bytes(&self) -> u64 {
+        self.rest.iter().chain([&self.transaction]).map(Transaction::message_bytes).sum()
+    }
+}
+
+/// The transaction at that index, with the rest of its batch.
+pub(super) fn batch_at(transactions: &[Transaction], at: usize) -> &[Transaction] {
+    &transactions[at..=at + transactions[at + 1..].iter().take_while(|it| it.batch_bytes_max > 0).count()]
 }
 
 /// The transactions of this node for one journal.
@@ -83,6 +99,11 @@ impl Caller {
             is_gone: client.since.is_some(),
         }
     }
+    pub fn refuse(self, cx: &mut Context, refusal: Refusal) {
+        if self.reply_kind != ReplyKind::Nothing {
+            cx.refuse(self.client, refusal);
+        }
+    }
     /// Its time begins again at that moment.
     pub fn renew(&mut self, cx: &Context, at: Micros) {
         if self.deadline < at + self.patience && !cx.has_bug(Bug::RequestTimeCountsWork) {
@@ -102,7 +123,7 @@ impl Line {
 impl Journals {
     /// A client changes keys, or reads them in a step.
     pub(super) fn queue(&mut self, cx: &mut Context, id: JournalId, asked: Asked) {
-        if asked.transaction.message_bytes() > REQUEST_BYTES_MAX {
+        if asked.message_bytes() > REQUEST_BYTES_MAX {
             return cx.refuse(asked.caller.client, Refusal::StepTooLarge);
         }
         let (line, deadline) = (&mut self.live.get_mut(id).line, asked.caller.deadline);
@@ -126,12 +147,12 @@ impl Journals {
             return;
         }
         let (mut transactions, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
-        while let Some(next) = line.waiting.front().map(|asked| asked.transaction.message_bytes())
+        while let Some(next) = line.waiting.front().map(Asked::message_bytes)
             && (callers.is_empty()
                 || (callers.len() < TRANSACTIONS_MAX && bytes + next <= GATHERED_BYTES_MAX))
-            && let Some(Asked { mut caller, transaction }) = line.waiting.pop_front()
+            && let Some(Asked { mut caller, transaction, rest }) = line.waiting.pop_front()
         {
-            if cx.trace.on() {
+            if cx.trace.on() && caller.reply_kind != ReplyKind::Nothing {
                 cx.trace_vote(
                     line.op,
                     Requester::Client(caller.client),
@@ -144,8 +165,10 @@ impl Journals {
             caller.renew(cx, line.renewed_at);
             callers.push(Some(caller));
             transactions.push(transaction);
+            transactions.extend(rest);
+            callers.resize(transactions.len(), None);
+            self.waiting_count -= 1;
         }
-        self.waiting_count -= callers.len();
         if callers.is_empty() {
             self.ops.remove(line.op);
             *line = Line { named: line.named, ..Line::default() };
@@ -180,14 +203,18 @@ impl Journals {
         );
         while request.callers.len() > again {
             if let Some(caller) = request.callers.pop().flatten() {
-                let transaction = request.transactions[request.callers.len()].clone();
-                line.waiting.push_front(Asked { caller, transaction });
+                let batch = batch_at(&request.transactions, request.callers.len());
+                line.waiting.push_front(Asked {
+                    caller,
+                    transaction: batch[0].clone(),
+                    rest: batch[1..].to_vec(),
+                });
                 self.waiting_count += 1;
             }
         }
         // Late answers and timers of this request meet no operation.
         self.ops.remove(line.op);
-        let answered = request.callers.len();
+        let answered = request.callers.iter().flatten().count();
         let is_busy = answered >= BUSY_COUNT && line.waiting.len() < TRANSACTIONS_MAX;
         if line.waiting.is_empty() && !is_busy {
             *line = Line { named: line.named, ..Line::default() };
@@ -217,14 +244,14 @@ impl Journals {
             }
             if caller.deadline <= now {
                 self.waiting_count -= 1;
-                cx.refuse(caller.client, WAITED_TOO_LONG);
+                caller.refuse(cx, WAITED_TOO_LONG);
             }
             caller.deadline > now
         });
         if let Some(request) = line.request.as_mut().filter(|request| request.deadline() <= Some(now)) {
             let (is_surely_not, refusal) =
                 (request.is_surely_not_done(), request.refusal_at_deadline(cx, id));
-            for (caller, transaction) in request.callers.iter_mut().zip(request.transactions.iter()) {
+            for (at, caller) in request.callers.iter_mut().enumerate() {
                 if let Some(caller) = caller.take_if(|caller| caller.deadline <= now) {
                     let refusal = match &refusal {
                         // Work would have renewed it, but for the cap.
@@ -233,7 +260,7 @@ impl Journals {
                         }
                         refusal => refusal.clone(),
                     };
-                    cx.refuse(caller.client, about(transaction, refusal));
+                    caller.refuse(cx, about(batch_at(&request.transactions, at), refusal));
                 }
             }
             // What a client was told is not done, no owner may get later.
@@ -257,14 +284,19 @@ impl Journals {
     }
 }
 
-/// A refusal in words that fit the transaction: of one that changes nothing there is no doubt.
-pub(super) fn about(transaction: &Transaction, refusal: Refusal) -> Refusal {
-    match refusal {
-        Refusal::InDoubt { acks: answered, needed } if !transaction.may_write() => {
-            Refusal::NoQuorum { answered, needed }
+/// A refusal in words that fit the transactions.
+pub(super) fn about(transactions: &[Transaction], refusal: Refusal) -> Refusal {
+    if transactions.iter().any(Transaction::may_write) { refusal } else { refusal.of_read() }
+}
+
+impl Refusal {
+    /// The same for a request that changes nothing, of which there is no doubt.
+    pub fn of_read(self) -> Refusal {
+        match self {
+            Refusal::InDoubt { acks: answered, needed } => Refusal::NoQuorum { answered, needed },
+            Refusal::StillBusy(_) => WAITED_TOO_LONG,
+            Refusal::PartlyStored { full, .. } => Refusal::DiskFull(full),
+            refusal => refusal,
         }
-        Refusal::StillBusy(_) if !transaction.may_write() => WAITED_TOO_LONG,
-        Refusal::PartlyStored { full, .. } if !transaction.may_write() => Refusal::DiskFull(full),
-        refusal => refusal,
     }
 }

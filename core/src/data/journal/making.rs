@@ -230,7 +230,18 @@ impl Maker {
         let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked again.
         let (mut stored_count, mut unstored_bytes) = (0, 0);
+        let mut batch_bytes = 0;
         for (number, transaction) in (0..).zip(ask.transactions.iter()) {
+            let has_ended = || {
+                answers.verdicts.last().is_some_and(Verdict::ends_batch)
+                    && !self.sabotage.is(Bug::BatchPassesRefusal)
+            };
+            if transaction.batch_bytes_max == 0 {
+                batch_bytes = 0;
+            } else if has_ended() || batch_bytes >= u64::from(transaction.batch_bytes_max) {
+                answers.verdicts.push(Verdict::Stopped(Stop::Skipped));
+                continue;
+            }
             let step_bytes = draft.latest().bytes;
             let Some(verdict) = self.run(ask, number, transaction, draft, interpreter) else { break };
             let (bytes, set) = (verdict.message_bytes(), draft.latest());
@@ -247,6 +258,7 @@ impl Maker {
                 break;
             }
             answers.verdicts.push(verdict);
+            batch_bytes += bytes;
             (self.answer_bytes, self.transaction_count) =
                 (self.answer_bytes + bytes, self.transaction_count + 1);
             (stored_count, unstored_bytes) = if has_changed && is_done {

@@ -13,12 +13,14 @@
 //!  voting      at each owner: promises and accepts
 //!  applying    applies what is decided
 //!  still       asks a peer whether it is still at work, and sends again only what it lacks
-//!  reading     runs reads outside a step, once a majority has told how far the journal goes; `forwarding` has an owner do that
+//!  reading     runs reads outside a step, once one of the `rounds` has shown how far the journal goes; `forwarding` has an owner do that
+//!  loading     reads records ahead of their transactions
 //!  following   an owner that is behind fetches steps, or copies the records
 //!  comparing   owners tell each other how far they are, and drop the steps that all have
 //!  inheriting  a new or refilled owner takes over the votes of the others
 //!  forks       two members have applied different steps: which of them gives way, and when
 //!  importing   the first steps of a journal take in the registers of format 1
+//!  indexing    builds the trees of large collections of format 2
 //!  expiring    the time of a step, and the sweep of expired keys
 //!  waiting     blocked clients, and who tells them that a key has elements
 //! ```
@@ -45,13 +47,16 @@ mod following;
 mod forks;
 mod forwarding;
 mod importing;
+mod indexing;
 mod inheriting;
 mod job;
 mod line;
+mod loading;
 mod making;
 mod proposing;
 mod reading;
 mod records;
+mod rounds;
 mod scripts;
 mod still;
 mod voting;
@@ -63,7 +68,7 @@ pub use inheriting::Inherited;
 pub use job::run_job;
 pub use making::{IN_PLACE_TIME, Tools};
 
-use super::calls::{is_of_slot, transaction_of};
+use super::calls::{ReplyKind, is_of_slot, transaction_of};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply};
 use super::context::{Context, DiskWait, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
@@ -82,12 +87,10 @@ use forwarding::Forward;
 use inheriting::Heirs;
 use line::{Asked, Caller, Line};
 use proposing::Proposer;
-use reading::{Load, Reads, Round};
+use reading::{Load, Reads};
+use rounds::Round;
 use scripts::Scripts;
 use waiting::Waiters;
-
-/// Most keys of a request that are read ahead. A request with more becomes a job, which reads the others itself.
-const LOADED_COUNT_MAX: usize = 4_096;
 
 const PART: PartId = PartId::Journal;
 
@@ -163,12 +166,14 @@ pub struct Journals {
     stepping: VecDeque<JournalId>,
     /// Steps have used up the driver's turn.
     is_yielding: bool,
-    /// Transactions in all lines, and reads that have no operation yet.
+    /// Transactions in all lines, and reads before the end of their round.
     waiting_count: usize,
     fetch_count: usize,
     heirs: Heirs,
     waiters: Waiters,
     scripts: Scripts,
+    /// No slice of an index is asked for before then.
+    indexes_at: Micros,
     /// Picks the next peer to compare with.
     turn: usize,
     /// Of the last repair round, by group.
@@ -195,6 +200,7 @@ impl Journals {
             heirs: Heirs::default(),
             waiters: Waiters::default(),
             scripts: Scripts::default(),
+            indexes_at: Micros(0),
             turn: 0,
             targets: VecMap::new(),
             nonce: Random::named(cx.config().entropy, "journals").next_u64(),
@@ -209,7 +215,7 @@ impl Journals {
         self.removed_end_ms
     }
     /// A client reads, changes or lists keys of a strong keyspace.
-    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, mut op: Op) {
         let keyspace = client.keyspace;
         if let Op::Scan { partition, from_hash: from, limit, with_expired } = op {
             let range = KeyRange { from, limit, with_expired };
@@ -220,23 +226,27 @@ impl Journals {
         if let Op::Wait(wait) = op {
             return self.waiters.park(cx, id, client.id, *wait);
         }
-        if let Op::Run(transaction) = &op
-            && !cx.view().extension.is_single(keyspace)
-            && !is_of_slot(transaction.keys(), key)
-        {
+        let is_scattered = |transaction: &Transaction| {
+            !cx.view().extension.is_single(keyspace)
+                && (!is_of_slot(transaction.keys(), transaction.key())
+                    || (transaction.key() != key
+                        && cx.view().partition_of(keyspace, transaction.key()) != id.partition))
+        };
+        if op.transactions().iter().any(is_scattered) {
             return cx.refuse(client.id, Refusal::CrossSlot);
         }
+        let rest = if let Op::Batch(all) = &mut op { all.split_off(all.len().min(1)) } else { Vec::new() };
         let (transaction, reply_kind) = match transaction_of(op) {
             Ok(asked) => asked,
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
-        let may_write = transaction.may_write();
-        *if may_write { &mut cx.counters.puts } else { &mut cx.counters.gets } += 1;
+        let may_write = transaction.may_write() || reply_kind == ReplyKind::Batch;
+        *if may_write { &mut cx.counters.puts } else { &mut cx.counters.gets } += 1 + rest.len() as u64;
         if may_write && client.since.is_some_and(|since| cx.now().wall.since(since) > RESTAMP_WITHIN) {
             // Its client may have given up and written something newer through another node.
             return cx.refuse(client.id, MAY_BE_OLD);
         }
-        let asked = Asked { caller: Caller::new(cx, client, reply_kind), transaction };
+        let asked = Asked { caller: Caller::new(cx, client, reply_kind), transaction, rest };
         let Some(asked) = self.run_alone(cx, id, asked, may_write) else { return };
         match within_reach(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),
@@ -262,6 +272,8 @@ impl Journals {
             Word::PieceReceived { through } => {
                 return cx.on_received(cx.lane(asker.from, head.partition), op, through);
             }
+            Word::Probe(list) => return rounds::on_probe(cx, asker, &list),
+            Word::Heads(heads) => return self.on_heads(cx, asker.from, op, heads),
             Word::Compare(digest) => return self.on_compare(cx, asker, digest),
             Word::Positions { steps, wants_answer } => {
                 return self.on_positions(cx, asker, &steps, wants_answer);
@@ -285,7 +297,6 @@ impl Journals {
             }
             Word::Rejected { ballot, promised } => return self.on_rejected(cx, asker, ballot, promised),
             Word::Refused(why) => return self.on_refused(cx, asker, why),
-            Word::Head(head) => return self.on_head(cx, asker, head),
             Word::Decided { id, floor } => return self.on_decided(cx, asker, id, floor),
             Word::Fetch { from, cursor, bytes_max } => {
                 return self.on_fetch(cx, asker, from, cursor, bytes_max);
@@ -308,10 +319,6 @@ impl Journals {
             (Word::Accept { ballot, step, is_recovered, floor }, Ok(())) => {
                 self.on_accept(cx, asker, (ballot, &step), is_recovered, floor);
             }
-            (Word::Probe, Ok(())) => {
-                let head = cx.store.head(asker.id);
-                say(cx, asker, Word::Head(head));
-            }
             (Word::ListRegisters { from }, Ok(())) => self.on_list_registers(cx, asker, from),
             (word @ (Word::Read(_) | Word::List(_)), judged) => self.on_query(cx, asker, word, judged),
             (_, Err(why)) => say(cx, asker, Word::Refused(why)),
@@ -325,7 +332,6 @@ impl Journals {
         match self.ops.get(asker.op) {
             Some(Running::Proposer(id)) => self.on_voter_refused(cx, *id, asker.from, why),
             Some(Running::Fetch(id, ..)) => self.give_up_fetch(cx, *id, why == RefusedWhy::DiskFull),
-            Some(Running::Round(_)) => self.ask_heads(cx, asker.op, true),
             _ => {} // It is asked again.
         }
     }
@@ -337,11 +343,12 @@ impl Journals {
     }
     /// Sends what has gathered during a turn.
     pub fn begin_requests(&mut self, cx: &mut Context) {
-        for id in core::mem::take(&mut self.asking) {
+        let ids = core::mem::take(&mut self.asking);
+        for &id in &ids {
             self.live.get_mut(id).is_due[0] = false;
             self.begin_request(cx, id);
-            self.begin_round(cx, id);
         }
+        self.begin_round(cx, &ids);
     }
     /// Makes the steps, runs the reads and applies the slices that are due, until they have used up the turn.
     pub fn make_steps(&mut self, cx: &mut Context, tools: &mut Tools<'_>) {
@@ -393,6 +400,7 @@ impl Journals {
         self.tend_followers(cx);
         self.begin_sweeps(cx);
         self.begin_imports(cx);
+        self.index_next(cx);
         self.heirs.forget_old(cx);
         self.waiters.tick(cx);
     }
@@ -401,42 +409,6 @@ impl Journals {
         self.waiters.on_timer(cx);
     }
 
-    /// Has the records of transactions read that memory does not know: their keys, and once a key is known the elements that a command
-    /// names. Returns how many those are.
-    fn load(
-        &mut self,
-        cx: &mut Context,
-        id: JournalId,
-        transactions: &[Transaction],
-        after: AfterRead,
-    ) -> u32 {
-        let mut count = 0;
-        let mut read = |cx: &mut Context, engine_key: Bytes| {
-            let found = cx
-                .store
-                .read(&engine_key)
-                .map_err(|miss| cx.read_later(&engine_key, miss, self.reads.add(after)));
-            count += u32::from(found.is_err());
-            found.ok().flatten()
-        };
-        let keys = transactions.iter().flat_map(|transaction| {
-            let named = transaction.commands.iter().flat_map(|command| {
-                command.keys().enumerate().map(|(at, key)| (key, command.call().filter(|_| at == 0)))
-            });
-            transaction.watched.iter().map(|(key, _)| (key, None)).chain(named)
-        });
-        let mut room = LOADED_COUNT_MAX;
-        for (key, call) in keys.take(LOADED_COUNT_MAX) {
-            let record = read(cx, cx.store.engine_key_of(id, key));
-            if let Some((call, record)) = call.zip(record).filter(|_| room > 0) {
-                let wanted = call.wanted(&record);
-                room = room.saturating_sub(wanted.len());
-                wanted.iter().for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
-            }
-        }
-        cx.begin_waits(DiskWait::Read, count);
-        count
-    }
     /// Reads a page: in lane 0 for a client, in lane 1 in the background.
     fn read_page(
         &mut self,

@@ -1,29 +1,23 @@
-//! Reads and lists keys without a step, at any owner. A majority of the owners tells the highest index that it has applied or accepted. Once
-//! this owner has applied that, its records show every write that was acknowledged before.
+//! Reads and lists keys without a step, at any owner, once their round (`rounds.rs`) has shown that its records are recent enough.
 //!
-//! The reads of a turn share that round. A transaction whose round takes too long, that meets an expired key, or that is long, goes into a step.
+//! A transaction that meets an expired key, or that is long, goes into a step.
 
 use super::line::Asked;
+use super::loading::LOAD_COUNT_MAX;
 use super::making::{Setting, Tools, is_turn_over};
 use super::records::{Disk, Source};
 use super::voting::judge;
-use super::{AfterPage, AfterRead, Asker, Journals, PART, Running, electorate, say, send};
-use crate::base::trace::{Answered, Ended, Verb};
-use crate::base::{Bug, MemberId, Members, Micros, Order};
+use super::{AfterPage, AfterRead, Asker, Journals, PART, Running, say};
+use crate::base::{MemberId, Micros};
 use crate::data::calls::StepFacts;
-use crate::data::client::{Refusal, Requester};
+use crate::data::client::Refusal;
 use crate::data::context::Context;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
-use crate::message::{Decline, Head, JournalWord as Word, KeyRange, OpId, RefusedWhy};
-use crate::quorum::Electorate;
+use crate::message::{Decline, JournalWord as Word, KeyRange, OpId, RefusedWhy};
 use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, Verdict, key_in, key_record};
 use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
 use bytes::Bytes;
-use smallvec::SmallVec;
-
-/// After this the owners that were not asked are asked too, or the proposer is nudged. After the same again a round is given up.
-const PATIENCE: Micros = Micros::from_millis(40);
 
 /// A read at the owner that runs it.
 #[derive(Debug, Clone)]
@@ -38,13 +32,17 @@ pub(super) enum Reader {
 pub(super) struct Reads {
     /// They wait for the end of the turn.
     new: Vec<Reader>,
-    /// Rounds that wait until this owner has applied enough.
-    rounds: Vec<OpId>,
+    /// Rounds that wait until this owner has applied enough, with the journal's number in each.
+    pub polls: Vec<(OpId, u32)>,
     /// Their records have been read.
     loaded: VecDeque<Reader>,
 }
 
 impl Reader {
+    /// When its client gives up.
+    pub fn deadline(&self) -> Option<Micros> {
+        if let Reader::Client(asked) = self { Some(asked.caller.deadline) } else { None }
+    }
     /// The peer that waits for it.
     pub fn asker(&self) -> Option<Asker> {
         if let Reader::Peer(asker, _) | Reader::List(asker, ..) = self { Some(*asker) } else { None }
@@ -58,51 +56,14 @@ impl Reads {
     }
 }
 
-/// Reads that wait for a majority, and then for steps.
-#[derive(Debug, Clone)]
-pub(super) struct Round {
-    id: JournalId,
-    voters: Electorate,
-    asked: Members,
-    heads: SmallVec<[(MemberId, Head); 2]>,
-    /// Once a majority has answered: the index that has to be applied, and whether the import has to end.
-    through: Option<(u64, bool)>,
-    pub readers: Vec<Reader>,
-    is_late: bool,
-    /// The earliest of its clients.
-    deadline: Micros,
-}
-
-impl Round {
-    /// See [`Round::through`]. Any majority will do, so also one without a step that stays undecided because disks are full.
-    fn least_through(&self, cx: &Context) -> Option<(u64, bool)> {
-        let top =
-            |head: &Head| if cx.has_bug(Bug::ReadIgnoresAccepted) { head.applied.index } else { head.top };
-        let is_enough = |through: &u64| {
-            self.voters
-                .is_decided(|member| self.heads.iter().any(|it| it.0 == member && top(&it.1) <= *through))
-                || cx.has_bug(Bug::ReadBelievesOneOwner)
-        };
-        let through = self.heads.iter().map(|(_, head)| top(head)).filter(is_enough).min()?;
-        Some((through, through > 0 || self.heads.iter().any(|(_, head)| head.has_registers)))
-    }
-}
-
 /// A read that waits for the disk.
 #[derive(Debug, Clone)]
 pub(super) struct Load {
     id: JournalId,
     pub reader: Reader,
     missing: u32,
-    /// Its keys are being read, and elements may follow.
-    loads_again: bool,
-}
-
-/// The usable voters, this node first and then the nearest.
-pub(super) fn nearest(cx: &Context, voters: &Electorate) -> Members {
-    let mut owners: Members = voters.members().filter(|owner| cx.view().is_usable(*owner)).collect();
-    owners.order_by_key(|owner| (*owner != cx.me(), cx.distance(*owner)));
-    owners
+    /// How often more may be read after these.
+    loads_left: u8,
 }
 
 impl Journals {
@@ -138,127 +99,19 @@ impl Journals {
         }
     }
 
-    pub(super) fn begin_round(&mut self, cx: &mut Context, id: JournalId) {
-        let readers = core::mem::take(&mut self.live.get_mut(id).reads.new);
-        if readers.is_empty() {
-            return;
-        }
+    /// The reads that a round begins with. They count as waiting until it hands them back.
+    pub(super) fn take_readers(&mut self, id: JournalId) -> Vec<Reader> {
+        core::mem::take(&mut self.live.get_mut(id).reads.new)
+    }
+    /// Their round is over.
+    pub(super) fn run_readers(&mut self, cx: &mut Context, id: JournalId, readers: Vec<Reader>) {
         self.waiting_count -= readers.len();
-        let (op, me, head) = (cx.op_id(), cx.me(), cx.store.head(id));
-        for reader in readers.iter().filter(|_| cx.trace.on()).collect::<Vec<_>>() {
-            let (requester, transaction) = match reader {
-                Reader::Client(asked) => (Requester::Client(asked.caller.client), &asked.transaction),
-                Reader::Peer(asker, transaction) => (Requester::Peer(asker.from, asker.op), &**transaction),
-                Reader::List(..) => continue,
-            };
-            cx.trace_vote(op, requester, Verb::Read, id.partition, transaction.key());
-        }
-        let (voters, asked, heads) =
-            (electorate(cx, id.partition), Members::from_slice(&[me]), SmallVec::new());
-        let deadline_of = |reader: &Reader| {
-            if let Reader::Client(asked) = reader { asked.caller.deadline } else { Micros(u64::MAX) }
-        };
-        let deadline = readers.iter().map(deadline_of).min().unwrap_or_default();
-        self.ops.insert(
-            op,
-            Running::Round(Round {
-                id,
-                voters,
-                asked,
-                heads,
-                through: None,
-                readers,
-                is_late: false,
-                deadline,
-            }),
-        );
-        // The view may have changed since they came.
-        if judge(cx, id, cx.partition(id.partition).since).is_err() {
-            return self.give_up_round(cx, op);
-        }
-        cx.arm_hedge(PART, op, deadline.min(cx.now().mono + PATIENCE + cx.longest_trip(id.partition)));
-        cx.trace_asked(op, me, false, None);
-        self.ask_heads(cx, op, false);
-        self.on_head(cx, Asker { id, from: me, op }, head);
-    }
-    /// Asks the nearest owners that make a majority, or all that were not asked.
-    pub(super) fn ask_heads(&mut self, cx: &mut Context, op: OpId, is_all: bool) {
-        let Some(Running::Round(round)) = self.ops.get_mut(op) else { return };
-        for owner in nearest(cx, &round.voters) {
-            if !round.asked.contains(&owner)
-                && (is_all || !round.voters.is_decided(|member| round.asked.contains(&member)))
-            {
-                round.asked.push(owner);
-                cx.trace_asked(op, owner, is_all, None);
-                send(cx, round.id, owner, op, Word::Probe);
-            }
-        }
-    }
-    pub(super) fn on_head(&mut self, cx: &mut Context, asker: Asker, head: Head) {
-        let Asker { id, from, op } = asker;
-        let Some(Running::Round(round)) = self.ops.get_mut(op) else { return };
-        if round.heads.iter().any(|(member, _)| *member == from) {
-            return;
-        }
-        round.heads.push((from, head));
-        cx.trace_answered(op, from, if head.top == 0 { Answered::Absent } else { Answered::Cell });
-        if let Some((through, imports)) = round.least_through(cx) {
-            if round.through.replace((through, imports)).is_none() {
-                self.live.get_mut(id).reads.rounds.push(op);
-            }
-            let state = &cx.store.journal(id).state;
-            if imports && !state.summary.is_imported && through <= state.applied.index {
-                self.nudge(cx, id, through + 1);
-            }
-        }
-        if from != cx.me() {
-            self.on_decided(cx, asker, head.applied, 0);
-        }
-        self.release_rounds(cx, id);
-    }
-    /// Runs the reads of the rounds for which this owner has applied enough.
-    pub(super) fn release_rounds(&mut self, cx: &mut Context, id: JournalId) {
-        let rounds = &mut self.live.get_mut(id).reads.rounds;
-        if rounds.is_empty() {
-            return;
-        }
-        let (state, mut readers) = (&cx.store.journal(id).state, Vec::new());
-        let (index, is_imported) = (state.applied.index, state.summary.is_imported);
-        rounds.retain(|op| {
-            let Some(Running::Round(Round { through: Some((through, imports)), .. })) = self.ops.get(*op)
-            else {
-                return false;
-            };
-            let waits = index < *through || (*imports && !is_imported);
-            if !waits && let Some(Running::Round(mut round)) = self.ops.remove(*op).map(|round| *round) {
-                cx.trace_ended(*op, Ended::Done, cx.votes_needed(id.partition), 0);
-                round.readers.append(&mut readers);
-                readers = round.readers;
-            }
-            waits
-        });
         readers.into_iter().for_each(|reader| self.run_reader(cx, id, reader, None, None));
     }
-    pub(super) fn hedge_round(&mut self, cx: &mut Context, op: OpId) {
-        let Some(Running::Round(round)) = self.ops.get_mut(op) else { return };
-        if core::mem::replace(&mut round.is_late, true) {
-            return self.give_up_round(cx, op);
-        }
-        let (id, now) = (round.id, cx.now().mono);
-        cx.arm_hedge(PART, op, round.deadline.min(now + PATIENCE + cx.longest_trip(id.partition)));
-        let silent =
-            round.asked.iter().filter(|asked| round.heads.iter().all(|(member, _)| member != *asked));
-        silent.for_each(|member| cx.peers.missed(*member, now));
-        if let Some((through, _)) = round.through {
-            self.nudge(cx, id, through);
-        }
-        self.ask_heads(cx, op, true);
-    }
-    fn give_up_round(&mut self, cx: &mut Context, op: OpId) {
-        if let Some(Running::Round(round)) = self.ops.remove(op).map(|round| *round) {
-            self.live.get_mut(round.id).reads.rounds.retain(|waiting| *waiting != op);
-            round.readers.into_iter().for_each(|reader| self.pass_on(cx, round.id, reader));
-        }
+    /// Their round is given up.
+    pub(super) fn pass_all_on(&mut self, cx: &mut Context, id: JournalId, readers: Vec<Reader>) {
+        self.waiting_count -= readers.len();
+        readers.into_iter().for_each(|reader| self.pass_on(cx, id, reader));
     }
     /// A read that this owner cannot run goes into a step.
     fn pass_on(&mut self, cx: &mut Context, id: JournalId, reader: Reader) {
@@ -303,7 +156,9 @@ impl Journals {
         draft.only_reads = true;
         let (verdict, time_ms) = (transaction.run(&mut draft, None), draft.now_ms());
         match (verdict, reader) {
-            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_disk => self.load_for(cx, id, reader, true),
+            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_disk => {
+                self.load_for(cx, id, reader, LOAD_COUNT_MAX)
+            }
             (
                 Verdict::Stopped(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable | Stop::TooLong),
                 reader,
@@ -317,7 +172,7 @@ impl Journals {
             }
         }
     }
-    fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader, is_first: bool) {
+    fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader, loads_left: u8) {
         let op = cx.op_id();
         let transaction = match &reader {
             Reader::Client(asked) => {
@@ -328,19 +183,19 @@ impl Journals {
             Reader::List(..) => return,
         };
         let missing = self.load(cx, id, core::slice::from_ref(transaction), AfterRead::Load(op));
-        let loads_again = is_first && missing > 0 && transaction.wants_elements();
-        self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_again }));
+        let loads_left = if missing > 0 && transaction.wants_elements() { loads_left - 1 } else { 0 };
+        self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_left }));
         self.on_loaded(cx, op);
     }
     pub(super) fn on_loaded(&mut self, cx: &mut Context, op: OpId) {
         let Some(Running::Load(load)) = self.ops.get_mut(op) else { return };
         load.missing -= 1;
         if load.missing == 0
-            && let Some(Running::Load(Load { id, reader, loads_again, .. })) =
+            && let Some(Running::Load(Load { id, reader, loads_left, .. })) =
                 self.ops.remove(op).map(|load| *load)
         {
-            if loads_again {
-                return self.load_for(cx, id, reader, false);
+            if loads_left > 0 {
+                return self.load_for(cx, id, reader, loads_left);
             }
             self.live.get_mut(id).reads.loaded.push_back(reader);
             self.step_soon(id);

@@ -1,6 +1,6 @@
 //! The applied records of a journal, as a transaction reads them: on the shard's own thread, or from a job.
 
-use crate::base::BTreeMap;
+use crate::base::{BTreeMap, Micros};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
@@ -14,6 +14,10 @@ const LARGE_BYTES: usize = 16 << 10;
 const KEPT_BYTES_MAX: usize = 33 << 20;
 /// What a read of tables costs, in units of the budget.
 const READ_UNITS: u64 = 1_000;
+/// See [`Context::cold_until`].
+pub(super) const COLD_FOR: Micros = Micros::from_millis(500);
+/// See [`Context::unindexed`].
+const UNINDEXED_COUNT_MAX: usize = 64;
 
 /// The way to a shard's state.
 pub(super) trait Access {
@@ -100,6 +104,7 @@ impl<A: Access> Records for Source<'_, '_, A> {
                 .for_each(|record| disk.keep(record_key, record));
             self.shard.with(|cx| {
                 cx.counters.reads_in_place += u64::from(!A::IS_JOB);
+                cx.cold_until = cx.now().mono + COLD_FOR;
                 found.iter().for_each(|record| cx.store.remember(&read, record));
             })?;
             return Ok(found);
@@ -124,6 +129,15 @@ impl<A: Access> Records for Source<'_, '_, A> {
         let (may_be, count) = self.shard.with(|cx| cx.store.may_be_deleted(self.id, hash, since))?;
         self.units += count as u64 / 64;
         Ok(may_be)
+    }
+    fn ask_for_index(&mut self, key: &[u8]) {
+        let _ = self.shard.with(|Context { unindexed, .. }| {
+            if unindexed.len() < UNINDEXED_COUNT_MAX
+                && unindexed.iter().all(|it| it.0 != self.id || it.1 != key)
+            {
+                unindexed.push_back((self.id, Bytes::copy_from_slice(key)));
+            }
+        });
     }
     #[inline]
     fn take_units(&mut self) -> u64 {

@@ -124,10 +124,13 @@ impl Journals {
             }
             AfterPage::Sweep(_) => None,
         });
-        let read = self.ops.iter().flat_map(|(_, running)| match running {
-            Running::Round(round) => &round.readers[..],
-            Running::Load(load) => core::slice::from_ref(&load.reader),
-            _ => &[],
+        let read = self.ops.iter().flat_map(|(_, running)| {
+            let polled = if let Running::Round(round) = running { Some(round.readers()) } else { None };
+            polled.into_iter().flatten().chain(if let Running::Load(load) = running {
+                Some(&load.reader)
+            } else {
+                None
+            })
         });
         let askers = synced.chain(paged).chain(read.filter_map(|reader| reader.asker()));
         let queued = cx.queued_ops(cx.lane(peer.from, peer.id.partition));

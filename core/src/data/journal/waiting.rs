@@ -4,7 +4,7 @@
 //! An owner sees each change when it applies a step. Another node asks the nearest owner to tell it. Because such a word may get lost, the
 //! first waiter of each key also looks once a second.
 
-use super::reading::nearest;
+use super::rounds::nearest;
 use super::{Asker, electorate, is_heard, send};
 use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};
 use crate::data::client::{Refusal, Reply, RequestId, Wait, Waiter};

@@ -277,6 +277,26 @@ fn large_values_and_answers_travel_in_pieces() {
 }
 
 #[test]
+fn a_sorted_set_of_format_2_gets_its_tree_after_a_read_at_any_node() {
+    for at in 0..4 {
+        let mut world = World::strong(4, 3);
+        let (partition, owners) = world.place("z");
+        let id = JournalId { partition, keyspace: KeyspaceId(0) };
+        let record_count =
+            |world: &mut World| world.context(owners[2]).store.journal(id).state.summary.totals.elements;
+        world.ask(at, 0, Op::call(Call::old_sorted_set(b"z", 0..10_000)));
+        world.run(500);
+        assert_eq!(record_count(&mut world), 20_000);
+        let version = run(&mut world, at, call(".version", &[b"z"]));
+        assert_eq!(run(&mut world, at, call("zrank", &[b"z", b"9000"])), Response::Integer(9_000));
+        world.run(1_500);
+        assert!(record_count(&mut world) < 11_000);
+        assert_eq!(run(&mut world, at, call("zrank", &[b"z", b"9000"])), Response::Integer(9_000));
+        assert_eq!(run(&mut world, at, call(".version", &[b"z"])), version);
+    }
+}
+
+#[test]
 fn a_command_of_a_later_version_is_refused_and_its_transaction_does_nothing() {
     let mut bytes = Vec::new();
     Call::of("incr", &[b"n"]).encode(&mut Writer(&mut bytes));

@@ -1,7 +1,8 @@
 //! The bytes of the messages about journals. On the wire: add, never change.
 
 use super::{
-    Ask, Awaited, Decline, Head, History, JournalMessage, KeyRange, Page, Step, StepId, Summary, Votes, Word,
+    Ask, Awaited, Decline, Head, History, JournalMessage, KeyRange, Page, Probed, Step, StepId, Summary,
+    Votes, Word,
 };
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
@@ -140,10 +141,25 @@ impl Word {
             }
             Word::Watch { hash, kind } => numbers(w, 23, &[*hash, *kind as u64]),
             Word::Wake { hash, kind, count } => numbers(w, 24, &[*hash, *kind as u64, *count]),
-            Word::Probe => w.u8(13),
-            Word::Head(head) => {
-                w.u8(14);
-                head.encode(w);
+            Word::Probe(list) => {
+                numbers(w, 13, &[list.len() as u64]);
+                for Probed { number, partition, keyspace, since } in list {
+                    w.varint(u64::from(*number));
+                    w.u16(partition.0);
+                    w.u8(keyspace.0);
+                    w.varint(since.0);
+                }
+            }
+            Word::Heads(heads) => {
+                numbers(w, 14, &[heads.len() as u64]);
+                for (number, head) in heads {
+                    w.varint(u64::from(*number));
+                    w.u8(u8::from(head.is_ok()));
+                    match head {
+                        Ok(head) => head.encode(w),
+                        Err(why) => refused(w, *why),
+                    }
+                }
             }
             Word::Fetch { from, cursor, bytes_max } => {
                 numbers(w, 15, &[*bytes_max]);
@@ -255,8 +271,25 @@ impl Word {
             10 => Word::Rejected { ballot: Ballot::decode(r)?, promised: Ballot::decode(r)? },
             11 => Word::Refused(read_refused(r)?),
             12 => Word::Decided { floor: r.varint()?, id: StepId::decode(r)? },
-            13 => Word::Probe,
-            14 => Word::Head(Head::decode(r)?),
+            13 => {
+                let mut list = Vec::new();
+                for _ in 0..r.count(5)? {
+                    let (number, partition, keyspace) =
+                        (r.varint_u32()?, PartitionId(r.u16()?), KeyspaceId(r.u8()?));
+                    list.push(Probed { number, partition, keyspace, since: Epoch(r.varint()?) });
+                }
+                Word::Probe(list)
+            }
+            14 => {
+                let mut heads = Vec::new();
+                for _ in 0..r.count(3)? {
+                    heads.push((
+                        r.varint_u32()?,
+                        if r.u8()? == 1 { Ok(Head::decode(r)?) } else { Err(read_refused(r)?) },
+                    ));
+                }
+                Word::Heads(heads)
+            }
             15 => Word::Fetch { bytes_max: r.varint()?, from: StepId::decode(r)?, cursor: read_cursor(r)? },
             16 => {
                 let history = History::decode(r)?;

@@ -26,6 +26,7 @@ fn transaction() -> Transaction {
     Transaction {
         watched: vec![(text("a"), Watch::Present(Version::default()))],
         commands: commands.into(),
+        batch_bytes_max: 300,
         answer_bytes_max: 9,
     }
 }
@@ -89,8 +90,13 @@ fn samples() -> Vec<DataMessage> {
         Word::Rejected { ballot, promised: Ballot { round: 8, ..ballot } },
         Word::Refused(RefusedWhy::DiskFull),
         Word::Decided { id, floor: 3 },
-        Word::Probe,
-        Word::Head(head),
+        Word::Probe(alloc::vec![Probed {
+            number: 300,
+            partition: PartitionId(2),
+            keyspace: KeyspaceId(1),
+            since: Epoch(7)
+        }]),
+        Word::Heads(alloc::vec![(300, Ok(head)), (2, Err(RefusedWhy::NotOwner))]),
         Word::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX },
         Word::Fetch { from: id, cursor: None, bytes_max: 0 },
         Word::Page(Box::new(Page::Steps(vec![step])), History::default()),

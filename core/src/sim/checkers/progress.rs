@@ -138,7 +138,9 @@ fn may_add(op: &Op) -> bool {
     let removes =
         |command: &Command| command.call().is_some_and(|it| ["del", "lpop"].contains(&it.definition.name));
     match op {
-        Op::Run(transaction) => transaction.commands.iter().any(|it| it.may_write() && !removes(it)),
+        Op::Run(_) | Op::Batch(_) => {
+            op.transactions().iter().flat_map(|it| &it.commands).any(|it| it.may_write() && !removes(it))
+        }
         op => matches!(op, Op::Put { .. }),
     }
 }

@@ -87,7 +87,7 @@ pub fn scratch(queue: usize, random: &mut Random) -> Op {
     let (key, first) = (keys[0].clone(), random.below(300));
     // Beyond a thousand records a removal is that of a range.
     let members = (first..first + if random.chance(1, 8) { 1_100 } else { 140 }).map(word);
-    match random.below(10) {
+    match random.below(13) {
         0..2 => op("rpush", key, members),
         2 => op("zadd", key, members.flat_map(|member| [member.clone(), member])),
         3 => op("ltrim", key, [word(-(first as i64)), word(-1)]),
@@ -95,6 +95,9 @@ pub fn scratch(queue: usize, random: &mut Random) -> Op {
         5 => op("del", key, []),
         6..8 => op("pexpire", key, [word(random.between(100, 2_000))]),
         8 => op("rename", key, [keys[1].clone()]),
+        9 => Op::call(Call::old_sorted_set(&key, first..first + 300)),
+        10 => op("lrem", key, [word(0), word(first)]),
+        11 => op("setrange", key, [word(100 * first), word(first)]),
         _ => op("copy", key, [keys[1].clone(), word("replace")]),
     }
 }

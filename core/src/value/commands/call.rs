@@ -218,14 +218,10 @@ impl Call {
         }
         Call::with(self.definition, words)
     }
-    /// Whether it names elements, which can be read ahead once its first key is known.
-    pub fn wants_elements(&self) -> bool {
-        !matches!(self.definition.wants, Wants::Unknown)
-    }
     /// The record keys of the elements that it is known to read, given the record of its first key.
     pub fn wanted(&self, record: &Bytes) -> Vec<Bytes> {
         let (wants, args) = (self.definition.wants, self.args());
-        let held = self.wants_elements().then(|| Held::of_record(record).ok()).flatten();
+        let held = (!matches!(wants, Wants::Unknown)).then(|| Held::of_record(record).ok()).flatten();
         let Some(Shape { id: id @ 1.., marks, .. }) = held.as_ref().and_then(Held::shape) else {
             return Vec::new();
         };

@@ -133,17 +133,31 @@ impl OneStep {
     pub fn can_continue(&self) -> bool {
         matches!(self.state, State::Due | State::Waits(_))
     }
+    fn take_watches(&mut self) {
+        let versions =
+            self.watched.drain(..).map(|it| (it.key, it.version.get().copied().unwrap_or_default()));
+        self.transaction.watched.extend(versions);
+    }
+    /// Its transaction, if a batch can carry that. A later `EXEC` needs the answer of a `WATCH` first.
+    pub fn for_batch(&self) -> Option<&Transaction> {
+        let has_key = self.watched.is_empty() || self.transaction.keys().next().is_some();
+        (self.local.is_none() && has_key && !matches!(self.shape, Shape::Watch(_)))
+            .then_some(&self.transaction)
+    }
+    /// The request for that. It may be made again until it has a reply.
+    pub fn request(&mut self) -> Op {
+        self.take_watches();
+        Op::Run(Box::new(self.transaction.clone()))
+    }
     /// What to ask next. `Err`: it has ended with that.
     pub fn pull(&mut self) -> Result<Option<Op>, Refusal> {
         if !matches!(self.state, State::Due) {
             return Ok(None);
         }
         self.state = State::Asked;
-        let versions =
-            self.watched.drain(..).map(|it| (it.key, it.version.get().copied().unwrap_or_default()));
-        self.transaction.watched.extend(versions);
+        self.take_watches();
         match self.local.as_mut().map(|local| local.pull(&self.transaction)) {
-            None => Ok(Some(Op::Run(Box::new(self.transaction.clone())))),
+            None => Ok(Some(self.request())),
             Some(Next::Ask(op)) => Ok(Some(op)),
             Some(Next::Job) => {
                 self.state = State::Due;

@@ -5,7 +5,9 @@ use super::{Connections, repeated_puts};
 use crate::command::{
     AdminCall, Answer, Plan, Session, Task, Verb, find, is_strong, plan, plan_plain, with_room,
 };
-use crate::reactor::connection::{Blocked, Connection, Deferred, Effect, Pending, Timing, take_silence};
+use crate::reactor::connection::{
+    Blocked, Connection, Deferred, Effect, Pending, QUEUED_BYTES_MAX, Queued, Timing, Work, take_silence,
+};
 use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
 use crate::reactor::ids::Waiter;
 use crate::reactor::large::{LargeWrites, large_bytes};
@@ -16,7 +18,7 @@ use crate::reactor::stats::{Family, Stats};
 use crate::reactor::work_list::WorkList;
 use crate::resp::{Args, Limits, Replies, Step};
 use bytes::Bytes;
-use kvorum_core::base::{Micros, hash_key};
+use kvorum_core::base::{Micros, PartitionId, hash_key};
 use kvorum_core::data::Op;
 use kvorum_core::value;
 use std::io::ErrorKind;
@@ -89,6 +91,13 @@ impl Dispatcher {
                 }
             }
         }
+        if connection.may_start_queued() {
+            let was_stopped = !connection.may_parse();
+            self.start_queued(cx, connection);
+            if was_stopped && connection.may_parse() {
+                self.parse_buffered(cx, connection);
+            }
+        }
         if connection.end_serving(&mut scratch, bytes_left) {
             self.ready.add(connection.place());
         }
@@ -122,7 +131,11 @@ impl Dispatcher {
                 }
                 Step::Command { consumed } => {
                     let arguments = connection.parser.lend();
-                    if self.mode != Mode::Loading {
+                    if !connection.pipeline.queue.is_empty()
+                        && !may_be_planned_early(arguments.of(&bytes[at..]))
+                    {
+                        connection.block(Blocked::Deferred(Deferred::Unparsed));
+                    } else if self.mode != Mode::Loading {
                         self.command(cx, connection, arguments.of(&bytes[at..]));
                         at += consumed;
                     } else if answer_while_loading(cx, connection, arguments.of(&bytes[at..])) {
@@ -201,7 +214,7 @@ impl Dispatcher {
         match connection.take_deferred() {
             Some(Deferred::Request(op, answer)) => self.ask_or_defer(cx, connection, op, answer),
             Some(Deferred::Task(task)) => run_or_defer(cx, connection, task),
-            None => {}
+            Some(Deferred::Unparsed) | None => {}
         }
     }
 
@@ -213,25 +226,21 @@ impl Dispatcher {
         if effect == Effect::Change && is_kept_in_order(&op, &connection.session, cx) {
             effect = Effect::Write;
         }
-        if effect == Effect::Write
+        let is_repeated = effect == Effect::Write
             && connection.pipeline.is_writing(hash)
-            && !is_strong(&connection.session, cx)
-        {
-            return combine_or_defer(cx, connection, op, answer);
-        }
-        if connection.pipeline.must_wait(effect, hash)
-            || large > 0 && !self.large.may_begin(cx.now.mono, place, large)
-        {
+            && !is_strong(&connection.session, cx);
+        let waits = is_repeated
+            || !connection.pipeline.queue.is_empty()
+            || connection.pipeline.must_wait(effect, hash);
+        if if waits {
+            !may_queue(&op, &answer)
+        } else {
+            large > 0 && !self.large.may_begin(cx.now.mono, place, large)
+        } {
             return connection.block(Blocked::Deferred(Deferred::Request(op, answer)));
         }
-        connection.pipeline.begin(effect, hash);
-        if effect.writes() {
-            cx.recent_writes.add(place, hash);
-            if cx.throttled.is_on()
-                && let Some(until) = cx.throttled.book(cx.shared, cx.now.mono, Reader::Client(place), &op)
-            {
-                connection.block(Blocked::Throttled { since: cx.now, until });
-            }
+        if cx.throttled.is_on() && effect.writes() {
+            throttle(cx, connection, &op);
         }
         let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
         let is_silent = take_silence(&mut connection.session);
@@ -245,25 +254,20 @@ impl Dispatcher {
         };
         let pending = Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read };
         let sequence = connection.pipeline.push(pending);
-        if connection.read_size.may_be_large() && matches!(op, Op::Get { .. }) {
-            connection.defer_read(sequence, 0);
-            return request_deferred_reads(cx, connection);
+        if waits {
+            return queue_request(cx, connection, sequence, op, (effect, hash));
         }
         if large > 0 {
             connection.pipeline.add_large(sequence, large);
         }
-        let since = connection
-            .unread_since(cx.now)
-            .filter(|since| !cx.ignores_pause(keyspace, *since) || connection.has_hung_up())
-            .or_else(|| Some(connection.disconnect.as_ref()?.since(&op)));
-        cx.request(Waiter::Client { connection: place, sequence }, (keyspace, op), since);
+        send(cx, connection, sequence, op, (effect, hash));
     }
 
     /// Lists a connection that has got an answer for flushing, and for continuing if it waited for that.
     #[inline(always)]
     pub fn after_answer(&mut self, connection: &Connection) {
         self.dirty.add(connection.place());
-        if connection.may_start_deferred() || connection.may_continue() {
+        if connection.may_start_deferred() || connection.may_start_queued() || connection.may_continue() {
             self.ready.add(connection.place());
         }
     }
@@ -287,28 +291,93 @@ impl Dispatcher {
     }
 }
 
-/// Starts a put whose key an earlier command of the connection is writing.
+/// Sends the request of a command to its shard. The hash is that of its key.
+#[inline(always)] // Saves copies of the request.
+pub fn send(
+    cx: &mut Context<'_>,
+    connection: &mut Connection,
+    sequence: u32,
+    op: Op,
+    (effect, hash): (Effect, u32),
+) {
+    connection.pipeline.begin(effect, hash);
+    if effect.writes() {
+        cx.recent_writes.add(connection.place(), hash);
+    }
+    if connection.read_size.may_be_large() && matches!(op, Op::Get { .. }) {
+        connection.defer_read(sequence, 0);
+        return request_deferred_reads(cx, connection);
+    }
+    let (waiter, since) =
+        (Waiter::Client { connection: connection.place(), sequence }, since_of(cx, connection, &op));
+    cx.request(waiter, (connection.session.keyspace, op), since);
+}
+
+/// Since when the client of a request that starts now may have given up on it.
+#[inline(always)]
+pub fn since_of(cx: &Context<'_>, connection: &Connection, op: &Op) -> Option<Micros> {
+    connection
+        .unread_since(cx.now)
+        .filter(|since| !cx.ignores_pause(connection.session.keyspace, *since) || connection.has_hung_up())
+        .or_else(|| Some(connection.disconnect.as_ref()?.since(op)))
+}
+
 #[cold]
-fn combine_or_defer(cx: &mut Context<'_>, connection: &mut Connection, op: Op, answer: Answer) {
-    let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
-    let earlier =
-        (answer == Answer::Ok).then(|| repeated_puts::combine(cx, connection.place(), keyspace, &op));
-    let Some(earlier) = earlier.flatten() else {
-        return connection.block(Blocked::Deferred(Deferred::Request(op, answer)));
-    };
-    let (timing, is_silent) =
-        (connection.timing(cx.now, Some(Family::Set)), take_silence(&mut connection.session));
-    let pending = Pending::Request {
-        answer,
-        timing,
-        protocol,
-        is_silent,
-        effect: Effect::None,
-        hash: 0,
-        keyspace,
-        read: None,
-    };
-    connection.pipeline.push_combined(pending, earlier);
+fn throttle(cx: &mut Context<'_>, connection: &mut Connection, op: &Op) {
+    if let Some(until) = cx.throttled.book(cx.shared, cx.now.mono, Reader::Client(connection.place()), op) {
+        connection.block(Blocked::Throttled { since: cx.now, until });
+    }
+}
+
+/// Whether a command does nothing while it is planned that a queued one could notice, and shows nothing of one.
+#[inline(never)]
+fn may_be_planned_early(args: Args<'_>) -> bool {
+    use Verb::*;
+    find(args.get(0)).is_some_and(|spec| {
+        matches!(
+            spec.verb,
+            Data | Multi | Exec | Eval | EvalSha | EvalRo | EvalShaRo | Publish | SPublish | Ping | Echo
+        )
+    })
+}
+
+/// A later `EXEC` needs the answer of a `WATCH` before it is sent.
+#[inline(never)]
+fn may_queue(op: &Op, answer: &Answer) -> bool {
+    op.carried_bytes() <= QUEUED_BYTES_MAX && !matches!(answer, Answer::Watched(_) | Answer::Explained)
+}
+
+/// The partition of a key, if it has a journal.
+fn journal_of(cx: &Context<'_>, session: &Session, key: &[u8]) -> Option<PartitionId> {
+    cx.view.as_ref().filter(|_| is_strong(session, cx)).map(|view| view.partition_of(session.keyspace, key))
+}
+
+/// Queues a request that has to wait, unless it is a put that can take the place of the one before it.
+#[inline(never)]
+fn queue_request(
+    cx: &mut Context<'_>,
+    connection: &mut Connection,
+    sequence: u32,
+    op: Op,
+    (effect, hash): (Effect, u32),
+) {
+    let pipeline = &connection.pipeline;
+    if pipeline.queue.is_empty()
+        && !pipeline.must_wait(effect, hash)
+        && repeated_puts::combine(cx, connection, sequence, &op)
+    {
+        return;
+    }
+    let is_call = matches!(op, Op::Get { .. } | Op::Put { context: None, .. } | Op::Run(_));
+    let partition = op.key().filter(|_| is_call).and_then(|key| journal_of(cx, &connection.session, key));
+    let (bytes, work) = (op.carried_bytes(), Work::Request(op, effect, hash));
+    connection.pipeline.queue.waiting.push_back(Queued {
+        sequence,
+        partition,
+        bytes,
+        writes: effect.writes(),
+        work,
+    });
 }
 
 /// Whether a change need not wait for earlier writes of its key, so that they share a step and a sync. A shard keeps the changes of
@@ -328,8 +397,27 @@ fn needs_room(op: &Op) -> bool {
     })
 }
 
-/// Starts a task, unless it has to wait for earlier commands.
+/// Queues a small step or message. Starts any other task, unless it has to wait for earlier commands.
 fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box<Task>) {
+    task.set_keyspace(connection.session.keyspace);
+    let (step, message) = (task.step(), task.publication().filter(|_| connection.pipeline.count() > 0));
+    let bytes =
+        step.map(|step| step.message_bytes() as usize).or(message.map(|message| message.byte_count()));
+    if let Some(bytes @ ..=QUEUED_BYTES_MAX) = bytes {
+        let partition = step.and_then(|step| journal_of(cx, &connection.session, step.key()));
+        let writes = step.is_some_and(|step| step.may_write());
+        if let Some(step) = step.filter(|_| writes && cx.throttled.is_on()) {
+            throttle(cx, connection, &Op::Run(Box::new(step.clone())));
+        }
+        let sequence = push_task(cx, connection, step.map(|_| Family::Other));
+        return connection.pipeline.queue.waiting.push_back(Queued {
+            sequence,
+            partition,
+            bytes,
+            writes,
+            work: Work::Task(task),
+        });
+    }
     if connection.pipeline.count() > 0 {
         return connection.block(Blocked::Deferred(Deferred::Task(task)));
     }
@@ -341,11 +429,19 @@ fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box
         let count = cx.publishing.publish(cx.shared, publication.clone());
         return connection.say(&cx.shared.stats, |_, out| out.integer(count as i64));
     }
-    task.set_keyspace(connection.session.keyspace);
+    let sequence = push_task(cx, connection, Some(Family::Other));
+    start_task(cx, connection, sequence, task);
+}
+
+/// Gives the task that was planned last its place among the answers.
+fn push_task(cx: &Context<'_>, connection: &mut Connection, family: Option<Family>) -> u32 {
     let (protocol, is_silent) = (connection.session.protocol, take_silence(&mut connection.session));
-    let timing = connection.timing(cx.now, Some(Family::Other));
-    let sequence = connection.pipeline.push(Pending::Task { timing, protocol, is_silent });
-    connection.block(Blocked::Task { paused: None });
+    connection.pipeline.push(Pending::Task { timing: connection.timing(cx.now, family), protocol, is_silent })
+}
+
+/// Starts the task of the first command that is not answered.
+pub fn start_task(cx: &mut Context<'_>, connection: &mut Connection, sequence: u32, task: Box<Task>) {
+    connection.set_paused_task(None);
     let since = connection.unread_since(cx.now);
     let origin = TaskOrigin {
         since,

@@ -4,16 +4,25 @@
 //! in flight could win. A connection therefore has one in flight for each key. While that one is still in the outbox, a later put
 //! takes its place, and both get the same answer. Otherwise the later one waits.
 
+use crate::command::Answer;
+use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
 use crate::reactor::ids::{Waiter, waiter_of};
 use crate::reactor::large::large_bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Expiry, Op};
 
-/// Has the queued put of `connection` to the same key write what `later` writes. Returns its sequence; `None` if there is none
-/// that can.
+/// Has the connection's put of the same key in the outbox write what the command of that sequence writes. False if there is none that can.
 #[cold]
-pub fn combine(cx: &mut Context<'_>, connection: u32, keyspace: KeyspaceId, later: &Op) -> Option<u32> {
+pub fn combine(cx: &mut Context<'_>, connection: &mut Connection, sequence: u32, later: &Op) -> bool {
+    let is_set = connection.pipeline.awaited(sequence).is_none_or(|answer| *answer == Answer::Ok);
+    let earlier =
+        is_set.then(|| replace(cx, connection.place(), connection.session.keyspace, later)).flatten();
+    earlier.map(|earlier| connection.pipeline.combine(sequence, earlier)).is_some()
+}
+
+/// Returns the sequence of the earlier put.
+fn replace(cx: &mut Context<'_>, connection: u32, keyspace: KeyspaceId, later: &Op) -> Option<u32> {
     let is_plain = |op: &Op| matches!(op, Op::Put { context: None, w: None, .. });
     if !is_plain(later) || matches!(later, Op::Put { expiry: Expiry::Keep, .. }) || large_bytes(later) > 0 {
         return None;

@@ -4,10 +4,11 @@
 //! the same key if one reads it and the other writes it. A deferred read stays in flight, so that writes wait for it too.
 
 use super::output::Output;
+use super::queue::Queue;
 use crate::budget::SHARE_BYTES;
 use crate::command::{Answer, Plan, ReplyMode, Session, Summary, refuse};
 use crate::reactor::stats::{Family, Stats};
-use crate::reactor::unanswered::{UNANSWERED_READ, UNANSWERED_WRITE};
+use crate::reactor::unanswered::{NOT_BEGUN, UNANSWERED_READ, UNANSWERED_WRITE};
 use crate::resp::{Encoded, Protocol, Replies};
 use crate::stream::Stream;
 use bytes::Bytes;
@@ -26,11 +27,13 @@ const REPEATED_COUNT_MAX: usize = 16;
 
 #[derive(Default)]
 pub struct Pipeline {
+    /// Those of its commands that have not started, or are in a batch.
+    pub queue: Queue,
     /// Commands in order.
     ring: VecDeque<Pending>,
     /// Sequence of the first in the ring.
     base: u32,
-    /// Most commands in the ring.
+    /// Most commands in the ring, unless they are queued.
     window: usize,
     /// Size of the largest recent answer.
     answer_bytes: usize,
@@ -118,7 +121,7 @@ impl Effect {
             Op::Get { .. } | Op::Explain { .. } => Effect::Read,
             Op::Put { .. } => Effect::Write,
             Op::Run(transaction) if !transaction.may_write() => Effect::Read,
-            Op::Delete { .. } | Op::Expire { .. } | Op::Run(_) => Effect::Change,
+            Op::Delete { .. } | Op::Expire { .. } | Op::Run(_) | Op::Batch(_) => Effect::Change,
             Op::Scan { .. } | Op::Count { .. } | Op::Wait(_) => Effect::None,
         }
     }
@@ -180,7 +183,23 @@ impl Pipeline {
     }
     #[inline]
     pub fn takes_commands(&self) -> bool {
-        self.ring.len() < self.window && self.unsent_count == 0
+        (self.ring.len() < self.window || (self.ring.len() < WINDOW_MAX && !self.queue.is_empty()))
+            && self.unsent_count == 0
+    }
+    /// Most requests at shards whose answers may be large.
+    pub fn window(&self) -> usize {
+        self.window
+    }
+    /// Whether no request for one key has started and is not answered.
+    pub fn has_no_requests(&self) -> bool {
+        self.reads.0.is_empty() && self.writes.0.is_empty()
+    }
+    /// Whether it is the turn of the first queued command. It does not wait for a later read that may itself wait for room.
+    #[inline]
+    pub fn is_queue_due(&self) -> bool {
+        self.queue.waiting.front().is_some_and(|first| first.sequence == self.base)
+            && self.queue.batch.is_empty()
+            && (self.has_no_requests() || self.has_deferred())
     }
     /// Bytes that the socket has not taken.
     #[inline]
@@ -215,9 +234,12 @@ impl Pipeline {
     pub fn is_writing(&self, hash: u32) -> bool {
         self.writes.has(hash)
     }
-    /// Puts a command behind the others that gets the reply to the command `earlier`.
-    pub fn push_combined(&mut self, pending: Pending, earlier: u32) {
-        let sequence = self.push(pending);
+    /// A command makes no request of its own, and gets the reply to the command `earlier`.
+    pub fn combine(&mut self, sequence: u32, earlier: u32) {
+        let index = self.index_of(sequence);
+        if let Some(Pending::Request { effect, .. }) = self.ring.get_mut(index) {
+            *effect = Effect::None;
+        }
         self.combined.push((earlier, sequence));
     }
     #[inline]
@@ -229,7 +251,7 @@ impl Pipeline {
     pub fn take_combined(&mut self, earlier: u32) -> Vec<u32> {
         self.combined.extract_if(.., |(of, _)| *of == earlier).map(|(_, sequence)| sequence).collect()
     }
-    /// Notes the key of a request that is pushed next.
+    /// Notes the key of a request that starts.
     #[inline]
     pub fn begin(&mut self, effect: Effect, hash: u32) {
         if effect.reads() {
@@ -343,9 +365,9 @@ impl Pipeline {
         planned
     }
     /// Appends a message of about `bytes`. It goes behind the answers in flight, one of which may confirm its subscription. It passes a
-    /// task, which may wait for ever and has no command before it.
+    /// task, which may wait for ever if no command is before it.
     pub fn push_message(&mut self, protocol: Protocol, bytes: usize, encode: impl FnOnce(&mut Replies<'_>)) {
-        let is_next = matches!(self.ring.back(), None | Some(Pending::Task { .. }));
+        let is_next = self.ring.len() <= 1 && matches!(self.ring.back(), None | Some(Pending::Task { .. }));
         if is_next && !Encoded::is_worth(bytes) {
             return encode(&mut Replies::new(&mut self.output.tail, protocol));
         }
@@ -437,6 +459,9 @@ impl Pipeline {
     }
     /// Answers each command in flight with what is known of it without a reply.
     pub fn refuse_all(&mut self, stats: &Stats) {
+        for queued in std::mem::take(&mut self.queue).waiting {
+            self.answer(queued.sequence, 0, stats, &mut Vec::new(), |_, out| refuse(&NOT_BEGUN, None, out));
+        }
         for sequence in self.base..self.next_sequence() {
             let refusal = match self.ring.get(self.index_of(sequence)) {
                 Some(Pending::Request { effect: Effect::Read, .. }) => UNANSWERED_READ,
