@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the harnesses and writes RESULTS.md and its summaries. ALL=1 takes every installed peer, every stage and all keys.
-# ONLY=targets, servers or engines runs that part alone.
+# Measures what users run, and writes docs/bench.md. ONLY=targets, servers or engines writes that part of RESULTS.md instead.
+# ALL=1 does all of that, with every installed peer, every stage and all keys.
 #
 # It needs a built server (`make build`) and the peers; `make bench` takes care of them. Run nothing else
 # meanwhile. The figures show how much of the machine other processes used, but latencies are then worth little.
@@ -16,6 +16,10 @@ case "${ONLY:-}" in
 esac
 
 (cd server-peers/kvload && cargo build --release --locked --quiet)
+if [ -z "${ONLY:-}" ]; then
+  server-peers/targets/targets.py page
+  [ "${ALL:-}" = 1 ] || exit 0
+fi
 if [ "${ONLY:-targets}" = targets ]; then
   server-peers/targets/targets.py run
   server-peers/targets/targets.py write

@@ -72,7 +72,7 @@ def main(path):
     old = open(path).read()
     out = [
         "# Benchmark results", "",
-        "The full tables behind [the summary](../../docs/bench.md), with [the method](server-peers/README.md). `make bench` writes this file.", "",
+        "Special loads beside [the main table](../../docs/bench.md), with [the method](server-peers/README.md). `ALL=1 make bench` writes this file.", "",
         re.search(TARGETS, old)[0],
         "## Servers", "",
         environment(), "",

@@ -13,8 +13,6 @@ SERVER_CORES, CLIENT_CORES = CORES[:-1] or CORES, CORES[-1:]
 # Command, pipeline, requests in a round, rounds. Valkey rewrites its log about every 700,000 SETs. A round of SETs is
 # longer than that, or the median would leave out the background work.
 WORKLOADS = {
-    Row("in memory: GETs at pipeline 16 / Valkey", at_least=1.3): ("get", 16, 1_000_000, ROUNDS),
-    Row("in memory: SETs at pipeline 16 / Valkey", at_least=1.3): ("set", 16, 1_500_000, ROUNDS),
     Row("in memory: GETs at pipeline 1 / Valkey", at_least=1.2): ("get", 1, 150_000, ROUNDS),
     Row("in memory: SETs at pipeline 1 / Valkey", at_least=1.3): ("set", 1, 750_000, min(ROUNDS, 3)),
 }

@@ -67,6 +67,16 @@ def measure_and_keep(group: Group) -> None:
     group.file.write_text(json.dumps({"about": about, "figures": figures}, indent=1))
 
 
+def page(groups: Sequence[Group]) -> str:
+    """The same for groups that were measured in one run: one table, and one line about it."""
+    abouts = [json.loads(group.file.read_text())["about"] for group in groups]
+    if len({(about["commit"], about["machine"]) for about in abouts}) > 1:
+        raise SystemExit("the commit has changed during the run")
+    peers = ", ".join(dict.fromkeys(about["peer"].replace("Etcd", "etcd") for about in abouts if about["peer"]))
+    rows, about = table(groups).partition("\n\n")[0], abouts[0]
+    return f"{rows}\n\nMeasured on {about['date']} at commit {about['commit'][:8]}, on {about['machine']}; {peers}."
+
+
 def table(groups: Sequence[Group], written: str = "") -> str:
     """Markdown of the last results of these groups. One without results keeps its rows of the table that was `written` before."""
     old_lines = {line.split(" | ")[0][2:]: line for line in written.splitlines() if line.startswith("| ")}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import json
 import os
 import shutil
 import signal
@@ -168,15 +169,16 @@ class Server:
 class Kvorum(Server):
     ALONE = ("--bootstrap", "--n", "1", "--r", "1", "--w", "1", "--durability", "interval")
 
-    def __init__(self, name: str, place: int, memory_mib: int, flags: Sequence[str] = ALONE) -> None:
+    def __init__(self, name: str, place: int, memory_mib: int | None, flags: Sequence[str] = ALONE) -> None:
+        """With a size of memory it has one shard, and without one the default of both."""
         super().__init__(name, place)
-        self.flags = ["--memory", f"{memory_mib}M", *flags]
+        self.flags = ["--memory", f"{memory_mib}M", "--shards", "1", *flags] if memory_mib else list(flags)
         self.admin_port, self.peer_port = self.port + 1, self.port + 2
 
     def command(self) -> list[str]:
         ports = {"listen": self.port, "admin": self.admin_port, "peer": self.peer_port}
         addresses = [f"--{flag}=127.0.0.1:{port}" for flag, port in ports.items()]
-        return [str(KVORUM), "server", "--data", "data", "--name", self.name, "--shards", "1", *addresses, *self.flags]
+        return [str(KVORUM), "server", "--data", "data", "--name", self.name, *addresses, *self.flags]
 
     def fetch(self, path: str) -> bytes:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.admin_port, timeout=30)) as connection:
@@ -189,6 +191,14 @@ class Kvorum(Server):
     def is_ready(self) -> bool:
         self.fetch("/readyz")
         return self.ask("DBSIZE").startswith(":")
+
+    def wait_for_copies(self, count: int) -> None:
+        def is_still() -> bool:
+            time.sleep(0.1)
+            status = json.loads(self.fetch("/status"))
+            return not status["moving"] and all(len(partition["owners"]) == count for partition in status["partitions"])
+
+        self.wait_until("its partitions moved", is_still)
 
 
 class Valkey(Server):

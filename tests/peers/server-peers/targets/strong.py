@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import time
 from collections.abc import Iterator
 
@@ -30,17 +29,11 @@ ROWS = [*WORKLOADS, LIMITER, REFUSED, SYNCS]
 def three_nodes() -> Iterator[list[Kvorum]]:
     first = Kvorum("strong-0", 0, 256, ["--bootstrap", *STRONG])
     nodes = [first, *(Kvorum(f"strong-{place}", place, 256, ["--join", f"127.0.0.1:{first.peer_port}"]) for place in (1, 2))]
-
-    def is_still() -> bool:
-        time.sleep(0.1)
-        status = json.loads(first.fetch("/status"))
-        return not status["moving"] and all(len(partition["owners"]) == 3 for partition in status["partitions"])
-
     with contextlib.ExitStack() as stack:
         for node in nodes:
             node.cores = resident.SERVER_CORES
             stack.enter_context(node.running_once())
-        first.wait_until("its partitions moved", is_still)
+        first.wait_for_copies(3)
         yield nodes
 
 

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""Measures Kvorum against its targets: beyond memory, in memory, strong, collections, and across zones.
+"""Measures Kvorum against its targets: what users run, beyond memory, in memory, strong, collections, and across zones.
 ../README.md has the method.
 
-  targets.py run [GROUP ...]  measures these groups, by default all but kvrocks-fill, and keeps their figures
+  targets.py page             measures what users run, and writes docs/bench.md and the README
+  targets.py run [GROUP ...]  measures these groups, by default all other ones but kvrocks-fill, and keeps their figures
   targets.py table            prints the last figures of all groups, with what is wanted
-  targets.py write            puts that table into RESULTS.md, and its summary into docs/bench.md and the README;
+  targets.py write            puts that table into RESULTS.md;
                               groups that were not measured in this checkout keep their rows
 
 Groups: fill, start, evicted, slow, hot, memory, strong, import, backup, zones, kvrocks-fill, and collections. The last stands for
-collections-kvrocks, -valkey, -sizes, -list, -wake and -idle, which also run alone.
+collections-kvrocks, -valkey, -sizes, -list, -wake and -idle, which also run alone. So do the parts of the page:
+users-programs, -reads, -writes, -large, -strings, -shards, -ranks and -scores.
 
 A missed target is no failure; a run that cannot prove its conditions is. ../README.md lists the environment variables.
 """
@@ -19,6 +21,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 
 import cold
 import elements
@@ -26,8 +29,9 @@ import large
 import moving
 import resident
 import strong
+import users
 import zones
-from results import Group, measure_and_keep, table
+from results import Group, measure_and_keep, page, table
 from setting import KVLOAD, KVORUM, ROOT, RUN, SCALE, peer_program
 
 BEGIN, END = "<!-- Written by targets.py. -->\n", "<!-- End of the targets. -->\n"
@@ -57,9 +61,10 @@ def run(names: list[str]) -> None:
     if "collections" in names:
         names = [name for name in names if name != "collections"]
         names += [group.name for group in GROUPS if group.name.startswith("collections-")]
-    if unknown := set(names) - {group.name for group in GROUPS}:
+    if unknown := set(names) - {group.name for group in GROUPS + users.GROUPS}:
         raise SystemExit(f"no group is called {', '.join(sorted(unknown))}\n\n{__doc__}")
     groups = [group for group in GROUPS if group.name in names or not (names or group.is_on_request)]
+    groups += [group for group in users.GROUPS if group.name in names]
     # Before the first group, which takes minutes.
     for program, remedy in ((KVORUM, "`make build`"), (KVLOAD, "`cargo build --release` in kvload")):
         if not program.is_file():
@@ -67,7 +72,7 @@ def run(names: list[str]) -> None:
     for group in groups:
         if group.peer:
             peer_program(group.peer)
-        if group.name.startswith("collections-"):
+        if group.name.startswith(("collections-", "users-")):
             peer_program("valkey-benchmark")
     RUN.mkdir(parents=True, exist_ok=True)
     for group in groups:
@@ -78,15 +83,16 @@ def run(names: list[str]) -> None:
     print(table(groups))
 
 
-def write() -> None:
+def write(name: str, rewrite: Callable[[str], str]) -> None:
+    """Replaces the text between the markers of a file."""
     if SCALE != 1:
         raise SystemExit("only figures of the full size are written: unset PEERS_SCALE")
-    path = ROOT / "tests/peers/RESULTS.md"
+    path = ROOT / name
     before, _, rest = path.read_text(encoding="utf-8").partition(BEGIN)
     written, end, after = rest.partition(END)
     if not end:
         raise SystemExit(f"{path} lacks its markers:\n{BEGIN}{END}")
-    path.write_text(f"{before}{BEGIN}\n{table(GROUPS, written)}\n\n{END}{after}", encoding="utf-8")
+    path.write_text(f"{before}{BEGIN}\n{rewrite(written)}\n\n{END}{after}", encoding="utf-8")
     subprocess.run([sys.executable, ROOT / "tests/peers/summary.py"], check=True)
 
 
@@ -98,7 +104,10 @@ def main(arguments: list[str]) -> None:
     elif arguments == ["table"]:
         print(table(GROUPS))
     elif arguments == ["write"]:
-        write()
+        write("tests/peers/RESULTS.md", lambda written: table(GROUPS, written))
+    elif arguments == ["page"]:
+        run([group.name for group in users.GROUPS])
+        write("docs/bench.md", lambda _: page(users.GROUPS))
     else:
         raise SystemExit(__doc__)
 
