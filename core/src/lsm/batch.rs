@@ -148,7 +148,7 @@ impl Batch {
     /// it is, and then does not decode.
     pub(super) fn resolved(
         bytes: &[u8],
-        read: &mut dyn FnMut(&[u8]) -> Result<Option<Bytes>, Error>,
+        mut read: impl FnMut(&[u8]) -> Result<Option<Bytes>, Error>,
     ) -> Result<Option<Batch>, Error> {
         let (mut whole, mut r, mut copied, mut source) = (Batch::new(), Reader::new(bytes), 0, None);
         while let (start, Ok((kind, key, value))) = (r.offset(), read_op(&mut r)) {

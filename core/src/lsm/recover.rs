@@ -421,7 +421,7 @@ impl<'a> Replay<'a> {
         for ticket in record.first..record.first + u64::from(record.count) {
             let batch = reader.bytes().map_err(corrupt)?;
             if ticket > self.last {
-                let whole = Batch::resolved(batch, &mut |key| self.value_of(storage, key))?;
+                let whole = Batch::resolved(batch, |key| self.value_of(storage, key))?;
                 let changes = whole.as_ref().map_or(batch, Batch::as_bytes);
                 self.active.apply_logged(changes, batch.len()).map_err(corrupt)?;
                 self.last = ticket;
