@@ -179,7 +179,8 @@ def measure_strong_reads() -> Figures:
     with three_nodes() as own, replicated_valkey() as peer:
         for side in (own, peer):
             side.fill(SET_KEY, SPREAD_KEYS)
-        return {STRONG_GET: in_turns(own, peer, lambda side: side.per_cpu_second(GET_KEY, scaled(400_000), SPREAD_KEYS), "/CPU-s")}
+        times = scaled(400_000)
+        return {STRONG_GET: in_turns(own, peer, lambda side: side.per_cpu_second(GET_KEY, times, SPREAD_KEYS), "/CPU-s")}
 
 
 def write_rate(side: Side) -> float:
@@ -189,7 +190,8 @@ def write_rate(side: Side) -> float:
 
     def put() -> None:
         addresses = ",".join(f"127.0.0.1:{server.port}" for server in side.servers)
-        flags = f"etcd --addr {addresses} --mix set --conns 12 --pipeline 16 --keys {SPREAD_KEYS} --ops {times} --warm 0 --secs 600"
+        flags = f"etcd --addr {addresses} --mix set --conns 12 --pipeline 16 --keys {SPREAD_KEYS}"
+        flags += f" --ops {times} --warm 0 --secs 600"
         if errors := json.loads(subprocess.check_output([*ON_CLIENT_CORES, str(KVLOAD), *flags.split()]))["errs"]:
             raise SystemExit(f"etcd has refused writes: {errors}")
 
