@@ -8,7 +8,7 @@ pub use queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
 use super::client::ClientInfo;
 use crate::access::{Access, DEFAULT, Login};
 use crate::pubsub::{Subscriptions, Topic};
-use crate::resp::Protocol;
+use crate::resp::{Protocol, Replies};
 use kvorum_core::base::KeyspaceId;
 use std::sync::Arc;
 
@@ -68,6 +68,13 @@ impl Session {
     /// Memory that the commands in its `MULTI` hold.
     pub fn queued_bytes(&self) -> usize {
         self.queue.as_ref().map_or(0, Queue::held_bytes)
+    }
+    /// Refuses a command without planning it. An open `MULTI` would lack that command, so its `EXEC` fails.
+    pub fn refuse(&mut self, code: &str, message: &str, out: &mut Replies<'_>) {
+        if let Some(queue) = &mut self.queue {
+            queue.is_broken = true;
+        }
+        out.error(code, message);
     }
     /// Memory of the answers that commands in its `MULTI` have already.
     #[inline]

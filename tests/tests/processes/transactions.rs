@@ -367,3 +367,13 @@ fn a_watch_notices_a_key_that_came_and_went_and_no_other_deletion() {
         converse(&mut one, &commit("[OK]"));
     }
 }
+
+#[test]
+fn a_transaction_with_a_command_that_is_too_large_to_read_is_discarded() {
+    let cluster = Cluster::start(1, &[]);
+    let (mut client, large) = (client(&cluster[0], "1"), format!("SET {{t}}b {}", "x".repeat(17 << 20)));
+    let answers = pipeline(&mut client, &["MULTI", "SET {t}a 1", &large, "EXEC", "GET {t}a"]);
+    assert!(answers[2].error().contains("are taken"), "{:?}", answers[2]);
+    assert!(answers[3].error().starts_with("EXECABORT"), "{:?}", answers[3]);
+    assert_eq!(answers[4], Reply::Null);
+}

@@ -146,14 +146,14 @@ impl Dispatcher {
                 Step::Nothing { consumed } => at += consumed,
                 Step::Oversize { consumed, .. } if self.mode == Mode::Loading => {
                     at += consumed;
-                    connection.say(&Stats::default(), |_, out| say_loading(out));
+                    connection.say(&Stats::default(), say_loading);
                 }
                 Step::Oversize { consumed, bytes, bytes_max } => {
                     at += consumed;
                     let why = format!(
                         "not done: a command or argument of {bytes} bytes; at most {bytes_max} are taken"
                     );
-                    connection.say(&cx.shared.stats, |_, out| out.error("ERR", &why));
+                    connection.say(&cx.shared.stats, |session, out| session.refuse("ERR", &why, out));
                 }
                 Step::Malformed(why) => {
                     connection.say(&cx.shared.stats, |_, out| out.error("ERR", &why));
@@ -482,9 +482,9 @@ pub fn request_deferred_reads(cx: &mut Context<'_>, connection: &mut Connection)
 #[cold]
 #[inline(never)]
 fn answer_while_loading(cx: &Context<'_>, connection: &mut Connection, args: Args<'_>) -> bool {
-    // `PING` gets `-LOADING` too, because clients send it to learn whether the node can be used.
-    let needs_data =
-        find(args.get(0)).is_some_and(|spec| spec.verb == Verb::Ping || !spec.has_flag("loading"));
+    // `PING` gets `-LOADING` too, because clients send it to learn whether the node can be used. `WATCH` reads versions.
+    let needs_data = find(args.get(0))
+        .is_some_and(|spec| matches!(spec.verb, Verb::Ping | Verb::Watch) || !spec.has_flag("loading"));
     let ((), what) = connection.pipeline.plan(&mut connection.session, &Stats::default(), |session, out| {
         if !needs_data || session.login().is_none() {
             match plan(args, session, cx, cx.now.wall.as_millis(), out).1 {
@@ -492,7 +492,7 @@ fn answer_while_loading(cx: &Context<'_>, connection: &mut Connection, args: Arg
                 what => return ((), what),
             }
         }
-        (say_loading(out), Plan::Answered)
+        (say_loading(session, out), Plan::Answered)
     });
     match what {
         Plan::Wait(_) => connection.block(Blocked::Start),
@@ -503,6 +503,6 @@ fn answer_while_loading(cx: &Context<'_>, connection: &mut Connection, args: Arg
 }
 
 /// In the words of Redis, by which clients know that it is worth waiting.
-fn say_loading(out: &mut Replies<'_>) {
-    out.error("LOADING", "Redis is loading the dataset in memory");
+fn say_loading(session: &mut Session, out: &mut Replies<'_>) {
+    session.refuse("LOADING", "Redis is loading the dataset in memory", out);
 }

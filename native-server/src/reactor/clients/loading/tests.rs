@@ -98,6 +98,17 @@ fn commands_that_need_data_get_loading_and_others_are_answered() {
 }
 
 #[test]
+fn a_transaction_that_lacks_a_refused_command_is_discarded() {
+    let node = Node::loading();
+    let mut client = node.connect("WATCH k\r\nMULTI\r\nSET k v\r\n");
+    assert_eq!(lines(&mut client, 3), [LOADING, "+OK", LOADING]);
+    node.shared.mailboxes[0].send(Mail::Start(None));
+    client.get_mut().write_all(b"ECHO hi\r\nEXEC\r\n").unwrap();
+    let answers = lines(&mut client, 2);
+    assert!(answers[1].starts_with("-EXECABORT"), "{answers:?}");
+}
+
+#[test]
 fn a_login_and_a_large_command_wait_for_the_node() {
     let mut node = Node::loading();
     let mut large =
