@@ -200,6 +200,17 @@ impl<'a> Reader<'a> {
         }
         Err(self.error("a number of at most ten bytes"))
     }
+    /// Passes a varint without decoding it. False if the bytes end first.
+    #[inline]
+    pub(crate) fn skip_varint(&mut self) -> bool {
+        while let Some(byte) = self.bytes.get(self.offset) {
+            self.offset += 1;
+            if *byte < 0x80 {
+                return true;
+            }
+        }
+        false
+    }
     /// A varint that fits 32 bits.
     #[inline]
     pub fn varint_u32(&mut self) -> Result<u32, DecodeError> {

@@ -14,6 +14,7 @@ use crate::base::{DecodeError, Reader, Writer, hash_key};
 use crate::version::{Actor, Hlc, Sibling};
 use alloc::vec::Vec;
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 const KEYS: u8 = 1;
 const ELEMENTS: u8 = 2;
@@ -248,6 +249,16 @@ pub fn element_record(id: u64, key: &[u8]) -> Bytes {
     bytes.extend_from_slice(&id.to_be_bytes());
     bytes.extend_from_slice(key);
     Bytes::from(bytes)
+}
+
+/// The same for a lookup, which needs no allocation.
+#[inline]
+pub(super) fn element_key(id: u64, key: &[u8]) -> SmallVec<[u8; 64]> {
+    let mut bytes = [ELEMENTS; 64];
+    bytes[1..ELEMENT_PREFIX_BYTES].copy_from_slice(&id.to_be_bytes());
+    let mut bytes = SmallVec::from_buf_and_len(bytes, ELEMENT_PREFIX_BYTES);
+    bytes.extend_from_slice(key);
+    bytes
 }
 
 /// The id of the collection and the element's key, if it is the record key of an element.

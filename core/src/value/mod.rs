@@ -28,6 +28,7 @@ pub use content::Content;
 pub use decimal::Decimal;
 pub use draft::{Draft, NoRecords, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
+use layout::element_key;
 pub use layout::{
     BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, Held, KEY_MARK, Kind, Totals, Version,
     element_in, element_record, end_record, hash_of, key_head, key_in, key_record,

@@ -11,7 +11,7 @@ use super::run::{Done, WRONG_TYPE};
 use crate::base::{DecodeError, Reader, Writer};
 use crate::value::{
     Draft, ELEMENT_PREFIX_BYTES, Elements, Entries, Entry, Held, Kind, REMOVED_ONE_BY_ONE, Span, Stop,
-    element_record,
+    element_key, element_record,
 };
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -169,7 +169,7 @@ impl<'k> Collection<'k> {
             draft.charge(self.inline_units())?;
             return Ok(unpack(&self.inline).find(|it| it.0 == key).map(|it| self.inline.slice_ref(it.1)));
         }
-        Ok(draft.record(&element_record(self.shape.id, key))?)
+        Ok(draft.record(&element_key(self.shape.id, key))?)
     }
     /// Stores an element in place of one of `old_bytes`, or of none. The caller counts the length.
     pub fn put(

@@ -53,13 +53,27 @@ struct Entry<'a> {
 }
 
 #[inline]
+fn entry_at(page: &[u8], height: u64, start: usize) -> Option<Entry<'_>> {
+    let mut r = Reader::new(page.get(start..)?);
+    let (key, count) = (r.bytes().ok()?, r.varint().ok()?);
+    let child = if height == 0 { 0 } else { r.varint().ok()? };
+    Some(Entry { key, count, child, start, end: start + r.offset() })
+}
+
+#[inline]
 fn entries(page: &[u8], height: u64) -> impl Iterator<Item = Entry<'_>> {
-    let mut r = Reader::new(page);
-    core::iter::from_fn(move || {
-        let (start, key, count) = (r.offset(), r.bytes().ok()?, r.varint().ok()?);
-        let child = if height == 0 { 0 } else { r.varint().ok()? };
-        Some(Entry { key, count, child, start, end: r.offset() })
-    })
+    let mut start = 0;
+    core::iter::from_fn(move || entry_at(page, height, start).inspect(|entry| start = entry.end))
+}
+
+/// The place of the last entry of which `is_passed` holds, among those behind `last`; `last` if there is none. It decodes only keys.
+#[inline]
+fn seek(page: &[u8], height: u64, mut last: Range<usize>, is_passed: impl Fn(&[u8]) -> bool) -> Range<usize> {
+    let (base, mut r) = (last.end, Reader::new(&page[last.end..]));
+    while r.bytes().is_ok_and(&is_passed) && r.skip_varint() && (height == 0 || r.skip_varint()) {
+        last = last.end..base + r.offset();
+    }
+    last
 }
 
 fn push_entry(page: &mut Vec<u8>, key: &[u8], count: u64, child: Option<u64>) {
@@ -71,9 +85,9 @@ fn push_entry(page: &mut Vec<u8>, key: &[u8], count: u64, child: Option<u64>) {
 
 /// The id follows in as few bytes as it needs.
 fn page_key(id: u64) -> SmallVec<[u8; 9]> {
-    let mut key = SmallVec::from_slice(&[PAGE_MARK]);
-    key.extend_from_slice(&id.to_be_bytes()[id.leading_zeros() as usize / 8..]);
-    key
+    let (mut key, zeros) = ([PAGE_MARK; 9], id.leading_zeros() / 8);
+    key[1..].copy_from_slice(&id.unbounded_shl(8 * zeros).to_be_bytes());
+    SmallVec::from_buf_and_len(key, key.len() - zeros as usize)
 }
 
 /// A leaf that a search has reached.
@@ -190,29 +204,26 @@ impl Collection<'_> {
             return edited_leaf(page, edits);
         }
         let (mut new, mut copied) = (Vec::with_capacity(page.len() + size_of::<u64>()), 0);
-        let mut rest = entries(page, height).peekable();
+        let entry_at = |start| entry_at(page, height, start);
         while let Some(edit) = edits.first() {
-            let mut first = rest.next().ok_or(Stop::Unreadable)?;
-            while let Some(later) = rest.next_if(|later| compare(later.key, &edit.key).is_le()) {
-                first = later;
-            }
+            let least = copied..entry_at(copied).ok_or(Stop::Unreadable)?.end;
+            let found = seek(page, height, least, |key| compare(key, &edit.key).is_le());
+            let first = entry_at(found.start).ok_or(Stop::Unreadable)?;
             new.extend_from_slice(&page[copied..first.start]);
             let mut children =
                 Children { least: first.key, entries: Vec::new(), count: 0, old: SmallVec::new() };
             let mut next = Some(first);
             while let Some(entry) = next {
+                let later = entry_at(entry.end);
+                let is_own = |edit: &Edit| later.is_none_or(|later| compare(&edit.key, later.key).is_lt());
                 let own;
-                (own, edits) =
-                    edits
-                        .split_at(rest.peek().map_or(edits.len(), |later| {
-                            edits.partition_point(|it| &it.key[..] < later.key)
-                        }));
+                (own, edits) = edits.split_at(edits.partition_point(is_own));
                 let old = self.page(draft, entry.child)?;
                 children.append(self.edited(draft, &old, height - 1, own)?, entry.key, height - 1);
                 children.count = children.count.saturating_add(changed(entry.count, own)?);
                 children.old.push((entry.child, old));
                 copied = entry.end;
-                next = rest.next_if(|_| (1..PAGE_BYTES_MIN).contains(&children.entries.len()));
+                next = later.filter(|_| (1..PAGE_BYTES_MIN).contains(&children.entries.len()));
             }
             self.write_children(draft, children, height - 1, &mut new)?;
         }
@@ -295,13 +306,11 @@ fn changed(count: u64, edits: &[Edit]) -> Done<u64> {
 fn edited_leaf(page: &[u8], edits: &[Edit]) -> Done<Vec<u8>> {
     let added_bytes: usize = edits.iter().filter(|it| it.change > 0).map(|it| it.key.len() + 2).sum();
     let (mut new, mut copied) = (Vec::with_capacity(page.len() + added_bytes), 0);
-    let mut rest = entries(page, 0).peekable();
     for same in edits.chunk_by(|one, other| one.key == other.key) {
         let key = &same[0].key[..];
-        while rest.next_if(|entry| compare(entry.key, key).is_lt()).is_some() {}
-        let start = rest.peek().map_or(page.len(), |entry| entry.start);
+        let start = seek(page, 0, copied..copied, |other| compare(other, key).is_lt()).end;
         new.extend_from_slice(&page[copied..start]);
-        let old = rest.next_if(|entry| entry.key == key);
+        let old = entry_at(page, 0, start).filter(|entry| entry.key == key);
         copied = old.map_or(start, |old| old.end);
         if let count @ 1.. = changed(old.map_or(0, |old| old.count), same)? {
             push_entry(&mut new, key, count, None);
