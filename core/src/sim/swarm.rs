@@ -526,6 +526,10 @@ impl Options {
                 strict_quorum(self);
                 self.decide();
                 (self.page_cells, self.upgrades) = (1, bug == Bug::OwnRegistersImported);
+                if bug == Bug::CopyWithoutSteps {
+                    // A copy of many keys takes long enough for steps to come between its pages.
+                    (self.keys, self.faults.delay, self.faults.kills) = (1_000, Level::High, Level::High);
+                }
             }
             Bug::IdleRequestForgotten | Bug::WaiterDoesNotPoll | Bug::TimeoutDropsPop => {
                 // Few pops are in doubt, for each of those excuses a lost job. Half of the nodes own no copy of a list, and must be woken.
