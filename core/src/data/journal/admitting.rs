@@ -90,7 +90,9 @@ impl Journals {
         let (id, now, &Ask { actor, stamp, attempt, .. }) = (asker.id, cx.now().mono, &*ask);
         let proposer = &mut self.live.get_mut(id).proposer;
         match proposer.seen.iter_mut().find(|(known, ..)| *known == actor) {
-            Some(seen) if (seen.1, seen.2) >= (stamp, attempt) => return,
+            Some(seen) if (seen.1, seen.2) >= (stamp, attempt) && !cx.has_bug(Bug::IdleRequestForgotten) => {
+                return;
+            }
             Some(seen) => *seen = (actor, stamp, attempt),
             None => {
                 proposer.seen.insert(0, (actor, stamp, attempt));
