@@ -256,8 +256,8 @@ page-test-long: page $(SERVER) test-tools
 # ---- Measuring and publishing
 
 .PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check kubernetes clean
-bench: build ## Figures of the optimized server against peers; ONLY=targets for those alone, ALL=1 for all peers; writes docs/bench.md
-	$(NEED) $(if $(filter servers engines,$(ONLY)),,cc valkey kvrocks) redis-server redis-cli $(if $(filter targets,$(ONLY)),,etcd rocksdb)
+bench: build ## The optimized server against peers, into docs/bench.md; ALL=1 adds special loads and the storage engine
+	$(NEED) $(if $(filter servers engines,$(ONLY)),,cc valkey kvrocks queues) redis-server redis-cli etcd $(if $(ALL)$(filter servers engines,$(ONLY)),rocksdb)
 	tests/peers/bench.sh
 wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server
 	node wasm/npm/bench.mjs
@@ -302,10 +302,26 @@ publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-
 
 # musl, because a static glibc still loads shared libraries to look up host names.
 STATIC := $(shell uname -m)-unknown-linux-musl
+DIST_BIN := $(CURDIR)/target/$(STATIC)/dist/kvorum
+# $(call build-static,RUSTFLAGS). Requests and replies are moved without a call of `memcpy`, which is slow in musl.
+build-static = CC_$(subst -,_,$(STATIC))=musl-gcc RUSTFLAGS="-Cllvm-args=-max-store-memcpy=24 $1" \
+	$(CARGO) build --profile dist --locked -p kvorum-server --target $(STATIC)
+
+# Profile-guided optimization: a first build counts what runs under everyday loads.
+.PHONY: instrumented-server static-server
+instrumented-server:
+	$(NEED) musl llvm-tools redis-cli
+	$(call build-static,-Cprofile-generate) --target-dir target/pgo
+target/pgo/$(STATIC)/dist/kvorum: instrumented-server ;
+target/pgo/kvorum.profdata: target/pgo/$(STATIC)/dist/kvorum deploy/train.sh
+	deploy/train.sh $< $@
+static-server: target/pgo/kvorum.profdata
+	$(call build-static,-Cprofile-use=$(CURDIR)/$<)
+
 dist: web ## An optimized static Linux binary with the page, a tarball, a .deb and the context of an image, into target/packages
-	$(NEED) musl dpkg-deb
-	CC_$(subst -,_,$(STATIC))=musl-gcc $(CARGO) build --profile dist --locked -p kvorum-server --target $(STATIC)
-	deploy/pack.sh target/$(STATIC)/dist/kvorum target/packages
+	$(NEED) dpkg-deb
+	@$(MAKE) static-server
+	deploy/pack.sh "$(DIST_BIN)" target/packages
 dist-check: dist ## That binary in an empty root folder, and the .deb under systemd in a throw-away Debian; needs root or sudo
 	$(NEED) curl redis-cli ip debian-root
 	tests/dist/empty-root.sh target/packages/kvorum

@@ -95,6 +95,7 @@ for what in "$@"; do
       rustup target list --installed | grep -qx "$target" || rustup target add "$target"
       has musl-gcc || apt musl-tools
       ;;
+    llvm-tools) [ -x "$(rustc --print target-libdir)/../bin/llvm-profdata" ] || rustup component add llvm-tools ;;
     dpkg-deb) has dpkg-deb || apt dpkg ;;
     ip) has ip || apt iproute2 ;;
     debian-root)
