@@ -72,7 +72,7 @@ fn nobody_is_told_an_address_that_means_everybody() {
 
 #[test]
 fn members_that_come_back_with_other_addresses_find_each_other() {
-    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    let mut cluster = Cluster::start_in_order(3, &["--partitions", "64"]);
     assert_eq!(cluster[0].client().ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
     for (round, moving) in [&[1, 2][..], &[0, 1, 2]].into_iter().enumerate() {
         moving.iter().for_each(|index| cluster[*index].kill());
