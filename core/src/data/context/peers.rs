@@ -1,7 +1,7 @@
 //! What a shard knows of its peers: how near and how fast each is, so that the best one is asked first, and whose disk is full.
 
 use super::Context;
-use crate::base::{MemberId, Micros, Order, PartitionId, VecMap, VecSet};
+use crate::base::{MemberId, Micros, Order, PartitionId, VecMap, VecSet, compare};
 use crate::data::client::Refusal;
 use alloc::{format, string::String, vec::Vec};
 
@@ -83,8 +83,10 @@ impl Context {
     /// Orders the members to be asked: slow ones last, then those of other zones, then by their round trips.
     pub fn distance(&self, member: MemberId) -> (bool, bool, Micros) {
         let view = self.view();
-        let zone = |id| view.topology.member(id).map(|member| &member.zone);
-        (self.peers.is_slow(member, self.now.mono), zone(member) != zone(self.me), view.round_trip(member))
+        let zone = |id| view.topology.member(id).map_or(&[][..], |member| member.zone.as_bytes());
+        // Zones are often empty. `!=` would pass their dangling pointers to `memcmp`, which is very slow for those with AVX-512.
+        let is_remote = compare(zone(member), zone(self.me)).is_ne();
+        (self.peers.is_slow(member, self.now.mono), is_remote, view.round_trip(member))
     }
     /// How long to wait for a member's answer to a read before another is asked too.
     pub fn hedge_after(&self, member: MemberId) -> Micros {
