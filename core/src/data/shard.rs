@@ -119,7 +119,7 @@ impl Shard {
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
     ) {
-        self.cx.prefetch(done, rest, key_of);
+        self.cx.prefetch_inputs(done, rest, key_of);
     }
     /// Gives `cache` the room that filters and indexes need, and the trees theirs: see [`lsm::Db::share_memory`].
     pub fn share_memory(&mut self, cache: &mut BlockCache) {

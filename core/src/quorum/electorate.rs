@@ -3,13 +3,14 @@
 
 use crate::base::{MemberId, Members, PartitionId};
 use crate::ring::View;
-use smallvec::SmallVec;
 
 /// The voters of a register.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Electorate {
-    /// A majority of each has to agree.
-    sets: SmallVec<[Members; 1]>,
+    /// A majority of them has to agree.
+    voters: Members,
+    /// While a partition moves, so has a majority of its owners to be. Otherwise empty.
+    next: Members,
     /// They are asked, so that they hold what is decided, but their word does not count: their store was lost.
     mute: Members,
 }
@@ -17,30 +18,29 @@ pub struct Electorate {
 impl Electorate {
     /// One set of voters.
     pub fn new(voters: impl IntoIterator<Item = MemberId>) -> Electorate {
-        Electorate { sets: SmallVec::from_iter([voters.into_iter().collect()]), mute: SmallVec::new() }
+        Electorate { voters: voters.into_iter().collect(), next: Members::new(), mute: Members::new() }
     }
     /// Those who decide about the keys of a partition. `None` if the view has no such partition.
     pub fn of_partition(view: &View, partition: PartitionId) -> Option<Electorate> {
         let state = view.partition(partition)?;
-        let mut electorate = Electorate::new(state.owners.iter().copied());
-        if !state.next.is_empty() {
-            electorate.sets.push(state.next.iter().copied().collect());
+        let mut electorate = Electorate::new([]);
+        for (members, set) in [(&state.owners, &mut electorate.voters), (&state.next, &mut electorate.next)] {
+            for &id in members {
+                set.push(id);
+                if view.topology.member(id).is_none_or(|member| member.refilling) {
+                    electorate.mute.push(id);
+                }
+            }
         }
-        let is_mute = |member: &MemberId| view.topology.member(*member).is_none_or(|member| member.refilling);
-        electorate.mute = electorate.members().filter(is_mute).collect();
         Some(electorate)
     }
     /// All of them, each once.
     pub fn members(&self) -> impl Iterator<Item = MemberId> + '_ {
-        self.sets.iter().enumerate().flat_map(move |(index, set)| {
-            let is_new =
-                move |member: &&MemberId| !self.sets[..index].iter().any(|set| set.contains(*member));
-            set.iter().filter(is_new).copied()
-        })
+        self.voters.iter().chain(self.next.iter().filter(|member| !self.voters.contains(member))).copied()
     }
     /// Whether it is asked.
     pub fn contains(&self, member: MemberId) -> bool {
-        self.sets.iter().any(|set| set.contains(&member))
+        self.voters.contains(&member) || self.next.contains(&member)
     }
     /// Whether its answers count.
     pub fn counts(&self, member: MemberId) -> bool {
@@ -48,17 +48,21 @@ impl Electorate {
     }
     /// Whether those who agree decide.
     pub fn is_decided(&self, agrees: impl Fn(MemberId) -> bool) -> bool {
-        self.votes(agrees).all(|(votes, needed)| votes >= needed)
+        let (votes, needed) = self.within_reach(agrees);
+        votes >= needed
     }
     /// Votes that can be had and votes needed, of the set that lacks most.
     pub fn within_reach(&self, is_there: impl Fn(MemberId) -> bool) -> (u8, u8) {
-        let votes = self.votes(is_there).min_by_key(|(votes, needed)| i16::from(*votes) - i16::from(*needed));
-        votes.unwrap_or_default()
-    }
-    fn votes(&self, agrees: impl Fn(MemberId) -> bool) -> impl Iterator<Item = (u8, u8)> {
-        self.sets.iter().map(move |set| {
-            let counts = |member: &&MemberId| self.counts(**member) && agrees(**member);
+        let votes_of = |set: &[MemberId]| {
+            let counts = |member: &&MemberId| self.counts(**member) && is_there(**member);
             (set.iter().filter(counts).count() as u8, set.len() as u8 / 2 + 1)
+        };
+        let votes = votes_of(&self.voters);
+        if self.next.is_empty() {
+            return votes;
+        }
+        core::cmp::min_by_key(votes, votes_of(&self.next), |(votes, needed)| {
+            i16::from(*votes) - i16::from(*needed)
         })
     }
 }

@@ -9,6 +9,7 @@ use crate::data::store::{PageResult, Store, Until};
 use crate::data::timers::{Timer, Timers};
 use crate::lsm::{self, BlockCache, ScanPage};
 use crate::ring::Folder;
+use crate::ring::Mode;
 use crate::storage::Storage;
 use alloc::collections::VecDeque;
 
@@ -124,6 +125,22 @@ impl Context {
         if let Some(view) = &self.view {
             self.store.prefetch(view, done, rest, key_of);
         }
+    }
+    /// The same for new inputs. It leaves out strong reads that first ask other owners, because their round prefetches them.
+    #[inline]
+    pub fn prefetch_inputs<'a, T>(
+        &mut self,
+        done: usize,
+        rest: &'a [T],
+        key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
+    ) {
+        let Some(view) = &self.view else { return };
+        let has_round = |&(keyspace, _, is_write): &Wanted<'_>| {
+            !is_write
+                && view.topology.partitions.first().is_some_and(|it| it.owners.len() > 1)
+                && view.topology.keyspace(keyspace).is_some_and(|it| it.mode == Mode::Strong)
+        };
+        self.store.prefetch(view, done, rest, |input| key_of(input).filter(|it| !has_round(it)));
     }
     pub fn rebuild_next(&mut self) {
         self.store.rebuild_next(&mut self.out, self.config.page_cells_max);

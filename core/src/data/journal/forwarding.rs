@@ -107,7 +107,7 @@ impl Journals {
         if forward.asked.is_some_and(|(to, _)| !cx.is_silent(to, id.partition)) {
             return;
         }
-        let mut owners = nearest(cx, &electorate(cx, id.partition));
+        let mut owners = nearest(cx, electorate(cx, id.partition).members());
         owners.retain(|owner| !cx.is_silent(*owner, id.partition));
         let (to, word) = match &forward.query {
             Query::List(range) => {

@@ -43,6 +43,14 @@ impl Reader {
     pub fn deadline(&self) -> Option<Micros> {
         if let Reader::Client(asked) = self { Some(asked.caller.deadline) } else { None }
     }
+    /// `None` if it lists keys.
+    pub fn transaction(&self) -> Option<&Transaction> {
+        match self {
+            Reader::Client(asked) => Some(&asked.transaction),
+            Reader::Peer(_, transaction) => Some(transaction),
+            Reader::List(..) => None,
+        }
+    }
     /// The peer that waits for it.
     pub fn asker(&self) -> Option<Asker> {
         if let Reader::Peer(asker, _) | Reader::List(asker, ..) = self { Some(*asker) } else { None }
@@ -75,7 +83,11 @@ impl Journals {
         self.forward_read(cx, id, asked);
     }
     fn add_reader(&mut self, id: JournalId, reader: Reader) {
-        self.live.get_mut(id).reads.new.push(reader);
+        match &mut self.live.get_mut(id).reads.new {
+            // Most stay alone, and `push` would make room for four.
+            new if new.is_empty() => *new = alloc::vec![reader],
+            new => new.push(reader),
+        }
         self.waiting_count += 1;
         self.ask_soon(id);
     }
@@ -174,14 +186,8 @@ impl Journals {
     }
     fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader, loads_left: u8) {
         let op = cx.op_id();
-        let transaction = match &reader {
-            Reader::Client(asked) => {
-                cx.arm_deadline(PART, op, asked.caller.deadline);
-                &asked.transaction
-            }
-            Reader::Peer(_, transaction) => transaction,
-            Reader::List(..) => return,
-        };
+        let Some(transaction) = reader.transaction() else { return };
+        reader.deadline().into_iter().for_each(|deadline| cx.arm_deadline(PART, op, deadline));
         let missing = self.load(cx, id, core::slice::from_ref(transaction), AfterRead::Load(op));
         let loads_left = if missing > 0 && transaction.wants_elements() { loads_left - 1 } else { 0 };
         self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_left }));

@@ -11,6 +11,7 @@ use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order, VecMap};
 use crate::data::client::Requester;
 use crate::data::context::{Context, Lane};
+use crate::data::io::Wanted;
 use crate::data::store::JournalId;
 use crate::message::{Head, JournalWord as Word, OpId, Probed, RefusedWhy};
 use crate::quorum::Electorate;
@@ -51,8 +52,8 @@ struct Poll {
 type Probes = VecMap<Lane, Vec<Probed>>;
 
 /// The usable voters, this node first and then the nearest.
-pub(super) fn nearest(cx: &Context, voters: &Electorate) -> Members {
-    let mut owners: Members = voters.members().filter(|owner| cx.view().is_usable(*owner)).collect();
+pub(super) fn nearest(cx: &Context, voters: impl Iterator<Item = MemberId>) -> Members {
+    let mut owners: Members = voters.filter(|owner| cx.view().is_usable(*owner)).collect();
     owners.order_by_key(|owner| (*owner != cx.me(), cx.distance(*owner)));
     owners
 }
@@ -72,6 +73,10 @@ impl Poll {
         };
         self.tops.iter().map(|(_, top)| *top).filter(is_enough).min()
     }
+    /// The key of its first read. Where keys are spread over the partitions, that is mostly the only one.
+    fn wanted(&self) -> Option<Wanted<'_>> {
+        Some((self.id.keyspace, self.readers.first()?.transaction()?.key(), false))
+    }
     /// Whether the import of registers has to end first.
     fn awaits_import(&self, cx: &Context) -> bool {
         (self.through > Some(0) || self.has_registers) && !cx.store.is_imported(self.id)
@@ -82,10 +87,8 @@ impl Poll {
     /// Asks the nearest owners that make a majority, or all that were not asked.
     fn ask(&mut self, cx: &mut Context, (op, number): (OpId, u32), is_all: bool, probes: &mut Probes) {
         let JournalId { partition, keyspace } = self.id;
-        for owner in nearest(cx, &self.voters) {
-            if !self.asked.contains(&owner)
-                && (is_all || !self.voters.is_decided(|it| self.asked.contains(&it)))
-            {
+        for owner in nearest(cx, self.voters.members().filter(|owner| !self.asked.contains(owner))) {
+            if is_all || !self.voters.is_decided(|it| self.asked.contains(&it)) {
                 self.asked.push(owner);
                 cx.trace_asked(op + u64::from(number), owner, is_all, None);
                 let probed = Probed { number, partition, keyspace, since: cx.partition(partition).since };
@@ -170,7 +173,12 @@ impl Journals {
         heads: Vec<(u32, Result<Head, RefusedWhy>)>,
     ) {
         let mut probes = Probes::new();
-        for (number, head) in heads {
+        for (at, &(number, head)) in heads.iter().enumerate() {
+            if from != cx.me()
+                && let Some(Running::Round(round)) = self.ops.get(op)
+            {
+                cx.prefetch(at, &heads[at..], |(number, _)| round.polls.get(*number as usize)?.wanted());
+            }
             if let Err(RefusedWhy::StaleEpoch(epoch)) = head {
                 cx.saw_epoch(from, epoch);
             }
@@ -204,8 +212,10 @@ impl Journals {
         if from != cx.me() {
             self.on_decided(cx, Asker { id, from, op }, head.applied, 0);
         }
-        if through.is_some() && !self.release(cx, name) && is_new {
-            self.live.get_mut(id).reads.polls.push(name);
+        match (through.is_some() && self.release(cx, name), is_new) {
+            (false, true) => self.live.get_mut(id).reads.polls.push(name),
+            (true, false) => self.live.get_mut(id).reads.polls.retain(|waiting| *waiting != name),
+            _ => {}
         }
     }
     /// Runs the reads of a journal for which this owner has applied enough.
@@ -230,7 +240,6 @@ impl Journals {
             }
         }
         cx.trace_ended(op + u64::from(number), Ended::Done, cx.votes_needed(id.partition), 0);
-        self.live.get_mut(id).reads.polls.retain(|waiting| *waiting != name);
         self.run_readers(cx, id, readers);
         true
     }

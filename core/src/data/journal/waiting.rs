@@ -57,7 +57,7 @@ struct Queue {
 
 /// Asks an owner to tell of a key, unless this node sees its changes itself.
 fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
-    let owners = (!cx.owns(id.partition)).then(|| nearest(cx, &electorate(cx, id.partition)))?;
+    let owners = (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).members()))?;
     let owner = owners.into_iter().find(|owner| is_heard(cx, *owner, id.partition))?;
     send(cx, id, owner, 0, Word::Watch { hash, kind });
     Some(owner)
