@@ -5,13 +5,13 @@
 //! may be evicted at any time; a linked one is handed to the memtable then.
 //!
 //! ```text
-//!  row:  half of the hash u32 ‖ (key length × 256 + padding) u32 ‖ link u32 ‖ key ‖ value ‖ padding
+//!  row:  half of the hash u32 ‖ (key length × 256 + padding) u32 ‖ (link × 2 + dead) u32 ‖ key ‖ value ‖ padding
 //! ```
 //!
 //! Rows lie in chunks, each cut into slots of one size, so that a new value of about the size of the old one is written in
 //! its place. The chunk that was filled first goes first, unless most of what it holds was read since.
 
-use super::entry::{TOUCH_COUNT, touch};
+use super::entry::{Kind, TOUCH_COUNT, touch};
 use super::hash_index::HashIndex;
 use super::ranges::Ranges;
 use alloc::collections::VecDeque;
@@ -79,6 +79,8 @@ pub(super) struct Row<'a> {
     pub(super) key_len: usize,
     /// The number of the record in the active memtable, while this is its only copy in memory.
     pub(super) link: Option<u32>,
+    /// Of that record.
+    pub(super) kind: Kind,
 }
 
 impl<'a> Row<'a> {
@@ -87,9 +89,10 @@ impl<'a> Row<'a> {
     fn read(slot: &'a [u8]) -> Option<Row<'a>> {
         let (head, rest) = slot.split_first_chunk::<HEAD_BYTES>()?;
         let word = |at: usize| u32::from_le_bytes(head.as_chunks().0[at]);
-        let (half, lengths, link) = (word(0), word(1), word(2).checked_sub(1));
+        let (half, lengths, link) = (word(0), word(1), (word(2) / 2).checked_sub(1));
+        let kind = if word(2) % 2 == 0 { Kind::Live } else { Kind::Dead };
         let (key_len, padding) = (lengths as usize / PADDING_END, lengths as usize % PADDING_END);
-        (lengths != FREE).then(|| Row { half, bytes: &rest[..rest.len() - padding], key_len, link })
+        (lengths != FREE).then(|| Row { half, bytes: &rest[..rest.len() - padding], key_len, link, kind })
     }
     /// Writes one without a link.
     fn write(slot: &mut [u8], half: u32, key: &[u8], value: &[u8]) {
@@ -235,8 +238,9 @@ impl Rows {
         self.at(self.find(key, hash as u32)?).link
     }
     #[inline]
-    pub(super) fn set_link(&mut self, place: Place, link: Option<u32>) {
-        let word = link.map_or(0, |number| number + 1).to_le_bytes();
+    pub(super) fn set_link(&mut self, place: Place, link: Option<(u32, Kind)>) {
+        let word =
+            link.map_or(0, |(number, kind)| (number + 1) * 2 + u32::from(kind == Kind::Dead)).to_le_bytes();
         self.chunks[place.chunk()].slot_mut(place.slot())[8..HEAD_BYTES].copy_from_slice(&word);
     }
     /// Call it until `None` after `put`, `remember` and `lend`.
@@ -244,8 +248,14 @@ impl Rows {
     pub(super) fn take_evicted(&mut self) -> Option<Evicted> {
         self.evicted.pop()
     }
-    /// `value` is the newest one of `key`. Returns the link of the row that it replaces, and its own place if it gets one.
-    pub(super) fn put(&mut self, key: &[u8], hash: u64, value: &[u8]) -> (Option<u32>, Option<Place>) {
+    /// `value` is the newest one of `key`. Returns the link and the place of a linked row that it replaces, and its own place if it
+    /// gets one.
+    pub(super) fn put(
+        &mut self,
+        key: &[u8],
+        hash: u64,
+        value: &[u8],
+    ) -> (Option<(u32, Place)>, Option<Place>) {
         if self.is_off() {
             return (None, None);
         }
@@ -255,7 +265,7 @@ impl Rows {
         let (half, mut link) = (hash as u32, None);
         let slot_bytes = (HEAD_BYTES + key.len() + value.len()).next_multiple_of(STEP_BYTES);
         if let Some(place) = self.find(key, half) {
-            link = self.at(place).link;
+            link = self.at(place).link.zip(Some(place));
             let chunk = &mut self.chunks[place.chunk()];
             let spare_max = (chunk.slot_bytes / SPARE_PART).min(PADDING_END - STEP_BYTES);
             if (slot_bytes..=slot_bytes + spare_max).contains(&chunk.slot_bytes) {
@@ -281,12 +291,12 @@ impl Rows {
             self.put(key, hash, value);
         }
     }
-    /// `key` is removed. Returns the link of its row.
-    pub(super) fn remove(&mut self, key: &[u8], hash: u64) -> Option<u32> {
+    /// `key` is removed. Returns the link and the place of its row, if that is linked.
+    pub(super) fn remove(&mut self, key: &[u8], hash: u64) -> Option<(u32, Place)> {
         let place = self.find(key, hash as u32)?;
         let link = self.at(place).link;
         self.remove_at(place, hash as u32);
-        link
+        link.zip(Some(place))
     }
     /// All keys of a range are removed. None of their rows may be linked any more.
     pub(super) fn remove_range(&mut self, from: &Bytes, to: &Bytes) {

@@ -50,7 +50,7 @@ impl Slot {
 /// Where a record is.
 #[derive(Debug, Clone)]
 enum Home {
-    Row(Place, Kind),
+    Row(Place),
     Arena(Slot),
     /// A removed range has taken it out.
     Removed,
@@ -120,10 +120,10 @@ impl Homes {
     /// Copies a linked row to the arena.
     #[inline]
     fn take_over(&mut self, row: &Row<'_>) {
-        let Some((number, &Home::Row(_, kind))) = row.link.map(|number| (number, self.at(number))) else {
+        let Some((number, Home::Row(_))) = row.link.map(|number| (number, self.at(number))) else {
             unreachable!("a row and its record link to each other")
         };
-        let slot = Slot { bytes: self.arena.copy(row.bytes), key_len: row.key_len as u32, kind };
+        let slot = Slot { bytes: self.arena.copy(row.bytes), key_len: row.key_len as u32, kind: row.kind };
         self.set(number, Home::Arena(slot));
         self.index.insert(row.half, number);
     }
@@ -161,14 +161,14 @@ impl Slots {
     }
     /// A record that stays as it is now.
     pub(super) fn copy(&self, number: u32) -> Slot {
-        let Home::Row(place, kind) = *self.homes.at(number) else { return self.shared(number).clone() };
+        let Home::Row(place) = *self.homes.at(number) else { return self.shared(number).clone() };
         let row = self.rows.at(place);
-        Slot { bytes: Bytes::copy_from_slice(row.bytes), key_len: row.key_len as u32, kind }
+        Slot { bytes: Bytes::copy_from_slice(row.bytes), key_len: row.key_len as u32, kind: row.kind }
     }
     #[inline]
     pub(super) fn key(&self, number: u32) -> &[u8] {
         match self.homes.at(number) {
-            Home::Row(place, _) => self.rows.at(*place).key(),
+            Home::Row(place) => self.rows.at(*place).key(),
             _ => self.shared(number).key(),
         }
     }
@@ -204,11 +204,14 @@ impl Slots {
         };
         self.take_evicted();
         let indexed = if linked.is_none() { self.find_shared(key, hash) } else { None };
-        let number = linked.or(indexed).unwrap_or(self.count);
+        let number = linked.map(|(number, _)| number).or(indexed).unwrap_or(self.count);
         let home = match place {
             Some(place) if indexed.is_none() && shared.is_none() && bytes.len() <= LINKED_BYTES_MAX => {
-                self.rows.set_link(place, Some(number));
-                Home::Row(place, kind)
+                self.rows.set_link(place, Some((number, kind)));
+                if linked == Some((number, place)) {
+                    return false; // Its home stays, and a look at that would miss the CPU's caches.
+                }
+                Home::Row(place)
             }
             _ => {
                 match indexed.map(|old| self.shared(old).bytes.len()) {
@@ -233,7 +236,7 @@ impl Slots {
     /// Takes a record out, for a removed range.
     pub(super) fn remove(&mut self, number: u32) {
         match self.homes.at(number) {
-            Home::Row(place, _) => self.rows.set_link(*place, None),
+            Home::Row(place) => self.rows.set_link(*place, None),
             _ => self.homes.index.remove(self.hash(self.key(number)) as u32, number),
         }
         self.homes.set(number, Home::Removed);
@@ -256,7 +259,7 @@ impl Slots {
             self.unlinked = numbers.end;
             let (mut places, mut rows) = ([None; TOUCH_COUNT], [&[][..]; TOUCH_COUNT]);
             for (at, number) in numbers.enumerate() {
-                if let Home::Row(place, _) = *self.homes.at(number) {
+                if let Home::Row(place) = *self.homes.at(number) {
                     (places[at], rows[at]) = (Some(place), self.rows.slot(place));
                 }
             }
