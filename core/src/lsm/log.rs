@@ -27,8 +27,9 @@ pub(super) const FIRST_SEGMENT_BYTES_MAX: u64 = 2 << 20;
 /// A segment is about so many times as large as what was written before it. In few steps, because each costs its zeros.
 const SEGMENT_GROWTH: u64 = 8;
 
-/// A buffer above this is given back.
-const SPARE_BYTES_MAX: usize = 1 << 20;
+/// A buffer is given back if it is larger than both this and that part of a segment.
+const SPARE_BYTES_MAX: u64 = 1 << 20;
+const SPARE_PART: u64 = 12;
 
 pub(super) fn log_file(number: u64) -> FileId {
     FileId { kind: FileKind::Log, number }
@@ -446,8 +447,9 @@ impl Log {
                         self.is_dir_unsynced |= part.is_new;
                     }
                 }
+                let bytes_max = SPARE_BYTES_MAX.max(self.segment_bytes / SPARE_PART) as usize;
                 for mut bytes in write.parts.into_iter().filter_map(|part| Arc::into_inner(part.bytes)) {
-                    if self.spare.capacity() < bytes.capacity() && bytes.capacity() <= SPARE_BYTES_MAX {
+                    if self.spare.capacity() < bytes.capacity() && bytes.capacity() <= bytes_max {
                         bytes.clear();
                         self.spare = bytes;
                     }
