@@ -244,11 +244,7 @@ pub fn key_in(record_key: &[u8]) -> Option<(u32, &[u8])> {
 /// The record key of an element.
 #[inline]
 pub fn element_record(id: u64, key: &[u8]) -> Bytes {
-    let mut bytes = Vec::with_capacity(ELEMENT_PREFIX_BYTES + key.len());
-    bytes.push(ELEMENTS);
-    bytes.extend_from_slice(&id.to_be_bytes());
-    bytes.extend_from_slice(key);
-    Bytes::from(bytes)
+    Bytes::copy_from_slice(&element_key(id, key))
 }
 
 /// The same for a lookup, which needs no allocation.
