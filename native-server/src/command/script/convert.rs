@@ -1,26 +1,40 @@
 //! Converts between values of Lua and of the Redis protocol, as Redis does.
 
-use super::limits::is_late;
+use super::limits::{is_late, within_limits};
 use super::value::Value;
 use crate::command::answer::in_protocol;
 use crate::resp::{Protocol, double_text};
+use bytes::Bytes;
 use kvorum_core::value::{Item, Response};
 use mlua::{Lua, LuaString, Table, Value as LuaValue};
 
+/// Room for the arguments of a usual command.
+const WORDS_BYTES: usize = 256;
 /// Deepest nesting of what a script returns.
 const DEPTH_MAX: usize = 100;
 /// Most bytes of what a script returns.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 pub const ANSWER_TOO_LONG: &str = "ERR the answer of the script is too long";
 
-/// An argument of `redis.call`.
-pub fn word_of(value: &LuaValue) -> Option<Vec<u8>> {
-    match value {
-        LuaValue::String(text) => Some(text.as_bytes().to_vec()),
-        LuaValue::Integer(number) => Some(number.to_string().into_bytes()),
-        LuaValue::Number(number) => Some(double_text(*number).into_bytes()),
-        _ => None,
+/// The first `count` values of a table as the arguments of `redis.call`; `None` if there are none, or one is neither a string nor a number.
+pub fn words_of(arguments: &Table, count: usize) -> mlua::Result<Option<Vec<Bytes>>> {
+    let (mut all, mut lengths) = (Vec::with_capacity(WORDS_BYTES), Vec::with_capacity(count));
+    for place in 1..=count {
+        let start = all.len();
+        match arguments.raw_get(place)? {
+            LuaValue::String(text) => all.extend_from_slice(&text.as_bytes()),
+            LuaValue::Integer(number) => all.extend_from_slice(number.to_string().as_bytes()),
+            LuaValue::Number(number) => all.extend_from_slice(double_text(number).as_bytes()),
+            _ => return Ok(None),
+        }
+        lengths.push(all.len() - start);
+        // One long text may be given many times.
+        if all.len() > WORDS_BYTES || place == count {
+            within_limits(all.len())?;
+        }
     }
+    let mut all = Bytes::from(all);
+    Ok((count > 0).then(|| lengths.into_iter().map(|length| all.split_to(length)).collect()))
 }
 
 /// The answer of a command, for a script that has chosen `protocol`.

@@ -188,11 +188,11 @@ local function is_error(reply) return type(reply) == 'table' and reply.err ~= ni
 local major, minor, patch = string.match(rust.version, '(%d+)%.(%d+)%.(%d+)')
 redis = {
   call = function(...)
-    local reply = raw_call(listed(...), protocol)
+    local reply = raw_call({ ... }, select('#', ...), protocol)
     if is_error(reply) then error(reply, 0) end
     return reply
   end,
-  pcall = function(...) return raw_call(listed(...), protocol) end,
+  pcall = function(...) return raw_call({ ... }, select('#', ...), protocol) end,
   -- The first word is the code, unless it is the only one.
   error_reply = function(text)
     text = byte(text) == 45 and sub(text, 2) or text
@@ -271,13 +271,9 @@ cjson = {
 }
 
 -- Scripts share one state: none may change what the next one finds.
-local function protect(library, missing)
+local function protect(library)
   local shown = setmetatable({}, {
-    __index = function(_, name)
-      local found = library[name]
-      if found == nil and missing then error(format(missing, tostring(name)), 2) end
-      return found
-    end,
+    __index = library,
     __newindex = function(_, name)
       error(format("Script attempted to create global variable '%s'", tostring(name)), 2)
     end,
@@ -320,7 +316,11 @@ end
 for name, value in pairs(_G) do
   globals[name] = value
 end
-shown = protect(globals, "Script attempted to access nonexistent global variable '%s'")
+shown = protect(setmetatable(globals, {
+  __index = function(_, name)
+    error(format("Script attempted to access nonexistent global variable '%s'", tostring(name)), 2)
+  end,
+}))
 globals._G = shown
 
 -- Compiles a text. What comes of it runs with its keys, its arguments and the function that carries out commands, and returns

@@ -4,14 +4,14 @@
 //! keeps them from changing what the next one finds.
 
 use super::Script;
-use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of, to_lua, word_of};
-use super::library::{self, List};
-use super::limits::{LATE, MEMORY_MAX, is_late, limited, within_limits};
+use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of, to_lua, words_of};
+use super::library;
+use super::limits::{LATE, MEMORY_MAX, is_late, limited};
 use super::value::Value;
 use crate::resp::Protocol;
 use bytes::Bytes;
 use kvorum_core::value::{Response, Stop};
-use mlua::{Function, HookTriggers, Lua, LuaOptions, StdLib, Table, Value as LuaValue, VmState};
+use mlua::{Function, HookTriggers, Lua, LuaOptions, MultiValue, StdLib, Table, Value as LuaValue, VmState};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -21,6 +21,8 @@ const LOOK_EVERY: u32 = 200;
 /// Most scripts that a state keeps compiled, and the bytes of their texts.
 const COMPILED_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
+/// Most values of one call into Lua: `mlua` can refer to only some thousands at a time.
+const PACKED_COUNT_MAX: usize = 256;
 
 /// Carries out a command of a script.
 pub type Commands<'a> = dyn FnMut(Vec<Bytes>) -> Response + 'a;
@@ -29,6 +31,8 @@ pub type Commands<'a> = dyn FnMut(Vec<Bytes>) -> Response + 'a;
 struct Machine {
     lua: Lua,
     compile: Function,
+    /// Makes a table of its arguments.
+    pack: Function,
     compiled: HashMap<String, Function>,
     /// Of their texts. They share the memory of the state with the script that runs.
     compiled_bytes: usize,
@@ -103,7 +107,8 @@ impl Machine {
         lua.set_hook(HookTriggers::new().every_nth_instruction(LOOK_EVERY), look)?;
         let glue = lua.load(include_str!("glue.lua")).set_name("=glue");
         let compile = glue.call(library::functions(&lua)?)?;
-        Ok(Machine { lua, compile, compiled: HashMap::new(), compiled_bytes: 0 })
+        let pack = lua.load("return { ... }").into_function()?;
+        Ok(Machine { lua, compile, pack, compiled: HashMap::new(), compiled_bytes: 0 })
     }
     /// What runs a script, or why it is none.
     fn compiled(&mut self, script: &Script) -> mlua::Result<Result<Function, Value>> {
@@ -125,6 +130,14 @@ impl Machine {
         self.compiled.insert(script.name.clone(), body.clone());
         Ok(Ok(body))
     }
+    /// A table of texts. Lua fills in the first ones, because each `raw_set` is a protected call that allocates.
+    fn list(&self, texts: &[Bytes]) -> mlua::Result<Table> {
+        let mut texts = texts.iter().map(|text| self.lua.create_string(text).map(LuaValue::String));
+        let first: MultiValue = texts.by_ref().take(PACKED_COUNT_MAX).collect::<mlua::Result<_>>()?;
+        let table: Table = self.pack.call(first)?;
+        (PACKED_COUNT_MAX + 1..).zip(texts).try_for_each(|(place, text)| table.raw_set(place, text?))?;
+        Ok(table)
+    }
     fn run(
         &mut self,
         script: &Script,
@@ -136,17 +149,10 @@ impl Machine {
             Ok(body) => body,
             Err(problem) => return Ok(problem),
         };
-        let list = |items: &[Bytes]| {
-            let table = self.lua.create_table()?;
-            for (index, item) in items.iter().enumerate() {
-                table.raw_set(index + 1, self.lua.create_string(item)?)?;
-            }
-            Ok::<Table, mlua::Error>(table)
-        };
-        let (keys, arguments) = (list(keys)?, list(arguments)?);
+        let (keys, arguments) = (self.list(keys)?, self.list(arguments)?);
         let (is_done, value, version): (bool, LuaValue, u8) = self.lua.scope(|scope| {
-            let call = scope.create_function_mut(|lua, (words, version): (List, u8)| {
-                let answer = match words_of(&words)? {
+            let call = scope.create_function_mut(|lua, (words, count, version): (Table, usize, u8)| {
+                let answer = match words_of(&words, count)? {
                     Some(words) => call(words),
                     None => {
                         Response::error("ERR Lua redis lib command arguments must be strings or integers")
@@ -162,19 +168,6 @@ impl Machine {
 
 fn protocol_of(version: u8) -> Protocol {
     if version == 3 { Protocol::V3 } else { Protocol::V2 }
-}
-
-/// The arguments of `redis.call`; `None` if there are none, or one is neither a string nor a number.
-fn words_of(arguments: &List) -> mlua::Result<Option<Vec<Bytes>>> {
-    let (mut words, mut bytes) = (Vec::new(), 0);
-    for argument in arguments.iter() {
-        let Some(word) = word_of(&argument?) else { return Ok(None) };
-        // One long text may be given many times.
-        bytes += word.len();
-        within_limits(bytes)?;
-        words.push(word.into());
-    }
-    Ok(Some(words).filter(|words| !words.is_empty()))
 }
 
 #[cfg(test)]

@@ -117,6 +117,19 @@ fn functions_take_as_many_arguments_as_lua_can_pass() {
 }
 
 #[test]
+fn a_script_gets_any_number_of_keys_and_arguments_in_order() {
+    let script = Scripts::default().load(b"return {#KEYS, #ARGV, KEYS, ARGV}", false).unwrap();
+    let limits = Limits { time: Duration::from_secs(60), memory_bytes: MEMORY_MAX };
+    for count in [0, 1, PACKED_COUNT_MAX, PACKED_COUNT_MAX + 1, 20_000] {
+        let words: Vec<Bytes> = (0..count).map(|number| number.to_string().into()).collect();
+        let length = || Value::Integer(count as i64);
+        let list = || Value::Array(words.iter().map(|word| Value::Bulk(word.to_vec())).collect());
+        let answer = run(&script, (&words, &words), limits, &mut |_| Response::Null);
+        assert_eq!(answer, Ok(Value::Array(vec![length(), length(), list(), list()])));
+    }
+}
+
+#[test]
 fn settings_of_cjson_last_for_a_run() {
     assert_eq!(eval("return cjson.encode_number_precision(3) .. cjson.encode(0.123456)"), text("30.123"));
     assert_eq!(eval("return cjson.encode(0.123456)"), text("0.123456"));
@@ -139,7 +152,11 @@ fn errors_end_a_script_unless_it_catches_them() {
     assert_eq!(problem("return redis.error_reply('-MINE x')"), "MINE x");
     assert!(problem("return nil + 1").contains("user_script:1"));
     assert!(problem("return return").contains("Error compiling script"));
-    assert!(problem("return redis.call({})").contains("must be strings or integers"));
+    for words in ["{}", "", "'x', nil", "'x', nil, 'y'"] {
+        assert!(problem(&format!("return redis.call({words})")).contains("must be strings or integers"));
+    }
+    let missing = "user_script:2: Script attempted to access nonexistent global variable 'x'";
+    assert!(problem("local y = redis.x\nreturn x").contains(missing));
 }
 
 #[test]
