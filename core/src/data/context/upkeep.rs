@@ -8,8 +8,7 @@ use crate::data::pending::Token;
 use crate::data::store::{PageResult, Store, Until};
 use crate::data::timers::{Timer, Timers};
 use crate::lsm::{self, BlockCache, ScanPage};
-use crate::ring::Folder;
-use crate::ring::Mode;
+use crate::ring::{Folder, Mode};
 use crate::storage::Storage;
 use alloc::collections::VecDeque;
 
