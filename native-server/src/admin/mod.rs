@@ -255,7 +255,7 @@ fn is_unready(shared: &Shared) -> Option<&'static str> {
     }
     if shared.is_behind.load(std::sync::atomic::Ordering::Relaxed) {
         return Some(
-            "behind the topology: the node cannot store the newest one; free some space on its disk",
+            "behind the topology: the node cannot store the newest one; if that lasts, its disk is full or slow",
         );
     }
     let Some(view) = shared.view() else { return Some("no member of a cluster yet") };

@@ -73,7 +73,7 @@ impl ControlDriver {
         if shared.is_behind.swap(is_behind, Ordering::Relaxed) != is_behind {
             match is_behind {
                 true => tracing::error!(
-                    "this node cannot store the newest topology, and is not ready: make room on its disk"
+                    "this node cannot store the newest topology, and is not ready: if that lasts, its disk is full or slow"
                 ),
                 false => tracing::info!("this node has stored the newest topology"),
             }
