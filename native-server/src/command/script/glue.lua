@@ -285,11 +285,12 @@ end
 for _, name in ipairs({ 'string', 'table', 'math', 'redis', 'cjson', 'cmsgpack', 'bit', 'struct' }) do
   _G[name] = protect(_G[name])
 end
--- The table behind a library is listed, and never handed out.
-local raw_pairs = pairs
+-- The table behind a library is read and listed, and never handed out.
+local raw_get, raw_next, raw_pairs = rawget, next, pairs
+function rawget(target, name) return raw_get(protected[target] or target, name) end
+function next(target, name) return raw_next(protected[target] or target, name) end
 function pairs(target)
-  local library = protected[target]
-  if library then return function(_, name) return next(library, name) end, target, nil end
+  if protected[target] then return next, target, nil end
   return raw_pairs(target)
 end
 getmetatable('').__metatable = false

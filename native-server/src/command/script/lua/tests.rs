@@ -130,6 +130,18 @@ fn a_script_gets_any_number_of_keys_and_arguments_in_order() {
 }
 
 #[test]
+fn raw_lookups_find_globals_and_the_functions_of_libraries() {
+    let types = "type(rawget(_G, 'cjson')) .. type(rawget(redis, 'call')) .. type(rawget(_G, 'x'))";
+    assert_eq!(eval(&format!("return {types} .. rawget(KEYS, 1)")), text("tablefunctionnilk"));
+    for walk in ["pairs(struct)", "next, struct"] {
+        assert_eq!(
+            eval(&format!("local n = 0 for _ in {walk} do n = n + 1 end return n")),
+            Value::Integer(3)
+        );
+    }
+}
+
+#[test]
 fn settings_of_cjson_last_for_a_run() {
     assert_eq!(eval("return cjson.encode_number_precision(3) .. cjson.encode(0.123456)"), text("30.123"));
     assert_eq!(eval("return cjson.encode(0.123456)"), text("0.123456"));
@@ -175,6 +187,9 @@ fn scripts_reach_nothing_outside_and_leave_nothing_behind() {
         "cmsgpack.pack = 1",
         "return loadstring('y = 1')()",
         "rawset(_G, 'x', 1)",
+        "rawget(_G, 'string').rep = 1",
+        "rawget(_G, '_G').x = 1",
+        "for _, value in next, _G do if type(value) == 'table' and value.rep then value.rep = 1 end end",
         "return coroutine",
         "_G.KEYS = 1",
         "table.insert(string, 1)",
