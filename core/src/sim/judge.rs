@@ -172,6 +172,9 @@ impl World {
                 if shard.unwritten() > 0 {
                     return Some(format!("{} still writes its log", host.index));
                 }
+                if shard.is_applying() {
+                    return Some(format!("{} still applies a step", host.index));
+                }
                 let dead = shard.gauged().tombstones;
                 if dead > 0 && self.options.collect_after.is_some() && !problems.iter().any(is_held_up) {
                     return Some(format!("{} still holds {dead} deleted keys", host.index));

@@ -103,6 +103,14 @@ mod tests {
     use crate::base::trace::{Kind, records};
 
     #[test]
+    fn disks_are_not_compared_between_the_slices_of_a_step() {
+        // When the clients of this seed have ended, one owner is in the middle of a step in the background.
+        let (options, script) = crate::sim::Profile::named("queues").unwrap().draw(606_912);
+        let violations = run(options, script).violations;
+        assert!(violations.is_empty(), "{violations:?}");
+    }
+
+    #[test]
     fn every_kind_of_event_happens() {
         let mut missing: BTreeSet<Kind> = Kind::ALL.iter().copied().collect();
         // Seeds draw none of these.

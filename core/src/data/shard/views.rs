@@ -90,6 +90,10 @@ impl Shard {
     pub fn unwritten(&self) -> u64 {
         self.cx.store.unwritten()
     }
+    /// Whether the records of a journal show only some slices of a step.
+    pub fn is_applying(&self) -> bool {
+        self.cx.store.journals().iter().any(|(_, journal)| journal.applying.is_some())
+    }
     /// What is in flight is bounded, and the engine's invariants hold.
     pub fn check(&self) -> Result<(), &'static str> {
         if self.parts.op_count().max(self.cx.store.read_count()) > IN_FLIGHT_MAX {
