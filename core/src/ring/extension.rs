@@ -5,11 +5,12 @@
 //!
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
-//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┤
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
 use super::ancestry::Ancestor;
+use super::settings::Settings;
 use super::slot::partition_of_key;
 use super::topology::Topology;
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
@@ -60,6 +61,8 @@ pub struct Extension {
     pub spare: Vec<MemberId>,
     /// The hash of the topology of [`Extension::recovered_epoch`], or 0.
     pub recovered_hash: u64,
+    /// What the operator has set beyond the keyspaces.
+    pub settings: Settings,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -141,7 +144,8 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_lists = !self.voters.is_empty() || !self.ancestors.is_empty();
+        let has_settings = self.settings != Settings::default();
+        let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
         }
@@ -160,6 +164,9 @@ impl Extension {
                 members.iter().for_each(|member| w.u16(member.0));
             }
             w.u64(self.recovered_hash);
+        }
+        if has_settings {
+            self.settings.encode(w);
         }
     }
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
@@ -208,6 +215,9 @@ impl Extension {
                 }
             }
             extension.recovered_hash = r.u64()?;
+        }
+        if r.remaining() > 0 {
+            extension.settings = Settings::decode(r)?;
         }
         Ok(extension)
     }

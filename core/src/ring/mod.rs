@@ -1,7 +1,7 @@
 //! The hash ring: maps keys to slots, slots to partitions, and partitions to their owners.
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
-//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension`, `ancestry` and `cluster_view` are
+//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension`, `settings`, `ancestry` and `cluster_view` are
 //! wiring between the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
@@ -13,6 +13,7 @@ mod claim;
 mod cluster_view;
 mod extension;
 mod report;
+mod settings;
 
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -27,6 +28,8 @@ pub use cluster_view::{
 #[doc(hidden)]
 pub use extension::{EXTENSION_PROTOCOL, Extension, PutBack};
 pub use report::Report;
+#[doc(hidden)]
+pub use settings::{CacheLimits, Settings};
 pub use slot::{SLOT_COUNT, partition_of, partition_of_key, slot_of};
 pub use topology::{
     Durability, Former, Keyspace, Member, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, PartitionState,

@@ -158,6 +158,8 @@ pub struct Totals {
     pub elements: u64,
     /// The last id that a collection was given.
     pub last_id: u64,
+    /// Keys that were ever evicted.
+    pub evicted: u64,
 }
 
 impl Totals {
@@ -187,11 +189,15 @@ impl Totals {
     }
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
-        let Totals { keys, bytes, expiring, end_seconds, expired, first_end: (end, hash), elements, last_id } =
-            *self;
-        for number in [keys, bytes, expiring, end_seconds, expired, end, u64::from(hash), elements, last_id] {
+        let Totals { keys, bytes, expiring, end_seconds, expired, first_end, elements, last_id, .. } = *self;
+        // Format 2 has nine numbers. The bits above the hash count further ones, without the zeros at their end.
+        let further = [self.evicted];
+        let further_count = further.iter().rposition(|number| *number != 0).map_or(0, |last| last + 1);
+        let hash = (further_count as u64) << 32 | u64::from(first_end.1);
+        for number in [keys, bytes, expiring, end_seconds, expired, first_end.0, hash, elements, last_id] {
             w.varint(number);
         }
+        further[..further_count].iter().for_each(|number| w.varint(*number));
     }
     /// Reads what [`Totals::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Totals, DecodeError> {
@@ -200,6 +206,11 @@ impl Totals {
             *number = r.varint()?;
         }
         let [keys, bytes, expiring, end_seconds, expired, end, hash, elements, last_id] = numbers;
+        let mut further = [0; 1];
+        for number in further.get_mut(..(hash >> 32) as usize).ok_or_else(|| r.error("known totals"))? {
+            *number = r.varint()?;
+        }
+        let [evicted] = further;
         Ok(Totals {
             keys,
             bytes,
@@ -209,6 +220,7 @@ impl Totals {
             first_end: (end, hash as u32),
             elements,
             last_id,
+            evicted,
         })
     }
 }

@@ -1,0 +1,61 @@
+//! Settings of a whole cluster and of its keyspaces that the released types have no fields for.
+//!
+//! ```text
+//!  ├ standalone u8 ┼ keyspace events u16 ┼ count ┼ limits … ┤      limits:  ├ keyspace u8 ┼ bytes varint ┼ lifetime varint ┤
+//! ```
+
+use crate::base::{BTreeMap, DecodeError, KeyspaceId, Reader, Writer};
+
+/// See the module.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Settings {
+    /// Whether clients are told that they talk to one Redis, and not to a cluster: `--mode redis`.
+    pub standalone: bool,
+    /// The classes of `notify-keyspace-events`, a bit each.
+    pub keyspace_events: u16,
+    /// Of the keyspaces that have any.
+    pub limits: BTreeMap<KeyspaceId, CacheLimits>,
+}
+
+/// What makes a strong keyspace a cache. 0 is no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CacheLimits {
+    /// Above this size, keys that have an expiry are evicted.
+    pub bytes_max: u64,
+    /// A key that is written expires after this time at the latest.
+    pub ttl_max_ms: u64,
+}
+
+impl Settings {
+    /// The limits of a keyspace.
+    #[inline]
+    pub fn limits_of(&self, keyspace: KeyspaceId) -> CacheLimits {
+        self.limits.get(&keyspace).copied().unwrap_or_default()
+    }
+    /// Replaces them.
+    pub fn set_limits(&mut self, keyspace: KeyspaceId, limits: CacheLimits) {
+        match limits == CacheLimits::default() {
+            true => self.limits.remove(&keyspace),
+            false => self.limits.insert(keyspace, limits),
+        };
+    }
+    pub(super) fn encode(&self, w: &mut Writer<'_>) {
+        w.u8(u8::from(self.standalone));
+        w.u16(self.keyspace_events);
+        w.varint(self.limits.len() as u64);
+        for (keyspace, limits) in &self.limits {
+            w.u8(keyspace.0);
+            w.varint(limits.bytes_max);
+            w.varint(limits.ttl_max_ms);
+        }
+    }
+    pub(super) fn decode(r: &mut Reader<'_>) -> Result<Settings, DecodeError> {
+        let mut settings =
+            Settings { standalone: r.u8()? != 0, keyspace_events: r.u16()?, ..Settings::default() };
+        for _ in 0..r.count(3)? {
+            let keyspace = KeyspaceId(r.u8()?);
+            settings.set_limits(keyspace, CacheLimits { bytes_max: r.varint()?, ttl_max_ms: r.varint()? });
+        }
+        Ok(settings)
+    }
+}
