@@ -2,6 +2,8 @@
 #
 #   FIRST=--bootstrap docker compose up --wait    the first time
 #   docker compose up --wait                      afterwards
+#
+# With MODE=redis the first time, the cluster is one replicated Redis: docs/one-redis.md.
 name: kvorum
 
 x-node: &node
@@ -15,6 +17,7 @@ x-node: &node
     KVORUM_CERTS: /secrets
     KVORUM_PASSWORD_FILE: /secrets/password
     KVORUM_MEMORY: 256M
+    KVORUM_MODE: ${MODE:-available}
 
 services:
   n1:

@@ -11,6 +11,8 @@ replicas: 3
 # True for the first installation only: pod 0 then begins the cluster. If it stayed true, pod 0 could begin a second, empty cluster
 # after the loss of its volume. A single replica has nobody to join, and always may.
 bootstrap: false
+# --mode, which counts at that installation only. `redis` makes one replicated Redis: docs/one-redis.md.
+mode: ""
 
 # The Secret whose key `password` is the password of the user `default`. By default it has the release's name.
 passwordSecret: ""

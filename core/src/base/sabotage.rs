@@ -210,6 +210,8 @@ bugs! {
     LatestJournalWins = "latest-journal-wins",
     /// A batch goes on behind a transaction that its client will ask again.
     BatchPassesRefusal = "batch-passes-refusal",
+    /// A cache evicts the keys that expire last.
+    LatestExpiryEvicted = "latest-expiry-evicted",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

@@ -2,7 +2,7 @@
 //! cluster yet.
 
 use crate::base::{Epoch, KeyspaceId, Sabotage};
-use crate::ring::{Durability, Keyspace, Member, Mode, PartitionState, Topology};
+use crate::ring::{Durability, Extension, Keyspace, Member, Mode, PartitionState, Settings, Topology};
 use crate::version::Resolve;
 use alloc::{string::String, vec, vec::Vec};
 
@@ -39,11 +39,22 @@ pub struct Birth {
     pub mode: Mode,
     /// Whether all keys of keyspace 0 share one journal.
     pub is_single: bool,
+    /// Whether it stands in for one Redis: all keyspaces are single.
+    pub is_standalone: bool,
     /// How many keyspaces of these settings there are.
     pub keyspaces: u8,
 }
 
 impl Birth {
+    /// What goes with the first topology.
+    pub fn extension(self) -> Extension {
+        Extension {
+            protocol: super::PROTOCOL,
+            single: if self.is_standalone { u16::MAX } else { u16::from(self.is_single) },
+            settings: Settings { standalone: self.is_standalone, ..Settings::default() },
+            ..Extension::default()
+        }
+    }
     /// The first topology of a cluster of these members, which are numbered from 0. The first one owns everything.
     pub fn topology(self, members: Vec<Member>) -> Topology {
         let owners = members.iter().take(1).map(|member| member.id).collect();

@@ -553,7 +553,7 @@ impl Control {
         self.assignments.keep(|assignment| {
             topology.member(assignment.member).is_some() && !assignment.is_done(&topology)
         });
-        self.keyspaces.keep(|request| !request.is_done(&topology));
+        self.keyspaces.keep(|request| !request.is_done(&topology, &extension));
         self.users.keep(|request| request.is_open(&topology));
         self.put_back.keep(|(member, start)| {
             topology.member(*member).is_some() && !extension.knows_put_back(*member, *start)

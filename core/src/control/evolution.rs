@@ -173,8 +173,9 @@ impl Requests<'_> {
         !assignment.is_done(topology) && assignment.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether the settings of a keyspace can change now.
-    fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
-        !request.is_done(topology) && request.obstacle(topology, |id| self.is_down(id)).is_none()
+    pub(super) fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
+        !request.is_done(topology, self.extension)
+            && request.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.
     fn is_back(&self, topology: &Topology, member: &Member) -> bool {

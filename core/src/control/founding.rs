@@ -144,7 +144,12 @@ impl Control {
         let members: Vec<Member> = old.members.iter().filter(stays).map(survivor).collect();
         let old_owners: Vec<Vec<MemberId>> =
             old.partitions.iter().map(|state| state.owners.clone()).collect();
-        let mut extension = Extension { protocol: PROTOCOL, single: before.single, ..Extension::default() };
+        let mut extension = Extension {
+            protocol: PROTOCOL,
+            single: before.single,
+            settings: before.settings.clone(),
+            ..Extension::default()
+        };
         let starts = kept[usize::from(SLOT_STARTS)].as_deref().and_then(|bytes| Starts::decode(bytes).ok());
         let put_back = starts.and_then(|starts| starts.put_back());
         let ids = |is_named: &dyn Fn(&Member) -> bool| -> Vec<MemberId> {

@@ -6,7 +6,7 @@
 
 use super::decision::ancestry;
 use crate::base::Reader;
-use crate::ring::{Ancestry, Extension, Keyspace, Topology};
+use crate::ring::{Ancestry, Extension, Keyspace, Settings, Topology};
 use alloc::vec::Vec;
 
 /// The settings of the last topology that this node had in its former lineage.
@@ -17,6 +17,7 @@ pub(super) struct Inheritance {
     pub users: Vec<u8>,
     /// See [`Extension::single`].
     pub single: u16,
+    pub settings: Settings,
 }
 
 impl Inheritance {
@@ -29,6 +30,7 @@ impl Inheritance {
             keyspaces: topology.keyspaces,
             users: topology.users,
             single: extension.single,
+            settings: extension.settings,
         })
     }
     /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.

@@ -1,14 +1,14 @@
-//! Keyspaces that operators make, and what can change of them later: how many answers requests wait for, and when a replica
-//! acknowledges.
+//! Keyspaces that operators make, and what can change of them later: how many answers requests wait for, when a replica
+//! acknowledges, and the limits of a cache.
 
 use super::departure::{self, Obstacle};
 use crate::base::MemberId;
-use crate::ring::{ClusterView, Keyspace, Liveness, Mode, Topology};
+use crate::ring::{CacheLimits, ClusterView, Extension, Keyspace, Liveness, Mode, Topology};
 use crate::version::Resolve;
 use alloc::format;
 
 /// Most keyspaces of a cluster: Redis has as many databases unless it is told otherwise.
-const KEYSPACE_COUNT_MAX: u8 = 16;
+pub const KEYSPACE_COUNT_MAX: u8 = 16;
 
 /// The request that a keyspace has these settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,12 +19,15 @@ pub struct KeyspaceRequest {
     pub is_new: bool,
     /// Whether all its keys share one journal. It counts only when it is made.
     pub is_single: bool,
+    /// They replace those that it has.
+    pub limits: CacheLimits,
 }
 
 impl KeyspaceRequest {
     /// Whether it is decided already.
-    pub fn is_done(&self, topology: &Topology) -> bool {
+    pub fn is_done(&self, topology: &Topology, extension: &Extension) -> bool {
         topology.keyspace(self.keyspace.id) == Some(&self.keyspace)
+            && extension.settings.limits_of(self.keyspace.id) == self.limits
     }
     /// What is in the way of it.
     pub fn obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
@@ -48,6 +51,11 @@ impl KeyspaceRequest {
             _ if self.is_single && requested.mode != Mode::Strong => {
                 "only a strong keyspace can be single: add --mode strong".into()
             }
+            _ if self.limits != CacheLimits::default() && requested.mode != Mode::Strong => {
+                "only a strong keyspace can have --max-bytes or --ttl-max".into()
+            }
+            // Only the limits change, which no move depends on.
+            Some(known) if known == requested => return None,
             _ if requested.n != n => format!("each key has {n} copies in every keyspace of this cluster"),
             _ if requested.mode == Mode::Strong && (requested.r, requested.w) != (majority, majority) => {
                 format!("R and W of a strong keyspace are the majority of the owners, {majority} of {n}")
@@ -89,12 +97,19 @@ impl KeyspaceRequest {
     /// Whether a node may ask for it, as far as it can tell by its view.
     pub fn judge(&self, view: &ClusterView) -> Result<(), Obstacle> {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
-        if self.is_done(&view.topology) {
+        if self.is_done(&view.topology, &view.extension) {
             return Ok(());
         }
         match self.obstacle(&view.topology, is_down) {
             Some(lasting) if !lasting.is_passing => Err(lasting),
             passing => departure::voters_obstacle(view, is_down).or(passing).map_or(Ok(()), Err),
+        }
+    }
+    /// Decides what a topology has no fields for, if `next` has the rest.
+    pub fn extend(&self, next: &Topology, extension: &mut Extension) {
+        if next.keyspace(self.keyspace.id) == Some(&self.keyspace) {
+            extension.single |= u16::from(self.is_new && self.is_single) << (self.keyspace.id.0 & 15);
+            extension.settings.set_limits(self.keyspace.id, self.limits);
         }
     }
     /// Decides it.
@@ -123,18 +138,33 @@ mod tests {
     }
 
     fn why(view: &ClusterView, keyspace: Keyspace, is_new: bool) -> String {
-        KeyspaceRequest { keyspace, is_new, is_single: false }.judge(view).unwrap_err().why
+        KeyspaceRequest { keyspace, is_new, is_single: false, limits: CacheLimits::default() }
+            .judge(view)
+            .unwrap_err()
+            .why
     }
 
     #[test]
     fn what_a_keyspace_cannot_be_is_said() {
         let view = ClusterView::plain(fixture::view(3, 3));
         assert_eq!(
-            KeyspaceRequest { keyspace: keyspace(2, 2, 2), is_new: true, is_single: false }.judge(&view),
+            KeyspaceRequest {
+                keyspace: keyspace(2, 2, 2),
+                is_new: true,
+                is_single: false,
+                limits: CacheLimits::default()
+            }
+            .judge(&view),
             Ok(())
         );
         assert_eq!(
-            KeyspaceRequest { keyspace: keyspace(0, 2, 2), is_new: true, is_single: false }.judge(&view),
+            KeyspaceRequest {
+                keyspace: keyspace(0, 2, 2),
+                is_new: true,
+                is_single: false,
+                limits: CacheLimits::default()
+            }
+            .judge(&view),
             Ok(()),
             "it is so"
         );
@@ -155,7 +185,13 @@ mod tests {
         assert!(why(&view, Keyspace { r: 1, ..Keyspace::strong(3) }, false).contains("majority"));
         let strong = Keyspace { durability: Durability::Interval, ..Keyspace::strong(3) };
         assert_eq!(
-            KeyspaceRequest { keyspace: strong, is_new: false, is_single: false }.judge(&view),
+            KeyspaceRequest {
+                keyspace: strong,
+                is_new: false,
+                is_single: false,
+                limits: CacheLimits::default()
+            }
+            .judge(&view),
             Ok(())
         );
     }
@@ -165,8 +201,13 @@ mod tests {
     fn what_was_written_with_fewer_copies_is_waited_for() {
         let mut view = ClusterView::plain(fixture::view(3, 3));
         let relies = |view: &ClusterView, r, w| {
-            KeyspaceRequest { keyspace: keyspace(0, r, w), is_new: false, is_single: false }
-                .relies_on_more(&view.topology)
+            KeyspaceRequest {
+                keyspace: keyspace(0, r, w),
+                is_new: false,
+                is_single: false,
+                limits: CacheLimits::default(),
+            }
+            .relies_on_more(&view.topology)
         };
         assert!(
             !relies(&view, 2, 2) && !relies(&view, 3, 1) && !relies(&view, 1, 1),
@@ -176,7 +217,13 @@ mod tests {
         view.view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
         assert!(why(&view, keyspace(0, 1, 3), false).contains("n2 may hold the only copy"));
         assert_eq!(
-            KeyspaceRequest { keyspace: keyspace(0, 3, 1), is_new: false, is_single: false }.judge(&view),
+            KeyspaceRequest {
+                keyspace: keyspace(0, 3, 1),
+                is_new: false,
+                is_single: false,
+                limits: CacheLimits::default()
+            }
+            .judge(&view),
             Ok(())
         );
     }

@@ -75,7 +75,7 @@ pub use config::{Birth, Config, Start};
 pub use departure::{Departure, DeparturePlan, Leave, Obstacle};
 pub use founding::{Founding, FoundingError};
 pub use io::{Destination, Input, Notice, Output};
-pub use keyspaces::KeyspaceRequest;
+pub use keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
 pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::{Dropped, Histories, Loss};
 pub use newcomers::CALL_OFF_SECONDS;
@@ -281,6 +281,12 @@ impl Control {
     pub fn topology_kept(kept: &Kept) -> Option<Topology> {
         Topology::decode(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?)).ok()
     }
+    /// Whether that topology is of a cluster that stands in for one Redis.
+    pub fn is_standalone(kept: &Kept) -> Option<bool> {
+        let decided =
+            Topology::decode_extended(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?));
+        decided.ok().map(|(_, extension)| extension.settings.standalone)
+    }
     /// What a member of format 1 has kept of that topology. The simulator begins upgrades with it.
     pub fn keeping(topology: &Topology) -> Kept {
         let (mut kept, mut bytes) = (Kept::default(), Vec::new());
@@ -321,11 +327,7 @@ impl Control {
             Start::Join { .. } => self.join_at = Some(now),
             Start::Bootstrap(birth) => {
                 let topology = birth.topology(vec![self.request().member(MemberId(0))]);
-                let extension = Extension {
-                    protocol: PROTOCOL,
-                    single: u16::from(birth.is_single),
-                    ..Extension::default()
-                };
+                let extension = birth.extension();
                 match topology.check() {
                     Ok(()) => self.learn(topology, extension),
                     Err(error) => self.refuse(format!("a cluster cannot be born like this: {error}")),

@@ -11,9 +11,13 @@ use crate::ring::{Extension, Member, PartitionState, Topology, TopologyError};
 use alloc::{string::String, vec, vec::Vec};
 
 impl Control {
-    /// What the first node keeps. `old` is the topology in the backup, `single` its [`Extension::single`], and `store` the number of the
-    /// new data folder.
-    pub fn restored(old: Topology, single: u16, store: u64, lineage: u64) -> Result<Kept, TopologyError> {
+    /// What the first node keeps. `old` and `extension` are those of the backup, and `store` is the number of the new data folder.
+    pub fn restored(
+        old: Topology,
+        extension: Extension,
+        store: u64,
+        lineage: u64,
+    ) -> Result<Kept, TopologyError> {
         // Member numbers are part of stored versions, so the old ones are not given again.
         let (me, epoch) = (MemberId(old.next_member), Epoch(1));
         let state = PartitionState { owners: vec![me], since: epoch, ..PartitionState::default() };
@@ -29,7 +33,7 @@ impl Control {
         new.check()?;
         let mut kept = Kept::default();
         // Its strong keys are loaded into journals.
-        keep(&mut kept, &new, &Extension { protocol: PROTOCOL, single, ..Extension::default() });
+        keep(&mut kept, &new, &Extension { protocol: PROTOCOL, ..extension });
         Ok(kept)
     }
     /// Fills in the name and the addresses if `kept` holds such a topology, and says whether it does.

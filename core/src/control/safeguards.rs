@@ -82,15 +82,12 @@ pub(super) fn extend(
     let mut extension = requests.extension.clone();
     extension.protocol = extension.protocol.max(PROTOCOL);
     // A node has one request for each keyspace.
-    for request in requests
-        .keyspaces
-        .iter()
-        .filter(|request| request.is_single && topology.keyspace(request.keyspace.id).is_none())
-    {
-        extension.single |= u16::from(request.is_done(next)) << (request.keyspace.id.0 & 15);
+    for request in requests.keyspaces.iter().filter(|it| requests.can_alter_keyspace(topology, it)) {
+        request.extend(next, &mut extension);
     }
     if let Some(inheritance) = requests.inheritance {
         extension.single = inheritance.single;
+        extension.settings.clone_from(&inheritance.settings);
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);
         (extension.recovered_epoch, extension.recovered_hash) =

@@ -412,6 +412,8 @@ pub enum Refusal {
     RemovesTooMany(u32),
     /// Not done: its script needs more memory than a script may have.
     ScriptOutOfMemory,
+    /// Not done: the keyspace has reached its size, and has too little to evict.
+    KeyspaceFull,
     /// Not done: the replies would have about so many bytes, which is more than the request allows.
     AnswerTooLarge(u32),
     /// Not done: the partition may have lost acknowledged writes, and no operator has accepted that.
@@ -438,7 +440,7 @@ impl Refusal {
     pub const ABANDONED: Refusal =
         Refusal::TryAgain("it takes long, and its client has hung up while it waited");
     /// All words of [`Refusal::code`], for those who count them.
-    pub const CODES: [&'static str; 5] = ["TRYAGAIN", "CLUSTERDOWN", "NOQUORUM", "INDOUBT", "ERR"];
+    pub const CODES: [&'static str; 6] = ["TRYAGAIN", "CLUSTERDOWN", "NOQUORUM", "INDOUBT", "OOM", "ERR"];
     /// What a client hears of a transaction that has reached a limit, if it has. `time_max` was its budget.
     pub fn of_limit(stop: Stop, time_max: Micros) -> Option<Refusal> {
         match stop {
@@ -446,6 +448,7 @@ impl Refusal {
             Stop::AnswerTooLarge(bytes) => Some(Refusal::AnswerTooLarge(bytes)),
             Stop::TooLong => Some(Refusal::TooLong(time_max.as_millis() as u32)),
             Stop::RemovesTooMany(count) => Some(Refusal::RemovesTooMany(count)),
+            Stop::KeyspaceFull => Some(Refusal::KeyspaceFull),
             Stop::Abandoned => Some(Refusal::ABANDONED),
             Stop::OutOfMemory => Some(Refusal::ScriptOutOfMemory),
             _ => None,
@@ -460,13 +463,14 @@ impl Refusal {
             | Refusal::ClocksDisagree(_) => "TRYAGAIN",
             Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
+            Refusal::KeyspaceFull => "OOM",
             _ if self.is_in_doubt() => "INDOUBT",
             _ => "ERR",
         }
     }
     /// Whether it was not done, and the same request may succeed soon.
     pub fn may_pass(&self) -> bool {
-        !self.is_in_doubt() && self.code() != "ERR"
+        !self.is_in_doubt() && !matches!(self.code(), "ERR" | "OOM")
     }
     /// Whether the outcome is unknown. Every other refusal says that the request was not done.
     pub fn is_in_doubt(&self) -> bool {
@@ -565,6 +569,10 @@ impl Refusal {
                 "not done: the members to remove are more than --step-max holds; remove them in parts, with ZREMRANGEBYRANK of at most \
                  {count} members (key 0 {} for the lowest), or all with DEL",
                 count.saturating_sub(1)
+            ),
+            Refusal::KeyspaceFull => f.write_str(
+                "not done: the keyspace would exceed its size, and too few of its keys have an expiry to be evicted; delete keys, or use \
+                 `kvorum keyspace alter` with a larger --max-bytes or with --ttl-max",
             ),
             Refusal::ScriptOutOfMemory => {
                 f.write_str("not done: not enough memory for the script, which may take four times --step-max")

@@ -367,6 +367,8 @@ pub struct Counters {
     pub keyspaces: VecMap<KeyspaceId, KeyCount>,
     /// Keys that expired since the start.
     pub expirations: u64,
+    /// Keys that were evicted since the start.
+    pub evictions: u64,
     /// Gauge: keys whose values have all expired.
     pub expired_keys: u64,
     /// Gauge: live keys that have an end.

@@ -86,6 +86,11 @@ enum Found {
     Valid(u64, Bytes),
 }
 
+/// What the files hold, for a look before their shard is opened. Nothing if they cannot be read.
+pub fn peek_kept(storage: &dyn Storage) -> Kept {
+    KeptFiles::read(storage, Kept::default(), 0).map(|files| files.content).unwrap_or_default()
+}
+
 impl KeptFiles {
     /// Reads the files, and changes nothing. `older` is what the engine holds. The files of the first `known_count` slots were made
     /// once, so it is damage if they are gone.

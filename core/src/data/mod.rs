@@ -68,7 +68,7 @@ pub use io::{
     Work, WorkDone, wanted_by, wanted_by_input,
 };
 pub use journal::{ABANDONED_AFTER, IN_PLACE_TIME, Tools};
-pub use kept::{KeptDone, KeptWrite};
+pub use kept::{KeptDone, KeptWrite, peek_kept};
 pub use shard::{Shard, ShardLock};
 pub use store::{Audit, JournalId, read_cell, version_of};
 pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};

@@ -5,6 +5,7 @@
 //! ```
 
 use crate::base::{BTreeMap, DecodeError, KeyspaceId, Reader, Writer};
+use serde::{Deserialize, Serialize};
 
 /// See the module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,7 +19,7 @@ pub struct Settings {
 }
 
 /// What makes a strong keyspace a cache. 0 is no limit.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CacheLimits {
     /// Above this size, keys that have an expiry are evicted.
     pub bytes_max: u64,
@@ -39,7 +40,8 @@ impl Settings {
             false => self.limits.insert(keyspace, limits),
         };
     }
-    pub(super) fn encode(&self, w: &mut Writer<'_>) {
+    /// Appends its bytes.
+    pub fn encode(&self, w: &mut Writer<'_>) {
         w.u8(u8::from(self.standalone));
         w.u16(self.keyspace_events);
         w.varint(self.limits.len() as u64);
@@ -49,7 +51,8 @@ impl Settings {
             w.varint(limits.ttl_max_ms);
         }
     }
-    pub(super) fn decode(r: &mut Reader<'_>) -> Result<Settings, DecodeError> {
+    /// Reads what [`Settings::encode`] wrote.
+    pub fn decode(r: &mut Reader<'_>) -> Result<Settings, DecodeError> {
         let mut settings =
             Settings { standalone: r.u8()? != 0, keyspace_events: r.u16()?, ..Settings::default() };
         for _ in 0..r.count(3)? {

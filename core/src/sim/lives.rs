@@ -31,7 +31,19 @@ impl World {
         let lineage = checksum(&seed.to_le_bytes()) | 1;
         let is_single = mode == Mode::Strong
             && self.script.lines.iter().any(|line| line.action == Action::Strain(Strain::Single));
-        Birth { is_single, lineage, partitions, n, r, w, resolve, durability, mode, keyspaces }
+        Birth {
+            is_single,
+            is_standalone: false,
+            lineage,
+            partitions,
+            n,
+            r,
+            w,
+            resolve,
+            durability,
+            mode,
+            keyspaces,
+        }
     }
     pub(super) fn start(&mut self, node: NodeIndex) {
         let options = self.options.clone();

@@ -74,6 +74,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::LoneNodeTrustsClock
         | Bug::EmptiedWithoutSources
         | Bug::RecoverKeepsOneCopy
+        | Bug::LatestExpiryEvicted
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
         | Bug::FlushSkipsHidden

@@ -3,8 +3,10 @@
 //! A draft keeps the index of keys that expire and the [`Totals`] in step with the keys, and it decides when a key has expired.
 //! Nothing is stored until its [`WriteSet`] is applied. Changes can be taken back to the last [`Draft::begin`].
 
+mod eviction;
 mod sweep;
 
+pub use eviction::{Eviction, Quota};
 pub use sweep::Sweeping;
 
 use super::layout::{Held, Indexed, Kind, Totals, Version, element_record, end_record, hash_of, key_record};
@@ -111,6 +113,8 @@ pub enum Stop {
     UnknownCommand,
     /// Its batch has ended before it.
     Skipped,
+    /// It would take its keyspace above its size, and too little can be evicted.
+    KeyspaceFull,
 }
 
 /// What time it is, in Unix milliseconds.
@@ -259,6 +263,8 @@ pub struct Draft<'a> {
     pub seed: u64,
     /// Of the next write.
     pub version: Version,
+    /// Set in a cache.
+    pub quota: Option<Quota>,
     /// No value gets longer.
     pub value_bytes_max: u32,
     /// No key may be longer.
@@ -293,6 +299,7 @@ impl<'a> Draft<'a> {
             answer_bytes_max: ANSWER_BYTES_MAX,
             seed: 0,
             version: Version::default(),
+            quota: None,
             value_bytes_max: u32::MAX,
             key_bytes_max: u32::MAX,
             keyspace: KeyspaceId(0),
@@ -445,9 +452,12 @@ impl<'a> Draft<'a> {
     /// Gives a key a value of some type and an end, or deletes it.
     pub(super) fn write(
         &mut self,
-        entry: Entry<'_>,
-        next: Option<(Kind, Bytes, Option<u64>)>,
+        mut entry: Entry<'_>,
+        mut next: Option<(Kind, Bytes, Option<u64>)>,
     ) -> Result<(), Stop> {
+        if let Some((.., ends_ms)) = next.as_mut().filter(|_| self.quota.is_some()) {
+            self.limit_end(&mut entry, ends_ms)?;
+        }
         let is_over =
             |end| self.time.agreed_ms.is_some_and(|now| end <= now.min(self.time.removes_through_ms));
         let next = next.filter(|(.., ends_ms)| !ends_ms.is_some_and(is_over));
@@ -493,6 +503,7 @@ impl<'a> Draft<'a> {
             if stretch.is_some() {
                 self.latest.timed_end_ms = Some(self.latest.timed_end_ms.map_or(end, |it| it.min(end)));
             }
+            self.gaps.on_put(&end_key);
             self.latest.insert(end_key, Some(Indexed { bytes: new.indexed_bytes, stretch }.encode()));
         }
         let set = &mut self.latest;

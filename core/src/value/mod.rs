@@ -26,7 +26,7 @@ pub use commands::{
 };
 pub use content::Content;
 pub use decimal::Decimal;
-pub use draft::{Draft, NoRecords, Records, Stop, Sweeping, Time};
+pub use draft::{Draft, Eviction, NoRecords, Quota, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
 use layout::element_key;
 pub use layout::{

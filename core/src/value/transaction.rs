@@ -107,6 +107,7 @@ impl Transaction {
         mut interpreter: Option<&mut dyn Interpreter>,
     ) -> Result<Verdict, Stop> {
         draft.answer_bytes_max = self.answer_bytes_max;
+        let bytes_before = draft.latest().totals.bytes;
         for (key, watch) in &self.watched {
             if !watch.holds(draft, key)? {
                 return Ok(Verdict::Changed);
@@ -142,6 +143,9 @@ impl Transaction {
         if bytes > u64::from(self.answer_bytes_max) {
             return Err(Stop::AnswerTooLarge(bytes as u32));
         }
+        if let Some(quota) = draft.quota {
+            draft.make_room(quota, bytes_before)?;
+        }
         Ok(Verdict::Done(responses))
     }
     /// Appends its bytes.
@@ -171,7 +175,7 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 12] = [
+const STOPS: [Stop; 13] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -184,6 +188,7 @@ const STOPS: [Stop; 12] = [
     Stop::Abandoned,
     Stop::TooLargeForDisk,
     Stop::Skipped,
+    Stop::KeyspaceFull,
 ];
 const FIRST_STOP: u8 = 4;
 

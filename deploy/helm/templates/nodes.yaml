@@ -44,6 +44,9 @@ spec:
             - { name: KVORUM_TLS_CA, value: /tls/{{ include "kvorum.caKey" . }} }
             - { name: KVORUM_PEER_NAME, value: {{ include "kvorum.peerName" . }} }
             - { name: KVORUM_PASSWORD_FILE, value: /secrets/password }
+            {{- with .Values.mode }}
+            - { name: KVORUM_MODE, value: {{ quote . }} }
+            {{- end }}
             - { name: KVORUM_LOG_FORMAT, value: json }
             - { name: KVORUM_MEMORY, value: {{ include "kvorum.text" .Values.memory }} }
             # For the page behind `kubectl port-forward`, and for the Service.

@@ -141,6 +141,7 @@ async fn own_survey(admin: &Admin) -> Result<Survey, String> {
         hinted,
         topology: (*newest.topology).clone(),
         single: newest.extension.single,
+        settings: newest.extension.settings.clone(),
         at_risk,
         lost: lost_members(&newest),
     })

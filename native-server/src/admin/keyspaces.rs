@@ -10,9 +10,14 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::control::{Input, KeyspaceRequest};
-use kvorum_core::ring::{Durability, Keyspace, Mode, View};
+use kvorum_core::ring::{CacheLimits, ClusterView, Durability, Keyspace, Mode};
 use kvorum_core::version::Resolve;
 use serde::{Deserialize, Serialize};
+
+/// A smaller size is taken for a forgotten unit, which would evict all keys.
+const CACHE_BYTES_MIN: u64 = 64 << 10;
+/// A hundred years.
+const TTL_MS_MAX: u64 = 100 * 365 * 86_400_000;
 
 /// Which keyspace, and what is to be different: from what it is, or from what a new one is like.
 #[derive(Debug, Deserialize)]
@@ -30,11 +35,14 @@ pub struct KeyspaceQuery {
     r: Option<u8>,
     w: Option<u8>,
     durability: Option<Durability>,
+    /// 0 removes one of these limits.
+    bytes_max: Option<u64>,
+    ttl_max_ms: Option<u64>,
 }
 
 impl KeyspaceQuery {
     /// The request, and whether there is a keyspace of that number.
-    fn request(&self, view: &View) -> (KeyspaceRequest, bool) {
+    fn request(&self, view: &ClusterView) -> (KeyspaceRequest, bool) {
         let id = KeyspaceId(self.number);
         let n = view.topology.keyspaces.first().map_or(1, |first| first.n);
         let known = view.topology.keyspace(id);
@@ -44,7 +52,12 @@ impl KeyspaceQuery {
         keyspace.resolve = self.resolve.unwrap_or(keyspace.resolve);
         keyspace.durability = self.durability.unwrap_or(keyspace.durability);
         (keyspace.r, keyspace.w) = (self.r.unwrap_or(keyspace.r), self.w.unwrap_or(keyspace.w));
-        (KeyspaceRequest { keyspace, is_new: self.new, is_single: self.single }, known.is_some())
+        let before = if self.new { CacheLimits::default() } else { view.extension.settings.limits_of(id) };
+        let limits = CacheLimits {
+            bytes_max: self.bytes_max.unwrap_or(before.bytes_max),
+            ttl_max_ms: self.ttl_max_ms.unwrap_or(before.ttl_max_ms),
+        };
+        (KeyspaceRequest { keyspace, is_new: self.new, is_single: self.single, limits }, known.is_some())
     }
 }
 
@@ -56,6 +69,7 @@ struct Planned {
     /// Older writes may have fewer copies than the new settings rely on.
     relies_on_more: bool,
     keyspace: Keyspace,
+    limits: CacheLimits,
     /// Empty. Released programs read it.
     unsure: [String; 0],
 }
@@ -97,6 +111,10 @@ fn judge(
     let view = admin.shared.view().ok_or_else(no_member)?;
     let (request, is_there) = query.request(&view);
     let conflict = |why: &str| problem(StatusCode::CONFLICT, "ERR", why.into());
+    if (1..CACHE_BYTES_MIN).contains(&request.limits.bytes_max) || request.limits.ttl_max_ms > TTL_MS_MAX {
+        let why = "--max-bytes must be 0 or at least 64K, and --ttl-max at most 100 years";
+        return Err(problem(StatusCode::BAD_REQUEST, "ERR", why.into()));
+    }
     if is_there
         && (query.new || query.single)
         && query.single != view.extension.is_single(request.keyspace.id)
@@ -110,9 +128,15 @@ fn judge(
         false if !is_there && !query.new => problem(StatusCode::NOT_FOUND, "ERR", obstacle.why),
         false => problem(StatusCode::CONFLICT, "ERR", obstacle.why),
     })?;
-    let is_under_way = request.is_done(&view.topology);
+    let is_under_way = request.is_done(&view.topology, &view.extension);
     let relies_on_more = request.relies_on_more(&view.topology);
-    let planned = Planned { is_under_way, relies_on_more, keyspace: request.keyspace.clone(), unsure: [] };
+    let planned = Planned {
+        is_under_way,
+        relies_on_more,
+        keyspace: request.keyspace.clone(),
+        limits: request.limits,
+        unsure: [],
+    };
     Ok((request, planned))
 }
 

@@ -131,7 +131,9 @@ pub(super) fn refused(admin: &Admin, refusal: &Refusal) -> Response {
         | Refusal::NoQuorum { .. } => StatusCode::SERVICE_UNAVAILABLE,
         _ if refusal.is_in_doubt() => StatusCode::GATEWAY_TIMEOUT,
         Refusal::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-        Refusal::Storage(_) | Refusal::DiskFull(_) => StatusCode::INSUFFICIENT_STORAGE,
+        Refusal::Storage(_) | Refusal::DiskFull(_) | Refusal::KeyspaceFull => {
+            StatusCode::INSUFFICIENT_STORAGE
+        }
         _ => StatusCode::BAD_REQUEST,
     };
     problem(status, refusal.code(), said(admin, refusal))

@@ -69,6 +69,10 @@ struct Cluster {
     databases: Vec<kvorum_core::ring::Keyspace>,
     /// The numbers of those whose keys share one journal.
     single_databases: Vec<u8>,
+    /// The limits of those that have any, by their numbers.
+    caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
+    /// It was created with `--mode redis`.
+    standalone: bool,
     nodes: Vec<Node>,
     /// Those of all members that answer.
     problems: Vec<Reported>,
@@ -267,6 +271,8 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             .filter(|it| view.extension.is_single(it.id))
             .map(|it| it.id.0)
             .collect(),
+        caches: view.extension.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
+        standalone: view.extension.settings.standalone,
         nodes: topology.members.iter().map(node).collect(),
         problems: problems::merge(current.flat_map(|local| &local.problems)),
         moving: topology

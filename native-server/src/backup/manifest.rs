@@ -9,9 +9,9 @@
 
 use super::keys::{Entry, Seal};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use kvorum_core::base::{Reader, checksum};
+use kvorum_core::base::{KeyspaceId, Reader, checksum};
 use kvorum_core::data::BackedUp;
-use kvorum_core::ring::Topology;
+use kvorum_core::ring::{CacheLimits, Extension, Settings, Topology};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,16 @@ pub struct Manifest {
     pub at_risk: BTreeSet<u16>,
     /// A bit for each keyspace whose keys share one journal.
     #[serde(default)]
-    pub single: u16,
+    single: u16,
+    /// The cluster was created with `--mode redis`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    standalone: bool,
+    /// See [`Settings::keyspace_events`].
+    #[serde(default)]
+    keyspace_events: u16,
+    /// The limits of the keyspaces that have any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    caches: BTreeMap<u8, CacheLimits>,
     /// How many keys each keyspace has.
     pub(super) key_counts: BTreeMap<u8, u64>,
     /// Whether any of them is a collection.
@@ -75,10 +84,29 @@ impl Manifest {
             without: BTreeMap::new(),
             at_risk: BTreeSet::new(),
             single: 0,
+            standalone: false,
+            keyspace_events: 0,
+            caches: BTreeMap::new(),
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
             has_collections: false,
             keys: Seal::default(),
             topology: BASE64_STANDARD.encode(bytes),
+        }
+    }
+    /// Notes what a restore needs of the topology's extension.
+    pub fn set_extension(&mut self, Extension { single, settings, .. }: &Extension) {
+        (self.single, self.standalone, self.keyspace_events) =
+            (*single, settings.standalone, settings.keyspace_events);
+        self.caches = settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect();
+    }
+    /// What was noted so.
+    pub fn extension(&self) -> Extension {
+        let Manifest { single, standalone, keyspace_events, .. } = *self;
+        let limits = self.caches.iter().map(|(id, limits)| (KeyspaceId(*id), *limits)).collect();
+        Extension {
+            single,
+            settings: Settings { standalone, keyspace_events, limits },
+            ..Extension::default()
         }
     }
     /// The keys of all keyspaces.
@@ -92,7 +120,8 @@ impl Manifest {
     }
     /// Whether it is of the backup that began with that one.
     pub(super) fn continues(&self, first: &Manifest) -> bool {
-        (self.began_ms, self.single, &self.topology) == (first.began_ms, first.single, &first.topology)
+        (self.began_ms, self.extension(), &self.topology)
+            == (first.began_ms, first.extension(), &first.topology)
     }
     fn format(&self) -> u32 {
         if self.has_collections { FORMAT } else { 1 }

@@ -52,7 +52,7 @@ impl Backup {
             in_folder.map_or_else(|| read_head(&mut file), Ok).map_err(|why| format!("{name} {why}"))?;
         let is_file = file.metadata().is_ok_and(|metadata| metadata.is_file());
         let start = file.stream_position().ok().filter(|_| is_file);
-        let extension = Extension { single: manifest.single, ..Extension::default() };
+        let extension = manifest.extension();
         Ok(Backup { manifest, topology, extension, name, file, is_stream, start })
     }
     /// Whether [`Backup::read`] can be called more than once. With a pipe it cannot.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use kvorum_core::data::{BackupKey, BackupRange};
 use kvorum_core::message::{Head, JournalPage};
-use kvorum_core::ring::Topology;
+use kvorum_core::ring::{Settings, Topology};
 use kvorum_core::version::Hlc;
 use serde::Deserialize;
 
@@ -96,6 +96,8 @@ pub struct Survey {
     pub topology: Topology,
     /// See [`kvorum_core::ring::Extension::single`].
     pub single: u16,
+    /// Those of the same decision.
+    pub settings: Settings,
     /// Partitions that may lack acknowledged writes.
     pub at_risk: Vec<PartitionId>,
     /// Members that have lost their data, while that loss is not accepted.
@@ -161,15 +163,19 @@ impl Body for Survey {
         }
         self.topology.encode(w.0);
         // A released command refuses the longer answer. It would call its backup complete.
-        let has_loss = !self.at_risk.is_empty() || !self.lost.is_empty();
-        if self.single != 0 || has_loss {
+        let has_settings = self.settings != Settings::default();
+        let has_lists = has_settings || !self.at_risk.is_empty() || !self.lost.is_empty();
+        if self.single != 0 || has_lists {
             w.u16(self.single);
         }
-        if has_loss {
+        if has_lists {
             w.varint(self.at_risk.len() as u64);
             self.at_risk.iter().for_each(|partition| w.u16(partition.0));
             w.varint(self.lost.len() as u64);
             self.lost.iter().for_each(|member| w.u16(member.0));
+        }
+        if has_settings {
+            self.settings.encode(w);
         }
     }
     fn decode(r: &mut Reader<'_>) -> Result<Survey, DecodeError> {
@@ -189,7 +195,8 @@ impl Body for Survey {
                 lost.push(MemberId(r.u16()?));
             }
         }
-        Ok(Survey { store, now_ms, hinted, topology, single, at_risk, lost })
+        let settings = if r.remaining() > 0 { Settings::decode(r)? } else { Settings::default() };
+        Ok(Survey { store, now_ms, hinted, topology, single, settings, at_risk, lost })
     }
 }
 

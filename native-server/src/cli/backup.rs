@@ -110,7 +110,7 @@ fn report(client: &Client, manifest: &Manifest) {
 fn back_up(place: &Path, client: &Client) -> Result<Manifest, String> {
     let mut collector = Collector::begin(client)?;
     let mut manifest = Manifest::new(collector.topology(), collector.began_ms);
-    manifest.single = collector.single();
+    manifest.set_extension(&collector.extension());
     if place == Path::new(STDOUT) {
         let mut stream = Streaming::begin(std::io::stdout().lock(), manifest)?;
         collect(&mut collector, &mut |entry| stream.push(entry))?;

@@ -5,7 +5,9 @@ use super::client::{Answer, Client};
 use super::follow::Witnesses;
 use super::status::{Keyspace, Status, columns};
 use super::{AdminOptions, complain, say};
+use crate::server::{bytes_of, time_of};
 use clap::{Args, Subcommand};
+use kvorum_core::ring::CacheLimits;
 use serde::Deserialize;
 
 /// What `kvorum keyspace` does.
@@ -36,8 +38,8 @@ pub enum KeyspaceCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Change R, W or the durability of a keyspace
-    #[command(group = clap::ArgGroup::new("change").args(["r", "w", "durability"]).required(true).multiple(true))]
+    /// Change R, W, the durability or the limits of a keyspace
+    #[command(group = clap::ArgGroup::new("change").args(["r", "w", "durability", "max_bytes", "ttl_max"]).required(true).multiple(true))]
     Alter {
         /// Number of the keyspace
         number: u8,
@@ -61,6 +63,33 @@ pub struct Settings {
     /// synced every second. `memory`: after the log is written; it is not synced
     #[arg(long, value_parser = ["always", "interval", "memory"])]
     durability: Option<String>,
+    /// Makes a strong keyspace a cache of this size: bytes, or with K, M, G; 0 for no limit. Above it, keys that have an expiry are
+    /// evicted, the soonest first. With nothing to evict, writes are refused
+    #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
+    max_bytes: Option<u64>,
+    /// Every key of a strong keyspace expires at most so long after it was written, and existing keys without an expiry get one.
+    /// Seconds, or a number with s, m, h or d; `never` for no limit
+    #[arg(long, value_parser = ttl_ms, value_name = "TIME")]
+    ttl_max: Option<u64>,
+}
+
+fn ttl_ms(text: &str) -> Result<u64, String> {
+    match text.parse::<u32>() {
+        Ok(seconds) => Ok(u64::from(seconds) * 1_000),
+        Err(_) => Ok(time_of(text)?.map_or(0, |time| time.as_secs() * 1_000)),
+    }
+}
+
+/// The limits that are set, as their flags take them.
+fn described(limits: CacheLimits) -> String {
+    let flag = |name: &str, number: u64, units: &[(u64, &str)]| {
+        let (size, unit) = units.iter().find(|(size, _)| number > 0 && number.is_multiple_of(*size))?;
+        Some(format!("{name} {}{unit}", number / size))
+    };
+    let sizes = [(1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"), (1, "")];
+    let times = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s"), (1, "ms")];
+    let flags = [flag("max-bytes", limits.bytes_max, &sizes), flag("ttl-max", limits.ttl_max_ms, &times)];
+    flags.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
@@ -69,6 +98,17 @@ const OLDER: &str = "the node runs an older version of kvorum that does not supp
 struct Plan {
     relies_on_more: bool,
     keyspace: Keyspace,
+    #[serde(default)]
+    limits: CacheLimits,
+}
+
+impl Plan {
+    fn described(&self) -> String {
+        match described(self.limits) {
+            limits if limits.is_empty() => self.keyspace.described(),
+            limits => format!("{}, {limits}", self.keyspace.described()),
+        }
+    }
 }
 
 /// `kvorum keyspace`.
@@ -95,20 +135,25 @@ fn list(admin: &AdminOptions) -> Result<String, String> {
     if status.databases.is_empty() {
         return Err(OLDER.into());
     }
-    let head = ["KEYSPACE", "MODE", "N", "R", "W", "RESOLVE", "DURABILITY"].map(String::from);
+    let limits = if status.caches.is_empty() { "" } else { "LIMITS" };
+    let head = ["KEYSPACE", "MODE", "N", "R", "W", "RESOLVE", "DURABILITY", limits].map(String::from);
     let row = |keyspace: &Keyspace| {
         let Keyspace { id, n, r, w, .. } = keyspace;
         let resolve = if keyspace.is_strong() { "" } else { &keyspace.resolve };
         let [id, n, r, w] = [id, n, r, w].map(u8::to_string);
         let single = if status.single_databases.contains(&keyspace.id) { ",single" } else { "" };
-        [id, keyspace.mode.clone() + single, n, r, w, resolve.into(), keyspace.durability.clone()]
+        let limits = status.caches.get(&keyspace.id).copied().map(described).unwrap_or_default();
+        [id, keyspace.mode.clone() + single, n, r, w, resolve.into(), keyspace.durability.clone(), limits]
     };
     Ok(columns(std::iter::once(head).chain(status.databases.iter().map(row))))
 }
 
 fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<String, String> {
     let mut path = path.to_owned();
-    for (name, value) in [("r", settings.r), ("w", settings.w)] {
+    let [r, w] = [settings.r, settings.w].map(|count| count.map(u64::from));
+    for (name, value) in
+        [("r", r), ("w", w), ("bytes_max", settings.max_bytes), ("ttl_max_ms", settings.ttl_max)]
+    {
         if let Some(value) = value {
             path += &format!("&{name}={value}");
         }
@@ -129,10 +174,10 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
                 "waiting until all replicas are in sync, because older writes may have fewer copies than the new settings need",
             );
             witnesses.wait_until_level(&path)?;
-            return Ok(plan.keyspace.described());
+            return Ok(plan.described());
         }
     }
     witnesses.wait_until_settled(&path)?;
     let plan: Plan = witnesses.ask(|client| client.get(&path)).and_then(Answer::read)?;
-    Ok(plan.keyspace.described())
+    Ok(plan.described())
 }

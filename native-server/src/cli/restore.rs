@@ -10,7 +10,7 @@ use crate::backup::{Backup, Contents, local_folder};
 use crate::server::{Failure, restore, shard_count};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use kvorum_core::ring::{Extension, Keyspace};
+use kvorum_core::ring::{CacheLimits, Keyspace};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -81,14 +81,17 @@ fn word(setting: impl Serialize) -> String {
     serde_json::to_value(setting).ok().and_then(|word| word.as_str().map(Into::into)).unwrap_or_default()
 }
 
-/// Refuses a cluster that cannot take the backup. Returns the requests that create the keyspaces which it lacks.
+/// Refuses a cluster that cannot take the backup. Returns the requests that create the keyspaces and limits which it lacks.
 fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<Vec<String>, String> {
     let client = Client::new(admin);
     let status: Status = client.get("/status")?.read()?;
     let n = status.databases.first().ok_or("the node is not a member of a cluster yet")?.n;
     // It changes nothing, and needs an administrator.
     client.get("/keyspace?number=0")?.done()?;
-    let extension = Extension { single: backup.manifest.single, ..Extension::default() };
+    let extension = backup.manifest.extension();
+    if extension.settings.standalone && !status.standalone {
+        return Err("the backup is of a cluster with `--mode redis`: begin a cluster with that flag".into());
+    }
     let mut creations = Vec::new();
     for Keyspace { id, mode, resolve, r, w, durability, .. } in &backup.topology.keyspaces {
         let (number, is_single) = (id.0, extension.is_single(*id));
@@ -113,6 +116,15 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
                 "keyspace {number} has `{wanted}` in the backup and `{found}` in the cluster, which cannot change: begin a \
                  cluster whose settings fit"
             ));
+        }
+    }
+    for (id, CacheLimits { bytes_max, ttl_max_ms }) in extension.settings.limits {
+        // Keys that the cluster has already were not written for a cache.
+        let holds_keys = || has_keys(&Client::of_keys(&KeysOptions { keyspace: id.0, admin: admin.clone() }));
+        let is_known = status.databases.iter().any(|known| known.id == id.0);
+        if !status.caches.contains_key(&id.0) && !(is_known && holds_keys()?) {
+            creations
+                .push(format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0));
         }
     }
     for keyspace in status.databases.iter().map(|known| known.id).filter(|_| !overwrites) {

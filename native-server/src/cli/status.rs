@@ -41,6 +41,10 @@ pub struct Status {
     pub databases: Vec<Keyspace>,
     #[serde(default)]
     pub single_databases: Vec<u8>,
+    #[serde(default)]
+    pub caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
+    #[serde(default)]
+    pub standalone: bool,
     /// What is wrong.
     #[serde(default)]
     pub problems: Vec<Reported>,
@@ -220,7 +224,8 @@ fn table(status: &Status) -> String {
     let differ = status.partitions.len() - same - unknown;
     let _ = writeln!(text);
     if let Some(keyspace) = status.keyspaces.first() {
-        let _ = writeln!(text, "{}", keyspace.settings());
+        let mode = if status.standalone { ", mode redis" } else { "" };
+        let _ = writeln!(text, "{}{mode}", keyspace.settings());
     }
     let _ = writeln!(
         text,

@@ -83,7 +83,8 @@ pub fn run(
             };
             let Some(id) = id.filter(is_there) else {
                 return Err(err(
-                    "DB index is out of range: `kvorum keyspace list` shows the existing databases",
+                    "DB index is out of range: `kvorum keyspace list` shows the existing databases, `kvorum keyspace create` adds one, \
+                     and a cluster created with --mode redis has 0 to 15",
                 ));
             };
             session.keyspace = id;

@@ -72,7 +72,7 @@ pub fn hello(
                        <pass> option can be used to authenticate the client and select the RESP protocol version at the same time";
         return Err(CommandError { code: "NOAUTH", message: message.into() });
     }
-    greet(hello, session, out);
+    greet(hello, session, node, out);
     Ok(Plan::Answered)
 }
 
@@ -106,7 +106,7 @@ pub fn finish(
         Ok(login) => {
             session.set_login(Some(login));
             match hello {
-                Some(hello) => greet(hello, session, out),
+                Some(hello) => greet(hello, session, node, out),
                 None => out.ok(),
             }
         }
@@ -118,7 +118,12 @@ pub fn finish(
     }
 }
 
-fn greet(Hello { protocol, name }: Hello, session: &mut Session, out: &mut Replies<'_>) {
+fn greet(
+    Hello { protocol, name }: Hello,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) {
     if let Some(name) = name {
         session.info.set_name(name);
     }
@@ -135,7 +140,7 @@ fn greet(Hello { protocol, name }: Hello, session: &mut Session, out: &mut Repli
     out.bulk(b"id");
     out.integer(session.info.id as i64);
     out.bulk(b"mode");
-    out.bulk(b"cluster");
+    out.bulk(if node.is_standalone() { b"standalone" } else { b"cluster" });
     out.bulk(b"role");
     out.bulk(b"master");
     out.bulk(b"modules");

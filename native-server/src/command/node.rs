@@ -23,6 +23,8 @@ pub struct NodeSettings {
     pub name: String,
     /// The random number of its data folder. A known name with another number is a node that lost its data, or a stranger.
     pub store: OnceLock<u64>,
+    /// For [`NodeFacts::is_standalone`] until there is a view: what its data folder says, or else `--mode`.
+    pub starts_standalone: bool,
     /// Where clients are told to reach it: host:port.
     pub listen: String,
     /// What `--listen-plain` is bound to.
@@ -93,6 +95,8 @@ pub struct NodeLoad {
     pub rejected: u64,
     /// About how many keys have expired since the start.
     pub expired: u64,
+    /// The same for evicted keys.
+    pub evicted: u64,
     /// The live keys of each keyspace, and those that have an end.
     pub keyspaces: BTreeMap<KeyspaceId, KeyCount>,
     /// An engine of this node takes no writes.
@@ -109,6 +113,10 @@ pub trait NodeFacts {
     }
     /// The cluster as this node sees it; `None` before it is a member.
     fn view(&self) -> Option<&Arc<ClusterView>>;
+    /// Whether clients are told that this is one Redis, and no cluster.
+    fn is_standalone(&self) -> bool {
+        self.view().map_or(self.settings().starts_standalone, |view| view.extension.settings.standalone)
+    }
     /// The wall clock in microseconds.
     fn now_us(&self) -> u64;
     /// What changes.

@@ -76,6 +76,9 @@ fn plan_own(
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
     match spec.verb {
+        Verb::Cluster | Verb::ReadOnly | Verb::ReadWrite | Verb::Asking if node.is_standalone() => {
+            Err(err("This instance has cluster support disabled"))
+        }
         Verb::Cluster
         | Verb::Client
         | Verb::Config

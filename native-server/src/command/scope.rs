@@ -6,7 +6,8 @@ use super::session::Session;
 use kvorum_core::ring::{Keyspace, Mode, slot_of};
 
 const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
- /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes";
+ /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes; in a cluster \
+ created with --mode redis all databases are strong";
 
 /// Whether the keyspace of a session is strong.
 pub fn is_strong(session: &Session, node: &dyn NodeFacts) -> bool {
@@ -51,7 +52,8 @@ impl Scope {
             Scope::Nothing => Err(needs_strong()),
             Scope::Slot if keys.any(|key| slot_of(key) != slot) => Err(CommandError {
                 code: "CROSSSLOT",
-                message: "Keys in request don't hash to the same slot: give them one {tag}, or use a keyspace that was created with --single"
+                message: "Keys in request don't hash to the same slot: give them one {tag}, or use a keyspace that was created with --single, \
+                          or a cluster created with --mode redis"
                     .into(),
             }),
             _ => Ok(()),

@@ -59,6 +59,8 @@ pub struct SharedShard {
     has_failed: AtomicBool,
     /// Keys that expired since the start, or since the statistics were reset.
     expired: AtomicU64,
+    /// The same for evicted keys.
+    evicted: AtomicU64,
     /// Its engine takes no writes.
     is_refusing: AtomicBool,
     /// See [`Shard::write_rate`]; 0 for none.
@@ -78,6 +80,7 @@ impl SharedShard {
             counters: Mutex::new(Counters::default()),
             has_failed: AtomicBool::new(false),
             expired: AtomicU64::new(0),
+            evicted: AtomicU64::new(0),
             is_refusing: AtomicBool::new(false),
             write_rate: AtomicU64::new(0),
         }
@@ -165,6 +168,7 @@ impl SharedShard {
     pub fn publish(&self, counters: Counters, refusing: Option<&EngineError>) {
         let mut last = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
         self.expired.fetch_add(counters.expirations.saturating_sub(last.expirations), Ordering::Relaxed);
+        self.evicted.fetch_add(counters.evictions.saturating_sub(last.evictions), Ordering::Relaxed);
         self.has_failed.store(refusing == Some(&EngineError::Poisoned), Ordering::Relaxed);
         self.is_refusing.store(refusing.is_some(), Ordering::Relaxed);
         *last = counters;
@@ -173,9 +177,14 @@ impl SharedShard {
     pub fn expired(&self) -> u64 {
         self.expired.load(Ordering::Relaxed)
     }
-    /// Counts expired keys anew.
+    /// The same for evicted keys.
+    pub fn evicted(&self) -> u64 {
+        self.evicted.load(Ordering::Relaxed)
+    }
+    /// Counts expired and evicted keys anew.
     pub fn reset_expired(&self) {
         self.expired.store(0, Ordering::Relaxed);
+        self.evicted.store(0, Ordering::Relaxed);
     }
     /// Whether its engine takes no writes, as last published.
     pub fn is_refusing(&self) -> bool {

@@ -24,7 +24,7 @@ mod restore;
 
 pub use check::{CheckOptions, check};
 pub use data_dir::DataDir;
-pub use options::ServerOptions;
+pub use options::{ServerOptions, bytes_of, time_of};
 pub use recover::{RecoverOptions, recover};
 pub use reshard::{ReshardOptions, reshard};
 pub use restore::restore;

@@ -8,7 +8,7 @@ use crate::tuning::Tunables;
 use crate::unusable::Unusable;
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
-use kvorum_core::control::{Birth, Start};
+use kvorum_core::control::{Birth, KEYSPACE_COUNT_MAX, Start};
 use kvorum_core::message::Protocols;
 use kvorum_core::ring::{Durability, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN};
 use kvorum_core::value::{STEP_BYTES_MAX, STEP_BYTES_MIN};
@@ -24,6 +24,8 @@ const DISK_BYTES_MIN: u64 = 8 << 20;
 #[derive(Debug, Clone, Args)]
 #[command(after_long_help = "\
 Examples:
+  The first node of one replicated Redis:
+    kvorum server --data n1 --name n1 --bootstrap --mode redis
   The first node of a new cluster:
     kvorum server --data n1 --name n1 --bootstrap
   A second and a third:
@@ -157,21 +159,26 @@ pub struct AwayMax(pub Option<Duration>);
 
 impl AwayMax {
     fn parse(text: &str) -> Result<AwayMax, String> {
-        let wrong = || "expected a positive number followed by s, m, h or d, or `never`".to_owned();
-        if text == "never" {
-            return Ok(AwayMax(None));
-        }
-        let (digits, unit) = text.split_at(text.len() - text.chars().last().map_or(0, char::len_utf8));
-        let seconds = match unit {
-            "s" => 1,
-            "m" => 60,
-            "h" => 3_600,
-            "d" => 86_400,
-            _ => return Err(wrong()),
-        };
-        let number: u32 = digits.parse().ok().filter(|number| *number > 0).ok_or_else(wrong)?;
-        Ok(AwayMax(Some(Duration::from_secs(u64::from(number) * seconds))))
+        time_of(text).map(AwayMax)
     }
+}
+
+/// A span of time as people write it; `None` for `never`.
+pub fn time_of(text: &str) -> Result<Option<Duration>, String> {
+    let wrong = || "expected a positive number followed by s, m, h or d, or `never`".to_owned();
+    if text == "never" {
+        return Ok(None);
+    }
+    let (digits, unit) = text.split_at(text.len() - text.chars().last().map_or(0, char::len_utf8));
+    let seconds = match unit {
+        "s" => 1,
+        "m" => 60,
+        "h" => 3_600,
+        "d" => 86_400,
+        _ => return Err(wrong()),
+    };
+    let number: u32 = digits.parse().ok().filter(|number| *number > 0).ok_or_else(wrong)?;
+    Ok(Some(Duration::from_secs(u64::from(number) * seconds)))
 }
 
 /// `--resolve`.
@@ -190,6 +197,8 @@ pub enum ModeFlag {
     Available,
     /// Linearizable; each request needs a majority of the key's owners
     Strong,
+    /// One replicated Redis: 16 databases, each strong and single. Programs need only its address
+    Redis,
 }
 
 /// `--durability`.
@@ -319,8 +328,11 @@ impl ServerOptions {
     }
     /// What does not fit, in one sentence with what to do.
     pub fn check(&self, addresses: Addresses) -> Result<Addresses, String> {
-        if self.single && !matches!(self.mode, ModeFlag::Strong) {
+        if self.single && self.mode == ModeFlag::Available {
             return Err("only a strong keyspace can be single: give --mode strong with --single".into());
+        }
+        if self.mode == ModeFlag::Redis && self.resolve == ResolveFlag::Siblings {
+            return Err("with --mode redis each key has one value: leave --resolve out".into());
         }
         let (by_password, by_certificate) =
             (("--password-file", self.password_file.is_some()), ("--certs", self.tls.is_on()));
@@ -425,10 +437,11 @@ impl ServerOptions {
             },
             mode: match self.mode {
                 ModeFlag::Available => Mode::Available,
-                ModeFlag::Strong => Mode::Strong,
+                ModeFlag::Strong | ModeFlag::Redis => Mode::Strong,
             },
             is_single: self.single,
-            keyspaces: 1,
+            is_standalone: self.mode == ModeFlag::Redis,
+            keyspaces: if self.mode == ModeFlag::Redis { KEYSPACE_COUNT_MAX } else { 1 },
         }))
     }
 }

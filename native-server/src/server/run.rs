@@ -6,7 +6,7 @@ use super::bootstrap_guard::listen_for_members;
 use super::data_dir::cannot_open;
 use super::files::{self, FileShares};
 use super::memory;
-use super::options::Addresses;
+use super::options::{Addresses, ModeFlag};
 use super::{DataDir, ServerOptions, advertise, early_http};
 use crate::access::Access;
 use crate::admin::{self, Hub};
@@ -25,7 +25,7 @@ use crate::tuning::Tuning;
 use crate::unusable::Unusable;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
-use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard};
+use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
@@ -118,7 +118,11 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let sockets = Sockets::bind(addresses)?;
     let shard_count = early.as_ref().map_or(options.shard_count(), |data| data.shard_count);
     let shares = share_files(options, open_max, shard_count);
-    let settings = settings(options, &sockets, shard_count, shares.clients_max, (access, certificates));
+    let mut settings = settings(options, &sockets, shard_count, shares.clients_max, (access, certificates));
+    let first_shard = early.as_ref().map(|data| data.shard(0)).filter(|folder| folder.is_dir());
+    let kept = first_shard.and_then(|folder| Disk::open(folder).ok()).map(|disk| peek_kept(&disk));
+    settings.starts_standalone =
+        kept.and_then(|kept| Control::is_standalone(&kept)).unwrap_or(settings.starts_standalone);
     let (clock, (admin_call_sender, admin_calls)) = (Clock::start(), tokio::sync::mpsc::unbounded_channel());
     let (hub, (polls, mailboxes)) = (Hub::new(clock), event_queues(shard_count)?);
     let shared = Arc::new(Shared::new(clock, settings, mailboxes, admin_call_sender, Box::new(hub.clone())));
@@ -286,6 +290,7 @@ fn settings(
     NodeSettings {
         name: options.name.clone(),
         store: OnceLock::new(),
+        starts_standalone: options.mode == ModeFlag::Redis,
         listen: told(&sockets.clients, &options.listen, advertised.and_then(|advertised| advertised.port)),
         listen_plain: sockets.plain.as_ref().and_then(|plain| plain.local_addr().ok()),
         admin: told(&sockets.admin, &options.admin, None),

@@ -40,7 +40,7 @@ fn the_chart_renders_the_manifest_and_sets_only_variables_that_exist() {
         read("deploy/kubernetes.yaml"),
         "run `make kubernetes`"
     );
-    let all = "bootstrap=true,replicas=5,zones.enabled=true,podMonitor.enabled=true,backup.enabled=true,backup.upload.image=uploader,\
+    let all = "bootstrap=true,mode=redis,replicas=5,zones.enabled=true,podMonitor.enabled=true,backup.enabled=true,backup.upload.image=uploader,\
                tls.certManager.enabled=true,tls.certManager.issuerRef.name=issuer";
     run(folder.join("helm"), &["lint", "--strict", "deploy/helm"]);
     run(folder.join("helm"), &["lint", "--strict", "deploy/helm", "--set", all]);
@@ -50,6 +50,7 @@ fn the_chart_renders_the_manifest_and_sets_only_variables_that_exist() {
         "kind: Certificate",
         "kind: PodMonitor",
         "kind: CronJob",
+        "KVORUM_MODE, value: \"redis\"",
         "kind: PodDisruptionBudget",
         "shop-0.toml: bootstrap = true",
         "shop-4.toml: join = \"shop-0.shop-nodes:7381\"",

@@ -8,6 +8,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
 
 mod one_node;
+mod one_redis;
 mod operators;
 mod starts;
 mod stops;
@@ -44,6 +45,7 @@ mod access;
 mod admin_port;
 mod admission;
 mod audit;
+mod caches;
 mod certificates;
 mod metrics;
 mod overview;

@@ -17,7 +17,11 @@ fn wrong_commands_are_named_and_the_connection_goes_on() {
         ("NOPE a b", "-ERR unknown command 'NOPE', with args beginning with: 'a' 'b'"),
         ("GET", "-ERR wrong number of arguments for 'get' command"),
         ("CLIENT NOPE", "-ERR unknown subcommand 'NOPE'. Try CLIENT HELP."),
-        ("SELECT 3", "-ERR DB index is out of range: `kvorum keyspace list` shows the existing databases"),
+        (
+            "SELECT 3",
+            "-ERR DB index is out of range: `kvorum keyspace list` shows the existing databases, `kvorum keyspace create` adds one, \
+             and a cluster created with --mode redis has 0 to 15",
+        ),
         ("SET k v EX x", "-ERR value is not an integer or out of range"),
         ("SET k v EX 0", "-ERR invalid expire time in 'set' command"),
         ("SET k v NOPE", "-ERR syntax error"),

@@ -23,11 +23,21 @@ fn of_two_modes_for_one_number_the_first_decided_is_for_life() {
         for _ in 0..8 {
             world.alter_keyspace(
                 1,
-                KeyspaceRequest { keyspace: available.clone(), is_new: true, is_single: false },
+                KeyspaceRequest {
+                    keyspace: available.clone(),
+                    is_new: true,
+                    is_single: false,
+                    limits: Default::default(),
+                },
             );
             world.alter_keyspace(
                 2,
-                KeyspaceRequest { keyspace: strong.clone(), is_new: true, is_single: false },
+                KeyspaceRequest {
+                    keyspace: strong.clone(),
+                    is_new: true,
+                    is_single: false,
+                    limits: Default::default(),
+                },
             );
             world.run(250);
         }
@@ -38,11 +48,17 @@ fn of_two_modes_for_one_number_the_first_decided_is_for_life() {
             keyspace: Keyspace { durability: Durability::Interval, ..made.clone() },
             is_new: false,
             is_single: false,
+            limits: Default::default(),
         };
         for _ in 0..8 {
             world.alter_keyspace(
                 1,
-                KeyspaceRequest { keyspace: other.clone(), is_new: false, is_single: false },
+                KeyspaceRequest {
+                    keyspace: other.clone(),
+                    is_new: false,
+                    is_single: false,
+                    limits: Default::default(),
+                },
             );
             world.alter_keyspace(2, request.clone());
             world.run(250);

@@ -120,6 +120,7 @@ impl World {
         let start = if index == 0 {
             Start::Bootstrap(Birth {
                 is_single: false,
+                is_standalone: false,
                 lineage: 77,
                 partitions: self.q,
                 n: self.n,

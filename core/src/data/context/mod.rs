@@ -27,7 +27,7 @@ use super::pending::{PartId, Token};
 use super::store::{JournalId, Miss, PageRange, PageResult, Paging, ReadResult, Store};
 use super::timers::{Timer, Timers};
 use crate::base::trace::Trace;
-use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
+use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Random};
 use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
@@ -86,6 +86,8 @@ pub struct Context {
     pub status: PartitionStatus,
     /// Some keys whose trees transactions have found incomplete. Only `journal` uses it.
     pub unindexed: VecDeque<(JournalId, Bytes)>,
+    /// Of the keyspaces that have limits. Only `journal` uses it.
+    pub caches: BTreeMap<KeyspaceId, CacheUse>,
     /// Until then transactions are expected to miss memory, because one has. Only `journal` uses it.
     pub cold_until: Micros,
     /// For the store and the shard. Parts send and reply.
@@ -252,4 +254,13 @@ impl Context {
             self.tell_control(ToControl::SawEpoch { from, epoch });
         }
     }
+}
+
+/// What the partitions that a shard owns hold of a cache.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct CacheUse {
+    pub partition_count: u64,
+    pub bytes: u64,
+    /// Those of the partitions that have nothing to evict.
+    pub pinned_bytes: u64,
 }

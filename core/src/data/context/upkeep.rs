@@ -52,6 +52,7 @@ impl Context {
             contacts: Contacts::default(),
             status: PartitionStatus::default(),
             unindexed: VecDeque::new(),
+            caches: Default::default(),
             cold_until: Micros(0),
             out: Outbox::default(),
             pressures: Pressures::default(),

@@ -57,7 +57,7 @@ impl Journals {
             match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
                 Ok(()) => {
                     self.waiters.on_changes(cx, id, set.records());
-                    cx.counters.expirations += set.totals.expired - totals.expired;
+                    super::evicting::count_step(cx, id, &totals, &set.totals);
                     self.removed_end_ms = self.removed_end_ms.max(set.removed_end_ms);
                     cx.store.expect_timed(id, set.timed_end_ms);
                 }

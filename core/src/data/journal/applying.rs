@@ -75,11 +75,11 @@ impl Journals {
         step: &Step,
         purpose: Purpose,
     ) -> Result<(), lsm::Error> {
-        let (follower, expired) =
-            (&mut self.live.get_mut(id).follower, cx.store.journal(id).state.summary.totals.expired);
+        let (follower, before) =
+            (&mut self.live.get_mut(id).follower, cx.store.journal(id).state.summary.totals);
         let is_lone = is_alone(cx, id.partition);
         cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.floor }, is_lone, purpose)?;
-        cx.counters.expirations += step.summary.totals.expired.saturating_sub(expired);
+        super::evicting::count_step(cx, id, &before, &step.summary.totals);
         follower.remember_answers(cx, step);
         self.waiters.on_changes(cx, id, step.changes());
         super::comparing::tell_large(cx, id, step);

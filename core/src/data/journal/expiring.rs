@@ -16,7 +16,7 @@ use crate::value::{BEHIND_ENDS, Sweeping, Time, end_record};
 /// Most keys that one step removes.
 const SWEPT_COUNT_MAX: u32 = 1_000;
 /// Most journals whose sweeps begin with one tick.
-const SWEEPS_MAX: usize = 128;
+pub(super) const SWEEPS_MAX: usize = 128;
 /// A journal in which keys keep expiring is swept so often.
 const SWEEP_EVERY: Micros = Micros::from_millis(1_000);
 

@@ -5,6 +5,7 @@
 
 use super::admitting::Waiting;
 use super::deciding::Made;
+use super::evicting::{Upkeep, quota_of};
 use super::expiring::{sweep_page, time_of};
 use super::line::wait_max;
 use super::records::{Disk, Source};
@@ -16,8 +17,8 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
 use crate::message::{Ask, Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Budget, Draft, Interpreter, Meter, Records, Stop, Time, Totals, Transaction,
-    Verdict, Version, WriteSet,
+    ANSWER_BYTES_MAX, Answers, Budget, Draft, Interpreter, Meter, Quota, Records, Stop, Time, Totals,
+    Transaction, Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -60,6 +61,7 @@ pub(super) struct Setting {
     pub last: StepId,
     keyspace: KeyspaceId,
     is_single: bool,
+    quota: Option<Quota>,
     votes_needed: u8,
     seed: u64,
     key_bytes_max: u32,
@@ -77,6 +79,7 @@ impl Setting {
             last: state.applied,
             keyspace: id.keyspace,
             is_single: cx.view().extension.is_single(id.keyspace),
+            quota: quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
             seed: config.entropy
                 ^ cx.now().mono.0.rotate_left(32)
@@ -98,6 +101,7 @@ impl Setting {
         (draft.seed, draft.keyspace, draft.votes_needed) = (self.seed, self.keyspace, self.votes_needed);
         (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
         (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
+        draft.quota = self.quota;
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
         draft.budget = Budget::new(meter.map(|meter| meter as &mut dyn Meter));
         let ends_at = draft.budget.time() + IN_PLACE_TIME;
@@ -171,17 +175,17 @@ impl Outcome {
     }
 }
 
-/// Makes a step of the first of `requests`, which are new, and takes those out. With `sweeps` it first removes expired keys. `None` if the
+/// Makes a step of the first of `requests`, which are new, and takes those out. With `sweep` it first removes expired keys. `None` if the
 /// first transaction needs a job.
 pub(super) fn make_in_place(
     cx: &mut Context,
     id: JournalId,
     name: Ballot,
     requests: &mut Vec<Waiting>,
-    sweeps: bool,
+    sweep: Option<&mut Upkeep>,
     tools: &mut Tools<'_>,
 ) -> Option<Made> {
-    let mut maker = Maker::new(cx, id, name, false);
+    let (mut maker, sweeps) = (Maker::new(cx, id, name, false), sweep.is_some());
     let swept = sweeps.then(|| sweep_page(cx, id, tools.tables)).flatten();
     let mut disk = Disk::new(tools.tables);
     let mut source = Source::new(&mut *cx, id, Some(&mut disk));
@@ -192,6 +196,7 @@ pub(super) fn make_in_place(
         let first = draft.sweep(entries, next, sweeping);
         sweeping.stretch.map(|_| first)
     });
+    sweep.into_iter().for_each(|upkeep| upkeep.run(&mut draft));
     let taken = requests.iter().take_while(|it| maker.take(it, &mut draft, tools.interpreter)).count();
     let made =
         (taken > 0 || sweeps || requests.is_empty()).then(|| maker.finish(draft).with(requests, sweeps));

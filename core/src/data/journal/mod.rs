@@ -22,6 +22,7 @@
 //!  importing   the first steps of a journal take in the registers of format 1
 //!  indexing    builds the trees of large collections of format 2
 //!  expiring    the time of a step, and the sweep of expired keys
+//!  evicting    keeps caches within their limits
 //!  waiting     blocked clients, and who tells them that a key has elements
 //! ```
 //!
@@ -42,6 +43,7 @@ mod applying;
 mod asking;
 mod comparing;
 mod deciding;
+mod evicting;
 mod expiring;
 mod following;
 mod forks;
@@ -393,12 +395,14 @@ impl Journals {
             self.revise_follower(cx, id);
             self.revise_request(cx, id);
         }
+        self.tend_caches(cx);
     }
     /// Regular work.
     pub fn tick(&mut self, cx: &mut Context) {
         forks::report(cx);
         self.tend_followers(cx);
         self.begin_sweeps(cx);
+        self.tend_caches(cx);
         self.begin_imports(cx);
         self.index_next(cx);
         self.heirs.forget_old(cx);

@@ -13,6 +13,7 @@
 
 use super::admitting::Waiting;
 use super::deciding::{Flight, Made};
+use super::evicting::Upkeep;
 use super::expiring::time_of;
 use super::importing::{Registers, import_step};
 use super::job::Making;
@@ -52,6 +53,7 @@ pub(super) struct Proposer {
     sweeps: bool,
     /// No sweep begins before then.
     pub sweep_at: Micros,
+    pub upkeep: Upkeep,
     /// Since when it has known of a decided step that it could not apply.
     pub behind_since: Option<Micros>,
     /// When it began to work, or was last needed in place of another owner.
@@ -531,7 +533,9 @@ impl Journals {
         }
         let sweeps = core::mem::take(&mut proposer.sweeps);
         let ballot = if is_alone(cx, id.partition) { self.own_ballot(cx, id).max(ballot) } else { ballot };
-        let made = make_in_place(cx, id, ballot, &mut ready, sweeps, tools);
+        let upkeep = &mut self.live.get_mut(id).proposer.upkeep;
+        upkeep.revise(cx, id);
+        let made = make_in_place(cx, id, ballot, &mut ready, sweeps.then_some(upkeep), tools);
         self.live.get_mut(id).proposer.queue.splice(..0, ready);
         match made {
             Some(made) => self.begin_vote(cx, id, made),

@@ -7,7 +7,7 @@ use super::{Store, Until};
 use crate::base::{Bug, Micros, Order, PartitionId, Writer};
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Head, JournalHistory as History, Step, StepId};
-use crate::value::{Gaps, Span, WriteSet, element_in, key_in};
+use crate::value::{Gaps, Span, WriteSet, key_in};
 use alloc::vec::Vec;
 
 /// Up to so many steps are deleted one by one. Removing a range walks the memtable.
@@ -374,7 +374,7 @@ impl Store {
         for (record_key, record) in changes {
             push_record_key(key, id, copy, record_key);
             self.reads.on_written(key);
-            if record.is_some() && element_in(record_key).is_some() {
+            if record.is_some() && key_in(record_key).is_none() {
                 self.journals.gaps.on_put(key);
             }
             match (record, &source) {

@@ -64,6 +64,19 @@ impl Draft<'_> {
         stored: Stored,
         elements: Option<Elements>,
     ) -> Result<(), Stop> {
+        self.remove_indexed(end, key, stored, elements)?;
+        self.latest.totals.expired += 1;
+        self.latest.removed_end_ms = self.latest.removed_end_ms.max(end.0);
+        Ok(())
+    }
+    /// Removes a key that has an end.
+    pub(super) fn remove_indexed(
+        &mut self,
+        end: End,
+        key: &[u8],
+        stored: Stored,
+        elements: Option<Elements>,
+    ) -> Result<(), Stop> {
         match elements {
             Some(elements) => self.drop_elements(elements)?,
             None => self.latest.freed_bytes += stored.bytes,
@@ -72,8 +85,6 @@ impl Draft<'_> {
         set.insert(key_record(end.1, key), None);
         set.insert(end_record(end, key), None);
         set.totals.remove(stored.bytes, stored.element_count, Some(end.0));
-        set.totals.expired += 1;
-        set.removed_end_ms = set.removed_end_ms.max(end.0);
         Ok(())
     }
 }

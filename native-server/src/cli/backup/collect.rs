@@ -18,7 +18,7 @@ use crate::backup::wire::{Cursor, Page, PageQuery, Survey};
 use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, ShardIndex, Writer, to_hex};
 use kvorum_core::data::{BackupCopies, BackupKey, JournalBackup};
 use kvorum_core::message::{JournalPage, StepId};
-use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology};
+use kvorum_core::ring::{Extension, Keyspace, Member, Mode, PartitionState, Settings, Topology};
 use kvorum_core::version::Hlc;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -51,6 +51,7 @@ struct Source {
 struct Cluster {
     topology: Topology,
     single: u16,
+    settings: Settings,
     /// The slowest clock.
     now_ms: u64,
     /// Hints that are stored later belong to writes that the backup does not promise.
@@ -65,7 +66,7 @@ struct Cluster {
 
 impl Cluster {
     fn survey(members: &impl Members) -> Result<Cluster, String> {
-        let Survey { mut topology, mut now_ms, mut single, mut at_risk, mut lost, .. } =
+        let Survey { mut topology, mut now_ms, mut single, mut settings, mut at_risk, mut lost, .. } =
             members.survey(None)?;
         let (asked, mut answered) = (topology.members.clone(), BTreeMap::new());
         for (member, survey) in ask_all(&asked, |member| members.survey(Some(&member.name))) {
@@ -75,7 +76,7 @@ impl Cluster {
                 }
                 now_ms = now_ms.min(survey.now_ms);
                 if survey.topology.epoch > topology.epoch {
-                    (topology, single) = (survey.topology, survey.single);
+                    (topology, single, settings) = (survey.topology, survey.single, survey.settings);
                     (at_risk, lost) = (survey.at_risk, survey.lost);
                 }
                 Ok(survey.hinted)
@@ -96,7 +97,7 @@ impl Cluster {
                 }
             }
         }
-        Ok(Cluster { topology, single, now_ms, hints, missing, at_risk, lost })
+        Ok(Cluster { topology, single, settings, now_ms, hints, missing, at_risk, lost })
     }
     fn member(&self, id: MemberId) -> &Member {
         self.topology.member(id).expect("owners and sources are members of the topology that names them")
@@ -191,9 +192,13 @@ impl<'a, M: Members> Collector<'a, M> {
     pub fn topology(&self) -> &Topology {
         &self.cluster.topology
     }
-    /// See [`kvorum_core::ring::Extension::single`].
-    pub fn single(&self) -> u16 {
-        self.cluster.single
+    /// What a backup keeps of its extension.
+    pub fn extension(&self) -> Extension {
+        Extension {
+            single: self.cluster.single,
+            settings: self.cluster.settings.clone(),
+            ..Extension::default()
+        }
     }
     /// The next live keys of a partition that are in no journal, and where the following ones begin.
     pub fn read(&mut self, partition: PartitionId, from: Cursor) -> Result<(Vec<Entry>, Cursor), String> {

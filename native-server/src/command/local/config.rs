@@ -52,7 +52,7 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
         ("appendfsync", fsync.into()),
         ("appendonly", "yes".into()),
         ("bind", host),
-        ("cluster-enabled", "yes".into()),
+        ("cluster-enabled", if node.is_standalone() { "no" } else { "yes" }.into()),
         ("databases", databases.to_string()),
         ("dir", settings.data_dir.clone()),
         ("loglevel", tuned.log.as_str().to_ascii_lowercase()),
@@ -167,8 +167,8 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                 "notify-keyspace-events" => return Err(failed("Kvorum sends no keyspace notifications")),
                 "maxmemory" | "maxmemory-policy" => {
                     return Err(failed(
-                        "Kvorum evicts nothing, and keeps on disk what does not fit in memory; --memory sizes its caches, and \
-                         --disk-max limits its data",
+                        "Kvorum keeps on disk what does not fit in memory; to make one database a cache that evicts, use \
+                         `kvorum keyspace alter NUMBER --max-bytes SIZE`",
                     ));
                 }
                 "save" | "appendonly" => return Err(failed("Kvorum logs every write; `kvorum backup` makes a copy")),

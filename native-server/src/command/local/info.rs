@@ -29,8 +29,9 @@ const SECTIONS: &[&str] = &[
 /// The text of `INFO`, for the named sections or for all, to a client in `keyspace`.
 pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> String {
     // Libraries that read "cluster" here refuse to use any other database.
-    let is_cluster =
-        keyspace == KeyspaceId(0) && !node.view().is_some_and(|view| view.extension.is_single(keyspace));
+    let is_cluster = keyspace == KeyspaceId(0)
+        && !node.is_standalone()
+        && !node.view().is_some_and(|view| view.extension.is_single(keyspace));
     let all = wanted.is_empty()
         || wanted.iter().any(|word| {
             ["all", "default", "everything"].iter().any(|every| word.eq_ignore_ascii_case(every.as_bytes()))
@@ -118,7 +119,7 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             line("total_reads_processed", &load.gets);
             line("total_writes_processed", &load.puts);
             line("expired_keys", &load.expired);
-            line("evicted_keys", &0);
+            line("evicted_keys", &load.evicted);
             line("keyspace_hits", &load.hits);
             line("keyspace_misses", &load.misses);
             let channels = &node.settings().channels;

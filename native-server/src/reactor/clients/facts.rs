@@ -38,6 +38,7 @@ impl NodeFacts for Context<'_> {
         }
         for shard in self.shared.shards() {
             load.expired += shard.expired();
+            load.evicted += shard.evicted();
             load.is_refusing |= shard.is_refusing();
         }
         for counters in self.shared.shard_counters() {

@@ -38,6 +38,7 @@ impl Members for Scripted {
             hinted: Vec::from_iter((store == 3).then_some(range)),
             topology,
             single: 0,
+            settings: Default::default(),
             at_risk: Vec::new(),
             lost: self.lost.to_vec(),
         })

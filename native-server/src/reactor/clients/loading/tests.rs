@@ -34,6 +34,7 @@ impl Node {
             encodings: Default::default(),
         };
         let settings = NodeSettings {
+            starts_standalone: false,
             name: "n1".into(),
             store: Default::default(),
             listen: address.to_string(),

@@ -1,0 +1,168 @@
+//! Shares the size of a cache among its partitions, and has sweeps evict what is above it.
+//!
+//! No node knows the size of a sharded keyspace. So the partitions that one shard owns pool their shares, and the shard evicts from those
+//! whose keys expire soonest. Writes evict by themselves when the sweeps fall behind, or when one partition has the whole size, as in a
+//! single keyspace. `value/draft/eviction.rs` removes the keys.
+
+use super::expiring::{SWEEPS_MAX, time_of};
+use super::{IN_PLACE_TIME, Journals};
+use crate::base::{KeyspaceId, Micros, Order};
+use crate::data::context::{CacheUse, Context};
+use crate::data::store::JournalId;
+use crate::value::{Draft, Eviction, Quota, Totals};
+use alloc::vec::Vec;
+
+/// Writes leave eviction to the sweeps until the shard is one part in so many above its share.
+const SLACK_DIVISOR: u64 = 16;
+
+/// What the next sweep of a journal does for the limits of its keyspace.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Upkeep {
+    eviction: Option<Eviction>,
+    /// The size for which that was planned.
+    bytes_max: u64,
+    gives_expiries: bool,
+    /// The hash at which the search for keys without an expiry goes on.
+    from_hash: u32,
+}
+
+impl Upkeep {
+    /// Drops an eviction that the operator has made needless since it was planned.
+    pub fn revise(&mut self, cx: &Context, id: JournalId) {
+        self.eviction
+            .take_if(|_| self.bytes_max != cx.view().extension.settings.limits_of(id.keyspace).bytes_max);
+    }
+    /// Does as much as one step has room and time for, and some of it however slow the disk is.
+    pub fn run(&mut self, draft: &mut Draft<'_>) {
+        let (eviction, gives_expiries) = (self.eviction.take(), core::mem::take(&mut self.gives_expiries));
+        if eviction.is_none() && !gives_expiries {
+            return;
+        }
+        let (until, mut from_hash) = (draft.budget.time() + IN_PLACE_TIME, self.from_hash);
+        draft.budget.end_at(Micros(u64::MAX));
+        draft.begin();
+        let done = match eviction {
+            Some(eviction) => draft.evict(eviction, Some(until)).map(drop),
+            None => draft.give_expiries(&mut from_hash, until),
+        };
+        draft.end(done.is_ok());
+        self.from_hash = done.map_or(self.from_hash, |()| from_hash);
+    }
+}
+
+/// The bytes of a journal if none of its keys can be evicted.
+fn pinned_bytes(totals: &Totals) -> u64 {
+    if totals.expiring == 0 { totals.bytes } else { 0 }
+}
+
+/// What the next step of a journal may add; `None` unless its keyspace is a cache.
+#[inline]
+pub(super) fn quota_of(cx: &Context, id: JournalId, totals: &Totals) -> Option<Quota> {
+    let limits = cx.view().extension.settings.limits.get(&id.keyspace)?;
+    let bytes_max = if limits.bytes_max == 0 { u64::MAX } else { limits.bytes_max };
+    let used = cx.caches.get(&id.keyspace).copied().unwrap_or_default();
+    let share = share_of(cx, bytes_max, used);
+    // Until the others have used up the share, one partition may grow to the whole size.
+    let beside = |others: u64, divisor: u64| match others > share.saturating_add(share / divisor) {
+        true => 0,
+        false => bytes_max.saturating_add(bytes_max / divisor) - others,
+    };
+    let refuse_above = beside(used.pinned_bytes.saturating_sub(pinned_bytes(totals)), u64::MAX);
+    let evict_above = beside(used.bytes.saturating_sub(totals.bytes), SLACK_DIVISOR).min(refuse_above);
+    Some(Quota { evict_above, refuse_above, ttl_max_ms: limits.ttl_max_ms, sabotage: cx.config().sabotage })
+}
+
+fn share_of(cx: &Context, bytes_max: u64, used: CacheUse) -> u64 {
+    part_of(bytes_max, used.partition_count, cx.view().topology.partition_count().into())
+}
+
+fn part_of(whole: u64, part: u64, all: u64) -> u64 {
+    (u128::from(whole) * u128::from(part) / u128::from(all.max(1))) as u64
+}
+
+/// A step was applied.
+#[inline]
+pub(super) fn count_step(cx: &mut Context, id: JournalId, before: &Totals, after: &Totals) {
+    cx.counters.expirations += after.expired.saturating_sub(before.expired);
+    cx.counters.evictions += after.evicted.saturating_sub(before.evicted);
+    if let Some(used) = cx.caches.get_mut(&id.keyspace) {
+        used.bytes = (used.bytes + after.bytes).saturating_sub(before.bytes);
+        used.pinned_bytes = (used.pinned_bytes + pinned_bytes(after)).saturating_sub(pinned_bytes(before));
+    }
+}
+
+/// The evictions that bring journals down to `allowed` bytes in all, the most urgent first.
+fn plan(mut journals: Vec<(JournalId, Totals)>, allowed: u64) -> Vec<(JournalId, Eviction)> {
+    let excess = journals.iter().map(|(_, totals)| totals.bytes).sum::<u64>().saturating_sub(allowed);
+    journals.retain(|(_, totals)| excess > 0 && totals.expiring > 0);
+    journals.order_by_key(|(_, totals)| totals.first_end.0);
+    let Some((_, middle)) = journals.get(journals.len().saturating_sub(1) / 2) else { return Vec::new() };
+    // One round takes only from the sooner half of the keys, so that a new key stays although it is the first of its journal.
+    let (seconds, keys) = (journals.iter()).fold((0, 0), |(seconds, keys), (_, it)| {
+        (it.end_seconds.saturating_add(seconds), keys + it.expiring)
+    });
+    let half_ms = (seconds / keys).saturating_mul(1_000).max(middle.first_end.0);
+    let half_ms = if journals.len() == 1 { u64::MAX } else { half_ms };
+    journals.retain(|(_, totals)| totals.first_end.0 <= half_ms);
+    // As many journals as it takes if each loses one key of its mean size.
+    let (mut count, mut freed, mut bytes) = (0, 0, 0);
+    while let Some((_, totals)) = journals.get(count).filter(|_| freed < excess) {
+        (count, freed, bytes) = (count + 1, freed + totals.bytes / totals.keys.max(1), bytes + totals.bytes);
+    }
+    let through_ms = journals.get(count).map_or(half_ms, |(_, totals)| totals.first_end.0);
+    let eviction = |totals: &Totals| Eviction {
+        down_to: totals.bytes.saturating_sub(part_of(excess, totals.bytes, bytes).max(1)),
+        through_ms,
+    };
+    journals[..count].iter().map(|(id, totals)| (*id, eviction(totals))).collect()
+}
+
+impl Journals {
+    /// Measures the caches anew, and begins the sweeps that they need.
+    pub(super) fn tend_caches(&mut self, cx: &mut Context) {
+        cx.caches.clear();
+        let keyspaces: Vec<KeyspaceId> = cx.view().extension.settings.limits.keys().copied().collect();
+        keyspaces.into_iter().for_each(|keyspace| self.tend_cache(cx, keyspace));
+    }
+    fn tend_cache(&mut self, cx: &mut Context, keyspace: KeyspaceId) {
+        let limits = cx.view().extension.settings.limits_of(keyspace);
+        let (mut used, mut largest, mut journals) = (CacheUse::default(), 0, Vec::new());
+        for partition in cx.partitions().filter(|partition| cx.owns(*partition)) {
+            let id = JournalId { partition, keyspace };
+            let totals = cx.store.journal(id).state.summary.totals;
+            used.partition_count += 1;
+            used.bytes += totals.bytes;
+            used.pinned_bytes += pinned_bytes(&totals);
+            largest = largest.max(totals.bytes);
+            journals.extend((totals.keys > 0).then_some((id, totals)));
+        }
+        cx.caches.insert(keyspace, used);
+
+        let is_mine = |id: JournalId| self.proposer_of(cx, id) == Some(cx.me());
+        let lacking = journals.iter().filter(|(id, totals)| {
+            limits.ttl_max_ms > 0
+                && totals.expiring < totals.keys
+                && is_mine(*id)
+                && can_give_expiries(cx, *id)
+        });
+        let mut due: Vec<_> = lacking.map(|(id, _)| (*id, None)).take(SWEEPS_MAX).collect();
+        if limits.bytes_max > 0 {
+            let allowed = share_of(cx, limits.bytes_max, used).max(largest.min(limits.bytes_max));
+            let evictions = plan(journals, allowed).into_iter().filter(|(id, _)| is_mine(*id));
+            due.extend(evictions.map(|(id, eviction)| (id, Some(eviction))).take(SWEEPS_MAX));
+        }
+        for (id, eviction) in due {
+            let upkeep = &mut self.live.get_mut(id).proposer.upkeep;
+            (upkeep.eviction, upkeep.bytes_max) = (eviction, limits.bytes_max);
+            upkeep.gives_expiries = eviction.is_none();
+            self.sweep_soon(cx, id);
+        }
+    }
+}
+
+/// That needs the time, and room on the disks for the rewritten keys.
+fn can_give_expiries(cx: &Context, id: JournalId) -> bool {
+    let owners = &cx.partition(id.partition).owners;
+    time_of(cx, id.partition).agreed_ms.is_some()
+        && !owners.iter().any(|it| cx.peers.is_full(*it, cx.now().mono))
+}
