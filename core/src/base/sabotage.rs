@@ -212,6 +212,8 @@ bugs! {
     BatchPassesRefusal = "batch-passes-refusal",
     /// A cache evicts the keys that expire last.
     LatestExpiryEvicted = "latest-expiry-evicted",
+    /// `HSET` on a field leaves its old expiry in force.
+    OverwriteKeepsFieldExpiry = "overwrite-keeps-field-expiry",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

@@ -496,6 +496,7 @@ impl Options {
             }
             Bug::RequestStampedAgain
             | Bug::BatchPassesRefusal
+            | Bug::OverwriteKeepsFieldExpiry
             | Bug::RequestNotRemembered
             | Bug::AnsweredBeforeDecision
             | Bug::VersionIsIndex

@@ -98,6 +98,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         Bug::PartlyStoredCalledNotDone => Checker::C3,
         Bug::RequestStampedAgain
         | Bug::BatchPassesRefusal
+        | Bug::OverwriteKeepsFieldExpiry
         | Bug::RequestNotRemembered
         | Bug::AnsweredBeforeDecision
         | Bug::VoteBeforeSync

@@ -48,6 +48,10 @@ impl<'a> Budget<'a> {
     pub fn end_at(&mut self, ends_at: Micros) {
         (self.ends_at, self.look_at) = (ends_at, self.units + LOOK_EVERY);
     }
+    /// What [`Budget::end_at`] was told last.
+    pub(super) fn ends_at(&self) -> Micros {
+        self.ends_at
+    }
     /// How long work may go on.
     pub fn left(&mut self) -> Micros {
         self.ends_at - self.time()

@@ -4,16 +4,20 @@
 //! Nothing is stored until its [`WriteSet`] is applied. Changes can be taken back to the last [`Draft::begin`].
 
 mod eviction;
+mod field_ends;
 mod sweep;
 
 pub use eviction::{Eviction, Quota};
 pub use sweep::Sweeping;
 
-use super::layout::{Held, Indexed, Kind, Totals, Version, element_record, end_record, hash_of, key_record};
+use super::layout::{
+    FieldEnds, Held, Indexed, Kind, Totals, Version, element_record, end_record, gone_at_ms, hash_of,
+    key_record,
+};
 use super::{
     ANSWER_BYTES_MAX, Budget, Entries, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet,
 };
-use crate::base::{BTreeMap, KeyspaceId, Random};
+use crate::base::{BTreeMap, KeyspaceId, Random, Sabotage};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -159,12 +163,13 @@ struct Stored {
     ends_ms: Option<u64>,
     /// What the index of keys that expire says of it.
     indexed_bytes: u64,
+    field_ends: Option<FieldEnds>,
 }
 
 impl Stored {
     fn of(record_key: &[u8], record: &[u8], held: &Held) -> (Stored, Option<Elements>) {
-        let (bytes, elements) =
-            ((record_key.len() + record.len()) as u64, held.shape().and_then(|shape| shape.elements()));
+        let (bytes, shape) = ((record_key.len() + record.len()) as u64, held.shape());
+        let elements = shape.and_then(|shape| shape.elements());
         let (element_count, element_bytes) =
             elements.map_or((0, 0), |elements| (elements.count, elements.bytes));
         // A collection's size changes too often for the index.
@@ -175,6 +180,7 @@ impl Stored {
                 element_count,
                 ends_ms: held.ends_ms,
                 indexed_bytes,
+                field_ends: shape.and_then(|shape| shape.field_ends(held.kind)),
             },
             elements,
         )
@@ -242,7 +248,7 @@ pub struct Draft<'a> {
     earlier: Vec<WriteSet>,
     latest: WriteSet,
     time: Time,
-    /// Set when a lookup has hidden a key.
+    /// Set when a lookup has hidden a key, or fields of a hash.
     pub(super) has_hidden: bool,
     /// Set when a command was stopped, for a script may swallow the error.
     stop: Option<Stop>,
@@ -277,6 +283,8 @@ pub struct Draft<'a> {
     pub has_all_keys: bool,
     /// Whether it runs outside a step.
     pub only_reads: bool,
+    /// The named bug that is on.
+    pub sabotage: Sabotage,
 }
 
 impl<'a> Draft<'a> {
@@ -306,6 +314,7 @@ impl<'a> Draft<'a> {
             votes_needed: 0,
             has_all_keys: false,
             only_reads: false,
+            sabotage: Sabotage::NONE,
         }
     }
     /// Lends one for reads of a value that has no record, such as the merged one of an available keyspace. Any other key is
@@ -359,6 +368,10 @@ impl<'a> Draft<'a> {
     pub fn agreed_ms(&mut self) -> Result<u64, Stop> {
         self.note(self.time.agreed_ms.ok_or(Stop::NoTime))
     }
+    /// What has ended by this time may be removed.
+    pub(super) fn removes_through_ms(&self) -> u64 {
+        self.time.agreed_ms.unwrap_or(0).min(self.time.removes_through_ms)
+    }
     /// Passes a result on, and remembers if it stops the transaction.
     pub fn note<T>(&mut self, result: Result<T, Stop>) -> Result<T, Stop> {
         result.inspect_err(|stop| self.stop = Some(*stop))
@@ -370,8 +383,9 @@ impl<'a> Draft<'a> {
     /// Looks a key up.
     pub(super) fn find<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
         let entry = self.find_to_replace(key)?;
-        let ends_ms = entry.live.as_ref().and_then(|held| held.ends_ms);
-        if self.time.agreed_ms.is_none() && ends_ms.is_some_and(|ends_ms| ends_ms <= self.time.own_ms) {
+        if self.time.agreed_ms.is_none()
+            && entry.live.as_ref().is_some_and(|held| !held.lives_at(self.time.own_ms))
+        {
             return Err(if self.only_reads { Stop::NeedsStep } else { Stop::NoTime });
         }
         Ok(entry)
@@ -379,12 +393,17 @@ impl<'a> Draft<'a> {
     /// The same for a write that is the same whether the key has expired or not. It needs no agreed time.
     pub(super) fn find_to_replace<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
         let mut entry = self.entry(key)?;
-        let ends_ms = entry.stored.and_then(|stored| stored.ends_ms);
+        let ends_ms = entry.stored.and_then(|stored| gone_at_ms(stored.ends_ms, stored.field_ends));
         if let Some(ends_ms) = ends_ms.filter(|end| self.time.agreed_ms.is_some_and(|now| *end <= now)) {
             if self.only_reads {
                 return Err(Stop::NeedsStep);
             }
             let held = entry.live.take();
+            let is_by_fields = held.as_ref().is_some_and(|held| held.ends_ms != Some(ends_ms));
+            if is_by_fields && ends_ms <= self.time.removes_through_ms {
+                self.expire_fields(entry, None, ends_ms)?;
+                return self.entry(key);
+            }
             if let Some(stored) = entry.stored.take_if(|_| ends_ms <= self.time.removes_through_ms) {
                 self.remove_expired((ends_ms, entry.hash), key, stored, entry.elements.take())?;
             } else {
@@ -489,6 +508,9 @@ impl<'a> Draft<'a> {
             self.drop_elements(elements)?;
         }
         let old = stored.unwrap_or_default();
+        if old.field_ends != new.field_ends {
+            self.index_field_ends(hash, key, old.field_ends, new.field_ends);
+        }
         if let Some(end) =
             new.ends_ms.filter(|_| (old.ends_ms, old.indexed_bytes) != (new.ends_ms, new.indexed_bytes))
         {

@@ -4,6 +4,7 @@
 //!  1 ‖ hash u32 ‖ key              →  3 ‖ 2 × type + has an end ‖ [end] ‖ version ‖ length ‖ value      a key
 //!  2 ‖ id u64 ‖ key of an element  →  the element                          of a large collection: see `commands/collection.rs`
 //!  3 ‖ end u64 ‖ hash u32 ‖ key    →  a string's size, or 0 ‖ [stretch]    the index of keys that expire
+//!  4 ‖ end u64 ‖ hash u32 ‖ key    →  nothing                              the index of hashes, by the end of their first field
 //! ```
 //!
 //! An entry of the index names a stretch if a node alone times the key in it: see [`super::Time::stretch`].
@@ -19,6 +20,7 @@ use smallvec::SmallVec;
 const KEYS: u8 = 1;
 const ELEMENTS: u8 = 2;
 const ENDS: u8 = 3;
+const FIELD_ENDS: u8 = 4;
 /// The first byte of a key's record: that of a cell of format 2.
 pub const KEY_MARK: u8 = 3;
 /// Bytes before the key of an element in its record key.
@@ -119,6 +121,22 @@ pub struct Held {
 /// A place in the index of keys that expire: an end in Unix milliseconds, and the hash of a key.
 pub type End = (u64, u32);
 
+/// When the fields of a hash end, in Unix milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FieldEnds {
+    /// The earliest end.
+    pub first_ms: u64,
+    /// The latest end, if every field has one. The key goes then.
+    pub last_ms: Option<u64>,
+}
+
+/// When a key goes that has this end and such fields.
+#[inline]
+pub(super) fn gone_at_ms(ends_ms: Option<u64>, fields: Option<FieldEnds>) -> Option<u64> {
+    let Some(last_ms) = fields.and_then(|fields| fields.last_ms) else { return ends_ms };
+    Some(last_ms.min(ends_ms.unwrap_or(u64::MAX)))
+}
+
 /// What the index says of a key that expires.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Indexed {
@@ -160,6 +178,10 @@ pub struct Totals {
     pub last_id: u64,
     /// Keys that were ever evicted.
     pub evicted: u64,
+    /// Hashes that have a field with an end.
+    pub with_field_ends: u64,
+    /// Their index has nothing before this place. It is zero while there are none.
+    pub first_field_end: End,
 }
 
 impl Totals {
@@ -167,6 +189,22 @@ impl Totals {
     #[inline]
     pub fn may_have_ended(&self, now_ms: u64) -> bool {
         self.expiring > 0 && self.first_end.0 <= now_ms
+    }
+    /// The same for a field of a hash.
+    #[inline]
+    pub fn field_may_have_ended(&self, now_ms: u64) -> bool {
+        self.with_field_ends > 0 && self.first_field_end.0 <= now_ms
+    }
+    /// Counts a hash whose first field has this end.
+    pub fn add_field_end(&mut self, end: End) {
+        self.first_field_end = if self.with_field_ends == 0 { end } else { self.first_field_end.min(end) };
+        self.with_field_ends += 1;
+    }
+    pub(super) fn remove_field_end(&mut self) {
+        self.with_field_ends = self.with_field_ends.saturating_sub(1);
+        if self.with_field_ends == 0 {
+            self.first_field_end = End::default();
+        }
     }
     /// Counts a key of so many bytes, with so many records of elements.
     pub fn add(&mut self, bytes: u64, element_count: u64, end: Option<End>) {
@@ -191,7 +229,8 @@ impl Totals {
     pub fn encode(&self, w: &mut Writer<'_>) {
         let Totals { keys, bytes, expiring, end_seconds, expired, first_end, elements, last_id, .. } = *self;
         // Format 2 has nine numbers. The bits above the hash count further ones, without the zeros at their end.
-        let further = [self.evicted];
+        let further =
+            [self.evicted, self.with_field_ends, self.first_field_end.0, self.first_field_end.1.into()];
         let further_count = further.iter().rposition(|number| *number != 0).map_or(0, |last| last + 1);
         let hash = (further_count as u64) << 32 | u64::from(first_end.1);
         for number in [keys, bytes, expiring, end_seconds, expired, first_end.0, hash, elements, last_id] {
@@ -206,11 +245,11 @@ impl Totals {
             *number = r.varint()?;
         }
         let [keys, bytes, expiring, end_seconds, expired, end, hash, elements, last_id] = numbers;
-        let mut further = [0; 1];
+        let mut further = [0; 4];
         for number in further.get_mut(..(hash >> 32) as usize).ok_or_else(|| r.error("known totals"))? {
             *number = r.varint()?;
         }
-        let [evicted] = further;
+        let [evicted, with_field_ends, field_end, field_hash] = further;
         Ok(Totals {
             keys,
             bytes,
@@ -221,6 +260,8 @@ impl Totals {
             elements,
             last_id,
             evicted,
+            with_field_ends,
+            first_field_end: (field_end, field_hash as u32),
         })
     }
 }
@@ -279,13 +320,31 @@ pub fn element_in(record_key: &[u8]) -> Option<(u64, &[u8])> {
 }
 
 /// The record key of an entry of the index.
-pub fn end_record((ends_ms, hash): End, key: &[u8]) -> Bytes {
-    Bytes::from([&[ENDS], &ends_ms.to_be_bytes()[..], &hash.to_be_bytes(), key].concat())
+pub fn end_record(end: End, key: &[u8]) -> Bytes {
+    index_record(ENDS, end, key)
+}
+
+/// The same in the index of hashes whose fields expire.
+pub fn field_end_record(end: End, key: &[u8]) -> Bytes {
+    index_record(FIELD_ENDS, end, key)
+}
+
+fn index_record(index: u8, (ends_ms, hash): End, key: &[u8]) -> Bytes {
+    Bytes::from([&[index], &ends_ms.to_be_bytes()[..], &hash.to_be_bytes(), key].concat())
 }
 
 /// The place and the key, if it is the record key of an entry of the index.
 pub fn end_in(record_key: &[u8]) -> Option<(End, &[u8])> {
-    let (ends_ms, rest) = record_key.strip_prefix(&[ENDS])?.split_first_chunk()?;
+    place_in(ENDS, record_key)
+}
+
+/// The same in the index of hashes whose fields expire.
+pub fn field_end_in(record_key: &[u8]) -> Option<(End, &[u8])> {
+    place_in(FIELD_ENDS, record_key)
+}
+
+fn place_in(index: u8, record_key: &[u8]) -> Option<(End, &[u8])> {
+    let (ends_ms, rest) = record_key.strip_prefix(&[index])?.split_first_chunk()?;
     let (hash, key) = rest.split_first_chunk()?;
     Some(((u64::from_be_bytes(*ends_ms), u32::from_be_bytes(*hash)), key))
 }
@@ -296,11 +355,13 @@ pub const BEHIND_KEYS: &[u8] = &[KEYS + 1];
 pub const BEHIND_ELEMENTS: &[u8] = &[ELEMENTS + 1];
 /// The record key behind the index.
 pub const BEHIND_ENDS: &[u8] = &[ENDS + 1];
+/// The record key behind the index of hashes whose fields expire.
+pub const BEHIND_FIELD_ENDS: &[u8] = &[FIELD_ENDS + 1];
 
 impl Held {
-    /// Whether it has not expired at that time.
+    /// Whether it has not expired at that time. A hash also expires with its last field.
     pub fn lives_at(&self, now_ms: u64) -> bool {
-        self.ends_ms.is_none_or(|ends_ms| ends_ms > now_ms)
+        gone_at_ms(self.ends_ms, self.field_ends()).is_none_or(|ends_ms| ends_ms > now_ms)
     }
     /// The record of a key that holds it.
     pub fn to_record(&self) -> Bytes {

@@ -30,8 +30,9 @@ pub use draft::{Draft, Eviction, NoRecords, Quota, Records, Stop, Sweeping, Time
 pub use expiry::Expiry;
 use layout::element_key;
 pub use layout::{
-    BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, Held, KEY_MARK, Kind, Totals, Version,
-    element_in, element_record, end_record, hash_of, key_head, key_in, key_record,
+    BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_FIELD_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, FieldEnds, Held,
+    KEY_MARK, Kind, Totals, Version, element_in, element_record, end_record, field_end_record, hash_of,
+    key_head, key_in, key_record,
 };
 pub use span::{Entries, Gaps, Span, after};
 pub use transaction::{Answers, Transaction, Verdict};

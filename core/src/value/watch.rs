@@ -23,6 +23,8 @@ pub enum Watch {
     Failed,
     /// The key had this version.
     Present(Version),
+    /// The key had this version, and was a hash whose next field expires at this time.
+    Until(Version, u64),
     /// The key had expired, and its record of this version was still there.
     Expired(Version),
     /// The key had no record after this step.
@@ -33,7 +35,10 @@ impl Watch {
     /// Looks at a key.
     pub(super) fn of(draft: &mut Draft<'_>, key: &[u8]) -> Result<Watch, Stop> {
         if let Some(held) = draft.find(key)?.live {
-            return Ok(Watch::Present(held.version));
+            let next_ms = if held.field_ends().is_some() { draft.next_field_end(key)? } else { None };
+            return Ok(
+                next_ms.map_or(Watch::Present(held.version), |next_ms| Watch::Until(held.version, next_ms))
+            );
         }
         Ok(match draft.stored_version(key)? {
             Some(version) => Watch::Expired(version),
@@ -49,6 +54,7 @@ impl Watch {
     pub(super) fn holds(self, draft: &mut Draft<'_>, key: &[u8]) -> Result<bool, Stop> {
         Ok(match (self, draft.stored_version(key)?) {
             (Watch::Present(seen), Some(stored)) => seen == stored && draft.find(key)?.live.is_some(),
+            (Watch::Until(..), Some(_)) => Watch::of(draft, key)? == self,
             (Watch::Expired(seen), Some(stored)) => seen == stored && draft.find(key)?.live.is_none(),
             (Watch::Absent(since), None) => {
                 !draft.has_deleted(key) && !draft.may_be_deleted(hash_of(key), since)?
@@ -69,6 +75,11 @@ impl Watch {
                 w.u64(round);
                 w.varint(index);
             }
+            Watch::Until(version, next_ms) => {
+                w.u8(4);
+                version.encode(w);
+                w.varint(next_ms);
+            }
         }
     }
     /// Reads what [`Watch::encode`] wrote.
@@ -78,6 +89,7 @@ impl Watch {
             1 => Watch::Present(Version::decode(r)?),
             2 => Watch::Expired(Version::decode(r)?),
             3 => Watch::Absent(Position { round: r.u64()?, index: r.varint()? }),
+            4 => Watch::Until(Version::decode(r)?, r.varint()?),
             _ => return Err(r.error("a watch")),
         })
     }

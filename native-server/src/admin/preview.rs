@@ -27,6 +27,8 @@ pub struct Previews(Arc<Mutex<Option<Last>>>);
 struct Last {
     key: Vec<u8>,
     version: Version,
+    /// A hash keeps its version when expired fields are removed.
+    length: u64,
     elements: Vec<Vec<String>>,
 }
 
@@ -38,8 +40,16 @@ impl Previews {
         let (kind, length) = newest.collection?;
         let read = async {
             let mut last = self.0.lock().await;
-            if last.as_ref().is_none_or(|last| last.key != key || last.version != version) {
-                *last = Some(Last { key: key.into(), version, elements: first_elements(admin, key).await? });
+            if last
+                .as_ref()
+                .is_none_or(|last| last.key != key || (last.version, last.length) != (version, length))
+            {
+                *last = Some(Last {
+                    key: key.into(),
+                    version,
+                    length,
+                    elements: first_elements(admin, key).await?,
+                });
             }
             last.as_ref().map(|last| last.elements.clone())
         };

@@ -102,7 +102,7 @@ impl Collection {
         if !self.held.lives_at(now_ms) {
             return Ok(Vec::new());
         }
-        let lasting = Held { ends_ms: None, ..self.held.clone() };
+        let lasting = self.held.unexpired();
         records.insert(key_record(hash_of(&self.key), &self.key), lasting.to_record());
         if self.held.kind == Kind::Chunked {
             self.chunks.extend(records);

@@ -8,6 +8,7 @@ mod source;
 
 mod copy;
 mod elements;
+mod field_expiry;
 mod verify;
 
 use super::client::Client;

@@ -128,6 +128,10 @@ class Words:
         """A member, or one of a few long names that differ only in their last byte."""
         return self.long_members[0] + b"%d" % self.dice.randrange(3) if self.chance(self.long_share) else self.member()
 
+    def counted_fields(self) -> list[Word]:
+        count = self.dice.choice([1, 2, 3, self.size])
+        return [count, *(self.field() for _ in range(count))]
+
     def element(self) -> bytes:
         """Lists hold many equal elements."""
         return self.nth_member(self.dice.randrange(3)) if self.chance(0.4) else self.field()

@@ -3,9 +3,8 @@
 There are three ways to allow one: `is_comparable` keeps a command from being sent, `mirror` sends Redis something else
 than Kvorum got, and `normal` rewrites both replies.
 
-Four more need no code here, because such commands are never drawn:
+Three more need no code here, because such commands are never drawn:
 - OBJECT ENCODING and MEMORY USAGE describe how a value is stored.
-- HEXPIRE and its kin are refused.
 - Members of a sorted set with equal scores and the same first 1,024 bytes have another order.
 - Inside MULTI, a string or generic command with bad arguments is refused while it is queued.
 """
@@ -26,7 +25,11 @@ RANDOM = {b"SPOP", b"SRANDMEMBER", b"HRANDFIELD", b"ZRANDMEMBER"}
 TIMEOUT_PLACES = {
     b"BLPOP": -1, b"BRPOP": -1, b"BLMOVE": -1, b"BRPOPLPUSH": -1, b"BZPOPMIN": -1, b"BZPOPMAX": -1, b"BLMPOP": 1, b"BZMPOP": 1,
 }
-FIELD_EXPIRY = {b"HTTL", b"HPTTL", b"HEXPIRETIME", b"HPEXPIRETIME", b"HPERSIST"}
+# With their units in a second.
+FIELD_TIMES = {b"HTTL": 1, b"HPTTL": 1000, b"HEXPIRETIME": 1, b"HPEXPIRETIME": 1000}
+FIELD_EXPIRY = {*FIELD_TIMES, b"HPERSIST", b"HEXPIRE", b"HPEXPIRE", b"HEXPIREAT", b"HPEXPIREAT"}
+# No span that is drawn reaches this Unix time. Later ends were given as such, and must be equal.
+FIXED_FROM_SECONDS = 8 * 10**9
 TTL_SLACK_SECONDS = 120
 
 
@@ -89,6 +92,9 @@ def is_comparable(command: Command, setting: Setting) -> bool:
     if name in RANDOM:
         # A negative count is the length of the reply. Only the lowest integer is refused at once.
         return not is_between(command[2], -(2**63), -5000) or command[2] == b"-9223372036854775808"
+    if name in (b"HEXPIRE", b"HPEXPIRE"):
+        # The servers run it at different times, which shows if the span is short, or is compared with an equal one.
+        return not is_between(command[2], 1, 10**6) and not {b"GT", b"LT"} & set(map(bytes.upper, command))
     if name == b"LSET":
         # A bug of Redis 7.4: it cuts the index to 32 bits, so index 4294967296 sets the first element. 7.0 refuses it.
         return not is_between(command[2].lstrip(b"-"), 2**31, 2**63)
@@ -194,14 +200,26 @@ def mirror(command: Command, got: Reply | None) -> Mirror:
             return Mirror([(*command[:place], got.text, *command[place + 1:])], lambda replies: replies[0])
         if name == b"TTL":
             return Mirror([command], lambda replies: got if is_near(got, replies[0]) else replies[0])
+    if got is not None and name in FIELD_TIMES:
+        return Mirror([command], lambda replies: got if are_near(name, got, replies[0]) else replies[0])
     return Mirror([command], lambda replies: replies[0])
 
 
-def is_near(got: Reply, ttl: Reply) -> bool:
+def are_near(name: bytes, got: Reply, times: Reply) -> bool:
+    """`is_near` for the times of fields."""
+    unit = FIELD_TIMES[name]
+    exact_from = FIXED_FROM_SECONDS * unit if name.endswith(b"TIME") else math.inf
+    return got.kind == "array" and shape(got) == shape(times) and all(
+        ours == theirs or (is_near(ours, theirs, unit) and int(theirs.text) < exact_from)
+        for ours, theirs in ((item, times.items[place]) for place, item in enumerate(got.items))
+    )
+
+
+def is_near(got: Reply, ttl: Reply, unit: int = 1) -> bool:
     """The servers run a command at slightly different times."""
     if got.kind != "integer" or ttl.kind != "integer":
         return False
-    return int(ttl.text) > 0 and abs(int(got.text) - int(ttl.text)) <= TTL_SLACK_SECONDS
+    return int(ttl.text) > 0 and abs(int(got.text) - int(ttl.text)) <= TTL_SLACK_SECONDS * unit
 
 
 def mirror_random(command: Command, got: Reply) -> Mirror:

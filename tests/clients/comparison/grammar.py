@@ -23,7 +23,11 @@ HINCRBY hash field integer
 HINCRBYFLOAT hash field quarters
 HRANDFIELD hash [ signed_count [ WITHVALUES ] | signed_count WITHVALUES ]
 HSCAN hash 0 [ MATCH glob ] [ COUNT page ] [ NOVALUES ]
-( HTTL | HPTTL | HEXPIRETIME | HPEXPIRETIME | HPERSIST ) hash FIELDS ( 1 field | 3 field field field )
+( HTTL | HPTTL | HEXPIRETIME | HPEXPIRETIME | HPERSIST ) hash FIELDS counted_fields
+( HTTL | HPTTL | HEXPIRETIME | HPEXPIRETIME | HPERSIST ) hash FIELDS counted_fields
+( HEXPIRE | HPEXPIRE ) hash ( 0 | 5000000 | 7000000 | 9000000 ) [ NX | XX ] FIELDS counted_fields
+HEXPIREAT hash ( 1 | 8000000000 | 8000000001 | 9000000000 ) [ NX | XX | GT | LT ] FIELDS counted_fields
+HPEXPIREAT hash ( 1 | 8000000000000 | 8000000000001 | 70368744177663 ) [ NX | XX | GT | LT ] FIELDS counted_fields
 """
 
 LISTS = """

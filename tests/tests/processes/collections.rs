@@ -82,7 +82,7 @@ fn commands_on_keys_know_the_types() {
          EXISTS h s large => 3
          GET h => -WRONGTYPE
          KV.GET h => -WRONGTYPE
-         HEXPIRE h 5 FIELDS 1 a => -ERR
+         HEXPIRE h 5 XX FIELDS 1 a => [0]
          HTTL h FIELDS 2 a b => [-1 -2]
          ZUNION 2 large h => -CROSSSLOT
          PEXPIREAT large 99999999999999 => 1

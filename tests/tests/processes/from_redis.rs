@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 const FLAGS: [&str; 4] = ["--partitions", "64", "--durability", "interval"];
 
-struct Redis {
+pub struct Redis {
     address: SocketAddr,
     child: Child,
     _folder: TempDir,
@@ -23,8 +23,11 @@ struct Redis {
 
 impl Redis {
     fn start(flags: &[&str]) -> Redis {
+        Redis::start_program("redis-server", flags)
+    }
+    pub fn start_program(program: &str, flags: &[&str]) -> Redis {
         let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
-        let mut command = Command::new("redis-server");
+        let mut command = Command::new(program);
         command
             .args(["--bind", "127.0.0.1", "--save", "", "--port", &address.port().to_string()])
             .args(flags);
@@ -33,10 +36,10 @@ impl Redis {
         until_true(PATIENCE, "Redis listens", || Client::connect(address, PATIENCE).is_ok());
         redis
     }
-    fn client(&self) -> Client {
+    pub fn client(&self) -> Client {
         Client::connect(self.address, PATIENCE).unwrap()
     }
-    fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("redis://{}", self.address)
     }
 }
@@ -50,7 +53,7 @@ impl Drop for Redis {
 
 /// Runs the command, and checks its status and that it says all these texts.
 #[track_caller]
-fn import(url: &str, node: &Node, flags: &[&str], status: i32, texts: &[&str]) -> String {
+pub fn import(url: &str, node: &Node, flags: &[&str], status: i32, texts: &[&str]) -> String {
     let output = kvorum(&[&["import", url, "--admin", &node.url()], flags].concat());
     let said = complaint(&output);
     assert!(

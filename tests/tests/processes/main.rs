@@ -54,6 +54,7 @@ mod page;
 mod backup;
 mod collection_tools;
 mod command_line;
+mod field_expiry;
 mod from_redis;
 mod import;
 mod scheduled_backups;

@@ -51,8 +51,9 @@ fn has_trees(cx: &Context, partition: PartitionId) -> bool {
 fn first_end_ms(cx: &Context) -> Option<u64> {
     let trusted_ms = cx.store.alone_through()?.millis();
     let totals = cx.store.journals().iter().map(|(_, journal)| journal.state.summary.totals);
-    let of_journals =
-        totals.filter(|totals| totals.expiring > 0).map(|totals| totals.first_end.0.max(trusted_ms));
+    let indexes =
+        totals.flat_map(|it| [(it.expiring, it.first_end), (it.with_field_ends, it.first_field_end)]);
+    let of_journals = indexes.filter(|(count, _)| *count > 0).map(|(_, first)| first.0.max(trusted_ms));
     cx.store.trees().all().filter_map(|(.., tree)| tree.first_end_ms(trusted_ms)).chain(of_journals).min()
 }
 

@@ -1,8 +1,8 @@
-//! The time of a step, and the removal of keys that have expired.
+//! The time of a step, and the removal of keys and fields that have expired.
 //!
 //! One clock may keep a key, but may neither end one nor give it an end. The time of a step is the first of the owners' clocks, the
 //! proposer's own first, with which a majority of them agree. The readings are those of `control/clocks.rs`, which the monotonic clock
-//! moves on. The proposer sweeps the index of keys that expire.
+//! moves on. The proposer sweeps the index of keys that expire, and that of hashes whose fields do.
 
 use super::{AfterPage, Journals, electorate, is_alone};
 use crate::base::{Bug, Micros, PartitionId};
@@ -11,7 +11,7 @@ use crate::data::io::Tables;
 use crate::data::store::{JournalId, PageRange, Paging, Stretch};
 use crate::lsm::ScanPage;
 use crate::ring::CLOCK_TOLERANCE_MS;
-use crate::value::{BEHIND_ENDS, Sweeping, Time, end_record};
+use crate::value::{BEHIND_ENDS, BEHIND_FIELD_ENDS, Sweeping, Time, Totals, end_record, field_end_record};
 
 /// Most keys that one step removes.
 const SWEPT_COUNT_MAX: u32 = 1_000;
@@ -76,13 +76,24 @@ pub fn ended_range(cx: &Context, id: JournalId, through_ms: u64, limit: u32) -> 
 fn sweep_range(cx: &Context, id: JournalId) -> Option<(PageRange, Sweeping)> {
     let through_ms = time_of(cx, id.partition).agreed_ms?.min(slowest_ms(cx));
     let totals = cx.store.journal(id).state.summary.totals;
-    let all = Sweeping { from: totals.first_end, through_ms, stretch: None };
-    // Where both kinds of keys keep expiring, the kind that has waited longer comes first.
+    let all = Sweeping { from: totals.first_end, through_ms, stretch: None, of_fields: false };
+    let fields = Sweeping { from: totals.first_field_end, of_fields: true, ..all };
+    // Where several kinds keep expiring, the kind that has waited longer comes first.
     let due = totals.may_have_ended(through_ms).then_some(all).into_iter().chain(timed(cx, id, 0));
+    let due = due.chain(totals.field_may_have_ended(through_ms).then_some(fields));
     let sweeping = due.max_by_key(|it| it.through_ms - it.from.0)?;
-    let [from, to] = [&end_record(sweeping.from, b""), BEHIND_ENDS].map(|key| cx.store.record_key(id, key));
+    let (from, to) = match sweeping.of_fields {
+        true => (field_end_record(sweeping.from, b""), BEHIND_FIELD_ENDS),
+        false => (end_record(sweeping.from, b""), BEHIND_ENDS),
+    };
+    let [from, to] = [&from, to].map(|key| cx.store.record_key(id, key));
     let limit = SWEPT_COUNT_MAX.min(cx.config().page_cells_max);
     Some((PageRange { from, to, limit, bytes_max: 1 << 20 }, sweeping))
+}
+
+/// Whether a key or a field may have expired by that time.
+fn is_due(totals: &Totals, time_ms: u64) -> bool {
+    totals.may_have_ended(time_ms) || totals.field_may_have_ended(time_ms)
 }
 
 /// The sweep of the keys whose lifetime a node alone has seen pass, at least `ago_ms` ago.
@@ -105,7 +116,7 @@ impl Journals {
     pub(super) fn begin_sweeps(&mut self, cx: &mut Context) {
         let (slowest_ms, now, live) = (slowest_ms(cx), cx.now().mono, &self.live);
         let due = cx.store.journals().ids(&|id, journal| {
-            (journal.state.summary.totals.may_have_ended(slowest_ms) || timed(cx, id, 0).is_some())
+            (is_due(&journal.state.summary.totals, slowest_ms) || timed(cx, id, 0).is_some())
                 && live.get(id).is_none_or(|live| live.proposer.sweep_at <= now)
                 && cx.owns(id.partition)
                 && self.proposer_of(cx, id) == Some(cx.me())
@@ -122,7 +133,7 @@ impl Journals {
     /// After a step that has swept: goes on at once if that was not enough by far.
     pub(super) fn sweep_on(&mut self, cx: &mut Context, id: JournalId) {
         let (totals, ago_ms) = (cx.store.journal(id).state.summary.totals, SWEEP_EVERY.as_millis() / 2);
-        if totals.may_have_ended(slowest_ms(cx).saturating_sub(ago_ms)) || timed(cx, id, ago_ms).is_some() {
+        if is_due(&totals, slowest_ms(cx).saturating_sub(ago_ms)) || timed(cx, id, ago_ms).is_some() {
             self.begin_sweep(cx, id);
         }
     }

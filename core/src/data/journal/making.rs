@@ -67,6 +67,7 @@ pub(super) struct Setting {
     key_bytes_max: u32,
     value_bytes_max: u32,
     step_bytes_max: u64,
+    sabotage: Sabotage,
 }
 
 impl Setting {
@@ -87,6 +88,7 @@ impl Setting {
             key_bytes_max: config.key_bytes_max,
             value_bytes_max: config.value_bytes_max,
             step_bytes_max: config.step_bytes_max,
+            sabotage: config.sabotage,
         }
     }
     /// A draft whose time is [`IN_PLACE_TIME`]. Its changes would be the next step under `name`.
@@ -102,6 +104,7 @@ impl Setting {
         (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
         (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
         draft.quota = self.quota;
+        draft.sabotage = self.sabotage;
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
         draft.budget = Budget::new(meter.map(|meter| meter as &mut dyn Meter));
         let ends_at = draft.budget.time() + IN_PLACE_TIME;

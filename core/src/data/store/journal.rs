@@ -24,7 +24,7 @@ use crate::base::{
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, JournalHistory as History, Step, StepId, Summary};
 use crate::storage::Storage;
-use crate::value::{Held, Totals, element_in, end_record, key_in};
+use crate::value::{Held, Totals, element_in, end_record, field_end_record, key_in};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
@@ -316,12 +316,18 @@ pub(super) fn verify(
             shape.record_count,
             end,
         );
+        if let Some(end) = held.field_ends().map(|ends| (ends.first_ms, hash)) {
+            totals.add_field_end(end);
+            balance = balance.wrapping_add(checksum(&field_end_record(end, key)));
+        }
         totals.last_id = totals.last_id.max(shape.id);
         balance = balance.wrapping_add(end.map_or(0, |end| checksum(&end_record(end, key))));
         balance = balance.wrapping_add(weight_of(shape.id).wrapping_mul(shape.record_count));
         Ok(())
     })?;
     let stored = state.summary.totals;
+    // The stored place may be before the first entry.
+    totals.first_field_end = totals.first_field_end.min(stored.first_field_end);
     let last_id = totals.last_id.max(stored.last_id);
     let is_right = Totals { expired: stored.expired, first_end: stored.first_end, last_id, ..totals }
         == stored

@@ -106,7 +106,8 @@ impl Store {
             let of_journals = states.map(|state| {
                 let totals = state.summary.totals;
                 totals.bytes
-                    + 2 * RECORD_OVERHEAD_BYTES * (totals.keys + totals.expiring + totals.elements)
+                    + 2 * RECORD_OVERHEAD_BYTES
+                        * (totals.keys + totals.expiring + totals.with_field_ends + totals.elements)
                     + state.kept_bytes
             });
             self.hidden_bytes += bytes.saturating_sub(self.hints.bytes() + of_journals.sum::<u64>());

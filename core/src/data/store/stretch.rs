@@ -69,7 +69,7 @@ impl Stretch {
     /// The sweep of a journal's timed keys, if one of them may have ended at least `ago_ms` ago.
     pub fn sweeping(&self, id: JournalId, ago_ms: u64) -> Option<Sweeping> {
         let from = *self.first_ends.get(&id).filter(|end| end.0 <= self.through_ms.saturating_sub(ago_ms))?;
-        Some(Sweeping { from, through_ms: self.through_ms, stretch: Some(self.id()) })
+        Some(Sweeping { from, through_ms: self.through_ms, stretch: Some(self.id()), of_fields: false })
     }
     /// A sweep has found no timed key before this place. The next one begins there, because the step of this one may fail.
     pub fn on_swept(&mut self, id: JournalId, first: (u64, u32)) {

@@ -6,7 +6,7 @@ use super::definition::{Definition, Effect, Split, Timeout, Wants};
 use super::key_spec::End;
 use super::response::{Builder, Response};
 use super::run::{Args, Fail, Run};
-use super::{list, named, stream, string};
+use super::{hash, list, named, stream, string};
 use crate::base::{DecodeError, KeyspaceId, Reader, Writer};
 use crate::value::{BYTES_IN_UNIT, Draft, Expiry, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
 use alloc::{borrow::Cow, string::ToString, vec::Vec};
@@ -225,12 +225,16 @@ impl Call {
         let Some(Shape { id: id @ 1.., marks, .. }) = held.as_ref().and_then(Held::shape) else {
             return Vec::new();
         };
-        let of_name = |at| element_record(id, &named::key_of(args.get(at)));
+        let forms: &[fn(&[u8]) -> named::Key] = match held.and_then(|held| held.field_ends()) {
+            Some(_) => &[hash::expiring_key, named::key_of],
+            None => &[named::key_of],
+        };
+        let of_name = |at| forms.iter().map(move |key_of| element_record(id, &key_of(args.get(at))));
         match wants {
             Wants::Names(step) => {
-                (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).map(of_name).collect()
+                (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).flat_map(of_name).collect()
             }
-            Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).map(of_name).collect(),
+            Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).flat_map(of_name).collect(),
             _ => list::ends(marks).map(|key| element_record(id, &key)).into(),
         }
     }

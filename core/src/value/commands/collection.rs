@@ -159,6 +159,10 @@ impl<'k> Collection<'k> {
     pub fn is_inline(&self) -> bool {
         self.shape.id == 0
     }
+    /// The keys of the elements in its key's record.
+    pub fn inline_keys(&self) -> impl Iterator<Item = &[u8]> {
+        unpack(&self.inline).map(|(key, ..)| key)
+    }
     /// What it costs to go through the elements in its key's record.
     fn inline_units(&self) -> u64 {
         1 + self.shape.record_count / 16
@@ -333,18 +337,24 @@ impl<'k> Collection<'k> {
         Ok(walk.next(draft)?.ok_or(Stop::Unreadable)?.0)
     }
     /// Writes its key, if anything has changed. The key goes with the last element, but for that of a stream.
-    pub fn save(mut self, draft: &mut Draft<'_>) -> Done {
+    pub fn save(self, draft: &mut Draft<'_>) -> Done {
         if !self.is_changed {
             return Ok(());
         }
+        let (kind, ends_ms, adds) = (self.kind, self.ends_ms, self.adds);
+        let (entry, value) = self.into_value();
+        draft.note_added(adds && value.is_some());
+        Ok(draft.write(entry, value.map(|value| (kind, value, ends_ms)))?)
+    }
+    /// Its key, and the value that is to be written there.
+    #[inline]
+    pub fn into_value(mut self) -> (Entry<'k>, Option<Bytes>) {
         // A key that has expired may still have its elements, and those have to go with this write.
         if !self.is_inline() && self.exists() {
             self.entry.set_elements(self.shape.elements());
         }
         let stays = self.shape.length > 0 || self.kind == Kind::Stream;
-        let next = stays.then(|| (self.kind, self.shape.encode(&self.inline), self.ends_ms));
-        draft.note_added(self.adds && stays);
-        Ok(draft.write(self.entry, next)?)
+        (self.entry, stays.then(|| self.shape.encode(&self.inline)))
     }
 }
 

@@ -1,15 +1,26 @@
-//! Hashes: fields with values, as `named` stores them.
+//! Hashes: fields with values. A field may have an end of its own.
+
+mod fields;
+mod reading;
+
+mod expiry;
+pub(super) mod parts;
+
+pub(super) use fields::{Field, Fields, expiring_key};
 
 use super::definition::Effect::{Adds, Reads, Removes};
 use super::definition::{Definition, Wants};
 use super::key_spec::{DELETE, EXCHANGE, INSERT, INSPECT, READ, UPDATE};
+use super::lifetime::Unit::{AtMillis, AtSeconds, Millis, Seconds};
 use super::named;
 use super::response::Item;
-use super::run::{Done, Fail, NOT_A_FLOAT, Run, integer, length};
+use super::run::{Done, Fail, NOT_A_FLOAT, Run, integer};
 use super::score::Score;
+use crate::base::Bug;
 use crate::value::Decimal;
 use crate::value::Kind::Hash;
 use alloc::string::ToString;
+use expiry::{expire, persist, tell_end};
 
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("hset", -4, &[UPDATE], Adds, |run| set(run, false)).wants(Wants::Fields),
@@ -17,12 +28,10 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("hmset", -4, &[UPDATE], Adds, |run| set(run, true)).wants(Wants::Fields),
     Definition::new("hsetnx", 4, &[INSERT], Adds, set_if_absent).wants(Wants::Fields),
     Definition::new("hmget", -3, &[READ], Reads, get_many).wants(Wants::Names(1)),
-    Definition::new("hdel", -3, &[DELETE], Removes, |run| named::remove(run, Hash))
-        .wants(Wants::Names(1))
-        .deletes(),
-    Definition::new("hlen", 2, &[INSPECT], Reads, |run| length(run, Hash)),
+    Definition::new("hdel", -3, &[DELETE], Removes, remove).wants(Wants::Names(1)).deletes(),
+    Definition::new("hlen", 2, &[INSPECT], Reads, length),
     Definition::new("hstrlen", 3, &[INSPECT], Reads, value_length).wants(Wants::Fields),
-    Definition::new("hexists", 3, &[INSPECT], Reads, |run| named::contains(run, Hash)).wants(Wants::Fields),
+    Definition::new("hexists", 3, &[INSPECT], Reads, contains).wants(Wants::Fields),
     Definition::new("hkeys", 2, &[READ], Reads, |run| get_all(run, true, false)),
     Definition::new("hvals", 2, &[READ], Reads, |run| get_all(run, false, true)),
     Definition::new("hgetall", 2, &[READ], Reads, |run| get_all(run, true, true)),
@@ -30,23 +39,38 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("hincrbyfloat", 4, &[EXCHANGE], Adds, add_decimal).wants(Wants::Fields),
     Definition::new("hrandfield", -2, &[READ], Reads, |run| named::random(run, Hash, Some("withvalues"))),
     Definition::new("hscan", -3, &[READ], Reads, |run| named::scan(run, Hash)),
-    Definition::new("httl", -5, &[READ], Reads, no_expiry),
-    Definition::new("hpttl", -5, &[READ], Reads, no_expiry),
-    Definition::new("hexpiretime", -5, &[READ], Reads, no_expiry),
-    Definition::new("hpexpiretime", -5, &[READ], Reads, no_expiry),
-    Definition::new("hpersist", -5, &[UPDATE], Reads, no_expiry),
+    Definition::new("hexpire", -6, &[UPDATE], Removes, |run| expire(run, Seconds)).wants(Wants::Names(1)),
+    Definition::new("hpexpire", -6, &[UPDATE], Removes, |run| expire(run, Millis)).wants(Wants::Names(1)),
+    Definition::new("hexpireat", -6, &[UPDATE], Removes, |run| expire(run, AtSeconds)).wants(Wants::Names(1)),
+    Definition::new("hpexpireat", -6, &[UPDATE], Removes, |run| expire(run, AtMillis)).wants(Wants::Names(1)),
+    Definition::new("httl", -5, &[READ], Reads, |run| tell_end(run, Seconds)).wants(Wants::Names(1)),
+    Definition::new("hpttl", -5, &[READ], Reads, |run| tell_end(run, Millis)).wants(Wants::Names(1)),
+    Definition::new("hexpiretime", -5, &[READ], Reads, |run| tell_end(run, AtSeconds)).wants(Wants::Names(1)),
+    Definition::new("hpexpiretime", -5, &[READ], Reads, |run| tell_end(run, AtMillis)).wants(Wants::Names(1)),
+    Definition::new("hpersist", -5, &[UPDATE], Removes, persist).wants(Wants::Names(1)),
 ];
+
+#[inline]
+fn open<'k>(run: &mut Run<'k, '_>) -> Done<Fields<'k>> {
+    Fields::open(run.draft, run.args.get(0))
+}
 
 fn set(run: &mut Run<'_, '_>, says_ok: bool) -> Done {
     let args = run.args;
     if args.len().is_multiple_of(2) {
         return Err(run.args.wrong_arity());
     }
-    let mut hash = run.open(0, Hash)?;
+    let mut hash = open(run)?;
     let before = hash.length();
     for at in (1..args.len()).step_by(2) {
-        let old = hash.value_of(run.draft, args.get(at))?;
-        hash.set(run.draft, args.get(at), args.get(at + 1), old.as_ref())?;
+        let old = hash.get(run.draft, args.get(at))?;
+        let kept = old.as_ref().filter(|_| run.draft.sabotage.is(Bug::OverwriteKeepsFieldExpiry));
+        hash.set(
+            run.draft,
+            args.get(at),
+            (args.get(at + 1), kept.and_then(|old| old.ends_ms)),
+            old.as_ref(),
+        )?;
     }
     let added = hash.length() - before;
     hash.save(run.draft)?;
@@ -54,53 +78,72 @@ fn set(run: &mut Run<'_, '_>, says_ok: bool) -> Done {
 }
 
 fn set_if_absent(run: &mut Run<'_, '_>) -> Done {
-    let (mut hash, field) = (run.open(0, Hash)?, run.args.get(1));
+    let (mut hash, field) = (open(run)?, run.args.get(1));
     let is_new = hash.value_of(run.draft, field)?.is_none();
     if is_new {
-        hash.set(run.draft, field, run.args.get(2), None)?;
+        hash.set(run.draft, field, (run.args.get(2), None), None)?;
     }
-    run.save(hash, is_new.into())
+    hash.save(run.draft)?;
+    run.out.count(is_new.into())
+}
+
+fn remove(run: &mut Run<'_, '_>) -> Done {
+    let mut hash = open(run)?;
+    let before = hash.length();
+    for name in run.args.from(1) {
+        if let Some(old) = hash.get(run.draft, name)? {
+            hash.remove(run.draft, name, &old)?;
+        }
+    }
+    run.out.count(before - hash.length())?;
+    hash.save(run.draft)
+}
+
+fn length(run: &mut Run<'_, '_>) -> Done {
+    let length = open(run)?.length();
+    run.out.count(length)
+}
+
+fn contains(run: &mut Run<'_, '_>) -> Done {
+    let found = open(run)?.get(run.draft, run.args.get(1))?;
+    run.out.count(found.is_some().into())
 }
 
 fn get(run: &mut Run<'_, '_>) -> Done {
-    let value = run.open(0, Hash)?.value_of(run.draft, run.args.get(1))?;
+    let value = open(run)?.value_of(run.draft, run.args.get(1))?;
     run.out.bulk_or_null(value)
 }
 
 fn get_many(run: &mut Run<'_, '_>) -> Done {
-    let (hash, mut fields) = (run.open(0, Hash)?, run.args.from(1));
+    let (hash, mut fields) = (open(run)?, run.args.from(1));
     run.out.begin(Item::Array, fields.len() as u64)?;
     fields.try_for_each(|field| run.out.bulk_or_null(hash.value_of(run.draft, field)?))
 }
 
 fn value_length(run: &mut Run<'_, '_>) -> Done {
-    let value = run.open(0, Hash)?.value_of(run.draft, run.args.get(1))?;
+    let value = open(run)?.value_of(run.draft, run.args.get(1))?;
     run.out.count(value.map_or(0, |value| value.len() as u64))
 }
 
 fn get_all(run: &mut Run<'_, '_>, has_fields: bool, has_values: bool) -> Done {
-    let hash = run.open(0, Hash)?;
+    let hash = open(run)?;
     run.out.begin(if has_fields && has_values { Item::Map } else { Item::Array }, hash.length())?;
-    let mut fields = hash.names();
-    while let Some((field, value)) = fields.next(run.draft)? {
+    hash.for_each(run.draft, |field, value| {
         if has_fields {
             run.out.bulk(&field)?;
         }
-        if has_values {
-            run.out.bulk(&value)?;
-        }
-    }
-    Ok(())
+        if has_values { run.out.bulk(&value) } else { Ok(()) }
+    })
 }
 
 fn add(run: &mut Run<'_, '_>) -> Done {
     let (by, field) = (run.args.integer(2)?, run.args.get(1));
-    let mut hash = run.open(0, Hash)?;
-    let old = hash.value_of(run.draft, field)?;
-    let number =
-        old.as_deref().map_or(Some(0), integer).ok_or(Fail::error("ERR hash value is not an integer"))?;
+    let mut hash = open(run)?;
+    let old = hash.get(run.draft, field)?;
+    let (value, ends_ms) = old.as_ref().map_or((None, None), |old| (Some(&old.value[..]), old.ends_ms));
+    let number = value.map_or(Some(0), integer).ok_or(Fail::error("ERR hash value is not an integer"))?;
     let sum = number.checked_add(by).ok_or(Fail::error("ERR increment or decrement would overflow"))?;
-    hash.set(run.draft, field, sum.to_string().as_bytes(), old.as_ref())?;
+    hash.set(run.draft, field, (sum.to_string().as_bytes(), ends_ms), old.as_ref())?;
     hash.save(run.draft)?;
     run.out.push(Item::Integer(sum))
 }
@@ -111,34 +154,17 @@ fn add_decimal(run: &mut Run<'_, '_>) -> Done {
     if is_infinite(by) {
         return Err(Fail::error("ERR value is NaN or Infinity"));
     }
-    let (by, mut hash) = (Decimal::parse(by).ok_or(NOT_A_FLOAT)?, run.open(0, Hash)?);
-    let old = hash.value_of(run.draft, field)?;
-    let sum = match old.as_deref().map_or(Some(Decimal::ZERO), Decimal::parse) {
-        None if !old.as_deref().is_some_and(is_infinite) => {
+    let (by, mut hash) = (Decimal::parse(by).ok_or(NOT_A_FLOAT)?, open(run)?);
+    let old = hash.get(run.draft, field)?;
+    let (value, ends_ms) = old.as_ref().map_or((None, None), |old| (Some(&old.value[..]), old.ends_ms));
+    let sum = match value.map_or(Some(Decimal::ZERO), Decimal::parse) {
+        None if !value.is_some_and(is_infinite) => {
             return Err(Fail::error("ERR hash value is not a float"));
         }
         number => number.and_then(|number| number.plus(by)),
     };
     let text = sum.ok_or(Fail::error("ERR increment would produce NaN or Infinity"))?.text();
-    hash.set(run.draft, field, text.as_bytes(), old.as_ref())?;
+    hash.set(run.draft, field, (text.as_bytes(), ends_ms), old.as_ref())?;
     hash.save(run.draft)?;
     run.out.bulk(text.as_bytes())
-}
-
-/// `HTTL` and its kin: no field expires by itself.
-fn no_expiry(run: &mut Run<'_, '_>) -> Done {
-    let (hash, args) = (run.open(0, Hash)?, run.args);
-    if !args.is(1, "fields") {
-        return Err(Fail::error("ERR Mandatory argument FIELDS is missing or not at the right position"));
-    }
-    let count = args.at_least(2, 1, Fail::error("ERR Number of fields must be a positive integer"))?;
-    if count != args.from(3).len() as u64 {
-        return Err(Fail::error("ERR The `numfields` parameter must match the number of arguments"));
-    }
-    run.out.begin(Item::Array, count)?;
-    for field in args.from(3) {
-        let found = hash.value_of(run.draft, field)?;
-        run.out.push(Item::Integer(if found.is_some() { -1 } else { -2 }))?;
-    }
-    Ok(())
 }

@@ -190,6 +190,7 @@ fn encoding(run: &mut Run<'_, '_>) -> Done {
         Kind::String => b"embstr",
         Kind::Chunked => b"raw",
         Kind::Stream => b"stream",
+        Kind::Hash if held.field_ends().and(held.shape()).is_some_and(|shape| shape.id == 0) => b"listpackex",
         _ if held.shape().is_none_or(|shape| shape.id == 0) => b"listpack",
         Kind::List => b"quicklist",
         Kind::SortedSet => b"skiplist",

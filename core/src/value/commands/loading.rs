@@ -5,6 +5,7 @@ use super::call::Call;
 use super::collection::Collection;
 use super::definition::Definition;
 use super::definition::Effect::Adds;
+use super::hash::parts;
 use super::key_spec::OVERWRITE;
 use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX, integer};
@@ -41,7 +42,7 @@ fn load_part(run: &mut Run<'_, '_>) -> Done {
     if offset == 0 {
         let entry = draft.find_to_replace(key)?;
         draft.write(entry, None)?;
-    } else if !is_due(draft, key, (kind, ends_ms), offset, elements.len() as u64)? {
+    } else if !is_due(draft, key, (kind, ends_ms), offset, &elements)? {
         return Ok(());
     }
     let command = ["", "rpush", "sadd", "zadd", "hset", "xadd"][kind as usize];
@@ -53,6 +54,8 @@ fn load_part(run: &mut Run<'_, '_>) -> Done {
         if !last_id.is_empty() {
             call(draft, "xsetid", key, &[last_id])?;
         }
+    } else if kind == Kind::Hash {
+        parts::load(draft, key, &elements)?;
     } else {
         call(draft, command, key, &elements.concat())?;
     }
@@ -69,7 +72,10 @@ fn elements_in<'w, 'a>(mut words: &'w [&'a [u8]], kind: Kind) -> Done<Vec<&'w [&
         let count = integer(count).and_then(|count| usize::try_from(count).ok());
         let (element, rest) = count.and_then(|count| rest.split_at_checked(count)).ok_or(SYNTAX)?;
         let (fits, wanted) = match kind {
-            Kind::Hash => (element.len() == 2, "a field and a value"),
+            Kind::Hash => (
+                element.len() == 2 || parts::end_in(element).is_some(),
+                "a field and a value, with or without an expiry time",
+            ),
             Kind::SortedSet => {
                 (matches!(element, [score, _] if Score::parse(score).is_some()), "a score and a member")
             }
@@ -90,13 +96,13 @@ fn elements_in<'w, 'a>(mut words: &'w [&'a [u8]], kind: Kind) -> Done<Vec<&'w [&
     Ok(elements)
 }
 
-/// Whether a later part of `count` elements is still to be added. Fails if the parts before it are not there.
+/// Whether a later part is still to be added. Fails if the parts before it are not there.
 fn is_due(
     draft: &mut Draft<'_>,
     key: &[u8],
     (kind, ends_ms): (Kind, Option<u64>),
     offset: u64,
-    count: u64,
+    elements: &[&[&[u8]]],
 ) -> Done<bool> {
     let collection = Collection::open(draft, key, kind)?;
     let (length, has_order) = (collection.length(), matches!(kind, Kind::List | Kind::Stream));
@@ -104,10 +110,11 @@ fn is_due(
         return Ok(false);
     }
     // The other types take an element twice without harm. Their length says nothing: an export may meet a member again whose score has grown.
-    if collection.exists() && (!has_order || length == offset) {
+    let may_have_expired = kind == Kind::Hash && elements.iter().any(|it| parts::end_in(it).is_some());
+    if (collection.exists() || may_have_expired) && (!has_order || length == offset) {
         return Ok(true);
     }
-    if length >= offset + count {
+    if length >= offset + elements.len() as u64 {
         return Ok(false);
     }
     let name = kind.name();

@@ -8,6 +8,7 @@
 //! The hash is the cursor of `HSCAN` and its kin, and where a random choice begins.
 
 use super::collection::{Collection, Walk};
+use super::hash::{Field, Fields};
 use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX};
 use super::score::Score;
@@ -19,7 +20,7 @@ use smallvec::SmallVec;
 
 /// The key of an element has so much of its name.
 pub(super) const NAME_BYTES_MAX: usize = 1 << 10;
-const HEAD_BYTES: usize = 5;
+pub(super) const HEAD_BYTES: usize = 5;
 /// A random element of a large collection is one of so many behind a random hash. That evens out the distances between hashes.
 const NEIGHBOUR_COUNT: u64 = 8;
 /// A larger sample is chosen among neighbours, which one scan reads.
@@ -93,11 +94,15 @@ impl Collection<'_> {
     /// The value of a name.
     #[inline]
     pub fn value_of(&self, draft: &mut Draft<'_>, name: &[u8]) -> Done<Option<Bytes>> {
-        let key = key_of(name);
-        let found = self.get(draft, &key)?;
+        self.value_under(draft, &key_of(name), name)
+    }
+    /// The same for a name that has this key.
+    #[inline]
+    pub fn value_under(&self, draft: &mut Draft<'_>, key: &[u8], name: &[u8]) -> Done<Option<Bytes>> {
+        let found = self.get(draft, key)?;
         let Some(element) = found.as_ref().filter(|_| name.len() > NAME_BYTES_MAX) else { return Ok(found) };
         // Two names with one beginning and one 128-bit hash would replace each other.
-        let (known, value) = name_in((Bytes::copy_from_slice(&key), element.clone()))?;
+        let (known, value) = name_in((Bytes::copy_from_slice(key), element.clone()))?;
         if known == name { Ok(Some(value)) } else { Err(Stop::Unreadable.into()) }
     }
     /// Gives a name a value in place of the `old` one.
@@ -137,12 +142,12 @@ impl Collection<'_> {
         }
         Ok(near)
     }
-    fn any(&self, draft: &mut Draft<'_>) -> Done<(Bytes, Bytes)> {
+    pub fn any(&self, draft: &mut Draft<'_>) -> Done<(Bytes, Bytes)> {
         let near = self.neighbours(draft, NEIGHBOUR_COUNT)?;
         Ok(draft.random().pick(&near).ok_or(Stop::Unreadable)?.clone())
     }
     /// Whether it is cheaper to read all elements than to look for so many.
-    fn is_small_for(&self, count: u64) -> bool {
+    pub fn is_small_for(&self, count: u64) -> bool {
         self.length() <= count.saturating_add(16).saturating_mul(NEIGHBOUR_COUNT)
             && self.shape.bytes <= 16 << 20
     }
@@ -173,7 +178,7 @@ pub(super) fn within_memory(bytes: &mut usize, element_bytes: usize) -> Done {
     if *bytes > 2 * crate::value::ANSWER_BYTES_MAX as usize { Err(Stop::TooLarge.into()) } else { Ok(()) }
 }
 
-/// `HDEL` and `SREM`.
+/// `SREM`.
 pub(super) fn remove(run: &mut Run<'_, '_>, kind: Kind) -> Done {
     let mut collection = run.open(0, kind)?;
     let before = collection.length();
@@ -186,7 +191,7 @@ pub(super) fn remove(run: &mut Run<'_, '_>, kind: Kind) -> Done {
     run.save(collection, count)
 }
 
-/// `HEXISTS` and `SISMEMBER`.
+/// `SISMEMBER`.
 pub(super) fn contains(run: &mut Run<'_, '_>, kind: Kind) -> Done {
     let found = run.open(0, kind)?.value_of(run.draft, run.args.get(1))?;
     run.out.count(found.is_some().into())
@@ -196,7 +201,7 @@ pub(super) fn contains(run: &mut Run<'_, '_>, kind: Kind) -> Done {
 pub(super) fn random(run: &mut Run<'_, '_>, kind: Kind, option: Option<&str>) -> Done {
     let args = run.args;
     if args.len() == 1 {
-        let chosen = run.open(0, kind)?.sample(run.draft, 1)?.pop();
+        let chosen = Fields::open_as(run.draft, args.get(0), kind)?.sample(run.draft, 1)?.pop();
         return run.out.bulk_or_null(chosen.map(|(name, _)| name));
     }
     let has_values = args.len() > 2;
@@ -207,14 +212,14 @@ pub(super) fn random(run: &mut Run<'_, '_>, kind: Kind, option: Option<&str>) ->
     if has_values && count.abs() > i64::MAX / 2 {
         return Err(Fail::error("ERR value is out of range"));
     }
-    let collection = run.open(0, kind)?;
+    let collection = Fields::open_as(run.draft, args.get(0), kind)?;
     // With a negative count an element may come several times.
-    let (repeats, count) = (count < 0 && collection.exists(), count.unsigned_abs());
+    let (repeats, count) = (count < 0 && collection.map.exists(), count.unsigned_abs());
     let count = if repeats { count } else { count.min(collection.length()) };
     run.out.begin(if has_values { Item::Pairs } else { Item::Array }, count)?;
     let known = match repeats {
         false => collection.sample(run.draft, count)?,
-        true if collection.is_small_for(count) => collection.all(run.draft)?,
+        true if collection.is_small_for(count) => collection.sample(run.draft, u64::MAX)?,
         true => Vec::new(),
     };
     for at in 0..count as usize {
@@ -238,7 +243,9 @@ pub(super) fn random(run: &mut Run<'_, '_>, kind: Kind, option: Option<&str>) ->
 pub(super) fn scan(run: &mut Run<'_, '_>, kind: Kind) -> Done {
     let args = run.args;
     let cursor = core::str::from_utf8(args.get(1)).ok().and_then(|text| text.parse::<u64>().ok());
-    let (cursor, collection) = (cursor.ok_or(Fail::error("ERR invalid cursor"))?, run.open(0, kind)?);
+    let cursor = cursor.ok_or(Fail::error("ERR invalid cursor"))?;
+    let fields = Fields::open_as(run.draft, args.get(0), kind)?;
+    let collection = &fields.map;
     let (mut pattern, mut count, mut has_values, mut at) = (None, 10, kind != Kind::Set, 2);
     while at < args.len() && collection.exists() {
         if args.is_option(at, "count") {
@@ -259,9 +266,9 @@ pub(super) fn scan(run: &mut Run<'_, '_>, kind: Kind) -> Done {
         true => (0, u64::MAX),
         false => (u32::try_from(cursor).unwrap_or(u32::MAX), count.min(SCAN_COUNT_MAX)),
     };
-    let mut names = Names(collection.walk_unordered(hashes_from(from), u64::MAX));
+    let mut names = fields.by_hash(&from.to_be_bytes(), false);
     let (mut found, mut seen, mut bytes, mut last, mut next) = (Vec::new(), 0, 0, 0, 0);
-    while let Some((name, value)) = names.next(run.draft)? {
+    while let Some((name, Field { value, ends_ms })) = names.next(run.draft)? {
         let hash = hash_of(&name);
         if (seen >= count || bytes >= SCAN_BYTES_MAX) && hash != last {
             next = hash;
@@ -269,7 +276,9 @@ pub(super) fn scan(run: &mut Run<'_, '_>, kind: Kind) -> Done {
         }
         (seen, bytes, last) = (seen + 1, bytes + name.len() + value.len(), hash);
         let charge = |bytes: usize| run.draft.charge(bytes as u64 / 32);
-        if pattern.map_or(Ok(true), |pattern| glob_matches_charged(pattern, &name, charge))? {
+        if !fields.has_expired(ends_ms)
+            && pattern.map_or(Ok(true), |pattern| glob_matches_charged(pattern, &name, charge))?
+        {
             found.push((name, value));
         }
     }

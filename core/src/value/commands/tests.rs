@@ -1,6 +1,7 @@
 //! The commands on records in memory: any arguments leave them consistent, their bytes stay as they are, and a change costs what it
 //! touches. The answers are compared with those of a real Redis by a test of the server.
 
+mod field_ends;
 mod large;
 
 use super::collection::{Shape, unpack};
@@ -9,7 +10,7 @@ use super::{Available, Call, Definition, Effect, Response, TABLES};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
 use crate::value::{
     Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Expiry, Held, Kind, REMOVED_ONE_BY_ONE, Records, Span,
-    Stop, Time, Totals, Version, WriteSet, element_in, key_in,
+    Stop, Time, Totals, Version, WriteSet, element_in, field_end_record, key_in,
 };
 use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
@@ -66,8 +67,13 @@ impl Partition {
         };
         let responses = commands.iter().map(run).collect();
         self.version = draft.version;
-        let WriteSet { removed, changes, totals, .. } = draft.finish();
-        let step = Step { responses, read_count: records.1, written_count: removed.len() + changes.len() };
+        let set = draft.finish();
+        let step =
+            Step { responses, read_count: records.1, written_count: set.removed.len() + set.changes.len() };
+        self.apply(set);
+        step
+    }
+    fn apply(&mut self, WriteSet { removed, changes, totals, .. }: WriteSet) {
         removed.iter().for_each(|span| self.records.retain(|record_key, _| !span.contains(record_key)));
         for (record_key, record) in changes {
             match record {
@@ -76,7 +82,6 @@ impl Partition {
             };
         }
         self.totals = totals;
-        step
     }
     fn run(&mut self, line: &str) -> Step {
         let step = self.step(&[command_of(line)]);
@@ -118,6 +123,10 @@ impl Partition {
                 continue;
             }
             let (shape, inline) = Shape::decode(&held.bytes).unwrap();
+            if let Some((ends, (hash, key))) = held.field_ends().zip(key_in(record_key)) {
+                totals.add_field_end((ends.first_ms, hash));
+                assert!(self.records.contains_key(&field_end_record((ends.first_ms, hash), key)), "{after}");
+            }
             let outside = shape.elements().map_or((0, 0), |elements| (elements.bytes, elements.count));
             totals.add(bytes + outside.0, outside.1, end);
             assert!(shape.id <= totals.last_id && (shape.id == 0 || inline.is_empty()), "{after}: {shape:?}");
@@ -126,6 +135,9 @@ impl Partition {
             elements.sort_unstable();
             assert_eq!(misfit(held.kind, shape, &elements), None, "{after}: {record_key:?} has {shape:?}");
         }
+        let indexed_count = self.records.range(field_end_record((0, 0), b"")..).count();
+        assert_eq!(indexed_count as u64, totals.with_field_ends, "{after}");
+        totals.first_field_end = totals.first_field_end.min(self.totals.first_field_end);
         assert!(spread.is_empty(), "{after}: elements are left without their key");
         assert_eq!(self.totals, Totals { first_end: self.totals.first_end, ..totals }, "{after}");
     }
@@ -139,6 +151,9 @@ fn misfit(kind: Kind, shape: Shape, elements: &[Element<'_>]) -> Option<&'static
     let (indexed, page_count) =
         if kind == Kind::Stream { Default::default() } else { tree::checked(shape, &record) };
     let elements = &elements[..(count - page_count) as usize];
+    if kind == Kind::Hash {
+        field_ends::check_hash(shape, elements, &indexed);
+    }
     let keys = || elements.iter().map(|(key, _)| *key);
     let positions =
         indexed.iter().flat_map(|(key, count)| (number(key)..).step_by(1 << 16).take(*count as usize));
@@ -206,6 +221,7 @@ const FORMS: &[(&str, &str)] = &[
     ("hincrby hincrbyfloat", "K M I"),
     ("hrandfield", "K|K I|K I withvalues"),
     ("hscan sscan zscan", "K N|K N match 1* count N"),
+    ("hexpire hpexpire hexpireat hpexpireat", "K N fields 3 M M M|K N nx/xx/gt/lt fields 1 M"),
     ("httl hpttl hexpiretime hpexpiretime hpersist", "K fields 2 M M"),
     ("lpop rpop spop zpopmin zpopmax", "K|K N"),
     ("lrange ltrim zremrangebyrank", "K I I"),

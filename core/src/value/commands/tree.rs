@@ -111,7 +111,7 @@ impl Leaf {
 }
 
 impl Shape {
-    /// Of a list or a sorted set: its tree has so many of its first elements.
+    /// Of a list or a sorted set: its tree has so many of its first elements. Of a spread hash: so many fields have an end.
     #[inline]
     pub(super) fn indexed_count(&self) -> u64 {
         self.marks[COUNT]

@@ -5,6 +5,7 @@ use super::call::Call;
 use super::collection::{Collection, Shape, everything, unpack};
 use super::definition::Definition;
 use super::definition::Effect::{Adds, Reads};
+use super::hash::{self, Fields};
 use super::key_spec::{INSPECT, OVERWRITE, READ, UPDATE};
 use super::list::List;
 use super::response::{Builder, Item};
@@ -29,7 +30,7 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new(".index", 3, &[UPDATE], Adds, index),
 ];
 
-fn stop_of(fail: Fail) -> Stop {
+pub(super) fn stop_of(fail: Fail) -> Stop {
     if let Fail::Stop(stop) = fail { stop } else { Stop::Unreadable }
 }
 
@@ -166,11 +167,19 @@ fn page(run: &mut Run<'_, '_>) -> Done {
     if kind == Kind::Chunked {
         return Err(WRONG_TYPE);
     }
+    let fields = (kind == Kind::Hash).then(|| Fields::open(run.draft, run.args.get(0))).transpose()?;
     out.push(Item::Array(6))?;
-    [kind as u64, collection.length(), collection.ends_ms.unwrap_or(0)]
-        .into_iter()
-        .try_for_each(|it| out.count(it))?;
+    [
+        kind as u64,
+        fields.as_ref().map_or(collection.length(), Fields::length),
+        collection.ends_ms.unwrap_or(0),
+    ]
+    .into_iter()
+    .try_for_each(|it| out.count(it))?;
     out.bulk(stream::text_of(stream::last_id(collection.shape.marks)).as_bytes())?;
+    if let Some(fields) = fields {
+        return hash::parts::page(run, &fields, count, PAGE_BYTES);
+    }
     let from = run.args.get(1);
     let span = match kind {
         Kind::SortedSet if from.first() != Some(&0) => return page_by_score(run, collection, count),
@@ -178,13 +187,7 @@ fn page(run: &mut Run<'_, '_>) -> Done {
         Kind::List => Span::new(from, &[PAGE_MARK]),
         _ => Span::new(from, &everything().to),
     };
-    let is_whole =
-        collection.is_inline() && kind == Kind::Hash && from.is_empty() && collection.length() <= count;
-    let mut walk = if is_whole {
-        collection.walk_unordered(span, u64::MAX)
-    } else {
-        collection.walk(span, false, u64::MAX)
-    };
+    let mut walk = collection.walk(span, false, u64::MAX);
     let (place, mut found, mut bytes) = (out.open(Item::Array), 0, 0);
     let next = loop {
         let (key, element) = match walk.next(run.draft)? {
@@ -206,10 +209,8 @@ fn page(run: &mut Run<'_, '_>) -> Done {
                 push_member(out, Score::decode(&score), &member)?;
             }
             Kind::Hash | Kind::Set => {
-                let ((name, value), size) =
-                    (named::name_in((key, element))?, 1 + usize::from(kind == Kind::Hash));
-                out.push(Item::Array(size as u32))?;
-                [name, value][..size].iter().try_for_each(|word| out.bulk(word))?;
+                out.push(Item::Array(1))?;
+                out.bulk(&named::name_in((key, element))?.0)?;
             }
         }
     };

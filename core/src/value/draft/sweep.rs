@@ -12,6 +12,8 @@ pub struct Sweeping {
     pub through_ms: u64,
     /// If set, only those that are timed in this [stretch](super::Time::stretch).
     pub stretch: Option<u64>,
+    /// Whether it removes fields of hashes instead, by their own index.
+    pub of_fields: bool,
 }
 
 impl Draft<'_> {
@@ -21,8 +23,12 @@ impl Draft<'_> {
         &mut self,
         entries: &mut dyn Iterator<Item = (&[u8], &[u8])>,
         next: Option<&[u8]>,
-        Sweeping { from, through_ms, stretch }: Sweeping,
+        Sweeping { from, through_ms, stretch, of_fields }: Sweeping,
     ) -> End {
+        if of_fields {
+            self.sweep_fields(entries, next, through_ms);
+            return from;
+        }
         let mut rest = next.and_then(end_in).map_or((u64::MAX, 0), |(end, _)| end);
         let (mut first_kept, mut first_removed) = (None, None);
         for (record_key, record) in entries {
@@ -81,6 +87,7 @@ impl Draft<'_> {
             Some(elements) => self.drop_elements(elements)?,
             None => self.latest.freed_bytes += stored.bytes,
         }
+        self.index_field_ends(end.1, key, stored.field_ends, None);
         let set = &mut self.latest;
         set.insert(key_record(end.1, key), None);
         set.insert(end_record(end, key), None);

@@ -153,6 +153,20 @@ impl Copy<'_> {
         }
         Ok(collections)
     }
+    /// The ends of the elements of a page, if they are fields that may have any.
+    fn field_ends(
+        &self,
+        server: &mut Server,
+        pages: &Pages,
+        elements: &[Vec<&[u8]>],
+    ) -> Result<Result<Vec<u64>, String>, String> {
+        if pages.kind != Kind::Hash || !server.field_expiry.is_used || elements.is_empty() {
+            return Ok(Ok(Vec::new()));
+        }
+        server.field_expiry.request(&mut server.connection, &pages.key, elements);
+        let replies = server.connection.replies()?;
+        Ok(server.field_expiry.ends_in(&replies[0], elements.len(), self.target.now_ms()))
+    }
     /// Copies a collection whose first page has come. The inner error says what of it was not copied.
     fn collection(
         &mut self,
@@ -160,20 +174,23 @@ impl Copy<'_> {
         pages: &mut Pages,
         first: Reply,
     ) -> Result<Result<(), String>, String> {
-        let (mut next, mut lacks) = (Some(first), Ok(()));
+        let (mut next, mut lacks, mut has_ends) = (Some(first), Ok(()), false);
         while let Some(reply) = next.take() {
-            let read =
-                pages.elements_in(&reply).and_then(|elements| Ok((pages.entries_of(&elements)?, elements)));
-            let (entries, elements) = match read {
-                Ok(read) => read,
+            let mut elements = match pages.elements_in(&reply) {
+                Ok(elements) => elements,
                 Err(why) => return Ok(Err(why)),
             };
-            entries.into_iter().try_for_each(|entry| self.loader.push(entry))?;
-            if pages.kind == Kind::Hash
-                && lacks.is_ok()
-                && has_expiring_fields(server, &pages.key, &elements)?
-            {
-                lacks = Err("the hash was copied, but its fields will not expire".into());
+            let ends = self.field_ends(server, pages, &elements)?.unwrap_or_else(|why| {
+                lacks = Err(format!("the hash was copied, but {why}"));
+                Vec::new()
+            });
+            // Behind a field that expires all have a third word, so that `/bulk` takes their parts even if the key has gone.
+            has_ends |= ends.iter().any(|end| *end > 0);
+            let ends: Vec<String> = ends.iter().filter(|_| has_ends).map(u64::to_string).collect();
+            elements.iter_mut().zip(&ends).for_each(|(words, end)| words.push(end.as_bytes()));
+            match pages.entries_of(&elements) {
+                Ok(entries) => entries.into_iter().try_for_each(|entry| self.loader.push(entry))?,
+                Err(why) => return Ok(Err(why)),
             }
             if pages.request(&mut server.connection) {
                 next = server.connection.replies()?.pop();
@@ -195,15 +212,4 @@ impl Copy<'_> {
             _ => Ok(()),
         })
     }
-}
-
-fn has_expiring_fields(server: &mut Server, key: &[u8], pairs: &[Vec<&[u8]>]) -> Result<bool, String> {
-    if !server.may_expire_fields || pairs.is_empty() {
-        return Ok(false);
-    }
-    let count = pairs.len().to_string();
-    let head = [b"HPTTL", key, b"FIELDS", count.as_bytes()];
-    let reply = server.connection.ask(head.into_iter().chain(pairs.iter().map(|pair| pair[0])))?;
-    server.may_expire_fields = !matches!(&reply, Reply::Error(why) if why.starts_with("ERR unknown command"));
-    Ok(reply.items().iter().any(|left| matches!(left, Reply::Integer(0..))))
 }

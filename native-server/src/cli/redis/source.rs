@@ -1,6 +1,7 @@
 //! The servers that hold the source's keys: one, or the masters of a cluster.
 
 use super::connection::{Address, Connection, Reply};
+use super::field_expiry::FieldExpiry;
 use bytes::Bytes;
 use kvorum_core::ring::slot_of;
 
@@ -14,8 +15,7 @@ pub const SKEW_MS_MAX: u64 = 2_000;
 pub struct Server {
     pub connection: Connection,
     pub is_in_cluster: bool,
-    /// Whether fields of its hashes may expire.
-    pub may_expire_fields: bool,
+    pub field_expiry: FieldExpiry,
     /// Its expiry times can be taken as they are. Otherwise a key gets the time that it has left.
     has_cluster_time: bool,
     is_replica: bool,
@@ -40,12 +40,7 @@ impl Server {
                 connection.address
             ));
         }
-        let has_none = |line: &str| {
-            let is_count = |field: &&str| {
-                field.starts_with("subexpiry=") || field.starts_with("keys_with_volatile_items=")
-            };
-            !line.starts_with(&own) || line.split(',').filter(is_count).all(|field| field.ends_with("=0"))
-        };
+        let own = databases.lines().find(|line| line.starts_with(&own));
         let has_pexpiretime =
             hello("version").split('.').next().and_then(|major| major.parse().ok()) >= Some(7u32);
         let its_seconds = replies[3].items().first().and_then(|seconds| text(seconds).parse::<u64>().ok());
@@ -54,7 +49,7 @@ impl Server {
         let says_cluster = hello("mode") == "cluster" || text(&replies[1]).contains("cluster_enabled:1");
         Ok(Server {
             is_in_cluster: says_cluster && connection.address.database == 0,
-            may_expire_fields: databases.is_empty() || !databases.lines().all(has_none),
+            field_expiry: FieldExpiry::of(&mut connection, own, is_same_time)?,
             has_cluster_time: has_pexpiretime && is_same_time,
             is_replica: hello("role") == "replica" || text(&replies[4]).contains("role:slave"),
             databases,

@@ -3,6 +3,7 @@
 
 use super::Progress;
 use super::connection::Reply;
+use super::field_expiry::end_of;
 use super::source::{SKEW_MS_MAX, Server, Source};
 use crate::admin::{Entry, Page, read_entries};
 use crate::cli::client::{Answer, Client, patiently};
@@ -18,6 +19,7 @@ const OTHER_ELEMENTS: &str = "the elements differ";
 enum Expected {
     Type(Kind),
     Expiry(u64),
+    FieldEnds(Vec<u64>),
     Score(f64),
     LastId(String),
     /// With what is said otherwise.
@@ -36,6 +38,7 @@ pub struct Comparison<'a> {
 /// The commands that are pushed to a server: for each, its key and what is expected.
 struct Questions<'a> {
     server: &'a mut Server,
+    target: &'a Target,
     asked: Vec<(Bytes, Expected)>,
 }
 
@@ -109,8 +112,8 @@ impl Questions<'_> {
                 };
                 self.add("XRANGE", key, &[first, last, b"COUNT", &count], all(entry));
             }
+            Kind::Hash => self.add_fields(key, elements),
             _ => elements.iter().for_each(|words| match (kind, &words[..]) {
-                (Kind::Hash, [field, value]) => self.add("HGET", key, &[field], same(text(value))),
                 (Kind::SortedSet, [score, member]) => {
                     self.add("ZSCORE", key, &[member], Expected::Score(score_in(score).unwrap_or(f64::NAN)));
                 }
@@ -118,9 +121,22 @@ impl Questions<'_> {
             }),
         }
     }
+    fn add_fields(&mut self, key: &Bytes, mut elements: Vec<Vec<&[u8]>>) {
+        // A field that is about to expire may be gone on one side.
+        let soon = 1..self.target.now_ms() + SKEW_MS_MAX;
+        elements.retain(|words| !soon.contains(&end_of(words)));
+        for words in &elements {
+            self.add("HGET", key, &words[..1], Expected::Reply(text(words[1]), OTHER_ELEMENTS));
+        }
+        let ends: Vec<u64> = elements.iter().map(|words| end_of(words)).collect();
+        if ends.iter().any(|end| *end > 0 || self.server.field_expiry.is_used) {
+            self.server.field_expiry.request(&mut self.server.connection, key, &elements);
+            self.asked.push((key.clone(), Expected::FieldEnds(ends)));
+        }
+    }
     /// Sends them, and notes what differs.
-    fn judge(&mut self, target: &Target, findings: &mut Findings) -> Result<(), String> {
-        let (replies, now_ms) = (self.server.connection.replies()?, target.now_ms());
+    fn judge(&mut self, findings: &mut Findings) -> Result<(), String> {
+        let (replies, now_ms) = (self.server.connection.replies()?, self.target.now_ms());
         for ((key, expected), reply) in self.asked.drain(..).zip(replies) {
             if matches!(reply, Reply::Error(_)) {
                 findings.note(&key, &reply.refusal());
@@ -136,6 +152,10 @@ impl Questions<'_> {
                         "the expiry times differ",
                     )
                 }
+                Expected::FieldEnds(ours) => (
+                    self.server.field_expiry.agrees(&reply, &ours, now_ms),
+                    "the expiry times of fields differ",
+                ),
                 Expected::Score(score) => (score_in(reply.text()) == Some(score), OTHER_ELEMENTS),
                 Expected::LastId(id) => {
                     (reply.field("last-generated-id") == Some(&text(id.as_bytes())), "the last ids differ")
@@ -176,15 +196,16 @@ impl Comparison<'_> {
         source.servers.iter_mut().try_for_each(|server| self.find_missing(server))
     }
     fn compare(&mut self, server: &mut Server, entries: &[Entry]) -> Result<(), String> {
-        let (mut questions, mut unfinished) = (Questions { server, asked: Vec::new() }, Vec::new());
+        let (mut questions, mut unfinished) =
+            (Questions { server, target: self.target, asked: Vec::new() }, Vec::new());
         for entry in entries {
             let page = questions.add_key(entry)?;
             unfinished.extend(page.and_then(|page| Some((entry, page.elements.count(), Some(page.cursor?)))));
             if questions.asked.len() > 10_000 {
-                questions.judge(self.target, &mut self.findings)?;
+                questions.judge(&mut self.findings)?;
             }
         }
-        questions.judge(self.target, &mut self.findings)?;
+        questions.judge(&mut self.findings)?;
         for (Entry { key, kind, .. }, mut offset, mut cursor) in unfinished {
             while let Some(from) = cursor.take() {
                 let answer =
@@ -195,7 +216,7 @@ impl Comparison<'_> {
                 }
                 let page: Page = answer.read()?;
                 questions.add_page(key, *kind, &page, offset);
-                questions.judge(self.target, &mut self.findings)?;
+                questions.judge(&mut self.findings)?;
                 (offset, cursor) = (offset + page.elements.count(), page.cursor);
                 self.progress.add(0);
             }

@@ -14,6 +14,10 @@
     stream: ["id", "fields"],
   };
 
+  function expiryOf(ends: number | null, now: number): string {
+    return ends === null ? t("keys.never") : `${moment(ends)} (${relative(ends - now)})`;
+  }
+
   function versionOf({ value_bytes, live, length, stamp_ms }: Version): string {
     const amount = length === undefined ? tn("keys.bytes", value_bytes) : tn("keys.elements", length);
     const what = value_bytes < 0 ? t("keys.tombstone") : live ? amount : `${amount}, ${t("keys.expired")}`;
@@ -36,10 +40,11 @@
     {:else}
       {@const { type, length, expires_at_ms: ends, siblings = 1, cursor, elements } = held}
       {@const columns = COLUMNS[type] ?? ["value"]}
+      {@const hasEnds = type === "hash" && elements.some((words) => words.length > 2)}
       <dl>
         <dt>{t("keys.type")}</dt><dd lang="en">{type}</dd>
         <dt>{t("keys.length")}</dt><dd>{tn(type === "string" ? "keys.bytes" : "keys.elements", length)}</dd>
-        <dt>{t("keys.expiry")}</dt><dd>{ends === null ? t("keys.never") : `${moment(ends)} (${relative(ends - now_ms)})`}</dd>
+        <dt>{t("keys.expiry")}</dt><dd>{expiryOf(ends, now_ms)}</dd>
       </dl>
       {#if siblings > 1}<p class="c-conflict">{t("keys.siblings", { count: siblings })}</p>{/if}
       {#if cursor !== null || cursors.length > 1}
@@ -52,12 +57,13 @@
       <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
       <div class="value" role="group" aria-label={t("keys.value")} tabindex="0">
         <table>
-          <thead><tr>{#each columns as column (column)}<th>{t(`keys.${column}`)}</th>{/each}</tr></thead>
+          <thead><tr>{#each columns as column (column)}<th>{t(`keys.${column}`)}</th>{/each}{#if hasEnds}<th>{t("keys.expiry")}</th>{/if}</tr></thead>
           <tbody data-value>
             {#each elements as [first = "", ...rest], index (index)}
               <tr>
                 <td><Text word={first} lengthMax={type === "string" ? Infinity : 1_000} canExpand /></td>
-                {#if columns.length > 1}<td>{#each rest as word, place (place)}<span class="word"><Text {word} lengthMax={1_000} canExpand /></span>{/each}</td>{/if}
+                {#if columns.length > 1}<td>{#each hasEnds ? rest.slice(0, 1) : rest as word, place (place)}<span class="word"><Text {word} lengthMax={1_000} canExpand /></span>{/each}</td>{/if}
+                {#if hasEnds}<td>{expiryOf(Number(rest[1]) || null, now_ms)}</td>{/if}
               </tr>
             {/each}
           </tbody>

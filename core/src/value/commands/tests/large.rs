@@ -9,7 +9,9 @@ impl Partition {
     fn drop_trees(&mut self) {
         for (record_key, record) in self.records.clone().into_iter().filter(|it| key_in(&it.0).is_some()) {
             let held = Held::of_record(&record).unwrap();
-            let Some(old) = held.shape().filter(|it| it.indexed_count() > 0 && held.kind != Kind::Stream)
+            let Some(old) = held
+                .shape()
+                .filter(|it| it.indexed_count() > 0 && matches!(held.kind, Kind::List | Kind::SortedSet))
             else {
                 continue;
             };
