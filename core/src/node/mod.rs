@@ -62,6 +62,8 @@ pub enum Input {
     Depart(Departure),
     /// An operator requests this of a member. To be repeated likewise.
     Assign(Assignment),
+    /// An operator creates or alters a keyspace. To be repeated likewise.
+    AlterKeyspace(control::KeyspaceRequest),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// A shard's log write ended.
@@ -157,6 +159,7 @@ impl Node {
             Input::Link { member, up } => self.control.handle(now, control::Input::Link { member, up }),
             Input::Depart(departure) => self.control.handle(now, control::Input::Depart(departure)),
             Input::Assign(assignment) => self.control.handle(now, control::Input::Assign(assignment)),
+            Input::AlterKeyspace(request) => self.control.handle(now, control::Input::AlterKeyspace(request)),
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::Log(shard, done) => self.shard(shard, data::Input::Log(done)),
             Input::LogSync(shard, done) => self.shard(shard, data::Input::LogSync(done)),

@@ -33,6 +33,8 @@ pub(super) enum Hazard {
     Folders,
     /// Faults that last. `slow.rs` draws these runs.
     Slow,
+    /// Keys and fields that the store itself removes. `caches.rs` draws these runs.
+    Caches,
 }
 
 impl Hazard {
@@ -68,6 +70,7 @@ impl Hazard {
             Bug::PartlyAppliedStepForgotten | Bug::LargeAnswerNotStored => (Hazard::Slow, SCENE_COUNT, 10),
             Bug::ProposesWithoutMajority => (Hazard::Slow, SCENE_COUNT, 11),
             Bug::WorkingProposerDisplaced => (Hazard::Slow, SCENE_COUNT, 17),
+            Bug::LatestExpiryEvicted | Bug::OverwriteKeepsFieldExpiry => (Hazard::Caches, 1, 0),
             _ => return None,
         })
     }
@@ -89,6 +92,7 @@ impl Hazard {
         }
         let collect_after = Some(Micros::from_millis([100, 400, 1_500][(seed % 3) as usize]));
         match self {
+            Hazard::Caches => super::caches::options(seed),
             Hazard::Slow => super::slow::options(seed),
             Hazard::Clocks if has_wrong_start(seed) => Options { collect_after, ..options.calmer() },
             Hazard::Clocks if seed.is_multiple_of(4) || seed % 16 == 13 => {
@@ -139,6 +143,7 @@ impl Hazard {
             Hazard::OldFolders => draft.old_folders(),
             Hazard::Folders => return super::folders::script(options),
             Hazard::LostDisks => draft.lost_disks(),
+            Hazard::Caches => return super::caches::script(options),
             Hazard::Slow => return super::slow::script(options),
         }
         draft.script.sort();

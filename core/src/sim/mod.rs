@@ -12,7 +12,7 @@
 //! - `joins` draws and judges joins that cannot finish, and `folders` starts on any data folder;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress.
-//!   `sessions` has those of a node alone whose clock jumps, and `clocks` notes when clocks were wrong;
+//!   `caches` has those of a cache, `sessions` those of a node alone whose clock jumps, and `clocks` notes when clocks were wrong;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
 //!   `rest` and `run` lead a world to its judgement;
 //! - `picture` shows a world to the page.
@@ -39,6 +39,7 @@ mod upgrade;
 mod word;
 
 mod bank;
+mod caches;
 mod client;
 mod clocks;
 mod filling;

@@ -67,6 +67,7 @@ impl Profile {
             "nodes that start with any folder that they ever had, in any order",
             Hazard::Folders,
         ),
+        Profile::with("caches", "a keyspace that evicts, and fields of hashes that expire", Hazard::Caches),
     ];
 
     const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {

@@ -57,6 +57,7 @@ impl World {
                 self.think(client as u16);
             }
             self.let_sessions_act();
+            self.let_caches_act();
             if self.options.mode == Mode::Strong && !self.clients.is_empty() {
                 self.begin_banking();
                 self.start_workers();

@@ -46,6 +46,7 @@
 //! at TIME burst N                        they send so many writes at once
 //! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
 //! at 0s single                           the cluster is founded with a single keyspace
+//! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
 //! ```
 
 use super::strain::Strain;

@@ -14,7 +14,7 @@ use core::fmt;
 /// Most writes of a burst, and most journals of the steady clients.
 const COUNT_MAX: u32 = 10_000;
 
-/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single` and `Journals`.
+/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single`, `Journals` and `Cache`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Strain {
@@ -42,6 +42,8 @@ pub enum Strain {
     Progress(u32),
     /// No partition moves now, and from now on requests have their quorums. This is for any keyspace.
     Settled,
+    /// Further clients use a cache of so many bytes.
+    Cache(u32),
 }
 
 impl Strain {
@@ -58,6 +60,7 @@ impl Strain {
             ("burst", [count]) => Strain::Burst(parse_bounded(count, COUNT_MAX)?),
             ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
             ("journals", [count]) => Strain::Journals(parse_bounded(count, COUNT_MAX)?),
+            ("cache", [bytes]) => Strain::Cache(parse_bounded(bytes, u32::MAX)?.max(1)),
             ("single", []) => Strain::Single,
             ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
             _ => return Ok(None),
@@ -86,6 +89,7 @@ impl fmt::Display for Strain {
             Strain::Burst(count) => write!(f, "burst {count}"),
             Strain::Work(ms) => write!(f, "work {ms}"),
             Strain::Journals(count) => write!(f, "journals {count}"),
+            Strain::Cache(bytes) => write!(f, "cache {bytes}"),
             Strain::Single => f.write_str("single"),
             Strain::Progress(ms) => write!(f, "progress {ms}"),
         }
@@ -141,7 +145,7 @@ impl World {
             Strain::Work(ms) => self.steady.work_ms = ms,
             Strain::Journals(count) => self.steady.journals = count,
             Strain::Progress(ms) if let Some(progress) = &mut self.progress => progress.demand(now, span(ms)),
-            _ => {} // `Single` counts at the founding, and a script may name a node that the run does not have.
+            _ => {} // `Single` and `Cache` count from the start, and a script may name a node that the run does not have.
         }
     }
     /// Judges the progress so far, and lets the disk calls end that hang.

@@ -496,7 +496,6 @@ impl Options {
             }
             Bug::RequestStampedAgain
             | Bug::BatchPassesRefusal
-            | Bug::OverwriteKeepsFieldExpiry
             | Bug::RequestNotRemembered
             | Bug::AnsweredBeforeDecision
             | Bug::VersionIsIndex

@@ -75,6 +75,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::EmptiedWithoutSources
         | Bug::RecoverKeepsOneCopy
         | Bug::LatestExpiryEvicted
+        | Bug::OverwriteKeepsFieldExpiry
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
         | Bug::FlushSkipsHidden
@@ -98,7 +99,6 @@ pub fn checker_of(bug: Bug) -> Checker {
         Bug::PartlyStoredCalledNotDone => Checker::C3,
         Bug::RequestStampedAgain
         | Bug::BatchPassesRefusal
-        | Bug::OverwriteKeepsFieldExpiry
         | Bug::RequestNotRemembered
         | Bug::AnsweredBeforeDecision
         | Bug::VoteBeforeSync

@@ -14,6 +14,7 @@
 //! without end (C10), a node that wants to be woken again and again (C12), a node that cannot read its own disk.
 
 use super::bank::Banks;
+use super::caches::Caches;
 use super::checkers::bounds;
 use super::checkers::{
     AbandonedChecker, AbsentChecker, ControlChecker, HeldChecker, Needed, Progress, QuorumChecker,
@@ -84,6 +85,8 @@ pub(super) enum Event {
     KeyWritten,
     /// Those with sessions do.
     SessionsAct,
+    /// Those of a cache do.
+    CachesAct,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -122,6 +125,7 @@ pub struct World {
     pub(super) steady: Steady,
     /// If a node is alone, and its clock jumps.
     pub(super) sessions: Option<Sessions>,
+    pub(super) caches: Option<Caches>,
     pub(super) clocks_ahead: ClocksAhead,
     /// If the script demands progress.
     pub(super) progress: Option<Progress>,
@@ -205,6 +209,7 @@ impl World {
             steady: Steady::new(options.seed),
             sessions: (has_wild_clocks && hosts_count == 1 && options.clients > 0)
                 .then(|| Sessions::new(options.seed)),
+            caches: Caches::of(&options, &script),
             clocks_ahead: ClocksAhead::default(),
             habits: match () {
                 () if progress.is_some() => habits.patient(),
@@ -509,6 +514,7 @@ impl World {
             Event::WorkersAct => self.let_workers_act(),
             Event::SteadyActs => self.let_steady_act(),
             Event::KeyWritten => self.write_or_delete(),
+            Event::CachesAct => self.let_caches_act(),
             Event::SessionsAct => self.let_sessions_act(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
@@ -591,6 +597,7 @@ impl World {
                 Output::Reply { id, reply } => {
                     self.progress.iter_mut().for_each(|progress| progress.on_reply(id, &reply, self.now));
                     if let Some(reply) = self.on_kept_reply(id, reply)
+                        && let Some(reply) = self.on_cache_reply(id, reply)
                         && let Some(reply) = self.on_bank_reply(id, reply)
                         && let Some(reply) = self.on_steady_reply(id, reply)
                         && let Some(reply) = self.on_session_reply(id, reply)

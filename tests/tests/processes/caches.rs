@@ -1,6 +1,6 @@
 //! Keyspaces with `--max-bytes` and `--ttl-max`.
 
-use crate::backup::{done, refused};
+use crate::backup::{done, refused, text};
 use crate::one_redis::FLAGS;
 use crate::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
@@ -94,7 +94,7 @@ fn a_cache_with_nothing_to_evict_refuses_writes_until_its_keys_get_an_expiry() {
 #[test]
 fn a_lowered_size_evicts_the_soonest_keys_without_a_write() {
     for flags in KINDS {
-        let cluster = Cluster::start(1, flags);
+        let mut cluster = Cluster::start(1, flags);
         let mut client = limit(&cluster[0], &["--max-bytes", "1G"]);
         write(&mut client, 0..100, &[1; 1_000], &[]);
         write(&mut client, 100..200, &[1; 1_000], &[b"EX", b"9000"]);
@@ -104,6 +104,8 @@ fn a_lowered_size_evicts_the_soonest_keys_without_a_write() {
         until_true(PATIENCE, "the keys fit", || key_count(&mut client) < 1_030);
         assert!(key_count(&mut client) > 850);
         assert_eq!(present(&mut client, 0..200), 200);
+        cluster[0].kill();
+        done(&["check", text(&cluster[0].data)]);
     }
 }
 

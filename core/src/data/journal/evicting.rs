@@ -69,7 +69,7 @@ pub(super) fn quota_of(cx: &Context, id: JournalId, totals: &Totals) -> Option<Q
     };
     let refuse_above = beside(used.pinned_bytes.saturating_sub(pinned_bytes(totals)), u64::MAX);
     let evict_above = beside(used.bytes.saturating_sub(totals.bytes), SLACK_DIVISOR).min(refuse_above);
-    Some(Quota { evict_above, refuse_above, ttl_max_ms: limits.ttl_max_ms, sabotage: cx.config().sabotage })
+    Some(Quota { evict_above, refuse_above, ttl_max_ms: limits.ttl_max_ms })
 }
 
 fn share_of(cx: &Context, bytes_max: u64, used: CacheUse) -> u64 {

@@ -329,8 +329,8 @@ pub(super) fn verify(
     // The stored place may be before the first entry.
     totals.first_field_end = totals.first_field_end.min(stored.first_field_end);
     let last_id = totals.last_id.max(stored.last_id);
-    let is_right = Totals { expired: stored.expired, first_end: stored.first_end, last_id, ..totals }
-        == stored
+    let Totals { expired, evicted, first_end, .. } = stored;
+    let is_right = Totals { expired, evicted, first_end, last_id, ..totals } == stored
         && (totals.expiring == 0 || stored.first_end <= totals.first_end);
     match is_right && balance == 0 {
         true => Ok(sum),

@@ -3,7 +3,7 @@
 //! Source: Redis's `volatile-ttl`. Differs: within a partition the order is exact, and a write never evicts its own keys.
 
 use super::{Draft, Entry, ONE_BY_ONE_BYTES_MAX, Stop, Stored};
-use crate::base::{Bug, Micros, Sabotage};
+use crate::base::{Bug, Micros};
 use crate::value::Span;
 use crate::value::layout::{
     BEHIND_ENDS, BEHIND_KEYS, End, Held, Indexed, end_in, end_record, key_in, key_record,
@@ -26,8 +26,6 @@ pub struct Quota {
     pub refuse_above: u64,
     /// See [`crate::ring::CacheLimits::ttl_max_ms`].
     pub ttl_max_ms: u64,
-    /// For a named bug.
-    pub sabotage: Sabotage,
 }
 
 /// How far an eviction goes.
@@ -59,7 +57,7 @@ impl Draft<'_> {
         Eviction { down_to, through_ms }: Eviction,
         until: Option<Micros>,
     ) -> Result<bool, Stop> {
-        let reverse = self.quota.is_some_and(|quota| quota.sabotage.is(Bug::LatestExpiryEvicted));
+        let reverse = self.sabotage.is(Bug::LatestExpiryEvicted);
         let step_bytes_max =
             (self.latest.bytes + ONE_BY_ONE_BYTES_MAX).min(self.step_bytes_max.saturating_sub(REMOVAL_BYTES));
         let from = end_record(self.latest.totals.first_end, b"");

@@ -1,0 +1,161 @@
+//! Judges what a cache forgets: keys by eviction, and fields of a hash by expiry.
+//!
+//! The transactions of a hash tag are numbered. What differs between the end of one and the beginning of the next was done by the store.
+//!
+//! - C2: a key goes only if it has an expiry, not before one that expires sooner, and not by its own write. A field goes only at its end.
+//! - C3: nothing comes back or changes by itself, and no field outlives its end.
+//! - C10: the values fit into the size.
+
+use crate::base::BTreeMap;
+use crate::sim::verdict::Checker;
+use alloc::{format, string::String};
+
+pub const CACHE_KEY_COUNT: usize = 18;
+pub const FIELD_COUNT: usize = 6;
+/// In place of an end, as Redis answers.
+const ABSENT: i64 = -2;
+const NEVER: i64 = -1;
+/// The readings of a peer's clock may be off by so much.
+const READING_MS: i64 = 200;
+
+type Judged = Result<(), (Checker, String)>;
+
+/// What a transaction does, to the key or the field of that number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    Key(usize),
+    SetField(usize),
+    /// After so many milliseconds.
+    ExpireField(usize, u64),
+    IncrementField(usize),
+    PersistField(usize),
+    DeleteField(usize),
+    /// To fields that nobody reads.
+    OtherFields,
+}
+
+/// What a hash tag holds.
+#[derive(Debug, Clone, Copy)]
+pub struct Contents {
+    /// The length and the end of each.
+    keys: [(i64, i64); CACHE_KEY_COUNT],
+    /// The end of each, and whether `HEXISTS` finds it.
+    fields: [(i64, i64); FIELD_COUNT],
+}
+
+impl Contents {
+    pub fn new(numbers: &[i64; 2 * (CACHE_KEY_COUNT + FIELD_COUNT)]) -> Contents {
+        let pair = |at: usize| (numbers[2 * at], numbers[2 * at + 1]);
+        Contents {
+            keys: core::array::from_fn(pair),
+            fields: core::array::from_fn(|at| pair(CACHE_KEY_COUNT + at)),
+        }
+    }
+    /// At most the bytes of the values.
+    fn least_bytes(&self) -> u64 {
+        self.keys.iter().map(|(length, _)| *length as u64).sum()
+    }
+}
+
+/// A transaction that was done.
+#[derive(Debug, Clone, Copy)]
+pub struct Observed {
+    pub number: i64,
+    pub now_ms: i64,
+    pub change: Change,
+    pub before: Contents,
+    pub after: Contents,
+}
+
+/// The checker of one hash tag.
+#[derive(Debug, Clone)]
+pub struct Forgotten {
+    bytes_max: u64,
+    /// Whether the tag has the whole size for itself.
+    is_single: bool,
+    done: BTreeMap<i64, Observed>,
+}
+
+impl Forgotten {
+    pub fn new(bytes_max: u64, is_single: bool) -> Forgotten {
+        Forgotten { bytes_max, is_single, done: BTreeMap::new() }
+    }
+    /// Judges a transaction, which is `None` if its answers are incomplete. Clocks differ by up to `skew_ms`.
+    pub fn take(&mut self, observed: Option<Observed>, skew_ms: i64) -> Judged {
+        let it = observed.ok_or((Checker::C1, "a transaction has too few answers".into()))?;
+        if self.done.insert(it.number, it).is_some() {
+            return Err((Checker::C1, format!("two transactions have the number {}", it.number)));
+        }
+        if it.before.least_bytes() > self.bytes_max {
+            return Err((Checker::C10, format!("it holds {} bytes", it.before.least_bytes())));
+        }
+        judge_change(&it)?;
+        for number in [it.number, it.number + 1] {
+            if let Some((first, next)) = self.done.get(&(number - 1)).zip(self.done.get(&number)) {
+                self.judge_keys(first, next, skew_ms + READING_MS)?;
+                judge_fields(first, next, skew_ms + READING_MS)?;
+            }
+        }
+        Ok(())
+    }
+    fn judge_keys(&self, first: &Observed, next: &Observed, skew_ms: i64) -> Judged {
+        let is_written = |key| first.change == Change::Key(key);
+        for (key, (was, is)) in first.after.keys.into_iter().zip(next.before.keys).enumerate() {
+            let is_sooner =
+                |(other, (_, end)): (usize, &(i64, i64))| (0..was.1).contains(end) && !is_written(other);
+            let (checker, what) = match () {
+                () if was == is => continue,
+                () if is != (0, ABSENT) => (Checker::C3, "has changed by itself"),
+                () if was.1 == NEVER => (Checker::C2, "was evicted without an expiry"),
+                () if was.1 <= next.now_ms + skew_ms => continue,
+                () if next.before.keys.iter().enumerate().any(is_sooner) => {
+                    (Checker::C2, "was evicted before a key that expires sooner")
+                }
+                () if self.is_single && is_written(key) => (Checker::C2, "was evicted by its own write"),
+                () => continue,
+            };
+            return Err((
+                checker,
+                format!("k{key} {what} after transaction {}: {was:?}, then {is:?}", first.number),
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The effect of a transaction's own change on the fields.
+fn judge_change(it: &Observed) -> Judged {
+    for (field, ((was, _), is)) in it.before.fields.into_iter().zip(it.after.fields).enumerate() {
+        let end = match it.change {
+            Change::SetField(at) if at == field => NEVER,
+            Change::DeleteField(at) if at == field => ABSENT,
+            Change::IncrementField(at) if at == field && was == ABSENT => NEVER,
+            Change::PersistField(at) if at == field && was != ABSENT => NEVER,
+            Change::ExpireField(at, ttl_ms) if at == field && was != ABSENT => it.now_ms + ttl_ms as i64,
+            _ => was,
+        };
+        if (0..it.now_ms).contains(&was) {
+            return Err((Checker::C3, format!("f{field} outlives its end in transaction {}", it.number)));
+        }
+        if is != (end, i64::from(end != ABSENT)) {
+            return Err((
+                Checker::C2,
+                format!("f{field} is {is:?} after transaction {}, and should end at {end}", it.number),
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn judge_fields(first: &Observed, next: &Observed, skew_ms: i64) -> Judged {
+    for (field, ((was, _), (is, _))) in first.after.fields.into_iter().zip(next.before.fields).enumerate() {
+        if was != is && !(is == ABSENT && (0..=next.now_ms + skew_ms).contains(&was)) {
+            let checker = if is == ABSENT { Checker::C2 } else { Checker::C3 };
+            return Err((
+                checker,
+                format!("the end of f{field} is {was} after transaction {}, then {is}", first.number),
+            ));
+        }
+    }
+    Ok(())
+}
