@@ -37,6 +37,8 @@ pub(super) struct Requests<'a> {
     pub keyspaces: &'a [KeyspaceRequest],
     /// What they ask of users.
     pub users: &'a [UsersRequest],
+    /// The classes of keyspace events that a client asks for.
+    pub keyspace_events: Option<u16>,
     /// What shards have said.
     pub reports: &'a Reports,
     /// By member, sorted: the epoch that it is known to have adopted; `None` if it is Down.
@@ -234,6 +236,7 @@ pub(super) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
     if topology.members.iter().any(is_settled)
         || requests.users.iter().any(|request| request.is_open(topology))
+        || requests.keyspace_events.is_some_and(|it| it != requests.extension.settings.keyspace_events)
         || requests.changes_extension(topology)
     {
         amount = Amount::All;
@@ -274,6 +277,8 @@ pub(super) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
         reclaim(&mut next);
     }
     retire(&mut next);
+    extension.settings.keyspace_events =
+        requests.keyspace_events.unwrap_or(extension.settings.keyspace_events);
     extension.newcomers = requests.next_newcomers(&next, topology);
     extension.voters = requests.next_voters(&next, &extension.newcomers);
     let is_changed = next.members != topology.members
@@ -509,6 +514,7 @@ mod tests {
                 assignments: &[],
                 keyspaces: &[],
                 users: &[],
+                keyspace_events: None,
                 reports: &Reports::default(),
                 adopted: &adopted,
                 long_down,

@@ -43,6 +43,8 @@ pub enum Input {
     AlterKeyspace(KeyspaceRequest),
     /// An operator changes the users. To be repeated likewise; replaces this node's earlier request.
     SetUsers(UsersRequest),
+    /// A client sets the classes of keyspace events. To be repeated likewise. It holds only in that epoch, so it undoes no later change.
+    SetKeyspaceEvents(Epoch, u16),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// A shard of this node has written data.

@@ -145,6 +145,7 @@ pub struct Control {
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
     users: Repeated<UsersRequest>,
+    keyspace_events: Repeated<(Epoch, u16)>,
     /// Members that say that their folders were put back, each with the start in which it found that out.
     put_back: Repeated<(MemberId, u64)>,
     /// The members that have worked with those.
@@ -234,6 +235,7 @@ impl Control {
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
             users: Repeated::default(),
+            keyspace_events: Repeated::default(),
             put_back: Repeated::default(),
             misled: Repeated::default(),
             accepted_loss: Repeated::default(),
@@ -374,6 +376,10 @@ impl Control {
             }
             Input::SetUsers(request) => {
                 self.users.note(now, request, |_, _| true);
+                self.schedule.look_again(now);
+            }
+            Input::SetKeyspaceEvents(epoch, classes) => {
+                self.keyspace_events.note(now, (epoch, classes), |_, _| true);
                 self.schedule.look_again(now);
             }
             Input::AcceptLoss => {

@@ -173,8 +173,21 @@ pub enum Output {
         /// Why.
         error: lsm::Error,
     },
+    /// For clients that follow changes, after [`super::Shard::want_feed`].
+    Feed(Feed),
     /// For this node's control.
     Control(ToControl),
+}
+
+/// What a shard tells of the changes of its strong keys, wherever they are stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Feed {
+    /// From now on each step is told once, in the order of its journal.
+    Live,
+    /// The encoded [`crate::value::Change`]s of a step that is decided.
+    Changes(KeyspaceId, Bytes),
+    /// Changes may be missed until the feed is live again.
+    Broken,
 }
 
 /// Names the making of a step with a long transaction.

@@ -136,6 +136,12 @@ impl Shard {
     pub fn set_transaction_time(&mut self, time: Micros) {
         self.cx.set_transaction_time(time);
     }
+    /// Asks for [`Output::Feed`]. The feed ends some seconds after the last call.
+    pub fn want_feed(&mut self, now: Now) {
+        self.begin_input(now);
+        self.parts.journals.want_feed(&mut self.cx);
+        self.end_input();
+    }
     /// Frees the space of all that was deleted or overwritten so far: see [`lsm::Db::compact`].
     pub fn compact(&mut self) {
         self.cx.store.compact();

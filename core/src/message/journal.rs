@@ -104,6 +104,15 @@ pub enum Word {
     /// To [`Word::Watch`]: it has so many elements now.
     Wake { hash: u64, kind: Kind, count: u64 },
 
+    /// To an owner: keep and tell for a while what your steps change. How far do these journals go? One shard serves them all.
+    Listen(Vec<Probed>),
+    /// To [`Word::Listen`], for those that it can speak of.
+    FeedHeads(Vec<FeedHead>),
+    /// To an owner: tell again what the steps behind this index have changed.
+    Missed { after: u64 },
+    /// To a node that listens: consecutive steps that are decided.
+    Changes(Vec<StepChanges>),
+
     /// For the import: send your registers from this hash on.
     ListRegisters { from: u32 },
     /// To [`Word::List`] and [`Word::ListRegisters`]: keys with their types or their registers, from the hash `from` to the hash `next`,
@@ -194,6 +203,30 @@ pub struct Head {
     pub has_registers: bool,
 }
 
+/// A journal in a [`Word::FeedHeads`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FeedHead {
+    /// Of the journal.
+    pub partition: PartitionId,
+    /// Of the journal.
+    pub keyspace: KeyspaceId,
+    /// How far it goes.
+    pub head: Head,
+    /// The owner can tell what the steps behind this index have changed.
+    pub kept_after: u64,
+}
+
+/// What a step has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StepChanges {
+    /// The step before it.
+    pub before: StepId,
+    /// The step.
+    pub id: StepId,
+    /// Encoded [`crate::value::Change`]s.
+    pub bytes: Bytes,
+}
+
 /// What an owner has promised and accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Votes {
@@ -272,8 +305,8 @@ impl JournalMessage {
         match self.word {
             Word::Prepare { .. } | Word::Accept { .. } => 41,
             Word::Promise(_) | Word::Accepted { .. } | Word::Rejected { .. } | Word::Refused(_) => 42,
-            Word::Probe(_) | Word::Watch { .. } => 43,
-            Word::Heads(_) | Word::Wake { .. } => 44,
+            Word::Probe(_) | Word::Watch { .. } | Word::Listen(_) | Word::Missed { .. } => 43,
+            Word::Heads(_) | Word::Wake { .. } | Word::FeedHeads(_) | Word::Changes(_) => 44,
             Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) | Word::Abandoned { .. } => 45,
             Word::Answer { .. } | Word::Declined { .. } => 46,
             Word::List(_) | Word::ListRegisters { .. } => 15,
@@ -310,7 +343,9 @@ impl JournalMessage {
                 Page::Records { records, .. } => of_pairs(records),
                 Page::Gone => 0,
             },
-            Word::Probe(list) => 8 * list.len(),
+            Word::FeedHeads(heads) => 32 * heads.len(),
+            Word::Changes(steps) => steps.iter().map(|step| 48 + step.bytes.len()).sum(),
+            Word::Probe(list) | Word::Listen(list) => 8 * list.len(),
             Word::Heads(heads) => 32 * heads.len(),
             Word::Positions { steps, .. } => 24 * steps.len(),
             Word::Keys { entries, .. } => of_pairs(entries),

@@ -21,8 +21,9 @@ pub use data::{
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use introduction::{Expected, Introduction};
 pub use journal::{
-    Ask, Awaited, Decline, Head, History as JournalHistory, JournalMessage, KeyRange, Page as JournalPage,
-    Probed, Step, StepId, StepParts, Summary, Trust, Votes, Word as JournalWord,
+    Ask, Awaited, Decline, FeedHead, Head, History as JournalHistory, JournalMessage, KeyRange,
+    Page as JournalPage, Probed, Step, StepChanges, StepId, StepParts, Summary, Trust, Votes,
+    Word as JournalWord,
 };
 pub use vote::{Answer, Ballot, Proposal, Question};
 

@@ -269,6 +269,7 @@ impl Node {
             data::Output::Job(job) => self.out.push_back(Output::Job(shard, job)),
             // Whoever drives a node by itself sees its disk by itself.
             data::Output::Unreadable { .. } => {}
+            data::Output::Feed(_) => {} // It asks for none.
             data::Output::Control(word) => self.control.handle(self.now, told(word)),
         }
     }

@@ -5,9 +5,11 @@
 
 mod eviction;
 mod field_ends;
+mod notes;
 mod sweep;
 
 pub use eviction::{Eviction, Quota};
+pub(super) use notes::Written;
 pub use sweep::Sweeping;
 
 use super::layout::{
@@ -18,7 +20,7 @@ use super::{
     ANSWER_BYTES_MAX, Budget, Entries, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet,
 };
 use crate::base::{BTreeMap, KeyspaceId, Random, Sabotage};
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
 
@@ -255,6 +257,7 @@ pub struct Draft<'a> {
     /// With the changes: a script that pops in a loop need not walk over what it has popped.
     gaps: Gaps,
     random: Option<Random>,
+    notes: Option<Box<notes::Notes>>,
     /// Set when no further transaction may be in this step.
     pub ends_step: bool,
     /// Of the last applied step, and of the step that these changes become.
@@ -300,6 +303,7 @@ impl<'a> Draft<'a> {
             stop: None,
             gaps: Gaps::default(),
             random: None,
+            notes: None,
             ends_step: false,
             positions: Default::default(),
             budget: Budget::new(None),
@@ -337,7 +341,10 @@ impl<'a> Draft<'a> {
         &self.latest
     }
     /// All changes, once no [`Draft::begin`] is open.
-    pub fn finish(self) -> WriteSet {
+    pub fn finish(mut self) -> WriteSet {
+        if let Some(notes) = self.notes.take() {
+            self.finish_notes(&notes);
+        }
         self.latest
     }
     /// Later changes can be taken back.
@@ -482,6 +489,9 @@ impl<'a> Draft<'a> {
         let next = next.filter(|(.., ends_ms)| !ends_ms.is_some_and(is_over));
         let (version, byte_count) = (self.version, next.as_ref().map_or(0, |(_, bytes, _)| bytes.len()));
         self.charge(RECORD_UNITS + (byte_count / BYTES_IN_UNIT) as u64)?;
+        if self.notes.is_some() {
+            self.note_write(&entry, next.clone());
+        }
         self.version.index = version.index.wrapping_add(1);
         self.store(entry, next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version }))?;
         self.check_size()

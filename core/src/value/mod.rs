@@ -6,6 +6,7 @@
 //! `value` knows no voters, no ballots and no disks, and it is told what time it is.
 
 mod budget;
+mod change;
 mod command;
 mod commands;
 mod content;
@@ -19,6 +20,7 @@ mod watch;
 mod write_set;
 
 pub use budget::{Budget, Meter};
+pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
     Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, Response, Shape, Split,
@@ -39,7 +41,7 @@ pub use transaction::{Answers, Transaction, Verdict};
 pub use watch::{Position, Watch};
 pub use write_set::WriteSet;
 
-use draft::{BYTES_IN_UNIT, Elements, Entry, REMOVED_ONE_BY_ONE};
+use draft::{BYTES_IN_UNIT, Elements, Entry, REMOVED_ONE_BY_ONE, Written};
 use write_set::CHANGE_BYTES;
 
 /// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.

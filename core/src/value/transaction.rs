@@ -21,6 +21,8 @@ pub struct Transaction {
     /// Above zero if it continues the batch of the transaction before it. It is skipped if the earlier answers of that batch have so many
     /// bytes, or if one of them [ends it](Verdict::ends_batch).
     pub batch_bytes_max: u32,
+    /// Names a client that does not want to be told of its own [changes](super::Change), or is 0.
+    pub author: u64,
 }
 
 /// What became of a transaction.
@@ -54,6 +56,7 @@ impl Transaction {
             commands: commands.into_iter().collect(),
             answer_bytes_max: ANSWER_BYTES_MAX,
             batch_bytes_max: 0,
+            author: 0,
         }
     }
     /// Its calls, without those that scripts make.
@@ -99,7 +102,10 @@ impl Transaction {
     }
     /// Carries it out. Unless it is done, the caller has to take back what it has left in the draft.
     pub fn run(&self, draft: &mut Draft<'_>, interpreter: Option<&mut dyn Interpreter>) -> Verdict {
-        self.try_run(draft, interpreter).unwrap_or_else(Verdict::Stopped)
+        draft.set_author(self.author);
+        let verdict = self.try_run(draft, interpreter).unwrap_or_else(Verdict::Stopped);
+        draft.set_author(0);
+        verdict
     }
     fn try_run(
         &self,
@@ -152,6 +158,7 @@ impl Transaction {
     pub fn encode(&self, w: &mut Writer<'_>) {
         w.varint(u64::from(self.answer_bytes_max));
         w.varint(u64::from(self.batch_bytes_max));
+        w.varint(self.author);
         w.varint(self.watched.len() as u64);
         for (key, watch) in &self.watched {
             w.bytes(key);
@@ -162,7 +169,7 @@ impl Transaction {
     }
     /// Reads what [`Transaction::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Transaction, DecodeError> {
-        let (answer_bytes_max, batch_bytes_max) = (r.varint_u32()?, r.varint_u32()?);
+        let (answer_bytes_max, batch_bytes_max, author) = (r.varint_u32()?, r.varint_u32()?, r.varint()?);
         let (mut watched, mut commands) = (Vec::new(), SmallVec::new());
         for _ in 0..r.count(2)? {
             watched.push((r.owned()?, Watch::decode(r)?));
@@ -170,7 +177,7 @@ impl Transaction {
         for _ in 0..r.count(3)? {
             commands.push(Command::decode(r)?);
         }
-        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max })
+        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max, author })
     }
 }
 

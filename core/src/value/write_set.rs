@@ -16,6 +16,8 @@ pub struct WriteSet {
     pub removed: Vec<Span>,
     /// By record key; `None` deletes.
     pub changes: BTreeMap<Bytes, Option<Bytes>>,
+    /// Encoded [`Change`](super::Change)s that the records do not show.
+    pub notes: Vec<u8>,
     /// As they are with the changes.
     pub totals: Totals,
     /// About how many bytes the changes take.
@@ -86,7 +88,9 @@ impl WriteSet {
         } else {
             later.removed.into_iter().for_each(|span| self.remove(span));
             later.changes.into_iter().for_each(|(record_key, record)| self.insert(record_key, record));
+            self.bytes += later.notes.len() as u64;
         }
+        self.notes.extend(later.notes);
         (self.totals, self.adds) = (later.totals, self.adds || later.adds);
         self.freed_bytes += later.freed_bytes;
         self.removed_end_ms = self.removed_end_ms.max(later.removed_end_ms);

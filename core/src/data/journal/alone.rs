@@ -58,6 +58,9 @@ impl Journals {
                 Ok(()) => {
                     self.waiters.on_changes(cx, id, set.records());
                     super::evicting::count_step(cx, id, &totals, &set.totals);
+                    if self.backlog.is_wanted() {
+                        self.feed(cx, (id, setting.last), &set.notes, &mut set.records());
+                    }
                     self.removed_end_ms = self.removed_end_ms.max(set.removed_end_ms);
                     cx.store.expect_timed(id, set.timed_end_ms);
                 }

@@ -82,6 +82,9 @@ impl Journals {
         super::evicting::count_step(cx, id, &before, &step.summary.totals);
         follower.remember_answers(cx, step);
         self.waiters.on_changes(cx, id, step.changes());
+        if self.backlog.is_wanted() {
+            self.feed(cx, (id, step.before()), step.notes(), &mut step.changes());
+        }
         super::comparing::tell_large(cx, id, step);
         self.on_applied(cx, id);
         Ok(())

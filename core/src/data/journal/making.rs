@@ -17,8 +17,8 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
 use crate::message::{Ask, Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Budget, Draft, Interpreter, Meter, Quota, Records, Stop, Time, Totals,
-    Transaction, Verdict, Version, WriteSet,
+    ANSWER_BYTES_MAX, Answers, Budget, Draft, EventClasses, Interpreter, Meter, Quota, Records, Stop, Time,
+    Totals, Transaction, Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -63,6 +63,7 @@ pub(super) struct Setting {
     is_single: bool,
     quota: Option<Quota>,
     votes_needed: u8,
+    events: EventClasses,
     seed: u64,
     key_bytes_max: u32,
     value_bytes_max: u32,
@@ -82,6 +83,7 @@ impl Setting {
             is_single: cx.view().extension.is_single(id.keyspace),
             quota: quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
+            events: EventClasses(cx.view().extension.settings.keyspace_events),
             seed: config.entropy
                 ^ cx.now().mono.0.rotate_left(32)
                 ^ (counters.gets + counters.puts + counters.steps),
@@ -106,6 +108,7 @@ impl Setting {
         draft.quota = self.quota;
         draft.sabotage = self.sabotage;
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
+        draft.record_events(self.events);
         draft.budget = Budget::new(meter.map(|meter| meter as &mut dyn Meter));
         let ends_at = draft.budget.time() + IN_PLACE_TIME;
         draft.budget.end_at(ends_at);

@@ -24,6 +24,7 @@
 //!  expiring    the time of a step, and the sweep of expired keys
 //!  evicting    keeps caches within their limits
 //!  waiting     blocked clients, and who tells them that a key has elements
+//!  listening   the change feed, for notifications and tracking; `feeding` is the owners' part
 //! ```
 //!
 //! [`Journals`] owns all that is in flight. What is durable is in `store/journal.rs`. The rules that make it safe:
@@ -45,6 +46,7 @@ mod comparing;
 mod deciding;
 mod evicting;
 mod expiring;
+mod feeding;
 mod following;
 mod forks;
 mod forwarding;
@@ -53,6 +55,7 @@ mod indexing;
 mod inheriting;
 mod job;
 mod line;
+mod listening;
 mod loading;
 mod making;
 mod proposing;
@@ -173,6 +176,8 @@ pub struct Journals {
     fetch_count: usize,
     heirs: Heirs,
     waiters: Waiters,
+    listener: listening::Listener,
+    backlog: feeding::Backlog,
     scripts: Scripts,
     /// No slice of an index is asked for before then.
     indexes_at: Micros,
@@ -201,6 +206,8 @@ impl Journals {
             fetch_count: 0,
             heirs: Heirs::default(),
             waiters: Waiters::default(),
+            listener: Default::default(),
+            backlog: Default::default(),
             scripts: Scripts::default(),
             indexes_at: Micros(0),
             turn: 0,
@@ -276,6 +283,10 @@ impl Journals {
             }
             Word::Probe(list) => return rounds::on_probe(cx, asker, &list),
             Word::Heads(heads) => return self.on_heads(cx, asker.from, op, heads),
+            Word::Listen(list) => return self.backlog.on_listen(cx, asker, &list),
+            Word::FeedHeads(heads) => return self.listener.on_heads(cx, asker, &heads),
+            Word::Missed { after } => return self.on_missed(cx, asker, after),
+            Word::Changes(steps) => return self.listener.on_changes(cx, asker, steps),
             Word::Compare(digest) => return self.on_compare(cx, asker, digest),
             Word::Positions { steps, wants_answer } => {
                 return self.on_positions(cx, asker, &steps, wants_answer);
@@ -407,6 +418,12 @@ impl Journals {
         self.index_next(cx);
         self.heirs.forget_old(cx);
         self.waiters.tick(cx);
+        self.listener.tick(cx);
+        self.backlog.tick(cx.now().mono);
+    }
+    /// See [`super::Shard::want_feed`].
+    pub fn want_feed(&mut self, cx: &mut Context) {
+        self.listener.want(cx);
     }
     /// The time of a blocked client is over.
     pub fn end_waits(&mut self, cx: &mut Context) {

@@ -146,6 +146,7 @@ impl Alone {
             Output::Work { work: Work::Scan(..), .. } if self.reads_slowly => {
                 return self.disk_queue.push(output);
             }
+            Output::Feed(_) => return,
             Output::Unreadable { error, .. } => return self.unreadable.push(error),
             Output::Log { write, .. } => Input::Log(write.run(&mut self.disk)),
             Output::LogSync(sync) => Input::LogSync(sync.run(&mut self.disk)),

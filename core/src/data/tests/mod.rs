@@ -20,6 +20,7 @@ mod replica;
 
 mod anti_entropy;
 mod checkpoint;
+mod feed;
 mod gc;
 mod handoff;
 mod rebuild;

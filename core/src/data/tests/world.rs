@@ -5,7 +5,7 @@ use crate::base::{BTreeMap, KeyspaceId, MemberId, Micros, Now, PartitionId, hash
 use crate::data::Tools;
 use crate::data::store::Record;
 use crate::data::{
-    Config, Expiry, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work, WorkDone,
+    Config, Expiry, Feed, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work, WorkDone,
 };
 use crate::lsm::{BlockCache, Purpose};
 use crate::message::{Ballot, DataMessage};
@@ -53,6 +53,9 @@ pub(super) struct World {
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
     has_journals: bool,
+    /// Whether all members ask for the change feed, and what that has told them.
+    pub wants_feed: bool,
+    pub feed: Vec<(MemberId, Feed)>,
     /// What shards told their control planes about partitions.
     pub reports: Vec<(MemberId, Report)>,
 }
@@ -104,6 +107,8 @@ impl World {
             replies: BTreeMap::new(),
             next_request: 0,
             has_journals: true,
+            wants_feed: false,
+            feed: Vec::new(),
             reports: Vec::new(),
         };
         for entropy in 1..=u64::from(members) {
@@ -241,6 +246,9 @@ impl World {
     fn drain(&mut self, me: MemberId) {
         let now = self.clocks_of(me);
         let Member { shard, disk, cache, .. } = &mut self.members[usize::from(me.0)];
+        if self.wants_feed {
+            shard.want_feed(now);
+        }
         while let Some(output) = shard.poll() {
             match output {
                 Output::Reply { id, reply } => {
@@ -268,6 +276,7 @@ impl World {
                 }
                 Output::Control(ToControl::Report(report)) => self.reports.push((me, report)),
                 Output::Control(_) => {}
+                Output::Feed(feed) => self.feed.push((me, feed)),
                 Output::Unreadable { error, .. } => panic!("{me} cannot read its disk: {error}"),
             }
         }

@@ -1,8 +1,8 @@
 //! The bytes of the messages about journals. On the wire: add, never change.
 
 use super::{
-    Ask, Awaited, Decline, Head, History, JournalMessage, KeyRange, Page, Probed, Step, StepId, Summary,
-    Votes, Word,
+    Ask, Awaited, Decline, FeedHead, Head, History, JournalMessage, KeyRange, Page, Probed, Step,
+    StepChanges, StepId, Summary, Votes, Word,
 };
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
@@ -141,8 +141,26 @@ impl Word {
             }
             Word::Watch { hash, kind } => numbers(w, 23, &[*hash, *kind as u64]),
             Word::Wake { hash, kind, count } => numbers(w, 24, &[*hash, *kind as u64, *count]),
-            Word::Probe(list) => {
-                numbers(w, 13, &[list.len() as u64]);
+            Word::FeedHeads(heads) => {
+                numbers(w, 41, &[heads.len() as u64]);
+                for FeedHead { partition, keyspace, head, kept_after } in heads {
+                    w.u16(partition.0);
+                    w.u8(keyspace.0);
+                    head.encode(w);
+                    w.varint(*kept_after);
+                }
+            }
+            Word::Missed { after } => numbers(w, 42, &[*after]),
+            Word::Changes(steps) => {
+                numbers(w, 43, &[steps.len() as u64]);
+                for StepChanges { before, id, bytes } in steps {
+                    before.encode(w);
+                    id.encode(w);
+                    w.bytes(bytes);
+                }
+            }
+            Word::Probe(list) | Word::Listen(list) => {
+                numbers(w, if matches!(self, Word::Probe(_)) { 13 } else { 40 }, &[list.len() as u64]);
                 for Probed { number, partition, keyspace, since } in list {
                     w.varint(u64::from(*number));
                     w.u16(partition.0);
@@ -271,14 +289,39 @@ impl Word {
             10 => Word::Rejected { ballot: Ballot::decode(r)?, promised: Ballot::decode(r)? },
             11 => Word::Refused(read_refused(r)?),
             12 => Word::Decided { floor: r.varint()?, id: StepId::decode(r)? },
-            13 => {
+            41 => {
+                let mut heads = Vec::new();
+                for _ in 0..r.count(8)? {
+                    let (partition, keyspace) = (PartitionId(r.u16()?), KeyspaceId(r.u8()?));
+                    heads.push(FeedHead {
+                        partition,
+                        keyspace,
+                        head: Head::decode(r)?,
+                        kept_after: r.varint()?,
+                    });
+                }
+                Word::FeedHeads(heads)
+            }
+            42 => Word::Missed { after: r.varint()? },
+            43 => {
+                let mut steps = Vec::new();
+                for _ in 0..r.count(8)? {
+                    steps.push(StepChanges {
+                        before: StepId::decode(r)?,
+                        id: StepId::decode(r)?,
+                        bytes: r.owned()?,
+                    });
+                }
+                Word::Changes(steps)
+            }
+            tag @ (13 | 40) => {
                 let mut list = Vec::new();
                 for _ in 0..r.count(5)? {
                     let (number, partition, keyspace) =
                         (r.varint_u32()?, PartitionId(r.u16()?), KeyspaceId(r.u8()?));
                     list.push(Probed { number, partition, keyspace, since: Epoch(r.varint()?) });
                 }
-                Word::Probe(list)
+                if tag == 13 { Word::Probe(list) } else { Word::Listen(list) }
             }
             14 => {
                 let mut heads = Vec::new();

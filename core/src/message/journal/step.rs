@@ -1,7 +1,8 @@
 //! A step of a journal: the records that some requests have changed, and what came of those requests.
 //!
 //! ```text
-//!  ├ name ┼ index ┼ name of the step before ┼ summary ┼ adds u8 ┼ freed bytes ┼ answers ┼ answer… ┼ spans ┼ span… ┼ change… ┤
+//!  ├ name ┼ index ┼ name of the step before ┼ summary ┼ flags u8 ┼ freed bytes ┼ answers ┼ answer… ┼ spans ┼ span… ┼ [notes] ┼ change… ┤
+//!  flags:    1 if it adds data; 2 if it has notes, which follow their length (since format 3)
 //!  summary:  ├ totals ┼ import ┼ forgotten u64 ┼ requests ┼ (actor u64 ‖ stamp u64)… ┤
 //!  answer:   ├ actor u64 ┼ stamp u64 ┼ length ┼ bytes ┤
 //!  span:     ├ length ┼ first record key ┼ length ┼ record key behind the last ┤      its records are deleted first
@@ -54,6 +55,8 @@ pub struct Step(Arc<Encoded>);
 struct Encoded {
     parts: StepParts,
     bytes: Bytes,
+    /// The notes end where the changes begin.
+    notes_bytes: usize,
     changes_at: usize,
     change_count: usize,
 }
@@ -133,7 +136,7 @@ impl Step {
         parts.id.encode(w);
         parts.after.encode(w);
         parts.summary.encode(w);
-        w.u8(u8::from(parts.adds));
+        w.u8(u8::from(parts.adds) | u8::from(!set.notes.is_empty()) << 1);
         w.varint(parts.freed_bytes);
         w.varint(parts.answers.len() as u64);
         for (actor, stamp, answers) in &parts.answers {
@@ -146,19 +149,28 @@ impl Step {
             w.bytes(from);
             w.bytes(to);
         }
-        let changes_at = w.0.len();
+        if !set.notes.is_empty() {
+            w.bytes(&set.notes);
+        }
+        let (notes_bytes, changes_at) = (set.notes.len(), w.0.len());
         for (record_key, record) in set.changes.iter() {
             w.bytes(record_key);
             w.varint(record.as_ref().map_or(0, |record| 1 + record.len() as u64));
             w.raw(record.as_deref().unwrap_or_default());
         }
-        Step(Arc::new(Encoded { parts, bytes: bytes.into(), changes_at, change_count: set.changes.len() }))
+        Step(Arc::new(Encoded {
+            parts,
+            bytes: bytes.into(),
+            notes_bytes,
+            changes_at,
+            change_count: set.changes.len(),
+        }))
     }
     /// Reads a step from bytes that may be anything.
     pub fn decode(bytes: Bytes) -> Result<Step, DecodeError> {
         let r = &mut Reader::within(Some(&bytes), &bytes);
         let (id, after, summary) = (StepId::decode(r)?, Ballot::decode(r)?, Summary::decode(r)?);
-        let (adds, freed_bytes, mut answers) = (r.u8()? != 0, r.varint()?, Vec::new());
+        let (flags, freed_bytes, mut answers) = (r.u8()?, r.varint()?, Vec::new());
         if id.index == 0 {
             return Err(r.error("the index of a step"));
         }
@@ -173,13 +185,14 @@ impl Step {
             }
             removed.push(span);
         }
+        let (adds, notes_bytes) = (flags & 1 != 0, if flags & 2 != 0 { r.bytes()?.len() } else { 0 });
         let (changes_at, mut change_count) = (r.offset(), 0);
         while r.remaining() > 0 {
             read_change(r)?;
             change_count += 1;
         }
         let parts = StepParts { id, after, summary, adds, freed_bytes, answers, removed };
-        Ok(Step(Arc::new(Encoded { parts, bytes, changes_at, change_count })))
+        Ok(Step(Arc::new(Encoded { parts, bytes, notes_bytes, changes_at, change_count })))
     }
     /// Its bytes.
     pub fn bytes(&self) -> &Bytes {
@@ -188,6 +201,10 @@ impl Step {
     /// How many records it changes one by one, and how many bytes those changes take.
     pub fn change_size(&self) -> (usize, usize) {
         (self.0.change_count, self.0.bytes.len() - self.0.changes_at)
+    }
+    /// See [`WriteSet::notes`].
+    pub fn notes(&self) -> &[u8] {
+        &self.0.bytes[self.0.changes_at - self.0.notes_bytes..self.0.changes_at]
     }
     /// The step before it.
     pub fn before(&self) -> StepId {

@@ -27,6 +27,7 @@ fn transaction() -> Transaction {
         watched: vec![(text("a"), Watch::Present(Version::default()))],
         commands: commands.into(),
         batch_bytes_max: 300,
+        author: 77,
         answer_bytes_max: 9,
     }
 }
@@ -115,6 +116,20 @@ fn samples() -> Vec<DataMessage> {
         Word::Positions { steps: vec![(PartitionId(9), KeyspaceId(1), id)], wants_answer: true },
         Word::Watch { hash: u64::MAX, kind: Kind::List },
         Word::Wake { hash: 3, kind: Kind::Stream, count: 2 },
+        Word::Listen(vec![Probed {
+            number: 0,
+            partition: PartitionId(9),
+            keyspace: KeyspaceId(1),
+            since: Epoch(2),
+        }]),
+        Word::FeedHeads(vec![FeedHead {
+            partition: PartitionId(9),
+            keyspace: KeyspaceId(1),
+            head: Head::default(),
+            kept_after: 4,
+        }]),
+        Word::Missed { after: 3 },
+        Word::Changes(vec![StepChanges { before: StepId::default(), id, bytes: text("changes") }]),
         Word::Inherit { after: 3 },
         Word::Inheritance(votes(None), History::default().through(StepId::default()).through(id)),
         Word::ListRegisters { from: 2 },

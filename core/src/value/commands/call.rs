@@ -134,7 +134,11 @@ impl Call {
             return self.run_function(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
         }
         draft.has_hidden = false;
+        draft.take_writes(); // Those of no command.
         let response = self.run_function(draft)?;
+        if let Some(writes) = draft.take_writes() {
+            super::events::record(draft, self.args(), &response, writes);
+        }
         if draft.has_hidden && self.definition.deletes {
             // The key returns if the clock was wrong. What was deleted of it must not.
             draft.unhidden(|draft| self.run_function(draft))?;

@@ -10,6 +10,7 @@ mod key_spec;
 
 mod available;
 mod call;
+mod events;
 mod response;
 mod run;
 

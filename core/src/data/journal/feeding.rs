@@ -1,0 +1,117 @@
+//! An owner's part of the change feed (`listening.rs`): while any node listens, it keeps what its last steps have changed, in memory.
+//!
+//! A listener that is an owner hears of a step when it applies it. The others hear from the step's proposer. Any owner repeats what a
+//! listener has missed.
+
+use super::voting::judge;
+use super::{Asker, Journals, say};
+use crate::base::{MemberId, Members, Micros, VecMap, Writer};
+use crate::data::context::Context;
+use crate::data::store::{ByJournal, JournalId};
+use crate::message::{FeedHead, JournalWord as Word, Probed, StepChanges, StepId};
+use crate::value::{Change, key_in};
+use alloc::{collections::VecDeque, vec::Vec};
+
+/// How long a node counts as a listener after its last poll, and how long changes are kept. A listener gives up before that.
+const KEPT_FOR: Micros = Micros::from_secs(6);
+/// Most memory for the changes of a shard, beside those of the last step.
+const KEPT_BYTES_MAX: usize = 8 << 20;
+/// Memory of a step beside its changes.
+const STEP_BYTES: usize = 160;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Backlog {
+    /// With the time of their last poll.
+    listeners: VecMap<MemberId, Micros>,
+    /// Consecutive steps of each journal.
+    steps: ByJournal<VecDeque<StepChanges>>,
+    /// All steps by age, each with its index, its memory and its time.
+    order: VecDeque<(JournalId, u64, usize, Micros)>,
+    bytes: usize,
+}
+
+impl Backlog {
+    #[inline]
+    pub fn is_wanted(&self) -> bool {
+        !self.listeners.is_empty()
+    }
+    /// Regular work.
+    pub fn tick(&mut self, now: Micros) {
+        self.listeners.retain(|_, polled_at| now < *polled_at + KEPT_FOR);
+        if self.is_wanted() { self.trim(now) } else { *self = Backlog::default() }
+    }
+    fn trim(&mut self, now: Micros) {
+        while let Some((id, index, bytes, _)) =
+            self.order.pop_front_if(|(.., at)| self.bytes > KEPT_BYTES_MAX || *at + KEPT_FOR <= now)
+        {
+            let steps = self.steps.get_mut(id);
+            steps.pop_front_if(|step| step.id.index == index);
+            if steps.len() < steps.capacity() / 4 {
+                steps.shrink_to_fit();
+            }
+            self.bytes -= bytes;
+        }
+    }
+    fn push(&mut self, now: Micros, id: JournalId, step: StepChanges) {
+        self.trim(now);
+        let (steps, bytes) = (self.steps.get_mut(id), STEP_BYTES + step.bytes.len());
+        if steps.back().is_some_and(|last| last.id != step.before) {
+            steps.clear(); // A copy has replaced the records.
+        }
+        self.order.push_back((id, step.id.index, bytes, now));
+        self.bytes += bytes;
+        steps.push_back(step);
+    }
+    /// A listener asks how far these journals go.
+    pub fn on_listen(&mut self, cx: &mut Context, asker: Asker, list: &[Probed]) {
+        self.listeners.insert(asker.from, cx.now().mono);
+        let mut heads = Vec::new();
+        for &Probed { partition, keyspace, since, .. } in list {
+            let id = JournalId { partition, keyspace };
+            let is_known =
+                cx.view().partition(partition).is_some() && cx.serves(partition) && cx.has_journals(keyspace);
+            if is_known && judge(cx, id, since).is_ok() {
+                let (head, first) = (cx.store.head(id), self.steps.get(id).and_then(VecDeque::front));
+                let kept_after = first.map_or(head.applied, |step| step.before).index;
+                heads.push(FeedHead { partition, keyspace, head, kept_after });
+            }
+        }
+        say(cx, asker, Word::FeedHeads(heads));
+    }
+}
+
+impl Journals {
+    /// Keeps and tells what the step after `before` has changed, which was just applied.
+    #[cold]
+    pub(super) fn feed(
+        &mut self,
+        cx: &mut Context,
+        (id, before): (JournalId, StepId),
+        notes: &[u8],
+        records: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
+    ) {
+        let mut bytes = notes.to_vec();
+        // The notes have the keys with an author, in the order of the records.
+        let mut noted = Change::all_in(notes).filter(|it| matches!(it, Change::Key { .. })).peekable();
+        for (_, key) in records.filter_map(|(record_key, _)| key_in(record_key)) {
+            if noted.next_if(|it| matches!(it, Change::Key { key: noted, .. } if *noted == key)).is_none() {
+                Change::Key { key, author: 0 }.encode(&mut Writer(&mut bytes));
+            }
+        }
+        let step = StepChanges { before, id: cx.store.journal(id).applied(), bytes: bytes.into() };
+        let (is_proposer, owners) = (step.id.name.member == cx.me().0, &cx.partition(id.partition).owners);
+        let is_told = |member: &MemberId| *member == cx.me() || (is_proposer && !owners.contains(member));
+        for from in self.backlog.listeners.keys().copied().filter(is_told).collect::<Members>() {
+            self.say_when_safe(cx, Asker { id, from, op: 0 }, Word::Changes(alloc::vec![step.clone()]));
+        }
+        self.backlog.push(cx.now().mono, id, step);
+    }
+    /// A listener lacks the steps behind this index.
+    pub(super) fn on_missed(&mut self, cx: &mut Context, asker: Asker, after: u64) {
+        let Some(steps) = self.backlog.steps.get(asker.id) else { return };
+        if let Ok(first) = steps.binary_search_by_key(&after, |step| step.before.index) {
+            let word = Word::Changes(steps.range(first..).cloned().collect());
+            self.say_when_safe(cx, asker, word);
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Notes what the records of a step do not show: its keyspace events, and the keys that only one author has changed. A draft has no
+//! [`Notes`] unless events are on or a transaction names its author.
+
+use super::{Draft, Entry};
+use crate::base::{BTreeMap, Writer};
+use crate::value::{Change, EventClasses, Held, Kind, key_in, key_record};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+#[derive(Debug, Default)]
+pub(super) struct Notes {
+    classes: EventClasses,
+    /// Of the present command.
+    writes: Vec<Written>,
+    /// Of the present transaction.
+    author: u64,
+    /// By record key; 0 if several have changed it. A write that is taken back still counts, so an author is at worst told too much.
+    authors: BTreeMap<Bytes, u64>,
+}
+
+/// A key that a command has written. It had a value before, or has one now.
+#[derive(Debug)]
+pub(in crate::value) struct Written {
+    pub key: Bytes,
+    pub old: Option<Held>,
+    pub new: Option<Held>,
+}
+
+impl Draft<'_> {
+    /// Has commands record the events of these classes.
+    #[inline]
+    pub fn record_events(&mut self, classes: EventClasses) {
+        if classes.is_on() {
+            self.notes.get_or_insert_default().classes = classes;
+        }
+    }
+    /// Records an event, if its class is on: `draft.notify(b'e', "evicted", key)`. It is taken back with the changes.
+    pub fn notify(&mut self, class: u8, name: &str, key: &[u8]) {
+        if let Some(channels) = self.notes.as_ref().map(|notes| notes.classes).filter(|it| it.has(class)) {
+            let (before, set) = (self.latest.notes.len(), &mut self.latest);
+            Change::Event { key, name: name.as_bytes(), channels }.encode(&mut Writer(&mut set.notes));
+            set.bytes += (set.notes.len() - before) as u64;
+        }
+    }
+    /// Later writes are by this [author](crate::value::Transaction::author).
+    #[inline]
+    pub(in crate::value) fn set_author(&mut self, author: u64) {
+        if author != 0 || self.notes.is_some() {
+            self.notes.get_or_insert_default().author = author;
+        }
+    }
+    /// The writes since the last call, if they may have events.
+    #[inline]
+    pub(in crate::value) fn take_writes(&mut self) -> Option<Vec<Written>> {
+        self.notes.as_mut().map(|notes| core::mem::take(&mut notes.writes))
+    }
+    #[cold]
+    pub(super) fn note_write(&mut self, entry: &Entry<'_>, next: Option<(Kind, Bytes, Option<u64>)>) {
+        self.note_author(&entry.record_key, self.notes.as_ref().map_or(0, |notes| notes.author));
+        let new = next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version: self.version });
+        if entry.hidden.is_some() {
+            if new.as_ref().is_some_and(|held| !held.lives_at(self.now_ms())) {
+                return;
+            }
+            self.notify(b'x', "expired", entry.key); // No sweep will find it.
+        }
+        if let Some(notes) = self.notes.as_mut().filter(|notes| notes.classes.is_on())
+            && (entry.live.is_some() || new.is_some())
+        {
+            notes.writes.push(Written {
+                key: Bytes::copy_from_slice(entry.key),
+                old: entry.live.clone(),
+                new,
+            });
+        }
+    }
+    /// Records the event of a key that is removed although no command has asked for that.
+    pub(super) fn note_removal(&mut self, class: u8, name: &str, hash: u32, key: &[u8]) {
+        if self.notes.is_some() {
+            self.note_author(&key_record(hash, key), 0);
+            self.notify(class, name, key);
+        }
+    }
+    fn note_author(&mut self, record_key: &Bytes, author: u64) {
+        let Some(notes) = &mut self.notes else { return };
+        match notes.authors.get_mut(record_key) {
+            Some(known) if *known != author => *known = 0,
+            None if author != 0 => {
+                let is_changed =
+                    self.earlier.iter().chain([&self.latest]).any(|set| set.get(record_key).is_some());
+                notes.authors.insert(record_key.clone(), if is_changed { 0 } else { author });
+            }
+            _ => {}
+        }
+    }
+    /// Adds the authors to the changes, in the order of their record keys.
+    #[cold]
+    pub(super) fn finish_notes(&mut self, notes: &Notes) {
+        for (record_key, &author) in notes.authors.iter() {
+            if let Some((_, key)) =
+                key_in(record_key).filter(|_| self.latest.changes.contains_key(record_key))
+            {
+                Change::Key { key, author }.encode(&mut Writer(&mut self.latest.notes));
+            }
+        }
+    }
+}
