@@ -21,9 +21,11 @@ pub mod backup;
 pub mod access;
 pub mod budget;
 pub mod certificates;
+pub mod feed;
 mod matching;
 pub mod pubsub;
 mod reloads;
+pub mod tracking;
 pub mod tuning;
 pub mod unusable;
 

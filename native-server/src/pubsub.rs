@@ -6,7 +6,9 @@
 //!
 //! `pubsub` knows no sockets and no other nodes.
 
+use crate::feed::{Demand, FeedState};
 use crate::matching::{Matching, TooCostly};
+use crate::tracking::Trackers;
 use bytes::Bytes;
 use kvorum_core::base::{DecodeError, Reader, Writer};
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -38,6 +40,16 @@ pub enum Topic {
 impl Topic {
     /// All of them, by their number.
     pub const ALL: [Topic; 3] = [Topic::Channel, Topic::Pattern, Topic::Shard];
+
+    /// `None` if a subscription of this name gets no keyspace events.
+    pub fn demand(self, name: &[u8]) -> Option<Demand> {
+        let before_wildcard = || name.iter().position(|byte| b"*?[\\".contains(byte)).map(|at| &name[..at]);
+        match self {
+            Topic::Channel | Topic::Pattern if name.starts_with(b"__key") => Some(Demand::Always),
+            Topic::Pattern if b"__key".starts_with(before_wildcard()?) => Some(Demand::WithEvents),
+            _ => None,
+        }
+    }
 }
 
 /// A message.
@@ -221,12 +233,18 @@ pub struct Channels {
     /// Memory of the messages in all inboxes.
     waiting_bytes: Arc<AtomicUsize>,
     bytes_max: usize,
+    /// Where keyspace events and invalidations come from.
+    pub feed: Arc<FeedState>,
+    /// The clients that get invalidations.
+    pub trackers: Arc<Trackers>,
 }
 
 impl Channels {
     /// No subscriptions yet. They may take `bytes_max`, and the messages in inboxes about as much.
     pub fn new(bytes_max: usize) -> Channels {
-        Channels { table: RwLock::default(), waiting_bytes: Arc::default(), bytes_max }
+        let feed = Arc::<FeedState>::default();
+        let trackers = Arc::new(Trackers::new(bytes_max, feed.clone()));
+        Channels { table: RwLock::default(), waiting_bytes: Arc::default(), bytes_max, feed, trackers }
     }
     fn table(&self) -> RwLockReadGuard<'_, Table> {
         self.table.read().unwrap_or_else(PoisonError::into_inner)
@@ -275,6 +293,14 @@ impl Channels {
         };
         affected.map(disconnect).count()
     }
+    /// A keyspace event may be lost. Disconnects who could have got it, and returns how many.
+    pub fn on_missed_event(&self, wake: &mut dyn FnMut(Address)) -> usize {
+        let table = self.table();
+        let of =
+            |topic: Topic| table.names[topic as usize].iter().filter(move |it| topic.demand(it.0).is_some());
+        let affected = Topic::ALL.into_iter().flat_map(of).flat_map(|(_, all)| all.values());
+        affected.filter(|it| it.inbox().loss.replace(Loss::Gap).is_none()).map(|it| wake(it.address)).count()
+    }
     /// The number of subscribers of each of these names that has any; of all names without `only`.
     pub fn counts(&self, topic: Topic, only: Option<&[Bytes]>) -> Vec<(Bytes, u64)> {
         let table = self.table();
@@ -298,6 +324,8 @@ pub struct Subscriptions {
     subscriber: Arc<Subscriber>,
     /// By topic.
     names: [BTreeSet<Bytes>; 3],
+    /// During an `EXEC`: the names that it has added (`true`) or removed. The table has them all, and messages wait.
+    undo: Option<Vec<(Topic, Bytes, bool)>>,
 }
 
 impl Subscriptions {
@@ -305,7 +333,7 @@ impl Subscriptions {
     pub fn new(channels: Arc<Channels>, address: Address) -> Subscriptions {
         let subscriber = Arc::new(Subscriber { address, since: Instant::now(), inbox: Mutex::default() });
         channels.change(|table| table.all.insert(address.id, subscriber.clone()));
-        Subscriptions { channels, subscriber, names: Default::default() }
+        Subscriptions { channels, subscriber, names: Default::default(), undo: None }
     }
     /// Its names of one topic.
     pub fn names(&self, topic: Topic) -> &BTreeSet<Bytes> {
@@ -323,33 +351,65 @@ impl Subscriptions {
             return;
         }
         self.channels.change(|table| {
-            table.bytes += name.len() + SUBSCRIPTION_BYTES;
             let entry = table.names[topic as usize].entry(Bytes::copy_from_slice(name));
             // All share the table's copy, which may outlive its first subscriber.
             self.names[topic as usize].insert(entry.key().clone());
-            entry.or_default().insert(self.subscriber.address.id, self.subscriber.clone());
+            self.undo.iter_mut().for_each(|undo| undo.push((topic, entry.key().clone(), true)));
+            if entry.or_default().insert(self.subscriber.address.id, self.subscriber.clone()).is_none() {
+                table.bytes += name.len() + SUBSCRIPTION_BYTES;
+                topic.demand(name).into_iter().for_each(|demand| self.channels.feed.hold(demand));
+            }
         });
     }
     /// Unsubscribes, if it has subscribed.
     pub fn remove(&mut self, topic: Topic, name: &[u8]) {
-        if self.names[topic as usize].remove(name) {
-            self.channels.change(|table| {
-                table.bytes -= name.len() + SUBSCRIPTION_BYTES;
-                let names = &mut table.names[topic as usize];
-                let Some(all) = names.get_mut(name) else { return };
-                all.remove(&self.subscriber.address.id);
-                if all.is_empty() {
-                    names.remove(name);
-                    shrink(names);
-                } else {
-                    shrink(all);
-                }
-            });
+        match (self.names[topic as usize].take(name), &mut self.undo) {
+            (Some(name), Some(undo)) => undo.push((topic, name, false)),
+            (Some(_), None) => self.leave_table(topic, name),
+            (None, _) => {}
         }
+    }
+    fn leave_table(&self, topic: Topic, name: &[u8]) {
+        self.channels.change(|table| {
+            let names = &mut table.names[topic as usize];
+            let Some(all) = names.get_mut(name) else { return };
+            if all.remove(&self.subscriber.address.id).is_some() {
+                table.bytes -= name.len() + SUBSCRIPTION_BYTES;
+                topic.demand(name).into_iter().for_each(|demand| self.channels.feed.release(demand));
+            }
+            if all.is_empty() {
+                names.remove(name);
+                shrink(names);
+            } else {
+                shrink(all);
+            }
+        });
+    }
+    /// Later changes can be taken back. No message is lost either way.
+    pub fn begin(&mut self) {
+        self.undo.get_or_insert_default();
+    }
+    /// Whether that has no [`Subscriptions::end`] yet.
+    pub fn is_undecided(&self) -> bool {
+        self.undo.is_some()
+    }
+    /// Keeps those changes, or takes them back.
+    pub fn end(&mut self, keeps: bool) {
+        let undo = self.undo.take().unwrap_or_default();
+        for (topic, name, was_added) in undo.iter().rev().filter(|_| !keeps) {
+            let names = &mut self.names[*topic as usize];
+            if *was_added {
+                names.remove(name);
+            } else {
+                names.insert(name.clone());
+            }
+        }
+        let gone = undo.iter().filter(|(topic, name, _)| !self.names(*topic).contains(name));
+        gone.for_each(|(topic, name, _)| self.leave_table(*topic, name));
     }
     /// The size of its next message, if one waits.
     pub fn next_bytes(&self) -> Option<usize> {
-        self.subscriber.inbox().deliveries.front().map(Delivery::byte_count)
+        self.subscriber.inbox().deliveries.front().filter(|_| !self.is_undecided()).map(Delivery::byte_count)
     }
     /// Takes that message. `None` also if it has unsubscribed since.
     pub fn take(&self) -> Option<Delivery> {
@@ -371,6 +431,7 @@ impl Subscriptions {
 
 impl Drop for Subscriptions {
     fn drop(&mut self) {
+        self.end(true);
         for topic in Topic::ALL {
             while let Some(name) = self.names(topic).first().cloned() {
                 self.remove(topic, &name);

@@ -1,4 +1,5 @@
-//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, and changes of the cluster's users.
+//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, waits for the change feed, and changes of the
+//! cluster's users and keyspace events.
 //!
 //! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
@@ -8,7 +9,8 @@ use super::{Admin, problem, subscribers};
 use crate::access::{Actor, Change, User, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
-use crate::reactor::{Caller, Mail};
+use crate::feed::{Demand, event_classes};
+use crate::reactor::{Caller, Mail, ShardMail};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -17,6 +19,7 @@ use bytes::Bytes;
 use kvorum_core::base::Epoch;
 use kvorum_core::control::{Input, MemberSnapshot, UsersRequest};
 use kvorum_core::ring::{ClusterView, Liveness, View};
+use kvorum_core::value::EventClasses;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -42,6 +45,13 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
                     let counts = subscribers::count_all(&admin, &census).await;
                     AdminCallDone::Counted(census, counts)
                 }
+                AdminCall::SetKeyspaceEvents(classes) => set_events(&admin, classes)
+                    .await
+                    .map_or_else(AdminCallDone::Failed, |()| AdminCallDone::Set),
+                AdminCall::AwaitFeed(command) => {
+                    await_feed(&admin).await;
+                    AdminCallDone::Awaited(command)
+                }
                 AdminCall::ChangeUsers(actor, change) => {
                     match (change_users(&admin, &actor, &change).await, change) {
                         (Ok(count), Change::Delete(_)) => AdminCallDone::Deleted(count),
@@ -53,6 +63,39 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
             admin.shared.mailboxes[caller.address.thread].send(Mail::AdminCallDone(caller, done));
         });
     }
+}
+
+/// Has the shards follow changes, and waits until they do or the request time is over. They go on for some seconds.
+async fn await_feed(admin: &Admin) {
+    let (shared, settings) = (&admin.shared, &admin.shared.settings);
+    let until = Instant::now() + Duration::from_micros(settings.tuning.request_time().0);
+    settings.channels.feed.hold(Demand::Always);
+    for shard in 0..shared.shards().len() {
+        shared.tell_shard(shard, ShardMail::Input(kvorum_core::data::Input::Wake));
+    }
+    while !settings.has_feed() && Instant::now() < until {
+        sleep(LOOK_EVERY).await;
+    }
+    settings.channels.feed.release(Demand::Always);
+}
+
+/// Has the cluster decide the classes of keyspace events.
+async fn set_events(admin: &Admin, classes: EventClasses) -> Result<(), CommandError> {
+    check_voters(&*admin.shared.view().ok_or_else(no_member)?)?;
+    let until = Instant::now() + DECIDE_TIME_MAX;
+    while let Some(view) = admin.shared.view().filter(|_| Instant::now() < until) {
+        if event_classes(Some(&view)) == classes {
+            let _ = timeout(SPREAD_TIME_MAX, spread(admin, view.topology.epoch)).await;
+            if admin.shared.settings.channels.feed.is_wanted(classes) {
+                await_feed(admin).await;
+            }
+            return Ok(());
+        }
+        admin.shared.tell_control(Input::SetKeyspaceEvents(view.topology.epoch, classes.0));
+        sleep(LOOK_EVERY).await;
+    }
+    let message = "outcome unknown: too few voters have answered, and the change may still take effect";
+    Err(CommandError { code: "INDOUBT", message: message.into() })
 }
 
 /// `POST /users`: makes the users of a backup, for `kvorum restore --into-cluster`. Returns the names that the cluster had already.

@@ -5,8 +5,9 @@ use super::arguments::CommandError;
 use crate::access::{Actor, Change, Credentials, Login, LoginError};
 use crate::matching::{Matching, TOO_COSTLY};
 use crate::pubsub::Topic;
-use crate::resp::{Protocol, Replies};
+use crate::resp::{OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
+use kvorum_core::value::EventClasses;
 use std::collections::BTreeMap;
 
 /// Work for the admin thread.
@@ -18,6 +19,10 @@ pub enum AdminCall {
     ChangeUsers(Actor, Change),
     /// Ask all members for their subscribers.
     CountSubscribers(Census),
+    /// Have the cluster decide this `notify-keyspace-events`.
+    SetKeyspaceEvents(EventClasses),
+    /// Have the node follow changes, because this command needs that.
+    AwaitFeed(OwnedArgs),
 }
 
 /// The result of an [`AdminCall`].
@@ -25,12 +30,14 @@ pub enum AdminCall {
 pub enum AdminCallDone {
     /// The password was checked.
     Checked(Credentials, Result<Login, LoginError>, Option<Hello>),
-    /// A user was made or changed.
+    /// A user or a setting was made or changed.
     Set,
     /// So many users were deleted.
     Deleted(usize),
     /// So many clients subscribe to each name.
     Counted(Census, BTreeMap<Bytes, u64>),
+    /// The node follows changes, or the wait for that is over. The command is planned again.
+    Awaited(OwnedArgs),
     /// The change was not done, or its outcome is unknown.
     Failed(CommandError),
 }

@@ -53,6 +53,8 @@ struct Names {
     library_version: String,
     resp: u8,
     keyspace: u8,
+    /// As `CLIENT GETREDIR` says it.
+    redirect: i64,
     /// By topic.
     subscription_counts: [usize; 3],
 }
@@ -128,6 +130,9 @@ impl ClientInfo {
     pub(super) fn set_user(&self, user: &str) {
         self.with(|names| names.user = user.into());
     }
+    pub(super) fn set_redirect(&self, redirect: i64) {
+        self.with(|names| names.redirect = redirect);
+    }
     pub(super) fn set_subscription_counts(&self, counts: [usize; 3]) {
         self.with(|names| names.subscription_counts = counts);
     }
@@ -148,18 +153,16 @@ impl ClientInfo {
             library_version,
             resp,
             keyspace,
+            redirect,
             subscription_counts: [sub, psub, ssub],
         } = self.with(|names| names.clone());
-        let flags = match (sub + psub + ssub > 0, self.is_blocked()) {
-            (true, true) => "Pb",
-            (true, false) => "P",
-            (false, true) => "b",
-            (false, false) => "N",
-        };
+        let flags = [('P', sub + psub + ssub > 0), ('b', self.is_blocked()), ('t', redirect >= 0)];
+        let flags: String = flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag)).collect();
+        let flags = if flags.is_empty() { "N" } else { &flags };
         format!(
             "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub={sub} psub={psub} ssub={ssub} multi=-1 \
              watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
-             user={user} redir=-1 resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
+             user={user} redir={redirect} resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
             self.id, self.addr, self.laddr,
         )
     }

@@ -6,10 +6,13 @@ use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{CommandId, Verb, find};
-use super::{login, route, transaction};
+use super::{login, route, tracking, transaction};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::data::{Expiry, Op};
+
+const NO_FEED: &str =
+    "not done, try again: changes cannot be followed, because too few owners of some strong keys answer";
 
 /// Decides what is to be done about a command. What can be answered from what this thread knows is appended to `out`.
 #[inline]
@@ -33,10 +36,13 @@ pub fn plan(
             _ => route::plan(spec, args, session, node, now_ms, out),
         }),
     };
-    let plan = planned.unwrap_or_else(|error| {
+    let mut plan = planned.unwrap_or_else(|error| {
         out.error(error.code, &error.message);
         Plan::Answered
     });
+    if let Some(spec) = spec.filter(|_| session.tracking.is_some()) {
+        tracking::on_planned(spec, args, &mut plan, session, node);
+    }
     (spec.map(|spec| spec.id), plan)
 }
 
@@ -44,7 +50,11 @@ pub fn plan(
 /// the request where it is needed, while a [`Plan`] is copied on its way out of several functions.
 #[inline(always)]
 pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, Answer)> {
-    if session.queue.is_some() || session.is_restricted() || session.subscriptions().is_some() {
+    if session.queue.is_some()
+        || session.is_restricted()
+        || session.subscriptions().is_some()
+        || session.tracking.is_some()
+    {
         return None;
     }
     let word = |at| Bytes::copy_from_slice(args.get(at));
@@ -60,8 +70,14 @@ pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, A
 
 impl AdminCallDone {
     /// Answers the command that waited.
-    pub fn answer(self, session: &mut Session, node: &dyn NodeFacts, out: &mut Replies<'_>) {
+    pub fn answer(self, session: &mut Session, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Plan {
         match self {
+            AdminCallDone::Awaited(command) => {
+                match plan(command.as_args(), session, node, node.now_us() / 1_000, out).1 {
+                    Plan::Wait(_) => session.refuse("TRYAGAIN", NO_FEED, out),
+                    answered => return answered,
+                }
+            }
             AdminCallDone::Checked(given, outcome, hello) => {
                 login::finish(&given, outcome, hello, session, node, out)
             }
@@ -70,5 +86,6 @@ impl AdminCallDone {
             AdminCallDone::Counted(census, counts) => census.encode(&counts, out),
             AdminCallDone::Failed(error) => out.error(error.code, &error.message),
         }
+        Plan::Answered
     }
 }

@@ -50,7 +50,9 @@ mod data;
 mod eval;
 mod keyspace;
 mod login;
+mod notifications;
 mod pubsub;
+mod tracking;
 
 mod route;
 

@@ -6,7 +6,7 @@ use super::slow_log::SlowLog;
 use crate::access::Access;
 use crate::budget::Budget;
 use crate::certificates::Certificates;
-use crate::pubsub::Channels;
+use crate::pubsub::{Address, Channels};
 use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
@@ -64,6 +64,10 @@ pub struct NodeSettings {
 }
 
 impl NodeSettings {
+    /// Whether the node is told of each change of a strong key.
+    pub fn has_feed(&self) -> bool {
+        self.channels.feed.is_live(self.shard_count)
+    }
     /// The number of its data folder; 0 until that is open.
     pub fn store(&self) -> u64 {
         self.store.get().copied().unwrap_or(0)
@@ -127,6 +131,8 @@ pub trait NodeFacts {
     fn clients(&self) -> Vec<Arc<ClientInfo>>;
     /// Closes a client's connection.
     fn kill(&self, client: &ClientInfo);
+    /// Has a client look into its inbox.
+    fn wake(&self, client: Address);
     /// Ends the blocking command of a client.
     fn unblock(&self, client: &ClientInfo, why: Interruption);
     /// Sets counters back (`CONFIG RESETSTAT`).

@@ -8,10 +8,10 @@ use super::arguments::{CommandError, arity_of, err, unknown_subcommand};
 use super::messages::{check_name, publication_of};
 use super::node::NodeFacts;
 use super::plan::Plan;
-use super::rights;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::task::{Task, TaskKind};
+use super::{notifications, rights};
 use crate::matching;
 use crate::pubsub::{NAME_BYTES_MAX, Subscriptions, Topic};
 use crate::resp::{Args, Replies};
@@ -37,6 +37,10 @@ pub fn plan(
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
     let view = node.view().ok_or_else(rights::no_member)?;
+    let is_in_exec = session.subscriptions().is_some_and(Subscriptions::is_undecided);
+    if let Some(wait) = notifications::prepare(spec, args, node)? {
+        return if is_in_exec { Err(err("the node has stopped following changes")) } else { Ok(wait) };
+    }
     match spec.verb {
         Verb::Publish | Verb::SPublish => {
             return Ok(Plan::Run(Box::new(Task::new(TaskKind::Publish(publication_of(spec, args)?)))));
@@ -57,7 +61,18 @@ pub fn plan(
             return Ok(Plan::Answered);
         }
     }
+    // The feed may have broken before the names were in the table.
+    if matches!(notifications::prepare(spec, args, node), Ok(Some(_))) {
+        node.kill(&session.info);
+    }
     Ok(Plan::Pushed)
+}
+
+/// An `EXEC` is about to change subscriptions. They hold before its step runs, so that no message falls between the two.
+pub fn begin_subscribing(session: &mut Session, node: &dyn NodeFacts) {
+    let address = session.info.address;
+    let new = || Box::new(Subscriptions::new(node.settings().channels.clone(), address));
+    session.change_subscriptions(|all| all.get_or_insert_with(new).begin());
 }
 
 fn census_of(spec: &Spec, args: Args<'_>) -> Result<Census, CommandError> {

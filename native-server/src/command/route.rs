@@ -7,7 +7,7 @@ use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::{acl, data, eval, keyspace, local, login, pubsub, rights};
+use super::{acl, data, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::data::Op;
@@ -116,6 +116,10 @@ fn plan_own(
         | Verb::PUnsubscribe
         | Verb::SUnsubscribe
         | Verb::PubSub => pubsub::plan(spec, args, session, node, out),
+        Verb::Client if tracking::is_subcommand(args.get(1)) => {
+            tracking::plan(spec, args, session, node, out)
+        }
+        Verb::Config if is(args.get(1), "set") => notifications::configure(spec, args, session, node, out),
         Verb::Auth => login::auth(args, session, node, out),
         Verb::Hello => login::hello(args, session, node, out),
         Verb::Acl => acl::plan(spec, args, session, node, out),

@@ -2,8 +2,10 @@
 //! `CLIENT REPLY`, a `MULTI`.
 
 mod queue;
+mod tracking;
 
 pub use queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
+pub use tracking::{Tracking, TrackingOptions};
 
 use super::client::ClientInfo;
 use crate::access::{Access, DEFAULT, Login};
@@ -43,7 +45,9 @@ pub struct Session {
     pub queue: Option<Queue>,
     /// The keys that it watches.
     pub watched: Vec<Watched>,
-    /// Never empty.
+    /// Set by `CLIENT TRACKING ON`.
+    pub tracking: Option<Box<Tracking>>,
+    /// Empty only during an `EXEC`.
     subscriptions: Option<Box<Subscriptions>>,
 }
 
@@ -59,9 +63,11 @@ impl Session {
             keyspace: KeyspaceId(0),
             queue: None,
             watched: Vec::new(),
+            tracking: None,
             subscriptions: None,
         };
         session.change_subscriptions(Option::take);
+        session.info.set_redirect(-1);
         session.set_login(login);
         session
     }
@@ -93,14 +99,18 @@ impl Session {
     ) -> T {
         let result = change(&mut self.subscriptions);
         let counts = Topic::ALL.map(|topic| self.subscriptions().map_or(0, |all| all.names(topic).len()));
-        self.subscriptions.take_if(|_| counts == [0; 3]);
+        self.subscriptions.take_if(|all| counts == [0; 3] && !all.is_undecided());
         self.info.set_subscription_counts(counts);
         result
+    }
+    /// Keeps what an `EXEC` has changed of that, or takes it back.
+    pub fn end_subscribing(&mut self, keeps: bool) {
+        self.change_subscriptions(|all| all.iter_mut().for_each(|all| all.end(keeps)));
     }
     /// Whether it speaks RESP2 and subscribes to something, which restricts its commands.
     #[inline]
     pub fn only_listens(&self) -> bool {
-        self.subscriptions.is_some() && self.protocol == Protocol::V2
+        self.subscriptions().is_some_and(|all| !all.is_undecided()) && self.protocol == Protocol::V2
     }
     /// The user that it acts as.
     #[inline]

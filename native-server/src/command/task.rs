@@ -52,6 +52,8 @@ pub struct Task {
     /// Memory of the keys that `SCAN` or `KEYS` has found.
     listed_bytes: usize,
     fallback: Option<Fallback>,
+    /// It is an `EXEC` that changes subscriptions. No later command is planned before its end.
+    pub is_subscribing: bool,
 }
 
 /// Makes the task that takes the place of a step that is too large or too long.
@@ -161,7 +163,15 @@ fn get(key: Bytes) -> Op {
 impl Task {
     /// A task that has asked nothing yet.
     pub fn new(kind: TaskKind) -> Task {
-        Task { keyspace: KeyspaceId(0), kind, outstanding: 0, refusal: None, listed_bytes: 0, fallback: None }
+        Task {
+            keyspace: KeyspaceId(0),
+            kind,
+            outstanding: 0,
+            refusal: None,
+            listed_bytes: 0,
+            fallback: None,
+            is_subscribing: false,
+        }
     }
     pub(super) fn boxed(kind: TaskKind) -> Box<Task> {
         Box::new(Task::new(kind))
@@ -219,7 +229,11 @@ impl Task {
     }
     /// Its transaction, if it is a step that its connection can ask for in place of [`Task::pull`].
     pub fn step(&self) -> Option<&Transaction> {
-        if let TaskKind::Step(step) = &self.kind { step.for_batch() } else { None }
+        if let TaskKind::Step(step) = &self.kind {
+            step.for_batch().filter(|_| !self.is_subscribing)
+        } else {
+            None
+        }
     }
     /// The request for that.
     pub fn step_request(&mut self) -> Option<Op> {
@@ -230,6 +244,16 @@ impl Task {
         self.outstanding += 1;
         self.on_reply(0, reply, moment);
         matches!(self.kind, TaskKind::Step(_)) && !self.can_continue()
+    }
+    /// Sets [`Transaction::author`], if it is one step.
+    pub(super) fn set_author(&mut self, author: u64) {
+        if let TaskKind::Step(step) = &mut self.kind {
+            step.set_author(author);
+        }
+    }
+    /// Whether it was neither refused, nor given up for a watched key.
+    pub fn has_run(&self) -> bool {
+        self.refusal.is_none() && !matches!(&self.kind, TaskKind::Step(step) if !step.is_done())
     }
     /// Its blocking command, if it is one.
     pub fn blocking(&mut self) -> Option<&mut Blocking> {
@@ -392,7 +416,9 @@ impl Task {
             let fallback =
                 self.fallback.take_if(|_| matches!(refusal, Refusal::StepTooLarge | Refusal::TooLong(_)));
             return match fallback.and_then(|fallback| fallback.0()) {
-                Some(fallback) => *self = Task { keyspace: self.keyspace, ..*fallback },
+                Some(fallback) => {
+                    *self = Task { keyspace: self.keyspace, is_subscribing: self.is_subscribing, ..*fallback }
+                }
                 None => self.refuse(refusal),
             };
         }

@@ -15,7 +15,7 @@ use super::scope::Scope;
 use super::session::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Session, Watched};
 use super::table::{Spec, Verb, find};
 use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
-use super::{data, route};
+use super::{data, notifications, pubsub, route};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
@@ -46,11 +46,20 @@ pub fn queue(
     now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
-    let judged = judge(spec, args, session, node, now_ms);
+    let mut judged = judge(spec, args, session, node, now_ms);
+    match spec.filter(|_| judged.is_ok()).map(|spec| notifications::prepare(spec, args, node)) {
+        Some(Ok(Some(wait))) => return Ok(wait),
+        Some(Err(error)) => judged = Err(error),
+        _ => {}
+    }
     let queue = session.queue.get_or_insert_default();
     judged.and_then(|command| queue.push(command, args)).inspect_err(|_| queue.is_broken = true)?;
     out.simple("QUEUED");
     Ok(Plan::Answered)
+}
+
+fn is_subscribing(spec: Option<&Spec>) -> bool {
+    spec.is_some_and(|spec| spec.name.ends_with("subscribe"))
 }
 
 fn judge(
@@ -61,6 +70,9 @@ fn judge(
     now_ms: u64,
 ) -> Result<Queued, CommandError> {
     let refused = |spec: &Spec| Err(err(format!("'{}' is not allowed in a transaction", spec.name)));
+    if is_subscribing(spec) {
+        return route::admit(spec, args, session, node).map(|_| Queued::Command(OwnedArgs::of(args)));
+    }
     // They change the connection, for the commands behind them as well.
     if let Some(spec) = spec.filter(|spec| spec.verb == Verb::Select || spec.has_flag("noscript")) {
         return refused(spec);
@@ -112,7 +124,7 @@ pub fn plan(
     match verb {
         Verb::Multi if session.queue.is_some() => return Err(err("MULTI calls can not be nested")),
         Verb::Multi => session.queue = Some(Queue::default()),
-        Verb::Exec => return exec(session, node, now_ms),
+        Verb::Exec => return exec_with_subscriptions(session, node, now_ms),
         Verb::Discard => {
             session.queue.take().ok_or_else(|| err("DISCARD without MULTI"))?;
             session.watched = Vec::new();
@@ -182,6 +194,9 @@ impl Due {
         };
         let (args, mut encoded) = (command.as_args(), Vec::new());
         let out = &mut Replies::new(&mut encoded, session.protocol);
+        if is_subscribing(find(args.get(0))) {
+            pubsub::begin_subscribing(session, node);
+        }
         let spec = route::admit(find(args.get(0)), args, session, node);
         let plan = spec.and_then(|spec| route::plan(spec, args, session, node, now_ms, out));
         step_of(plan, encoded, session.keyspace).map(Due::Planned)
@@ -227,6 +242,21 @@ fn step_of(
     };
     task.set_keyspace(keyspace);
     Ok(task.publication().cloned().map_or(Step::Run(task), Step::Publish))
+}
+
+/// Changes of subscriptions are taken back unless the transaction runs.
+fn exec_with_subscriptions(
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Result<Plan, CommandError> {
+    let mut plan = exec(session, node, now_ms);
+    match &mut plan {
+        _ if !session.subscriptions().is_some_and(|all| all.is_undecided()) => {}
+        Ok(Plan::Run(task)) => task.is_subscribing = true,
+        _ => session.end_subscribing(false),
+    }
+    plan
 }
 
 fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {

@@ -4,10 +4,11 @@
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
 //! `dispatch` reads commands and starts them, `queued` starts those that had to wait, `loading` answers while the node starts, `stalls` watches clients that stop,
-//! `messages` delivers to subscribers, and `facts` answers what commands ask about the node.
+//! `messages` delivers to subscribers, `invalidations` to tracking clients, and `facts` answers what commands ask about the node.
 
 mod dispatch;
 mod facts;
+mod invalidations;
 mod loading;
 mod messages;
 mod queued;
@@ -27,6 +28,7 @@ use crate::command::{
 use crate::keepalive::keep_alive;
 use crate::pubsub::Address;
 use crate::stream::Stream;
+use crate::tracking::Invalidation;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::data::{Refusal, Reply};
@@ -298,6 +300,10 @@ impl Clients {
                 }
             }
             connection.end_task();
+            if task.is_subscribing {
+                connection.session.end_subscribing(task.has_run());
+                self.dispatcher.deliver(cx, connection);
+            }
             self.dispatcher.after_answer(connection);
         }
     }
@@ -307,7 +313,9 @@ impl Clients {
         let Some(connection) = find(&mut self.connections, caller.address.place, caller.address.id) else {
             return;
         };
-        connection.say(&cx.shared.stats, |session, out| done.answer(session, cx, out));
+        connection.pipeline.plan(&mut connection.session, &cx.shared.stats, |session, out| {
+            ((), done.answer(session, cx, out))
+        });
         self.dispatcher.answered.push(connection.timing(caller.since, None));
         connection.unblock();
         self.dispatcher.after_answer(connection);
@@ -378,6 +386,14 @@ impl Clients {
     pub fn on_messages(&mut self, cx: &Context<'_>, client: Address) {
         if let Some(connection) = find(&mut self.connections, client.place, client.id) {
             self.dispatcher.deliver(cx, connection);
+        }
+    }
+
+    /// Another client redirects these to this one.
+    pub fn on_invalidations(&mut self, cx: &Context<'_>, client: Address, all: &[Invalidation]) {
+        if let Some(connection) = find(&mut self.connections, client.place, client.id) {
+            invalidations::push(cx, connection, all);
+            self.dispatcher.dirty.add(client.place);
         }
     }
 
@@ -473,6 +489,9 @@ impl Clients {
     pub fn flush(&mut self, cx: &mut Context<'_>) {
         while let Some(place) = self.dispatcher.dirty.pop() {
             let Some(connection) = self.connections.get_mut(place as usize) else { continue };
+            if connection.session.tracking.is_some() {
+                invalidations::deliver(cx, connection);
+            }
             connection.flush();
             if connection.is_over() {
                 self.remove(cx, place);

@@ -70,6 +70,8 @@ pub enum Mail {
     Unblock(Address, Interruption),
     /// The inbox of this subscriber has messages, or it has to be disconnected.
     Messages(Address),
+    /// Another client redirects these to this one.
+    Invalidations(Address, Vec<crate::tracking::Invalidation>),
     /// The admin call of a client has ended.
     AdminCallDone(Caller, AdminCallDone),
     /// Requests of the admin port.

@@ -38,6 +38,7 @@ mod shared;
 mod shared_shard;
 mod workers;
 
+mod changes;
 mod disconnect;
 mod ids;
 mod large;

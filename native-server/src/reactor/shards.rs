@@ -13,6 +13,8 @@ use super::shared_shard::{ShardDriver, ShardMail, SharedShard};
 use super::transit::COUNTED_BYTES;
 use super::workers::{Job, Workers};
 use crate::command::reply_bytes;
+use crate::feed::event_classes;
+use crate::pubsub::Address;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
     Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
@@ -39,6 +41,8 @@ pub trait Outputs {
     /// A reply for a connection of this thread.
     fn reply(&mut self, cx: &mut Context<'_>, connection: u32, sequence: u32, reply: &Reply);
     fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage);
+    /// A client of this thread has messages. They then leave together with the answer to the write that has caused them.
+    fn wake(&mut self, cx: &Context<'_>, client: Address);
 }
 
 pub struct Shards {
@@ -116,6 +120,9 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
         let (now, mut mail) = (self.cx.now, std::mem::take(&mut self.shards.spare_mail));
         driver.shard.set_transaction_time(self.cx.shared.settings.tuning.transaction_time());
         shard.take(&mut mail);
+        if self.cx.shared.settings.channels.feed.is_wanted(event_classes(self.cx.view.as_ref())) {
+            driver.shard.want_feed(now);
+        }
         self.feed_mail(driver, &mut mail);
         self.shards.spare_mail = mail;
         let mut queue = std::mem::take(&mut self.cx.out.shards[index]);
@@ -247,6 +254,14 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                 }
                 Output::Work { id, work: Work::Scan(scan, priority) } => {
                     self.read(driver, id, Query::Range(scan), priority);
+                }
+                Output::Feed(feed) => {
+                    for client in super::changes::on_feed(self.cx, index, feed) {
+                        match client.thread == self.cx.thread {
+                            true => self.outputs.wake(self.cx, client),
+                            false => self.cx.shared.mailboxes[client.thread].send(Mail::Messages(client)),
+                        }
+                    }
                 }
                 Output::Control(word) => self.cx.out.control.push(told(word)),
             }

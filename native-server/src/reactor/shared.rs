@@ -334,6 +334,10 @@ impl Shared {
     pub fn remove_client(&self, id: u64) {
         self.clients.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
     }
+    /// Whether the client of that id is still connected.
+    pub fn has_client(&self, id: u64) -> bool {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&id)
+    }
     /// All clients in order of their ids.
     pub fn clients(&self) -> Vec<Arc<ClientInfo>> {
         self.clients.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()

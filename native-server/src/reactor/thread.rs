@@ -73,6 +73,9 @@ impl Outputs for (&mut Clients, &mut Peers) {
     fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage) {
         self.1.send(cx, to, message);
     }
+    fn wake(&mut self, cx: &Context<'_>, client: crate::pubsub::Address) {
+        self.0.on_messages(cx, client);
+    }
 }
 
 impl<'a> DataThread<'a> {
@@ -250,6 +253,7 @@ impl<'a> DataThread<'a> {
             Mail::Kill(client) => self.clients.kill(client),
             Mail::Unblock(client, why) => self.clients.unblock(cx, client, why),
             Mail::Messages(client) => self.clients.on_messages(cx, client),
+            Mail::Invalidations(client, all) => self.clients.on_invalidations(cx, client, &all),
             Mail::AdminCallDone(caller, done) => self.clients.end_admin_call(cx, caller, done),
             Mail::Calls(calls) => self.tasks.start_calls(cx, &mut self.clients, calls),
             Mail::Control(input) => cx.out.control.push(input),

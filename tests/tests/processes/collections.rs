@@ -95,7 +95,7 @@ fn commands_on_keys_know_the_types() {
          PEXPIRE moved 1 => 1
          CONFIG SET list-max-listpack-size -1 => OK
          CONFIG GET list-max-listpack-size => [list-max-listpack-size -1]
-         CONFIG SET notify-keyspace-events KEA => -ERR
+         CONFIG SET notify-keyspace-events KEAm => -ERR
          WATCH h => OK",
     );
     converse(&mut other, "HSET h a 2 => 0");

@@ -34,6 +34,7 @@ mod backlogs;
 mod bad_input;
 mod batches;
 mod beyond_memory;
+mod changes;
 mod client_memory;
 mod connections;
 mod cut_clients;

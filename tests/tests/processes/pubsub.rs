@@ -124,6 +124,29 @@ fn a_transaction_or_script_publishes_once_and_only_when_it_is_done() {
 }
 
 #[test]
+fn a_transaction_changes_subscriptions_only_if_it_runs() {
+    let cluster = Cluster::start(1, &[]);
+    let (mut own, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
+    send(&mut own, "MULTI\nSUBSCRIBE news\nINCR a\nPUBLISH news one\nEXEC\nGET a");
+    assert_eq!(
+        [(); 7].map(|()| next(&mut own))[4..],
+        ["[[subscribe news 1] 1 1]", "[message news one]", "-ERR"]
+    );
+    converse(&mut own, "UNSUBSCRIBE => [unsubscribe news 0]");
+    own.ask(&["HELLO", "3"]).unwrap();
+    let change = "MULTI => OK\nUNSUBSCRIBE => QUEUED\nPSUBSCRIBE m* => QUEUED";
+    converse(
+        &mut own,
+        &format!("SUBSCRIBE news => [subscribe news 1]\n{change}\nDISCARD => OK\nWATCH a => OK\nINCR a => 2"),
+    );
+    converse(&mut own, &format!("{change}\nEXEC => nil"));
+    converse(&mut other, "PUBLISH more two => 0\nPUBLISH news three => 1");
+    assert_eq!(next(&mut own), "[message news three]");
+    converse(&mut own, &format!("{change}\nEXEC => [[unsubscribe news 0] [psubscribe m* 1]]"));
+    converse(&mut other, "PUBLISH more four => 1\nPUBLISH news five => 0");
+}
+
+#[test]
 fn rules_about_channels_count() {
     let cluster = Cluster::start(1, &[]);
     let (mut admin, mut app) = (cluster[0].client(), cluster[0].client());

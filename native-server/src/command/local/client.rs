@@ -67,24 +67,9 @@ pub fn client(
         (b"no-evict" | b"no-touch", 3) if is(args.get(2), "on") || is(args.get(2), "off") => out.ok(),
         (b"no-evict" | b"no-touch", 3) => return Err(syntax()),
         (b"maint_notifications", _) => out.ok(),
-        (b"tracking", 3..) if is(args.get(2), "off") => out.ok(),
-        (b"tracking", _) => {
-            return Err(err("CLIENT TRACKING is not supported: Kvorum sends no invalidations"));
-        }
-        (b"trackinginfo", 2) => {
-            out.map(3);
-            out.bulk(b"flags");
-            out.set(1);
-            out.bulk(b"off");
-            out.bulk(b"redirect");
-            out.integer(-1);
-            out.bulk(b"prefixes");
-            out.array(0);
-        }
-        (b"getredir", 2) => out.integer(-1),
         (
             b"id" | b"info" | b"getname" | b"setname" | b"setinfo" | b"kill" | b"reply" | b"no-evict"
-            | b"no-touch" | b"trackinginfo" | b"getredir" | b"unblock",
+            | b"no-touch" | b"unblock",
             _,
         ) => {
             return Err(arity_of(spec, &String::from_utf8_lossy(&word)));

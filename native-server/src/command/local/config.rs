@@ -5,10 +5,12 @@ use crate::command::node::NodeFacts;
 use crate::command::rights::no_member;
 use crate::command::session::Session;
 use crate::command::table::Spec;
+use crate::feed::event_classes;
 use crate::matching::Matching;
 use crate::resp::{Args, Replies};
 use crate::tuning::{ENCODING_COUNT, Tunables};
 use kvorum_core::ring::Keyspace;
+use kvorum_core::value::EventClasses;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use tracing::Level;
@@ -59,7 +61,7 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
         ("maxclients", tuned.connections_max.to_string()),
         ("maxmemory", "0".into()),
         ("maxmemory-policy", "noeviction".into()),
-        ("notify-keyspace-events", String::new()),
+        ("notify-keyspace-events", event_classes(view).text()),
         ("port", port),
         ("proto-max-bulk-len", crate::resp::Limits::default().bulk_bytes_max.to_string()),
         ("request-time", tuned.request_time_ms.to_string()),
@@ -164,7 +166,9 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                 "transaction-time" => tuned.transaction_time_ms = number(Tunables::TRANSACTION_TIME_MS)? as u32,
                 "slowlog-log-slower-than" => tuned.slow_us = number(Tunables::SLOW_US)?,
                 "slowlog-max-len" => tuned.slow_count_max = number(Tunables::SLOW_COUNT)? as u32,
-                "notify-keyspace-events" => return Err(failed("Kvorum sends no keyspace notifications")),
+                // `notifications` takes it to the vote.
+                "notify-keyspace-events" if EventClasses::parse(args.get(at + 1)).is_some() => {}
+                "notify-keyspace-events" => return Err(failed("Invalid event class character. Use 'Ag$lshzxeKEtdn'.")),
                 "maxmemory" | "maxmemory-policy" => {
                     return Err(failed(
                         "Kvorum keeps on disk what does not fit in memory; to make one database a cache that evicts, use \

@@ -91,10 +91,12 @@ const SCRIPT: &[&str] = &[
 ];
 
 const CLIENT: &[&str] = &[
+    "CACHING (YES|NO)",
+    "    Track the keys of the next command in OPTIN mode, or do not in OPTOUT mode.",
     "GETNAME",
     "    Return the name of the current connection.",
     "GETREDIR",
-    "    Return -1: there is no tracking.",
+    "    Return the ID of the connection that gets the invalidations.",
     "ID",
     "    Return the ID of the current connection.",
     "INFO",
@@ -133,10 +135,10 @@ const CLIENT: &[&str] = &[
     "    Set the library name or version that CLIENT LIST shows.",
     "SETNAME <name>",
     "    Assign the name <name> to the current connection.",
-    "TRACKING OFF",
-    "    Accepted: there is no tracking.",
+    "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]",
+    "    Send invalidations for a client-side cache.",
     "TRACKINGINFO",
-    "    Report that tracking is off.",
+    "    Report the tracking options of the current connection.",
     "UNBLOCK <clientid> [TIMEOUT|ERROR]",
     "    End the blocking command of a client of this node.",
 ];

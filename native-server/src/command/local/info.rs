@@ -78,7 +78,7 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             line("maxclients", &settings.tuning.get().connections_max);
             line("pubsub_clients", &node.clients().iter().filter(|client| client.is_subscriber()).count());
             line("blocked_clients", &node.clients().iter().filter(|client| client.is_blocked()).count());
-            line("tracking_clients", &0);
+            line("tracking_clients", &settings.channels.trackers.count());
         }
         "memory" => {
             let used = resident_bytes();

@@ -93,6 +93,14 @@ impl OneStep {
     pub fn only_command(&self) -> Option<&Command> {
         self.transaction.commands.first().filter(|_| matches!(self.shape, Shape::Bare))
     }
+    /// See [`Transaction::author`].
+    pub fn set_author(&mut self, author: u64) {
+        self.transaction.author = author;
+    }
+    /// Whether its commands have run.
+    pub fn is_done(&self) -> bool {
+        matches!(self.state, State::Done(_))
+    }
     fn parts(&self) -> &[Part] {
         if let Shape::Exec(parts) = &self.shape { parts } else { &[] }
     }

@@ -175,7 +175,7 @@ impl Dispatcher {
             return self.ask_or_defer(cx, connection, op, answer);
         }
         // What was published before the command comes before its answer.
-        if connection.session.subscriptions().is_some() {
+        if connection.session.subscriptions().is_some() || connection.session.tracking.is_some() {
             self.deliver(cx, connection);
             if connection.is_broken() {
                 return;

@@ -63,6 +63,9 @@ impl NodeFacts for Context<'_> {
     fn kill(&self, client: &ClientInfo) {
         self.shared.mailboxes[client.address.thread].send(Mail::Kill(client.address));
     }
+    fn wake(&self, client: crate::pubsub::Address) {
+        self.shared.mailboxes[client.thread].send(Mail::Messages(client));
+    }
     fn unblock(&self, client: &ClientInfo, why: Interruption) {
         self.shared.mailboxes[client.address.thread].send(Mail::Unblock(client.address, why));
     }

@@ -9,6 +9,10 @@ use crate::reactor::context::Context;
 impl Dispatcher {
     /// Also disconnects a subscriber that may have missed a message.
     pub fn deliver(&mut self, cx: &Context<'_>, connection: &mut Connection) {
+        if connection.session.tracking.is_some() {
+            super::invalidations::deliver(cx, connection);
+            self.dirty.add(connection.place());
+        }
         let next_bytes = |connection: &Connection| connection.session.subscriptions()?.next_bytes();
         while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
             if let Some(delivery) = connection.session.subscriptions().and_then(|all| all.take()) {
