@@ -1,7 +1,9 @@
 //! Which clients of this node may have cached which keys, and the invalidations on their way to them. All data threads share it.
 //!
-//! A key is entered before its read is sent, and leaves the table with its next change. As in Redis, the table knows no databases. When it
-//! is full, other keys are invalidated although they have not changed. `tracking` knows no sockets and no other nodes.
+//! A key is entered before its read is sent. What a script reads is not known then, so the change feed brings that, in its place among the
+//! changes. A key leaves the table with its next change, or when the table is full. As in Redis, the table knows no databases.
+//!
+//! `tracking` knows no sockets and no other nodes.
 
 use crate::feed::{Demand, FeedState};
 use crate::pubsub::{Address, Loss};
@@ -20,15 +22,14 @@ pub const UNSENT_BYTES_MAX: usize = 32 << 20;
 /// The keys of one message.
 pub type Invalidation = Vec<Bytes>;
 
-/// Whether one of these prefixes, which do not overlap, begins a key.
-pub fn has_prefix(prefixes: &BTreeSet<Bytes>, key: &[u8]) -> bool {
-    prefixes.range::<[u8], _>((Unbounded, Included(key))).next_back().is_some_and(|it| key.starts_with(it))
+/// The one of these prefixes, which do not overlap, that begins a key.
+pub fn prefix_of<'p>(prefixes: &'p BTreeSet<Bytes>, key: &[u8]) -> Option<&'p Bytes> {
+    prefixes.range::<[u8], _>((Unbounded, Included(key))).next_back().filter(|it| key.starts_with(it))
 }
 
 #[derive(Debug)]
 struct Inbox {
     address: Address,
-    author: u64,
     waiting: Vec<Invalidation>,
     bytes: usize,
     loss: Option<Loss>,
@@ -58,9 +59,6 @@ impl Inboxes {
             wake(inbox.address);
         }
     }
-    fn is_author(&self, tracker: u64, author: u64) -> bool {
-        author != 0 && self.all.get(&tracker).is_some_and(|inbox| inbox.author == author)
-    }
 }
 
 #[derive(Debug, Default)]
@@ -71,7 +69,6 @@ struct Table {
     /// Of the trackers in the mode `BCAST`.
     prefixes: BTreeMap<u64, BTreeSet<Bytes>>,
     inboxes: Inboxes,
-    last_id: u64,
 }
 
 impl Table {
@@ -104,6 +101,20 @@ impl Trackers {
     pub fn count(&self) -> usize {
         self.table().inboxes.all.len()
     }
+    /// A tracker, if it is one of this node, is told of the next change of a key.
+    pub fn track(&self, tracker: u64, key: Bytes, wake: &mut dyn FnMut(Address)) {
+        let (hash, bytes, mut table) = (hash_key(&key), KEY_BYTES + key.len(), self.table());
+        if table.inboxes.all.contains_key(&tracker) && table.keys.insert((hash, key, tracker)) {
+            table.key_bytes += bytes;
+        }
+        // The next hash is that of a random key.
+        while table.key_bytes > self.key_bytes_max
+            && let Some(other) =
+                table.keys.range((hash.wrapping_add(1), Bytes::new(), 0)..).chain(&table.keys).next().cloned()
+        {
+            table.invalidate(other, wake);
+        }
+    }
     /// A step has changed these keys, each with its author. `wake` gets the clients whose threads have to look.
     pub fn on_changes(&self, changes: &[(Bytes, u64)], wake: &mut dyn FnMut(Address)) {
         let table = &mut *self.table();
@@ -111,18 +122,18 @@ impl Trackers {
             let hash = hash_key(key);
             let readers = table.keys.range((hash, key.clone(), 0)..=(hash, key.clone(), u64::MAX));
             // The author's entry stays, because it may cache what it has written.
-            let told: Vec<_> =
-                readers.filter(|it| !table.inboxes.is_author(it.2, *author)).cloned().collect();
+            let told: Vec<_> = readers.filter(|it| it.2 != *author).cloned().collect();
             told.into_iter().for_each(|entry| table.invalidate(entry, wake));
         }
         for (&tracker, prefixes) in &table.prefixes {
-            let told = changes
-                .iter()
-                .filter(|it| has_prefix(prefixes, &it.0) && !table.inboxes.is_author(tracker, it.1));
-            let keys: Invalidation = told.map(|(key, _)| Bytes::copy_from_slice(key)).collect();
-            if !keys.is_empty() {
-                table.inboxes.add(tracker, keys, wake);
+            // As in Redis, each prefix has its own message.
+            let mut messages = BTreeMap::<_, Invalidation>::new();
+            for (key, _) in changes.iter().filter(|(_, author)| *author != tracker) {
+                if let Some(prefix) = prefix_of(prefixes, key) {
+                    messages.entry(prefix).or_default().push(Bytes::copy_from_slice(key));
+                }
             }
+            messages.into_values().for_each(|keys| table.inboxes.add(tracker, keys, wake));
         }
     }
     /// A change may have been missed. Disconnects them all, and returns how many those are.
@@ -139,39 +150,21 @@ impl Trackers {
 #[derive(Debug)]
 pub struct Tracker {
     all: Arc<Trackers>,
-    id: u64,
-    /// Names it in the whole cluster. It is not told of the transactions that it marks with this.
-    pub author: u64,
+    /// Names it in the whole cluster, as the author or the reader of a transaction.
+    pub id: u64,
 }
 
 impl Tracker {
     /// It tracks nothing yet.
     pub fn new(all: Arc<Trackers>, address: Address) -> Tracker {
         all.feed.hold(Demand::Always);
-        let (author, mut table) = (RandomState::new().hash_one(address) | 1, all.table());
-        table.last_id += 1;
-        let id = table.last_id;
-        table.inboxes.all.insert(id, Inbox { address, author, waiting: Vec::new(), bytes: 0, loss: None });
-        drop(table);
-        Tracker { all, id, author }
+        let id = RandomState::new().hash_one(address) | 1;
+        all.table().inboxes.all.insert(id, Inbox { address, waiting: Vec::new(), bytes: 0, loss: None });
+        Tracker { all, id }
     }
     /// It is told of all keys with these prefixes.
     pub fn set_prefixes(&self, prefixes: BTreeSet<Bytes>) {
         self.all.table().prefixes.insert(self.id, prefixes);
-    }
-    /// It is told of the next change of a key.
-    pub fn track(&self, key: Bytes, wake: &mut dyn FnMut(Address)) {
-        let (hash, bytes, mut table) = (hash_key(&key), KEY_BYTES + key.len(), self.all.table());
-        if table.keys.insert((hash, key, self.id)) {
-            table.key_bytes += bytes;
-        }
-        // The next hash is that of a random key.
-        while table.key_bytes > self.all.key_bytes_max
-            && let Some(other) =
-                table.keys.range((hash.wrapping_add(1), Bytes::new(), 0)..).chain(&table.keys).next().cloned()
-        {
-            table.invalidate(other, wake);
-        }
     }
     /// It is told of a key now.
     pub fn invalidate(&self, key: Bytes) {

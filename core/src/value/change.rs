@@ -1,7 +1,9 @@
-//! What clients that follow changes are told of a step: the keys that it has changed, and its keyspace events.
+//! What clients that follow changes are told of a step: the keys that it has changed, its keyspace events, and the keys that the scripts
+//! of tracking clients have read.
 //!
 //! ```text
 //!  key:    ├ 0 ┼ author varint ┼ length ┼ key ┤
+//!  read:   ├ 4 ┼ reader varint ┼ length ┼ key ┤
 //!  event:  ├ channels u8 ┼ length ┼ name ┼ length ┼ key ┤        on disk and on the wire: add, never change
 //! ```
 
@@ -49,6 +51,8 @@ impl EventClasses {
 pub enum Change<'a> {
     /// A key has changed. `author` is that of all [transactions](super::Transaction::author) that changed it, or 0.
     Key { key: &'a [u8], author: u64 },
+    /// A script of this [reader](super::Transaction::reader) has read a key, perhaps before the step changed it.
+    Read { key: &'a [u8], reader: u64 },
     /// An event, for the `channels` `K`, `E` or both.
     Event { key: &'a [u8], name: &'a [u8], channels: EventClasses },
 }
@@ -57,9 +61,9 @@ impl<'a> Change<'a> {
     /// Appends its bytes.
     pub fn encode(self, w: &mut Writer<'_>) {
         match self {
-            Change::Key { key, author } => {
-                w.u8(0);
-                w.varint(author);
+            Change::Key { key, author: client } | Change::Read { key, reader: client } => {
+                w.u8(if matches!(self, Change::Key { .. }) { 0 } else { 4 });
+                w.varint(client);
                 w.bytes(key);
             }
             Change::Event { key, name, channels } => {
@@ -75,6 +79,7 @@ impl<'a> Change<'a> {
         core::iter::from_fn(move || {
             Some(match EventClasses(r.u8().ok()?.into()) {
                 EventClasses(0) => Change::Key { author: r.varint().ok()?, key: r.bytes().ok()? },
+                EventClasses(4) => Change::Read { reader: r.varint().ok()?, key: r.bytes().ok()? },
                 channels => Change::Event { channels, name: r.bytes().ok()?, key: r.bytes().ok()? },
             })
         })

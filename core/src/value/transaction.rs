@@ -23,6 +23,8 @@ pub struct Transaction {
     pub batch_bytes_max: u32,
     /// Names a client that does not want to be told of its own [changes](super::Change), or is 0.
     pub author: u64,
+    /// Names a client that tracks the keys that its scripts read, or is 0.
+    pub reader: u64,
 }
 
 /// What became of a transaction.
@@ -57,6 +59,7 @@ impl Transaction {
             answer_bytes_max: ANSWER_BYTES_MAX,
             batch_bytes_max: 0,
             author: 0,
+            reader: 0,
         }
     }
     /// Its calls, without those that scripts make.
@@ -102,9 +105,9 @@ impl Transaction {
     }
     /// Carries it out. Unless it is done, the caller has to take back what it has left in the draft.
     pub fn run(&self, draft: &mut Draft<'_>, interpreter: Option<&mut dyn Interpreter>) -> Verdict {
-        draft.set_author(self.author);
+        draft.set_client(self.author, self.reader);
         let verdict = self.try_run(draft, interpreter).unwrap_or_else(Verdict::Stopped);
-        draft.set_author(0);
+        draft.set_client(0, 0);
         verdict
     }
     fn try_run(
@@ -159,6 +162,7 @@ impl Transaction {
         w.varint(u64::from(self.answer_bytes_max));
         w.varint(u64::from(self.batch_bytes_max));
         w.varint(self.author);
+        w.varint(self.reader);
         w.varint(self.watched.len() as u64);
         for (key, watch) in &self.watched {
             w.bytes(key);
@@ -169,7 +173,8 @@ impl Transaction {
     }
     /// Reads what [`Transaction::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Transaction, DecodeError> {
-        let (answer_bytes_max, batch_bytes_max, author) = (r.varint_u32()?, r.varint_u32()?, r.varint()?);
+        let (answer_bytes_max, batch_bytes_max) = (r.varint_u32()?, r.varint_u32()?);
+        let (author, reader) = (r.varint()?, r.varint()?);
         let (mut watched, mut commands) = (Vec::new(), SmallVec::new());
         for _ in 0..r.count(2)? {
             watched.push((r.owned()?, Watch::decode(r)?));
@@ -177,7 +182,7 @@ impl Transaction {
         for _ in 0..r.count(3)? {
             commands.push(Command::decode(r)?);
         }
-        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max, author })
+        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max, author, reader })
     }
 }
 

@@ -245,10 +245,10 @@ impl Task {
         self.on_reply(0, reply, moment);
         matches!(self.kind, TaskKind::Step(_)) && !self.can_continue()
     }
-    /// Sets [`Transaction::author`], if it is one step.
-    pub(super) fn set_author(&mut self, author: u64) {
+    /// Sets [`Transaction::author`] and [`Transaction::reader`], if it is one step.
+    pub(super) fn set_client(&mut self, author: u64, reader: u64) {
         if let TaskKind::Step(step) = &mut self.kind {
-            step.set_author(author);
+            step.set_client(author, reader);
         }
     }
     /// Whether it was neither refused, nor given up for a watched key.

@@ -8,7 +8,7 @@ use super::scope::is_strong;
 use super::session::{Session, Tracking, TrackingOptions};
 use super::table::{Spec, Verb};
 use crate::resp::{Args, OwnedArgs, Replies};
-use crate::tracking::{KEY_BYTES, Tracker, has_prefix};
+use crate::tracking::{KEY_BYTES, Tracker, prefix_of};
 use bytes::Bytes;
 use kvorum_core::data::Op;
 use std::collections::BTreeSet;
@@ -194,28 +194,38 @@ pub fn on_planned(spec: &Spec, args: Args<'_>, plan: &mut Plan, session: &mut Se
     };
     *may_block = if let Plan::Run(task) = plan { task.blocking().is_some() } else { false };
     let command = spec.description_for(args.get(1));
-    let reads = command.flags.contains(&"readonly")
-        || matches!(spec.verb, Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo);
+    let reads = match spec.verb {
+        // A step tells what its scripts have read. One in a `MULTI` may not become a step, so it counts as reading all its keys.
+        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo => !is_strong || session.queue.is_some(),
+        _ => command.flags.contains(&"readonly"),
+    };
     let is_cached = if *has_caching { !options.opts_out } else { !options.opts_in };
     if reads && is_cached && session.queue.as_ref().is_none_or(|queue| !queue.is_broken) {
         let keys = command.keys_in(args).unwrap_or_default().into_iter().map(|(at, _)| args.get(at));
-        let keys =
-            keys.filter(|key| !options.is_broadcast || (!is_strong && has_prefix(&options.prefixes, key)));
+        let keys = keys.filter(|key| {
+            !options.is_broadcast || (!is_strong && prefix_of(&options.prefixes, key).is_some())
+        });
         queued.extend(keys.map(Bytes::copy_from_slice));
     }
     if session.queue.is_some() {
         return;
     }
     *has_caching &= spec.verb == Verb::Client;
-    let (keys, author) = (std::mem::take(queued), if options.skips_own { tracker.author } else { 0 });
+    let (keys, author) = (std::mem::take(queued), if options.skips_own { tracker.id } else { 0 });
     match plan {
         Plan::Ask { op: Op::Run(transaction), .. } => transaction.author = author,
-        Plan::Run(task) => task.set_author(author),
+        Plan::Run(task) => {
+            task.set_client(author, if is_cached && !options.is_broadcast { tracker.id } else { 0 })
+        }
         Plan::Ask { .. } => {}
         _ => return,
     }
     for key in keys {
         // No node sees all changes of an available key, so it must not be cached.
-        if is_strong { tracker.track(key, &mut |client| node.wake(client)) } else { tracker.invalidate(key) }
+        if is_strong {
+            node.settings().channels.trackers.track(tracker.id, key, &mut |client| node.wake(client))
+        } else {
+            tracker.invalidate(key)
+        }
     }
 }

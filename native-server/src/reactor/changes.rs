@@ -29,6 +29,9 @@ pub fn on_feed(cx: &Context<'_>, shard: usize, feed: Feed) -> Vec<Address> {
             for change in Change::all_in(&bytes) {
                 match change {
                     Change::Key { key, author } => keys.push((bytes.slice_ref(key), author)),
+                    Change::Read { key, reader } => {
+                        channels.trackers.track(reader, Bytes::copy_from_slice(key), wake)
+                    }
                     Change::Event { key, name, channels: kinds } => {
                         let both = [(b'K', "keyspace", key, name), (b'E', "keyevent", name, key)];
                         for (_, kind, subject, payload) in both.into_iter().filter(|it| kinds.has(it.0)) {

@@ -118,7 +118,7 @@ fn each_mode_of_tracking_works_on_every_node() {
         };
         check(
             &mut tracker(node, "ON"),
-            "GET @a => nil\nEVAL return~redis.call('get',KEYS[1]) 1 @b => nil",
+            "GET @a => nil\nEVAL return~redis.call('get','@b') 1 @c => nil",
             "@c @a @a @b",
             "@a @b",
         );

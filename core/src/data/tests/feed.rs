@@ -22,7 +22,7 @@ fn told(world: &World, member: u16) -> Vec<String> {
     let shown = |change| match change {
         Change::Key { key, author: 0 } => format!("{}", key.escape_ascii()),
         Change::Key { key, author } => format!("{} by {author}", key.escape_ascii()),
-        Change::Event { .. } => panic!("events are off"),
+        other => panic!("nobody has asked for {other:?}"),
     };
     let own = world.feed.iter().filter(|(of, _)| of.0 == member);
     own.flat_map(|(_, feed)| match feed {

@@ -28,6 +28,7 @@ fn transaction() -> Transaction {
         commands: commands.into(),
         batch_bytes_max: 300,
         author: 77,
+        reader: 78,
         answer_bytes_max: 9,
     }
 }

@@ -15,7 +15,7 @@ const EVENTS: [(u8, &str); 7] = [
     ),
     (
         b'g',
-        "expire pexpire:expire expireat:expire pexpireat:expire getex:expire persist copy:copy_to .restore:rename_to .load:restore",
+        "expire pexpire:expire expireat:expire pexpireat:expire getex:expire persist .restore:rename_to .load:restore",
     ),
     (
         b'h',
@@ -60,9 +60,13 @@ pub(super) fn record(draft: &mut Draft<'_>, args: Args<'_>, response: &Response,
     match (args.name, source, target) {
         _ if writes.is_empty() => {}
         ("rename" | "renamenx", Some(source), Some(target)) => {
-            notify(draft, target, None);
+            draft.notify(b'n', "new", &target.key);
             draft.notify(b'g', "rename_from", &source.key);
             draft.notify(b'g', "rename_to", &target.key);
+        }
+        ("copy", _, Some(target)) => {
+            draft.notify(b'n', "new", &target.key);
+            draft.notify(b'g', "copy_to", &target.key);
         }
         (".delete", Some(source), _) => draft.notify(b'g', "rename_from", &source.key),
         ("lmove" | "blmove" | "rpoplpush" | "brpoplpush", Some(source), Some(target)) => {

@@ -1,9 +1,9 @@
-//! Notes what the records of a step do not show: its keyspace events, and the keys that only one author has changed. A draft has no
-//! [`Notes`] unless events are on or a transaction names its author.
+//! Notes what the records of a step do not show: its keyspace events, the keys that only one author has changed, and the reads of scripts.
+//! A draft has no [`Notes`] unless events are on or a transaction names its client.
 
 use super::{Draft, Entry};
-use crate::base::{BTreeMap, Writer};
-use crate::value::{Change, EventClasses, Held, Kind, key_in, key_record};
+use crate::base::{BTreeMap, BTreeSet, Writer};
+use crate::value::{Call, Change, Effect, EventClasses, Held, Kind, hash_of, key_in, key_record};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -14,6 +14,9 @@ pub(super) struct Notes {
     writes: Vec<Written>,
     /// Of the present transaction.
     author: u64,
+    reader: u64,
+    /// Encoded. A transaction that is taken back leaves its own here, which does no harm.
+    reads: BTreeSet<Bytes>,
     /// By record key; 0 if several have changed it. A write that is taken back still counts, so an author is at worst told too much.
     authors: BTreeMap<Bytes, u64>,
 }
@@ -34,7 +37,7 @@ impl Draft<'_> {
             self.notes.get_or_insert_default().classes = classes;
         }
     }
-    /// Records an event, if its class is on: `draft.notify(b'e', "evicted", key)`. It is taken back with the changes.
+    /// Records an event, if its class is on. It is taken back with the changes.
     pub fn notify(&mut self, class: u8, name: &str, key: &[u8]) {
         if let Some(channels) = self.notes.as_ref().map(|notes| notes.classes).filter(|it| it.has(class)) {
             let (before, set) = (self.latest.notes.len(), &mut self.latest);
@@ -42,11 +45,26 @@ impl Draft<'_> {
             set.bytes += (set.notes.len() - before) as u64;
         }
     }
-    /// Later writes are by this [author](crate::value::Transaction::author).
+    /// The author and the reader of the [transaction](crate::value::Transaction) that runs next.
     #[inline]
-    pub(in crate::value) fn set_author(&mut self, author: u64) {
-        if author != 0 || self.notes.is_some() {
-            self.notes.get_or_insert_default().author = author;
+    pub(in crate::value) fn set_client(&mut self, author: u64, reader: u64) {
+        if author != 0 || reader != 0 || self.notes.is_some() {
+            let notes = self.notes.get_or_insert_default();
+            (notes.author, notes.reader) = (author, reader);
+        }
+    }
+    /// A script makes this call.
+    #[inline]
+    pub fn note_reads(&mut self, call: &Call) {
+        let Some(notes) = self.notes.as_mut().filter(|it| it.reader != 0 && call.effect == Effect::Reads)
+        else {
+            return;
+        };
+        for key in call.keys() {
+            let mut read = Vec::new();
+            Change::Read { key, reader: notes.reader }.encode(&mut Writer(&mut read));
+            let bytes = read.len() as u64;
+            self.latest.bytes += if notes.reads.insert(read.into()) { bytes } else { 0 };
         }
     }
     /// The writes since the last call, if they may have events.
@@ -74,10 +92,10 @@ impl Draft<'_> {
             });
         }
     }
-    /// Records the event of a key that is removed although no command has asked for that.
-    pub(super) fn note_removal(&mut self, class: u8, name: &str, hash: u32, key: &[u8]) {
+    /// Records the event of a key that is removed, or loses fields, although no command has asked for that.
+    pub(super) fn note_removal(&mut self, class: u8, name: &str, key: &[u8]) {
         if self.notes.is_some() {
-            self.note_author(&key_record(hash, key), 0);
+            self.note_author(&key_record(hash_of(key), key), 0);
             self.notify(class, name, key);
         }
     }
@@ -93,9 +111,10 @@ impl Draft<'_> {
             _ => {}
         }
     }
-    /// Adds the authors to the changes, in the order of their record keys.
+    /// Adds the reads to the changes, and the authors in the order of their record keys.
     #[cold]
     pub(super) fn finish_notes(&mut self, notes: &Notes) {
+        notes.reads.iter().for_each(|read| self.latest.notes.extend_from_slice(read));
         for (record_key, &author) in notes.authors.iter() {
             if let Some((_, key)) =
                 key_in(record_key).filter(|_| self.latest.changes.contains_key(record_key))

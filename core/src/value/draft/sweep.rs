@@ -88,7 +88,7 @@ impl Draft<'_> {
             None => self.latest.freed_bytes += stored.bytes,
         }
         self.index_field_ends(end.1, key, stored.field_ends, None);
-        self.note_removal(b'x', "expired", end.1, key);
+        self.note_removal(b'x', "expired", key);
         let set = &mut self.latest;
         set.insert(key_record(end.1, key), None);
         set.insert(end_record(end, key), None);

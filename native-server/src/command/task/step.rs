@@ -93,9 +93,9 @@ impl OneStep {
     pub fn only_command(&self) -> Option<&Command> {
         self.transaction.commands.first().filter(|_| matches!(self.shape, Shape::Bare))
     }
-    /// See [`Transaction::author`].
-    pub fn set_author(&mut self, author: u64) {
-        self.transaction.author = author;
+    /// See [`Transaction::author`] and [`Transaction::reader`].
+    pub fn set_client(&mut self, author: u64, reader: u64) {
+        (self.transaction.author, self.transaction.reader) = (author, reader);
     }
     /// Whether its commands have run.
     pub fn is_done(&self) -> bool {
