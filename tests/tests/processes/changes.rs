@@ -4,7 +4,7 @@ use crate::blocking::{next, send};
 use crate::journals::{client, converse, shown};
 use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::node::{Node, PATIENCE, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
@@ -86,6 +86,17 @@ fn events_reach_every_node_and_their_setting_survives_a_restart() {
         cluster.wait_whole();
         wait_for_events(&cluster[0], "g$xK");
     }
+}
+
+#[test]
+fn a_cache_that_is_created_later_tells_what_it_evicts() {
+    let cluster = with_events(2, "gxeE");
+    let mut listener = subscriber(&cluster[1], "__keyevent@*:e*ed");
+    let flags = ["--mode", "strong", "--single", "--max-bytes", "2M", "--admin", &cluster[0].url()];
+    assert!(kvorum(&[&["keyspace", "create", "2"], &flags[..]].concat()).status.success());
+    let (mut writer, value) = (client(&cluster[0], "2"), "x".repeat(300 << 10));
+    (1..10).for_each(|key| converse(&mut writer, &format!("SET {key} {value} EX {key}000 => OK")));
+    expect(&mut listener, &["[pmessage __keyevent@*:e*ed __keyevent@2__:evicted 1]"]);
 }
 
 // Tier: long

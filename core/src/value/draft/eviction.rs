@@ -92,6 +92,7 @@ impl Draft<'_> {
             return self.remove_expired(end, key, stored, elements);
         }
         self.remove_indexed(end, key, stored, elements)?;
+        self.note_removal(b'e', "evicted", key);
         self.latest.totals.evicted += 1;
         Ok(())
     }

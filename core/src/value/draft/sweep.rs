@@ -71,6 +71,7 @@ impl Draft<'_> {
         elements: Option<Elements>,
     ) -> Result<(), Stop> {
         self.remove_indexed(end, key, stored, elements)?;
+        self.note_removal(b'x', "expired", key);
         self.latest.totals.expired += 1;
         self.latest.removed_end_ms = self.latest.removed_end_ms.max(end.0);
         Ok(())
@@ -88,7 +89,6 @@ impl Draft<'_> {
             None => self.latest.freed_bytes += stored.bytes,
         }
         self.index_field_ends(end.1, key, stored.field_ends, None);
-        self.note_removal(b'x', "expired", key);
         let set = &mut self.latest;
         set.insert(key_record(end.1, key), None);
         set.insert(end_record(end, key), None);
