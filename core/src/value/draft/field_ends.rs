@@ -21,6 +21,10 @@ impl Draft<'_> {
     ) -> Result<(), Stop> {
         let next = entry.live.clone().zip(rest).map(|(held, bytes)| Held { bytes, ..held });
         self.latest.removed_end_ms = self.latest.removed_end_ms.max(through_ms);
+        self.note_removal(b'h', "hexpired", entry.key);
+        if next.is_none() {
+            self.notify(b'g', "del", entry.key);
+        }
         self.store(entry, next)
     }
     /// Moves the entry of a key, which has this hash.
