@@ -1,6 +1,6 @@
 //! Who did what: changes go into the log with their user and address, and refusals also into the list of `ACL LOG`.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Display};
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -78,6 +78,8 @@ struct State {
     /// The latest first.
     denials: VecDeque<Denial>,
     next_id: u64,
+    /// Refusals by reason, for `INFO`.
+    counts: BTreeMap<&'static str, u64>,
     last_request: Option<(String, Instant)>,
 }
 
@@ -99,6 +101,7 @@ impl Audit {
         let denied = Denied { object: short(&denied.object), user: short(&denied.user), ..denied };
         let client = client.chars().take(4 * TEXT_BYTES_MAX).collect();
         let (mut state, now) = (self.state(), SystemTime::now());
+        *state.counts.entry(denied.reason).or_default() += 1;
         let is_same = |known: &Denial| {
             known.denied == denied && known.updated.elapsed().is_ok_and(|age| age < SAME_WITHIN)
         };
@@ -112,6 +115,14 @@ impl Audit {
             };
         state.denials.push_front(denial);
         state.denials.truncate(DENIAL_COUNT_MAX);
+    }
+    /// How many refusals had this reason.
+    pub fn count(&self, reason: &str) -> u64 {
+        self.state().counts.get(reason).copied().unwrap_or(0)
+    }
+    /// Sets those numbers back.
+    pub fn reset_counts(&self) {
+        self.state().counts.clear();
     }
     /// The latest refusals, the latest first.
     pub fn denials(&self, count: usize) -> Vec<Denial> {

@@ -31,7 +31,7 @@ impl Counts {
             |counters: &[AtomicU64]| counters.iter().map(|one| one.load(Ordering::Relaxed)).sum::<u64>();
         let mut counts = Counts { requests: admin_requests, ..Counts::default() };
         for thread in &shared.counters {
-            counts.requests += sum(&thread.commands) + thread.unknown.load(Ordering::Relaxed);
+            counts.requests += thread.command_count();
             counts.errors += sum(&thread.refusals);
             for histogram in &thread.request_times {
                 counts.times.iter_mut().zip(histogram.cumulated()).for_each(|(count, more)| *count += more);

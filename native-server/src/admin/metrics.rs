@@ -122,8 +122,8 @@ fn request_lines(admin: &Admin, text: &mut Text) {
         threads.iter().map(|thread| of(thread).load(Ordering::Relaxed)).sum::<u64>()
     };
     text.head("kvorum_requests_total", "counter", "Commands by name.");
-    for (index, spec) in specs().iter().enumerate() {
-        let count: u64 = threads.iter().map(|thread| thread.commands[index].load(Ordering::Relaxed)).sum();
+    for spec in specs() {
+        let count: u64 = spec.rows().map(|row| admin.shared.command_stats(row).received).sum();
         if count > 0 {
             text.line("kvorum_requests_total", &[("verb", &spec.name)], &count);
         }

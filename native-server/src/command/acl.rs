@@ -60,7 +60,7 @@ pub fn plan(
         ("cat", 3) => {
             let category = shown(args.get(2)).to_ascii_lowercase();
             if !is_category(&category) {
-                return Err(err(format!("Unknown category '{category}'")));
+                return Err(err(format!("Unknown category '{}'", shown(args.get(2)))));
             }
             let commands =
                 description::all().iter().filter(|command| command.categories.contains(&category.as_str()));

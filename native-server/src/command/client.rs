@@ -1,13 +1,13 @@
 //! What other connections can see of a client, with `CLIENT LIST`, and do to it.
 
-use super::table::CommandId;
+use super::table::Row;
 use crate::access::Actor;
 use crate::pubsub::Address;
 use crate::resp::Protocol;
 use kvorum_core::base::{KeyspaceId, Micros};
 use std::net::SocketAddr;
-use std::num::NonZeroU8;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::num::NonZeroU16;
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
@@ -37,10 +37,12 @@ pub struct ClientInfo {
     pub since: Instant,
     /// What it said of itself.
     names: Mutex<Names>,
-    /// The [`CommandId`] of its latest command; 0 if that is unknown.
-    last_command: AtomicU8,
+    /// The [`Row`] of its latest command; 0 if that is unknown.
+    last_command: AtomicU16,
     /// When that came, on the wall clock.
     last_at_us: AtomicU64,
+    /// Bytes from it, and to it.
+    moved_bytes: [AtomicU64; 2],
     /// Its command waits for elements.
     is_blocked: AtomicBool,
 }
@@ -72,14 +74,25 @@ impl ClientInfo {
             names,
             last_command: 0.into(),
             last_at_us: 0.into(),
+            moved_bytes: Default::default(),
             is_blocked: false.into(),
         }
     }
     /// Notes its latest command, and the time on the wall clock.
     #[inline]
-    pub fn note_command(&self, command: Option<CommandId>, at: Micros) {
-        self.last_command.store(command.map_or(0, |id| id.0.get()), Ordering::Relaxed);
+    pub fn note_command(&self, command: Option<Row>, at: Micros) {
+        self.last_command.store(command.map_or(0, |row| row.0.get()), Ordering::Relaxed);
         self.last_at_us.store(at.0, Ordering::Relaxed);
+    }
+    /// Takes the bytes received and sent so far, and returns how many of them are new. Only its own thread calls this.
+    #[inline]
+    pub fn note_traffic(&self, (received, sent): (u64, u64)) -> (u64, u64) {
+        let advance = |count: &AtomicU64, to: u64| {
+            let before = count.load(Ordering::Relaxed);
+            count.store(to, Ordering::Relaxed);
+            to - before
+        };
+        (advance(&self.moved_bytes[0], received), advance(&self.moved_bytes[1], sent))
     }
     /// Whether its command waits for elements.
     pub fn is_blocked(&self) -> bool {
@@ -144,8 +157,9 @@ impl ClientInfo {
     pub fn line(&self, now_us: u64) -> String {
         let age = self.since.elapsed().as_secs();
         let idle = (now_us.saturating_sub(self.last_at_us.load(Ordering::Relaxed)) / 1_000_000).min(age);
-        let command = NonZeroU8::new(self.last_command.load(Ordering::Relaxed))
-            .map_or("NULL", |id| CommandId(id).spec().name);
+        let command = NonZeroU16::new(self.last_command.load(Ordering::Relaxed))
+            .map_or("NULL", |row| Row(row).description().name);
+        let [received, sent] = self.moved_bytes.each_ref().map(|count| count.load(Ordering::Relaxed));
         let Names {
             name,
             user,
@@ -162,7 +176,7 @@ impl ClientInfo {
         format!(
             "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub={sub} psub={psub} ssub={ssub} multi=-1 \
              watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
-             user={user} redir={redirect} resp={resp} lib-name={library} lib-ver={library_version} tot-net-in=0 tot-net-out=0",
+             user={user} redir={redirect} resp={resp} lib-name={library} lib-ver={library_version} tot-net-in={received} tot-net-out={sent}",
             self.id, self.addr, self.laddr,
         )
     }

@@ -6,9 +6,10 @@ use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{CommandId, Verb, find};
-use super::{login, route, tracking, transaction};
+use super::{login, route, sentinel, tracking, transaction};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
+use kvorum_core::base::Micros;
 use kvorum_core::data::{Expiry, Op};
 
 const NO_FEED: &str =
@@ -24,8 +25,10 @@ pub fn plan(
     out: &mut Replies<'_>,
 ) -> (Option<CommandId>, Plan) {
     let spec = find(args.get(0));
+    session.info.note_command(spec.map(|spec| spec.row_for(args.get(1))), Micros::from_millis(now_ms));
     let planned = match spec {
         None if route::is_http(args.get(0)) => Ok(Plan::HangUp),
+        _ if session.is_sentinel() => sentinel::plan(spec, args, session, node, out),
         _ if session.queue.is_some() && !spec.is_some_and(transaction::is_never_queued) => {
             transaction::queue(spec, args, session, node, now_ms, out)
         }

@@ -10,7 +10,7 @@ mod info;
 
 pub(super) use client::client_name;
 pub use cluster::new_lineage;
-pub(super) use info::REDIS_VERSION;
+pub(super) use info::{REDIS_VERSION, is_section_wanted};
 
 use super::arguments::{CommandError, arity_of, err, integer};
 use super::node::NodeFacts;
@@ -97,6 +97,12 @@ pub fn run(
             let now_us = node.now_us();
             out.bulk((now_us / 1_000_000).to_string().as_bytes());
             out.bulk((now_us % 1_000_000).to_string().as_bytes());
+        }
+        Verb::Role => {
+            out.array(3);
+            out.bulk(b"master");
+            out.integer(0);
+            out.array(0);
         }
         Verb::Client => return client::client(spec, args, session, node, out),
         Verb::Config => config::config(spec, args, session, node, out)?,

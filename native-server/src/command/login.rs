@@ -140,7 +140,13 @@ fn greet(
     out.bulk(b"id");
     out.integer(session.info.id as i64);
     out.bulk(b"mode");
-    out.bulk(if node.is_standalone() { b"standalone" } else { b"cluster" });
+    out.bulk(if session.is_sentinel() {
+        b"sentinel"
+    } else if node.is_standalone() {
+        b"standalone"
+    } else {
+        b"cluster"
+    });
     out.bulk(b"role");
     out.bulk(b"master");
     out.bulk(b"modules");

@@ -16,6 +16,8 @@ mod table;
 
 mod arguments;
 
+mod copies;
+
 mod client;
 
 mod slow_log;
@@ -58,21 +60,24 @@ mod route;
 
 mod transaction;
 
+mod sentinel;
+
 mod dispatch;
 
 pub use admin_call::{AdminCall, AdminCallDone, Census};
 pub use answer::{Answer, Moment, refusal_message, refuse, reply_bytes};
 pub use arguments::CommandError;
 pub use client::{ClientInfo, Interruption};
+pub use copies::{is_unacknowledged, is_wait};
 pub use data::with_room;
 pub use dispatch::{plan, plan_plain};
 pub use hot_keys::{HotKeys, Sampler};
 pub use messages::encode_delivery;
-pub use node::{NodeFacts, NodeLoad, NodeSettings};
+pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
 pub use scope::is_strong;
-pub use script::{CpuMeter, LocalJob, Lua};
+pub use script::{CpuMeter, LocalJob, Lua, Scripts};
 pub use session::{ReplyMode, Session};
 pub use slow_log::{SlowCommand, SlowLog, Summary};
-pub use table::{CommandId, Spec, Verb, find, specs};
+pub use table::{CommandId, Row, Spec, Verb, find, specs};
 pub use task::{ScanWalk, Task, cursor_of, place_of};

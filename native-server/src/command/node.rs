@@ -3,6 +3,7 @@
 
 use super::client::{ClientInfo, Interruption};
 use super::slow_log::SlowLog;
+use super::table::Row;
 use crate::access::Access;
 use crate::budget::Budget;
 use crate::certificates::Certificates;
@@ -29,6 +30,8 @@ pub struct NodeSettings {
     pub listen: String,
     /// What `--listen-plain` is bound to.
     pub listen_plain: Option<SocketAddr>,
+    /// Set with `--listen-sentinel`.
+    pub sentinel: Option<Sentinel>,
     /// Where its admin HTTP is told to be.
     pub admin: String,
     /// Other names of the admin port, as a proxy in front of it has: a host, or host:port.
@@ -74,6 +77,28 @@ impl NodeSettings {
     }
 }
 
+/// What the Sentinel port needs.
+#[derive(Debug, Clone)]
+pub struct Sentinel {
+    /// `--sentinel-name`.
+    pub name: String,
+    /// What its clients subscribe to. `PUBLISH` does not reach them, so no user can send them elsewhere.
+    pub channels: Arc<Channels>,
+}
+
+/// The calls of a command or a subcommand.
+#[derive(Debug, Clone, Copy)]
+pub struct CommandStats {
+    /// All that clients have sent.
+    pub received: u64,
+    /// Those that lacked the rights or had the wrong number of arguments.
+    pub rejected: u64,
+    /// The others that were answered with an error.
+    pub failed: u64,
+    /// Their times from arrival to answer.
+    pub time_us: u64,
+}
+
 /// Numbers that change while it runs.
 #[derive(Debug, Clone, Default)]
 pub struct NodeLoad {
@@ -83,6 +108,12 @@ pub struct NodeLoad {
     pub connections_total: u64,
     /// Commands since the start.
     pub commands: u64,
+    /// Bytes from clients.
+    pub received_bytes: u64,
+    /// Bytes to clients.
+    pub sent_bytes: u64,
+    /// Scripts that it knows.
+    pub scripts: u64,
     /// About how many live keys this node holds.
     pub keys: u64,
     /// Reads that this node coordinated since the start.
@@ -121,10 +152,14 @@ pub trait NodeFacts {
     fn is_standalone(&self) -> bool {
         self.view().map_or(self.settings().starts_standalone, |view| view.extension.settings.standalone)
     }
+    /// Why clients should use another node, if they should.
+    fn why_unavailable(&self) -> Option<&'static str>;
     /// The wall clock in microseconds.
     fn now_us(&self) -> u64;
     /// What changes.
     fn load(&self) -> NodeLoad;
+    /// The calls of a command since the start.
+    fn command_stats(&self, row: Row) -> CommandStats;
     /// Errors answered since the start, by their code.
     fn errors(&self) -> BTreeMap<String, u64>;
     /// All client connections of the node.

@@ -7,6 +7,13 @@ pub fn resident_bytes() -> u64 {
     pages * rustix::param::page_size() as u64
 }
 
+/// The most resident memory that it has had; 0 where the system does not say.
+pub fn resident_bytes_peak() -> u64 {
+    let text = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let kib = text.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
+    kib.and_then(|kib| kib.parse::<u64>().ok()).unwrap_or(0) << 10
+}
+
 /// User and system time of this process, in seconds; 0 where the system does not say.
 pub fn cpu_seconds() -> (f64, f64) {
     let text = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();

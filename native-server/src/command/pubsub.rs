@@ -102,8 +102,10 @@ fn subscribe(
         return Err(err("not done: a pattern with ?, [ or \\ has at most 256 bytes from its first * on"));
     }
     let address = session.info.address;
+    let sentinel = node.settings().sentinel.as_ref().filter(|_| session.is_sentinel());
+    let channels = sentinel.map_or(&node.settings().channels, |sentinel| &sentinel.channels);
     session.change_subscriptions(|subscriptions| {
-        let new = || Box::new(Subscriptions::new(node.settings().channels.clone(), address));
+        let new = || Box::new(Subscriptions::new(channels.clone(), address));
         let subscriptions = subscriptions.get_or_insert_with(new);
         if !subscriptions.has_room(topic, names.clone()) {
             return Err(err("not done: the subscriptions of this node take half of its --memory"));

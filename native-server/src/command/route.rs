@@ -7,7 +7,7 @@ use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::{acl, data, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
+use super::{acl, copies, data, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::data::Op;
@@ -24,13 +24,19 @@ pub fn admit(
     if session.is_restricted() {
         rights::check(spec, args, session, node)?;
     }
+    check_form(spec, args, session).map(|()| spec)
+}
+
+/// The part of [`admit`] that is the same for all users.
+#[inline]
+pub fn check_form(spec: &Spec, args: Args<'_>, session: &Session) -> Result<(), CommandError> {
     if !spec.takes(args.len()) {
         return Err(err(format!("wrong number of arguments for '{}' command", spec.name)));
     }
     if session.only_listens() {
         pubsub::check_subscribed(spec, args)?;
     }
-    Ok(spec)
+    Ok(())
 }
 
 /// Whether this begins a line of an HTTP request that could carry commands. A web page can have a browser send one to this
@@ -44,10 +50,13 @@ fn unknown(args: Args<'_>, session: &Session) -> CommandError {
     if session.login().is_none() {
         return rights::not_logged_in();
     }
+    unsupported(args.get(0)).map_or_else(|| unknown_command(args), err)
+}
+
+/// What Redis says to a command that it does not know.
+pub fn unknown_command(args: Args<'_>) -> CommandError {
     let name = String::from_utf8_lossy(&args.get(0)[..args.get(0).len().min(128)]);
-    err(unsupported(args.get(0)).unwrap_or_else(|| {
-        format!("unknown command '{name}', with args beginning with: {}", quoted_beginning(args.from(1)))
-    }))
+    err(format!("unknown command '{name}', with args beginning with: {}", quoted_beginning(args.from(1))))
 }
 
 /// Plans a command that was admitted, other than `MULTI` and its kin.
@@ -120,6 +129,12 @@ fn plan_own(
             tracking::plan(spec, args, session, node, out)
         }
         Verb::Config if is(args.get(1), "set") => notifications::configure(spec, args, session, node, out),
+        Verb::Wait | Verb::WaitAof => {
+            copies::check_arguments(spec.verb, args, now_ms)?;
+            let view = node.view().ok_or_else(rights::no_member)?;
+            session.last_write.answer(spec.verb, &view.topology, session.keyspace, out);
+            Ok(Plan::Answered)
+        }
         Verb::Auth => login::auth(args, session, node, out),
         Verb::Hello => login::hello(args, session, node, out),
         Verb::Acl => acl::plan(spec, args, session, node, out),

@@ -8,6 +8,7 @@ pub use queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
 pub use tracking::{Tracking, TrackingOptions};
 
 use super::client::ClientInfo;
+use super::copies::LastWrite;
 use crate::access::{Access, DEFAULT, Login};
 use crate::pubsub::{Subscriptions, Topic};
 use crate::resp::{Protocol, Replies};
@@ -33,8 +34,11 @@ pub struct Session {
     pub info: Arc<ClientInfo>,
     /// `None` until it has given a password that it needs.
     login: Option<Login>,
-    /// Derived from `login`.
+    /// Derived from `login` and `is_sentinel`.
     is_restricted: bool,
+    is_sentinel: bool,
+    /// For `WAIT`.
+    pub last_write: LastWrite,
     /// The version it speaks.
     pub protocol: Protocol,
     /// Whether it wants answers.
@@ -58,6 +62,8 @@ impl Session {
             info,
             login: None,
             is_restricted: true,
+            is_sentinel: false,
+            last_write: LastWrite::default(),
             protocol: Protocol::V2,
             reply_mode: ReplyMode::On,
             keyspace: KeyspaceId(0),
@@ -122,10 +128,19 @@ impl Session {
     pub fn is_restricted(&self) -> bool {
         self.is_restricted
     }
+    /// Whether it has come through the Sentinel port.
+    #[inline]
+    pub fn is_sentinel(&self) -> bool {
+        self.is_sentinel
+    }
+    /// Leaves it only the commands of that port.
+    pub fn confine_to_sentinel(&mut self) {
+        (self.is_sentinel, self.is_restricted) = (true, true);
+    }
     /// Acts as this user from now on.
     pub fn set_login(&mut self, login: Option<Login>) {
-        self.is_restricted =
-            login.as_ref().is_none_or(|login| login.is_provisional || !login.user.is_unrestricted());
+        self.is_restricted = self.is_sentinel
+            || login.as_ref().is_none_or(|login| login.is_provisional || !login.user.is_unrestricted());
         self.info.set_user(login.as_ref().map_or(DEFAULT, |login| &login.user.name));
         self.login = login;
     }
@@ -139,7 +154,7 @@ impl Session {
                 let mut names = self.subscriptions().into_iter().flat_map(|all| all.names(topic));
                 names.all(|name| fresh.user.may_use_channel(topic, name))
             };
-            Topic::ALL.into_iter().all(keeps)
+            self.is_sentinel || Topic::ALL.into_iter().all(keeps)
         };
         let stays = fresh.as_ref().map_or(login.is_provisional, keeps_channels);
         if fresh != self.login {

@@ -1,7 +1,7 @@
 //! Finds a supported command by its name. `CONTRIBUTING.md` says how to add one.
 
 use super::description::{Description, commands, subcommands_of};
-use std::num::NonZeroU8;
+use std::num::{NonZeroU8, NonZeroU16};
 use std::sync::LazyLock;
 
 macro_rules! verbs {
@@ -22,7 +22,7 @@ macro_rules! verbs {
 verbs! {
     Scan, Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
     EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
-    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, KvExplain,
+    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Time, Role, Wait, WaitAof, KvExplain,
     Publish, SPublish, Subscribe, PSubscribe, SSubscribe, Unsubscribe, PUnsubscribe, SUnsubscribe, PubSub,
 }
 
@@ -47,6 +47,41 @@ impl CommandId {
     }
 }
 
+/// The place of a command or a subcommand in the statistics. Commands have the places of their ids, and subcommands follow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Row(pub(super) NonZeroU16);
+
+static ROWS: LazyLock<Vec<&Description>> = LazyLock::new(|| {
+    let subcommands = specs().iter().flat_map(|spec| spec.subcommands.iter().copied());
+    specs().iter().map(|spec| spec.description).chain(subcommands).collect()
+});
+
+impl Row {
+    /// All of them, in order.
+    pub fn all() -> impl Iterator<Item = Row> {
+        (0..ROWS.len()).map(Row::at)
+    }
+    fn at(index: usize) -> Row {
+        Row(NonZeroU16::MIN.saturating_add(index as u16))
+    }
+    /// Its index in [`Row::all`].
+    #[inline]
+    pub fn index(self) -> usize {
+        usize::from(self.0.get() - 1)
+    }
+    /// What is counted there.
+    pub fn description(self) -> &'static Description {
+        ROWS[self.index()]
+    }
+}
+
+impl From<CommandId> for Row {
+    #[inline]
+    fn from(id: CommandId) -> Row {
+        Row(id.0.into())
+    }
+}
+
 /// A supported command.
 #[derive(Debug)]
 pub struct Spec {
@@ -58,7 +93,11 @@ pub struct Spec {
     pub name: &'static str,
     /// What `described.txt` says of it.
     pub description: &'static Description,
+    /// It writes, or runs commands that may.
+    pub may_write: bool,
     subcommands: Vec<&'static Description>,
+    /// The index of the [`Row`] of its first subcommand.
+    first_row: usize,
 }
 
 const INDEX_SIZE: usize = 1_024;
@@ -68,12 +107,18 @@ const NAME_BYTES_MAX: usize = 16;
 /// All supported commands, and a hash table of their names.
 static TABLE: LazyLock<(Vec<Spec>, [Option<CommandId>; INDEX_SIZE])> = LazyLock::new(|| {
     let (mut specs, mut index) = (Vec::new(), [None; INDEX_SIZE]);
-    for description in commands().filter(|command| command.refusal.is_none()) {
+    let supported = || commands().filter(|command| command.refusal.is_none());
+    let mut first_row = supported().count();
+    for description in supported() {
         let number = u8::try_from(specs.len() + 1).ok().and_then(NonZeroU8::new);
         let (id, name) = (CommandId(number.expect("there are at most 255 commands")), description.name);
         let own = VERBS.iter().find(|(verb, _)| verb.eq_ignore_ascii_case(&name.replace(['.', '_'], "")));
         let verb = own.map_or(Verb::Data, |(_, verb)| *verb);
-        specs.push(Spec { id, verb, name, description, subcommands: subcommands_of(name).collect() });
+        let subcommands: Vec<_> = subcommands_of(name).collect();
+        let may_write = matches!(verb, Verb::Exec | Verb::Eval | Verb::EvalSha)
+            || subcommands.iter().chain([&description]).any(|it| it.flags.contains(&"write"));
+        specs.push(Spec { id, verb, name, description, may_write, subcommands, first_row });
+        first_row += subcommands_of(name).count();
         let mut place = place_of(name.as_bytes());
         while index[place].is_some() {
             place = (place + 1) % INDEX_SIZE;
@@ -121,9 +166,22 @@ impl Spec {
     /// The description of the subcommand that its first argument names, or else its own.
     #[inline]
     pub fn description_for(&self, first: &[u8]) -> &'static Description {
+        self.subcommand_index(first).map_or(self.description, |index| self.subcommands[index])
+    }
+    /// The same for its row.
+    #[inline]
+    pub fn row_for(&self, first: &[u8]) -> Row {
+        self.subcommand_index(first).map_or(self.id.into(), |index| Row::at(self.first_row + index))
+    }
+    /// Its own row, and those of its subcommands.
+    pub fn rows(&self) -> impl Iterator<Item = Row> {
+        (self.first_row..self.first_row + self.subcommands.len()).map(Row::at).chain([self.id.into()])
+    }
+    #[inline]
+    fn subcommand_index(&self, first: &[u8]) -> Option<usize> {
         let is_it =
-            |known: &&&Description| first.eq_ignore_ascii_case(&known.name.as_bytes()[self.name.len() + 1..]);
-        self.subcommands.iter().find(is_it).unwrap_or(&self.description)
+            |known: &&Description| first.eq_ignore_ascii_case(&known.name.as_bytes()[self.name.len() + 1..]);
+        self.subcommands.iter().position(is_it)
     }
 }
 

@@ -17,6 +17,7 @@ pub use step::{OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk, cursor_of, place_of};
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
+use super::copies::is_unacknowledged;
 use crate::matching::{Matching, TOO_COSTLY, TooCostly};
 use crate::pubsub::Publication;
 use crate::resp::Replies;
@@ -54,6 +55,7 @@ pub struct Task {
     fallback: Option<Fallback>,
     /// It is an `EXEC` that changes subscriptions. No later command is planned before its end.
     pub is_subscribing: bool,
+    has_failed: bool,
 }
 
 /// Makes the task that takes the place of a step that is too large or too long.
@@ -171,7 +173,12 @@ impl Task {
             listed_bytes: 0,
             fallback: None,
             is_subscribing: false,
+            has_failed: false,
         }
+    }
+    /// Whether the cluster has failed to acknowledge one of its requests.
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
     }
     pub(super) fn boxed(kind: TaskKind) -> Box<Task> {
         Box::new(Task::new(kind))
@@ -405,6 +412,8 @@ impl Task {
     /// Takes the reply to what was asked under `number`.
     pub fn on_reply(&mut self, number: u32, reply: Reply, moment: Moment) {
         self.outstanding -= 1;
+        // A blocking command repeats what was refused.
+        self.has_failed = is_unacknowledged(&reply) || (self.has_failed && self.blocking().is_none());
         if let TaskKind::Batch(batch) = &mut self.kind {
             return batch.on_reply(number, reply, moment);
         }

@@ -87,7 +87,10 @@ fn judge(
                 out.error(error.code, &error.message)
             }
             Err(error) => return Err(error),
-            Ok(Plan::Ask { op: Op::Put { .. } | Op::Delete { .. }, .. }) => return Ok(Queued::Call(call)),
+            Ok(Plan::Ask { op: Op::Put { w, .. } | Op::Delete { w, .. }, .. }) => {
+                session.last_write.queue(w);
+                return Ok(Queued::Call(call));
+            }
             Ok(_) if call.definition.is_basic => {
                 return data::check_arguments(&call, session, now_ms).map(|()| Queued::Call(call));
             }

@@ -23,7 +23,8 @@ use super::pause::PausedSince;
 use super::shared::bump;
 use crate::budget::Account;
 use crate::command::{
-    AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand, Task, reply_bytes,
+    AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand, Task, is_unacknowledged,
+    reply_bytes,
 };
 use crate::keepalive::keep_alive;
 use crate::pubsub::Address;
@@ -122,18 +123,19 @@ impl Clients {
         }
     }
 
+    /// Returns the session of the new client, unless that is refused.
     pub fn add(
         &mut self,
         cx: &Context<'_>,
         mut stream: Stream,
         address: SocketAddr,
         paused: Option<PausedSince>,
-    ) {
+    ) -> Option<&mut Session> {
         let (shared, thread, place) = (cx.shared, cx.thread, self.connections.vacant_key());
         if is_full(cx) || place >= CONNECTION_COUNT_MAX {
             bump(&cx.counters.clients_rejected, 1);
             let _ = stream.write(b"-ERR max number of clients reached\r\n");
-            return;
+            return None;
         }
         let _ = stream.set_nodelay(true);
         keep_alive(&stream);
@@ -147,7 +149,8 @@ impl Clients {
         if let Err(error) =
             stream.register(cx.poll.registry(), token, Interest::READABLE | Interest::WRITABLE)
         {
-            return tracing::warn!("a client could not be registered: {error}");
+            tracing::warn!("a client could not be registered: {error}");
+            return None;
         }
         shared.connection_count.fetch_add(1, Ordering::Relaxed);
         bump(&cx.counters.connections, 1);
@@ -166,7 +169,7 @@ impl Clients {
         if self.dispatcher.mode == Mode::Loading {
             self.early.add(&mut connection);
         }
-        self.connections.insert(Box::new(connection));
+        Some(&mut self.connections.vacant_entry().insert(Box::new(connection)).session)
     }
 
     fn remove(&mut self, cx: &mut Context<'_>, place: u32) {
@@ -242,6 +245,9 @@ impl Clients {
         {
             return self.dispatcher.dirty.add(place);
         }
+        if is_unacknowledged(reply) {
+            connection.note_failure(sequence);
+        }
         let (moment, bytes) = (cx.moment(), reply_bytes(reply));
         if !connection.has_room(bytes) {
             // A write that returns a value tells the size as well.
@@ -291,10 +297,16 @@ impl Clients {
     pub fn end_task(&mut self, cx: &Context<'_>, place: u32, sequence: u32, task: &mut Task) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
         let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
+        if task.has_failed() {
+            connection.note_failure(sequence);
+        }
         let (bytes, answered) = (task.answer_bytes(), &mut self.dispatcher.answered);
         if connection.pipeline.answer(sequence, bytes, stats, answered, |_, out| task.encode(view, out)) {
             if let Some(blocking) = task.blocking() {
-                answered.pop(); // Its wait does not make it a slow command.
+                // Its wait does not make it a slow command.
+                if let Some(timing) = answered.pop() {
+                    cx.counters.count_answer(&timing, Micros(0));
+                }
                 if blocking.closes() {
                     connection.close();
                 }
@@ -313,10 +325,14 @@ impl Clients {
         let Some(connection) = find(&mut self.connections, caller.address.place, caller.address.id) else {
             return;
         };
+        let mut timing = connection.timing(caller.since, None);
         connection.pipeline.plan(&mut connection.session, &cx.shared.stats, |session, out| {
-            ((), done.answer(session, cx, out))
+            let begin = out.position();
+            let what = done.answer(session, cx, out);
+            timing.is_error = out.error_at(begin).is_some();
+            ((), what)
         });
-        self.dispatcher.answered.push(connection.timing(caller.since, None));
+        self.dispatcher.answered.push(timing);
         connection.unblock();
         self.dispatcher.after_answer(connection);
     }
@@ -372,6 +388,18 @@ impl Clients {
     pub fn kill(&mut self, client: Address) {
         if let Some(connection) = find(&mut self.connections, client.place, client.id) {
             self.dispatcher.abort(connection);
+        }
+    }
+
+    /// Closes each connection when its commands in flight are answered. Blocking commands end at once.
+    #[cold]
+    pub fn close_all(&mut self, cx: &mut Context<'_>) {
+        for (place, connection) in &mut self.connections {
+            connection.close();
+            self.dispatcher.dirty.add(place as u32);
+            cx.out
+                .tasks
+                .push_back(TaskEvent::Interrupt { connection: place as u32, why: Interruption::Close });
         }
     }
 
@@ -466,6 +494,7 @@ impl Clients {
         let (times, slow_time) = (&cx.counters.request_times, settings.tuning.slow_time());
         for timing in &self.dispatcher.answered {
             let time = now.mono.since(timing.since);
+            cx.counters.count_answer(timing, time);
             if let Some(family) = timing.family {
                 times[family as usize].add_alone(time.0);
             }
@@ -493,6 +522,9 @@ impl Clients {
                 invalidations::deliver(cx, connection);
             }
             connection.flush();
+            let (received, sent) = connection.session.info.note_traffic(connection.moved_bytes());
+            bump(&cx.counters.received_bytes, received);
+            bump(&cx.counters.sent_bytes, sent);
             if connection.is_over() {
                 self.remove(cx, place);
                 continue;

@@ -26,7 +26,7 @@ use super::read_turns::ReadSize;
 use super::stats::{Family, Stats};
 use super::transit::is_repeatable;
 use crate::budget::{Account, SHARE_BYTES, Urgency};
-use crate::command::{Answer, Moment, Plan, Session, Summary, Task};
+use crate::command::{Answer, Moment, Plan, Row, Session, Summary, Task};
 use crate::resp::{Parser, Replies};
 use crate::stream::{ReadOutcome, Standing, Stream, has_hung_up, unacknowledged_bytes};
 use allowance::{Allowance, Side};
@@ -63,6 +63,8 @@ pub struct Connection {
     pub pipeline: Pipeline,
     /// The command that was parsed last.
     pub latest: Summary,
+    /// Where that command is counted.
+    pub latest_row: Option<Row>,
     /// What is expected of its next read.
     pub read_size: ReadSize,
     pub stall_watch: StallWatch,
@@ -157,6 +159,7 @@ impl Connection {
             input: Input::default(),
             pipeline: Pipeline::new(sequence),
             latest: Summary::NONE,
+            latest_row: None,
             read_size: ReadSize::UNKNOWN,
             stall_watch: StallWatch::Off,
             place,
@@ -396,7 +399,19 @@ impl Connection {
     /// Starts the clock for the command that was parsed last.
     #[inline]
     pub fn timing(&self, now: Now, family: Option<Family>) -> Timing {
-        Timing { since: now.mono, family, place: self.place, summary: self.latest }
+        Timing {
+            since: now.mono,
+            family,
+            place: self.place,
+            summary: self.latest,
+            row: self.latest_row,
+            is_error: false,
+        }
+    }
+    /// Notes for `WAIT` that the cluster has not acknowledged the command of that sequence.
+    #[cold]
+    pub fn note_failure(&mut self, sequence: u32) {
+        self.session.last_write.has_failed |= self.pipeline.may_write(sequence);
     }
     /// Answers at once, behind the earlier answers.
     pub fn say(&mut self, stats: &Stats, say: impl FnOnce(&mut Session, &mut Replies<'_>)) {

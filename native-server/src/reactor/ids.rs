@@ -94,13 +94,14 @@ pub enum Port {
     /// Clients whose connections are not encrypted, though others are.
     Plain,
     Peers,
+    Sentinel,
 }
 
 impl Source {
     pub const fn token(self) -> Token {
         Token(match self {
             Source::Listener(port) => (port as usize) << 2,
-            Source::Waker => 3 << 2,
+            Source::Waker => 4 << 2,
             Source::Client(place) => (place as usize) << 2 | 1,
             Source::Link(place) => place << 2 | 2,
             Source::Inbound(place) => place << 2 | 3,
@@ -115,6 +116,7 @@ impl Source {
             (_, 0) => Source::Listener(Port::Clients),
             (_, 1) => Source::Listener(Port::Plain),
             (_, 2) => Source::Listener(Port::Peers),
+            (_, 3) => Source::Listener(Port::Sentinel),
             _ => Source::Waker,
         }
     }

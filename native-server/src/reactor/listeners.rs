@@ -19,7 +19,7 @@ const RETRY_AFTER: Micros = Micros::from_millis(100);
 #[derive(Default)]
 pub struct Listeners {
     /// By [`Port`].
-    sockets: [Option<TcpListener>; 3],
+    sockets: [Option<TcpListener>; 4],
     next_thread: usize,
     /// Set after a failed accept, because no further event reports the connections that still wait.
     retry_at: Option<Micros>,
@@ -31,10 +31,12 @@ impl Listeners {
         registry: &Registry,
         clients: net::TcpListener,
         plain: Option<net::TcpListener>,
+        sentinel: Option<net::TcpListener>,
     ) -> io::Result<Listeners> {
         let mut listeners = Listeners::default();
         listeners.add(registry, Port::Clients, clients)?;
         plain.map_or(Ok(()), |plain| listeners.add(registry, Port::Plain, plain))?;
+        sentinel.map_or(Ok(()), |sentinel| listeners.add(registry, Port::Sentinel, sentinel))?;
         Ok(listeners)
     }
 
@@ -66,12 +68,13 @@ impl Listeners {
                 }
             };
             let tls = match port {
-                Port::Clients => certificates.of_client(),
+                Port::Clients | Port::Sentinel => certificates.of_client(),
                 Port::Plain => Ok(None),
                 Port::Peers => certificates.of_node(),
             };
             let mail = match tls {
                 Ok(tls) if port == Port::Peers => Mail::Peer(Stream::new(tcp, tls), address),
+                Ok(tls) if port == Port::Sentinel => Mail::SentinelClient(Stream::new(tcp, tls), address),
                 Ok(tls) => Mail::Client(Stream::new(tcp, tls), address, cx.pause.current()),
                 Err(error) => {
                     tracing::warn!("{who} {address} refused: {error}");

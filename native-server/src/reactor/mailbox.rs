@@ -62,6 +62,8 @@ pub enum Mail {
     Room(u32),
     /// A client has come, and may have waited.
     Client(Stream, SocketAddr, Option<PausedSince>),
+    /// A new connection to the Sentinel port.
+    SentinelClient(Stream, SocketAddr),
     /// A peer has come.
     Peer(Stream, SocketAddr),
     /// Close the connection of this client.

@@ -12,6 +12,7 @@
 //! | `tasks` | work that takes several requests | `clients`, for the connection that waits |
 //! | `peers` | links to other nodes, and their connections to this one | no |
 //! | `shards` | nothing between turns: it drives each `shared_shard` | no |
+//! | `failover` | when the clients of the Sentinel port are sent elsewhere | no |
 //! | `control_driver` | the control plane, on thread 0 | no |
 //!
 //! All parts get a `context`, whose outbox takes what they have for each other. `shared` is what all threads see, and
@@ -24,6 +25,7 @@ mod thread;
 mod clients;
 mod connection;
 mod control_driver;
+mod failover;
 mod listeners;
 mod peers;
 mod shards;
@@ -53,6 +55,7 @@ mod work_list;
 mod histogram;
 mod members;
 mod notices;
+mod readiness;
 mod stats;
 
 pub use disk_workers::DiskWorkers;
@@ -62,6 +65,7 @@ pub use listeners::Listeners;
 pub use mailbox::{AdminCallReceiver, AdminCallSender, Caller, Calls, ControlStart, Mail, Mailbox};
 pub use pause::{PausedSince, Watch};
 pub use readers::{Readers, ShardTables};
+pub use readiness::is_unready;
 pub use shared::{Events, LISTENING, READING, Shared, Stage, ThreadCounters};
 pub use shared_shard::{ShardDriver, ShardMail, SharedShard};
 pub use stats::{Family, Stats};

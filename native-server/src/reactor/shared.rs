@@ -1,11 +1,12 @@
 //! What all threads of a node share: the clock, the settings, the shards, the mailboxes, the latest view, the counters,
 //! the list of clients, and whether the node is stopping.
 
+use super::stats::CommandCounters;
 use super::transit::Transit;
 use super::workers::Workers;
 use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, SharedShard, Stats, Watch};
 use crate::clock::Clock;
-use crate::command::{ClientInfo, HotKeys, NodeSettings, specs};
+use crate::command::{ClientInfo, HotKeys, NodeSettings, Row};
 use crate::peer::{AddressBook, Greeting, Reach};
 use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal};
@@ -42,8 +43,12 @@ pub enum Stage {
 /// Counts of one data thread; only that thread writes them.
 #[derive(Debug, Default)]
 pub struct ThreadCounters {
-    /// Commands, in the order of the table.
-    pub commands: Vec<AtomicU64>,
+    /// Commands, by [`Row`].
+    pub(super) commands: Vec<CommandCounters>,
+    /// Bytes from clients, without those of TLS.
+    pub received_bytes: AtomicU64,
+    /// Bytes to clients, likewise.
+    pub sent_bytes: AtomicU64,
     /// Commands that are none.
     pub unknown: AtomicU64,
     /// Replies that refuse, in the order of [`Refusal::CODES`].
@@ -144,7 +149,7 @@ impl Shared {
         admin_calls: AdminCallSender,
         events: Box<dyn Events>,
     ) -> Shared {
-        let commands = || specs().iter().map(|_| AtomicU64::new(0)).collect();
+        let commands = || Row::all().map(|_| CommandCounters::default()).collect();
         let counters = |_| ThreadCounters { commands: commands(), ..ThreadCounters::default() };
         let counters = mailboxes.iter().map(counters).collect();
         Shared {
@@ -344,11 +349,7 @@ impl Shared {
     }
     /// Commands since the start, over all threads.
     pub fn command_count(&self) -> u64 {
-        let of = |thread: &ThreadCounters| {
-            let known: u64 = thread.commands.iter().map(|count| count.load(Ordering::Relaxed)).sum();
-            known + thread.unknown.load(Ordering::Relaxed)
-        };
-        self.counters.iter().map(of).sum()
+        self.counters.iter().map(ThreadCounters::command_count).sum()
     }
     /// Counts of each shard, as last published.
     pub fn shard_counters(&self) -> impl Iterator<Item = Counters> + '_ {

@@ -1,10 +1,14 @@
-//! Two statistics for `INFO`: how many errors were answered, by code, and how many commands run a second. Also the
+//! Statistics for `INFO`: the calls of each command, errors by code, and how many commands run a second. Also the
 //! kinds of requests whose times are counted apart.
 
+use super::connection::Timing;
+use super::shared::{Shared, ThreadCounters, bump};
+use crate::command::{CommandStats, Row};
 use crate::resp::Replies;
 use kvorum_core::base::Micros;
 use kvorum_core::data::Op;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// How often the commands are counted for their rate.
@@ -48,9 +52,76 @@ impl Family {
     }
 }
 
+/// One thread's share of a [`CommandStats`].
+#[derive(Debug, Default)]
+pub struct CommandCounters {
+    pub(super) received: AtomicU64,
+    rejected: AtomicU64,
+    failed: AtomicU64,
+    time_us: AtomicU64,
+}
+
+impl CommandCounters {
+    pub(super) fn reset(&self) {
+        for count in [&self.received, &self.rejected, &self.failed, &self.time_us] {
+            count.store(0, Ordering::Relaxed);
+        }
+    }
+}
+
+impl ThreadCounters {
+    /// Its commands, known or not.
+    pub fn command_count(&self) -> u64 {
+        self.commands
+            .iter()
+            .map(|it| &it.received)
+            .chain([&self.unknown])
+            .map(|count| count.load(Ordering::Relaxed))
+            .sum()
+    }
+    /// Counts a command of so many words. `error` is the code of the error with which it was answered at once, if any.
+    #[inline]
+    pub(super) fn count_command(&self, row: Option<Row>, word_count: usize, error: Option<&str>) {
+        let Some(row) = row else { return bump(&self.unknown, 1) };
+        let counters = &self.commands[row.index()];
+        bump(&counters.received, 1);
+        if let Some(code) = error {
+            let is_rejected = matches!(code, "NOAUTH" | "NOPERM") || !row.description().takes(word_count);
+            bump(if is_rejected { &counters.rejected } else { &counters.failed }, 1);
+        }
+    }
+    /// Counts the time of a command that is answered.
+    #[inline]
+    pub(super) fn count_answer(&self, timing: &Timing, time: Micros) {
+        let Some(row) = timing.row else { return };
+        let counters = &self.commands[row.index()];
+        bump(&counters.time_us, time.0);
+        if timing.is_error {
+            bump(&counters.failed, 1);
+        }
+    }
+}
+
+impl Shared {
+    /// The counts of a command, over all threads.
+    pub fn command_stats(&self, row: Row) -> CommandStats {
+        let sum = |of: fn(&CommandCounters) -> &AtomicU64| {
+            self.counters.iter().map(|thread| of(&thread.commands[row.index()]).load(Ordering::Relaxed)).sum()
+        };
+        CommandStats {
+            received: sum(|it| &it.received),
+            rejected: sum(|it| &it.rejected),
+            failed: sum(|it| &it.failed),
+            time_us: sum(|it| &it.time_us),
+        }
+    }
+}
+
 /// Errors by code, and the rate of commands.
 #[derive(Debug, Default)]
 pub struct Stats {
+    /// Connections before the last reset. Their counter goes on, because it gives clients their ids.
+    pub(super) connections_before: AtomicU64,
     errors: Mutex<BTreeMap<String, u64>>,
     /// When, and how many commands there had been.
     samples: Mutex<VecDeque<(Micros, u64)>>,
@@ -61,12 +132,10 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Stats {
-    /// Counts the reply that begins at position `begin`, if it is an error.
+    /// Counts the reply that begins at position `begin`, if it is an error. Returns whether it is.
     #[inline]
-    pub fn said(&self, out: &Replies<'_>, begin: usize) {
-        if let Some(code) = out.error_at(begin) {
-            self.error(code);
-        }
+    pub fn said(&self, out: &Replies<'_>, begin: usize) -> bool {
+        out.error_at(begin).inspect(|code| self.error(code)).is_some()
     }
     /// Counts an error of that code. Scripts choose their own codes: those that are no plain word, or too many, count as `ERR`.
     #[cold]

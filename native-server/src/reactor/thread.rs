@@ -8,6 +8,7 @@
 use super::clients::Clients;
 use super::context::{Context, ShardQueue};
 use super::control_driver::ControlDriver;
+use super::failover::Failover;
 use super::ids::{Port, Source, Waiter, waiter_of};
 use super::listeners::Listeners;
 use super::mailbox::{ControlStart, Mail};
@@ -51,6 +52,7 @@ pub struct DataThread<'a> {
     cx: Context<'a>,
     listeners: Listeners,
     clients: Clients,
+    failover: Failover,
     tasks: Tasks,
     peers: Peers,
     shards: Shards,
@@ -85,6 +87,7 @@ impl<'a> DataThread<'a> {
             cx: Context::new(shared, index, poll),
             listeners: ports,
             clients: Clients::default(),
+            failover: Failover::default(),
             tasks: Tasks::default(),
             peers: Peers::new(me),
             shards: Shards::new(shared.mailboxes.len()),
@@ -177,12 +180,18 @@ impl<'a> DataThread<'a> {
     fn run_timers(&mut self) {
         let now = self.cx.now.mono;
         if self.listeners.take_retry(now) {
-            [Port::Clients, Port::Plain, Port::Peers].into_iter().for_each(|port| self.accept(port));
+            [Port::Clients, Port::Plain, Port::Peers, Port::Sentinel]
+                .into_iter()
+                .for_each(|port| self.accept(port));
         }
         if self.login_check_at <= now {
             self.login_check_at = now + LOGIN_CHECK_EVERY;
             self.peers.close_silent(LOGIN_TIMEOUT);
             self.clients.close_anonymous(&self.cx, LOGIN_TIMEOUT);
+        }
+        if self.failover.wake(&self.cx) {
+            self.clients.close_all(&mut self.cx);
+            self.route_task_events();
         }
         self.clients.run_timers(&mut self.cx);
         self.peers.wake_links(&self.cx);
@@ -248,7 +257,14 @@ impl<'a> DataThread<'a> {
             }
             Mail::LargeReply(mut large) => self.on_reply(large.id, large.reply.take().ok_or(large.bytes)),
             Mail::Room(place) => self.clients.on_room(cx, place),
-            Mail::Client(stream, address, paused) => self.clients.add(cx, stream, address, paused),
+            Mail::Client(stream, address, paused) => {
+                self.clients.add(cx, stream, address, paused);
+            }
+            Mail::SentinelClient(stream, address) => {
+                if let Some(session) = self.clients.add(cx, stream, address, None) {
+                    session.confine_to_sentinel();
+                }
+            }
             Mail::Peer(stream, address) => self.peers.add_inbound(cx, stream, address),
             Mail::Kill(client) => self.clients.kill(client),
             Mail::Unblock(client, why) => self.clients.unblock(cx, client, why),

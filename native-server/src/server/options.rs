@@ -50,6 +50,12 @@ pub struct ServerOptions {
     /// Address for other nodes
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7381")]
     pub peer: String,
+    /// Address at which this node answers as a Redis Sentinel, so that clients find another node when theirs fails
+    #[arg(long, value_name = "ADDR")]
+    pub listen_sentinel: Option<String>,
+    /// Name of the master that clients ask the Sentinel port for; the same on all nodes
+    #[arg(long, value_name = "NAME", default_value = "mymaster", value_parser = sentinel_name)]
+    pub sentinel_name: String,
     /// Host to announce to nodes and clients instead of the listen addresses. A port, if given, is announced to clients
     #[arg(long, value_name = "HOST[:PORT]", value_parser = Advertise::parse)]
     pub advertise: Option<Advertise>,
@@ -246,6 +252,13 @@ fn zone(text: &str) -> Result<String, String> {
     is_name.then(|| text.to_owned()).ok_or_else(|| "expected a name of 1 to 64 bytes".into())
 }
 
+/// `--sentinel-name`.
+fn sentinel_name(text: &str) -> Result<String, String> {
+    let is_name = (1..=64).contains(&text.len())
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
+    is_name.then(|| text.to_owned()).ok_or_else(|| "expected 1 to 64 letters, digits, `.`, `-` or `_`".into())
+}
+
 /// The address of a flag, looked up.
 fn address_of(flag: &str, text: &str) -> Result<SocketAddr, Unusable> {
     let mut found = text.to_socket_addrs().map_err(|error| Unusable {
@@ -263,6 +276,8 @@ pub struct Addresses {
     pub listen: SocketAddr,
     /// Clients without TLS, if others have it.
     pub plain: Option<SocketAddr>,
+    /// Clients that look for a node.
+    pub sentinel: Option<SocketAddr>,
     /// Admin HTTP.
     pub admin: SocketAddr,
     /// Peers.
@@ -298,9 +313,9 @@ impl ServerOptions {
     pub fn check_ahead(&self) -> Result<(), String> {
         let addresses = self.check(self.addresses()?)?;
         self.check_seed(addresses)?;
-        let Addresses { listen, plain, admin, peer } = addresses;
+        let Addresses { listen, plain, sentinel, admin, peer } = addresses;
         let mut seen = std::collections::BTreeSet::new();
-        let mut all = [listen, admin, peer].into_iter().chain(plain);
+        let mut all = [listen, admin, peer].into_iter().chain(plain).chain(sentinel);
         if let Some(twice) = all.find(|address| address.port() != 0 && !seen.insert(*address)) {
             return Err(format!("{twice} is given twice: each port needs an address of its own"));
         }
@@ -322,6 +337,11 @@ impl ServerOptions {
         Ok(Addresses {
             listen: address_of("listen", &self.listen)?,
             plain: self.listen_plain.as_ref().map(|plain| address_of("listen-plain", plain)).transpose()?,
+            sentinel: self
+                .listen_sentinel
+                .as_ref()
+                .map(|text| address_of("listen-sentinel", text))
+                .transpose()?,
             admin: address_of("admin", &self.admin)?,
             peer: address_of("peer", &self.peer)?,
         })
@@ -339,6 +359,7 @@ impl ServerOptions {
         let ports = [
             ("listen", Some(addresses.listen), by_password),
             ("listen-plain", addresses.plain, by_password),
+            ("listen-sentinel", addresses.sentinel, by_password),
             ("admin", Some(addresses.admin), by_password),
             ("peer", Some(addresses.peer), by_certificate),
         ];
@@ -386,8 +407,8 @@ impl ServerOptions {
     /// Whether passwords and data go over a network as they are.
     pub fn is_readable_by_others(&self, addresses: Addresses) -> bool {
         let plain = match self.tls.is_on() {
-            false => [Some(addresses.listen), Some(addresses.admin)],
-            true => [addresses.plain, None],
+            false => [Some(addresses.listen), Some(addresses.admin), addresses.sentinel],
+            true => [addresses.plain, None, None],
         };
         self.password_file.is_some() && plain.iter().flatten().any(|address| !address.ip().is_loopback())
     }
@@ -496,6 +517,7 @@ mod tests {
         for (flags, guard) in [
             (&["--listen", "0.0.0.0:7379"][..], password),
             (&["--admin", "0.0.0.0:7380"], password),
+            (&["--listen-sentinel", "0.0.0.0:26379"], password),
             (&plain, password),
             (&["--peer", "0.0.0.0:7381"], certs),
         ] {

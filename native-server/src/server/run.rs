@@ -13,8 +13,8 @@ use crate::admin::{self, Hub};
 use crate::budget::Budget;
 use crate::certificates::Certificates;
 use crate::clock::Clock;
-use crate::command::NodeSettings;
 use crate::command::local::new_lineage;
+use crate::command::{NodeSettings, Sentinel};
 use crate::disk::{Disk, Quota};
 use crate::reactor::{
     ClientSockets, ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING,
@@ -129,7 +129,8 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     shared.loading.send_replace(Some(if is_newborn { LISTENING } else { READING }));
     let failed = |error: std::io::Error| format!("the ports cannot be answered: {error}");
     let early_http = early_http::start(&shared, &sockets.admin).map_err(failed)?;
-    let threads = spawn_threads(&shared, polls, sockets.clients, sockets.plain, &sockets.peers)?;
+    let threads =
+        spawn_threads(&shared, polls, sockets.clients, sockets.plain, sockets.sentinel, &sockets.peers)?;
     // Holds the lock of the folder until the end.
     let mut data = match early {
         Some(data) => data,
@@ -238,6 +239,7 @@ struct Sockets {
     clients: TcpListener,
     /// Of clients without TLS, if others have it.
     plain: Option<TcpListener>,
+    sentinel: Option<TcpListener>,
     peers: TcpListener,
     admin: TcpListener,
 }
@@ -257,6 +259,7 @@ impl Sockets {
         Ok(Sockets {
             clients: bind("listen", addresses.listen)?,
             plain: addresses.plain.map(|plain| bind("listen-plain", plain)).transpose()?,
+            sentinel: addresses.sentinel.map(|address| bind("listen-sentinel", address)).transpose()?,
             peers: bind("peer", addresses.peer)?,
             admin: bind("admin", addresses.admin)?,
         })
@@ -293,6 +296,10 @@ fn settings(
         starts_standalone: options.mode == ModeFlag::Redis,
         listen: told(&sockets.clients, &options.listen, advertised.and_then(|advertised| advertised.port)),
         listen_plain: sockets.plain.as_ref().and_then(|plain| plain.local_addr().ok()),
+        sentinel: sockets.sentinel.as_ref().map(|_| Sentinel {
+            name: options.sentinel_name.clone(),
+            channels: crate::pubsub::Channels::new(budget.bytes_max()).into(),
+        }),
         admin: told(&sockets.admin, &options.admin, None),
         admin_names: options.admin_name.clone(),
         peer: told(&sockets.peers, &options.peer, None),
@@ -490,11 +497,13 @@ fn spawn_threads(
     polls: Vec<Poll>,
     clients: TcpListener,
     plain: Option<TcpListener>,
+    sentinel: Option<TcpListener>,
     peers: &TcpListener,
 ) -> Result<Vec<JoinHandle<ClientSockets>>, String> {
     let failed = |error: std::io::Error| format!("a data thread cannot be started: {error}");
     let me = shared.greeting(random()?, peers.local_addr().map_err(failed)?);
-    let mut listeners = Listeners::of_clients(polls[0].registry(), clients, plain).map_err(failed)?;
+    let mut listeners =
+        Listeners::of_clients(polls[0].registry(), clients, plain, sentinel).map_err(failed)?;
     let spawn = |(index, poll)| {
         let (shared, listeners, me) = (shared.clone(), std::mem::take(&mut listeners), me.clone());
         let named = std::thread::Builder::new().name(format!("data-{index}"));

@@ -27,6 +27,7 @@ mod replies;
 mod strong;
 mod transactions;
 mod users;
+mod wait;
 mod walks;
 mod watching;
 
@@ -40,6 +41,7 @@ mod connections;
 mod cut_clients;
 mod large_values;
 mod queues;
+mod sentinel;
 mod stock_clients;
 
 mod access;
@@ -48,6 +50,7 @@ mod admission;
 mod audit;
 mod caches;
 mod certificates;
+mod info;
 mod metrics;
 mod overview;
 mod page;

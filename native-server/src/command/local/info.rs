@@ -1,8 +1,10 @@
 //! `INFO`: the state of the node, in the sections and under the names that Redis uses, so that existing tools can read
 //! it.
 
-use crate::command::node::NodeFacts;
-use crate::command::process::{cpu_seconds, resident_bytes};
+use crate::command::arguments::is;
+use crate::command::node::{CommandStats, NodeFacts};
+use crate::command::process::{cpu_seconds, resident_bytes, resident_bytes_peak};
+use crate::command::table::Row;
 use crate::pubsub::Topic;
 use crate::resp::Args;
 use kvorum_core::base::KeyspaceId;
@@ -21,10 +23,18 @@ const SECTIONS: &[&str] = &[
     "replication",
     "cpu",
     "modules",
+    "commandstats",
     "errorstats",
     "cluster",
     "keyspace",
 ];
+
+/// Whether the arguments of `INFO` choose a section.
+pub fn is_section_wanted(section: &str, wanted: Args<'_>) -> bool {
+    let has = |name| wanted.iter().any(|word| is(word, name));
+    let is_default = section != "commandstats";
+    has(section) || has("all") || has("everything") || (is_default && (wanted.is_empty() || has("default")))
+}
 
 /// The text of `INFO`, for the named sections or for all, to a client in `keyspace`.
 pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> String {
@@ -32,13 +42,9 @@ pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Str
     let is_cluster = keyspace == KeyspaceId(0)
         && !node.is_standalone()
         && !node.view().is_some_and(|view| view.extension.is_single(keyspace));
-    let all = wanted.is_empty()
-        || wanted.iter().any(|word| {
-            ["all", "default", "everything"].iter().any(|every| word.eq_ignore_ascii_case(every.as_bytes()))
-        });
     let mut text = String::new();
     for section in SECTIONS {
-        if all || wanted.iter().any(|word| word.eq_ignore_ascii_case(section.as_bytes())) {
+        if is_section_wanted(section, wanted) {
             if !text.is_empty() {
                 text.push_str("\r\n");
             }
@@ -84,6 +90,10 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             let used = resident_bytes();
             line("used_memory", &used);
             line("used_memory_human", &format_args!("{:.2}M", used as f64 / (1u64 << 20) as f64));
+            let peak = resident_bytes_peak().max(used);
+            line("used_memory_peak", &peak);
+            line("used_memory_peak_human", &format_args!("{:.2}M", peak as f64 / (1u64 << 20) as f64));
+            line("number_of_cached_scripts", &load.scripts);
             line("used_memory_rss", &used);
             line("maxmemory", &0);
             line("maxmemory_policy", &"noeviction");
@@ -115,6 +125,8 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             line("total_connections_received", &load.connections_total);
             line("total_commands_processed", &load.commands);
             line("instantaneous_ops_per_sec", &load.commands_per_second);
+            line("total_net_input_bytes", &load.received_bytes);
+            line("total_net_output_bytes", &load.sent_bytes);
             line("rejected_connections", &load.rejected);
             line("total_reads_processed", &load.gets);
             line("total_writes_processed", &load.puts);
@@ -127,6 +139,11 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             line("pubsub_patterns", &channels.name_count(Topic::Pattern));
             line("pubsubshard_channels", &channels.name_count(Topic::Shard));
             line("total_error_replies", &node.errors().values().sum::<u64>());
+            for (name, reason) in
+                [("auth", "auth"), ("cmd", "command"), ("key", "key"), ("channel", "channel")]
+            {
+                line(&format!("acl_access_denied_{name}"), &settings.access.audit().count(reason));
+            }
         }
         "replication" => {
             line("role", &"master");
@@ -138,6 +155,22 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             let (user, system) = cpu_seconds();
             line("used_cpu_sys", &format_args!("{system:.6}"));
             line("used_cpu_user", &format_args!("{user:.6}"));
+        }
+        "commandstats" => {
+            for row in Row::all() {
+                let CommandStats { received, rejected, failed, time_us } = node.command_stats(row);
+                if received > 0 {
+                    let calls = received.saturating_sub(rejected);
+                    let times =
+                        format!("usec={time_us},usec_per_call={:.2}", time_us as f64 / calls.max(1) as f64);
+                    line(
+                        &format!("cmdstat_{}", row.description().name),
+                        &format_args!(
+                            "calls={calls},{times},rejected_calls={rejected},failed_calls={failed}"
+                        ),
+                    );
+                }
+            }
         }
         "errorstats" => {
             for (code, count) in node.errors() {

@@ -5,6 +5,7 @@ use super::value::Value;
 use super::{Script, Scripts, lua};
 use crate::access::User;
 use crate::command::arguments::{CommandError, err, is};
+use crate::command::copies;
 use crate::command::description::unsupported;
 use crate::command::messages::{begin_answer, publication_of};
 use crate::command::rights::permit;
@@ -131,7 +132,10 @@ impl Lua<'_> {
             publications,
             published_bytes: 0,
         };
-        let answer = lua::run(&script, (&call.keys, arguments), limits, &mut |words| commands.answer(words));
+        let answer = lua::run(&script, (&call.keys, arguments), limits, &mut |words, intent| match intent {
+            lua::Intent::Run => commands.answer(words),
+            lua::Intent::CheckRights => commands.check_rights(&words),
+        });
         let answer = commands.stop.map_or(answer, Err)?;
         if commands.has_used_other_key { refused(UNDECLARED) } else { Ok((answer, true)) }
     }
@@ -181,6 +185,16 @@ impl Commands<'_, '_> {
             err("the script was stopped")
         })
     }
+    /// `redis.acl_check_cmd`.
+    fn check_rights(&self, words: &[Bytes]) -> Response {
+        let Some(spec) = find(&words[0]) else {
+            return Response::error("ERR Invalid command passed to redis.acl_check_cmd()");
+        };
+        let args = OwnedArgs::of_words(words.iter().map(|word| &word[..]));
+        Response::Integer(
+            self.user.as_ref().is_none_or(|user| permit(user, spec, args.as_args()).is_ok()).into(),
+        )
+    }
     /// Carries out a `redis.call`. It has at least one word.
     fn answer(&mut self, words: Vec<Bytes>) -> Response {
         self.run(words).unwrap_or_else(|error| Response::error(&format!("{} {}", error.code, error.message)))
@@ -217,6 +231,14 @@ impl Commands<'_, '_> {
                     Item::Bulk(seconds.as_bytes()),
                     Item::Bulk(micros.as_bytes()),
                 ]))
+            }
+            // What a script writes has no copy before the script ends.
+            (Verb::Wait | Verb::WaitAof, _) => {
+                copies::check_arguments(spec.verb, args().as_args(), 0)?;
+                Ok(match spec.verb {
+                    Verb::Wait => Response::Integer(0),
+                    _ => Response::of(&[Item::Array(2), Item::Integer(0), Item::Integer(0)]),
+                })
             }
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
             (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),

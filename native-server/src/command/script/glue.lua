@@ -30,6 +30,8 @@ math.random, math.randomseed = rust.random, rust.randomseed
 -- Functions of Lua that could take for ever within one call, or more than the stack has.
 local raw_unpack, raw_rep, raw_insert, raw_sort = unpack, string.rep, table.insert, table.sort
 function unpack(list, from, to)
+  -- Arguments take room from the results.
+  if not from and not to and #list < 8000 then return raw_unpack(list) end
   from, to = from and from + 0 or 1, to and to + 0 or #list
   if not (from > -1e9 and to < 1e9 and to - from < 8000) then error('too many results to unpack', 2) end
   return raw_unpack(list, from, to)
@@ -199,7 +201,15 @@ redis = {
     return { err = search(text, ' ', 1, true, FIND) and text or 'ERR ' .. text }
   end,
   status_reply = function(text) return { ok = text } end,
-  sha1hex = rust.sha1hex,
+  sha1hex = function(...)
+    if select('#', ...) ~= 1 then error('wrong number of arguments', 0) end
+    return rust.sha1hex(...)
+  end,
+  acl_check_cmd = function(...)
+    local reply = raw_call({ ... }, select('#', ...), protocol, true)
+    if is_error(reply) then error(reply, 0) end
+    return reply == 1
+  end,
   log = function() end,
   setresp = function(version)
     version = tonumber(version)
@@ -274,9 +284,7 @@ cjson = {
 local function protect(library)
   local shown = setmetatable({}, {
     __index = library,
-    __newindex = function(_, name)
-      error(format("Script attempted to create global variable '%s'", tostring(name)), 2)
-    end,
+    __newindex = function() error('Attempt to modify a readonly table', 2) end,
     __metatable = false,
   })
   protected[shown] = library
@@ -299,6 +307,11 @@ local globals, shown = {}, nil
 function rawset(target, name, value)
   check(target)
   return set(target, name, value)
+end
+local raw_set_metatable = setmetatable
+function setmetatable(target, ...)
+  check(target)
+  return raw_set_metatable(target, ...)
 end
 function loadstring(text, name)
   if byte(text, 1) == 27 then return nil, 'a script is text' end

@@ -24,8 +24,17 @@ const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
 /// Most values of one call into Lua: `mlua` can refer to only some thousands at a time.
 const PACKED_COUNT_MAX: usize = 256;
 
+/// What a script wants of a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Intent {
+    /// Its answer.
+    Run,
+    /// 1 if its user may run it, else 0.
+    CheckRights,
+}
+
 /// Carries out a command of a script.
-pub type Commands<'a> = dyn FnMut(Vec<Bytes>) -> Response + 'a;
+pub type Commands<'a> = dyn FnMut(Vec<Bytes>, Intent) -> Response + 'a;
 
 /// A state, and the scripts that it has compiled, by name.
 struct Machine {
@@ -151,15 +160,22 @@ impl Machine {
         };
         let (keys, arguments) = (self.list(keys)?, self.list(arguments)?);
         let (is_done, value, version): (bool, LuaValue, u8) = self.lua.scope(|scope| {
-            let call = scope.create_function_mut(|lua, (words, count, version): (Table, usize, u8)| {
-                let answer = match words_of(&words, count)? {
-                    Some(words) => call(words),
-                    None => {
-                        Response::error("ERR Lua redis lib command arguments must be strings or integers")
-                    }
-                };
-                to_lua(lua, &answer, protocol_of(version))
-            })?;
+            type Arguments = (Table, usize, u8, bool);
+            let call =
+                scope.create_function_mut(|lua, (words, count, version, only_checks): Arguments| {
+                    let answer = match words_of(&words, count)? {
+                        Some(words) => {
+                            call(words, if only_checks { Intent::CheckRights } else { Intent::Run })
+                        }
+                        None if count == 0 => Response::error(
+                            "ERR Please specify at least one argument for this redis lib call",
+                        ),
+                        None => {
+                            Response::error("ERR Lua redis lib command arguments must be strings or integers")
+                        }
+                    };
+                    to_lua(lua, &answer, protocol_of(version))
+                })?;
             body.call((keys, arguments, call))
         })?;
         Ok(if is_done { answer_of(&value, protocol_of(version)) } else { problem_of(&value) })

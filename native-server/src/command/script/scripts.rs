@@ -121,6 +121,12 @@ impl Scripts {
         let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
         self.with(|known| known.loaded.get(&name).or_else(|| known.passing.get(&name)).cloned())
     }
+    /// How many there are.
+    pub fn count(&self) -> usize {
+        self.with(|known| {
+            known.loaded.len() + known.passing.keys().filter(|name| !known.loaded.contains_key(*name)).count()
+        })
+    }
     /// Forgets all.
     pub fn clear(&self) {
         self.with(|known| *known = Known::default());

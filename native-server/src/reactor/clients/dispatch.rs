@@ -3,7 +3,8 @@
 
 use super::{Connections, repeated_puts};
 use crate::command::{
-    AdminCall, Answer, Plan, Session, Task, Verb, find, is_strong, plan, plan_plain, with_room,
+    AdminCall, Answer, CommandId, Plan, Session, Task, Verb, find, is_strong, is_wait, plan, plan_plain,
+    with_room,
 };
 use crate::reactor::connection::{
     Blocked, Connection, Deferred, Effect, Pending, QUEUED_BYTES_MAX, Queued, Timing, Work, take_silence,
@@ -131,8 +132,9 @@ impl Dispatcher {
                 }
                 Step::Command { consumed } => {
                     let arguments = connection.parser.lend();
-                    if !connection.pipeline.queue.is_empty()
-                        && !may_be_planned_early(arguments.of(&bytes[at..]))
+                    if (!connection.pipeline.queue.is_empty()
+                        && !may_be_planned_early(arguments.of(&bytes[at..])))
+                        || (connection.pipeline.count() > 0 && is_wait(arguments.of(&bytes[at..])))
                     {
                         connection.block(Blocked::Deferred(Deferred::Unparsed));
                     } else if self.mode != Mode::Loading {
@@ -163,14 +165,18 @@ impl Dispatcher {
                 }
             }
         }
-        connection.session.info.note_command(connection.latest.command, cx.now.wall);
+        connection.session.info.note_command(connection.latest_row, cx.now.wall);
         at
     }
 
     fn command(&mut self, cx: &mut Context<'_>, connection: &mut Connection, args: Args<'_>) {
         self.command_count += 1;
         if let Some((command, op, answer)) = plan_plain(args, &connection.session) {
-            bump(&cx.counters.commands[command.index()], 1);
+            bump(&cx.counters.commands[command.index()].received, 1);
+            connection.latest_row = Some(command.into());
+            if command == CommandId::SET {
+                note_write(cx, connection, None);
+            }
             connection.latest.set(Some(command), args);
             return self.ask_or_defer(cx, connection, op, answer);
         }
@@ -182,10 +188,26 @@ impl Dispatcher {
             }
         }
         let (stats, now_ms) = (&cx.shared.stats, cx.now.wall.as_millis());
-        let (command, what) = connection
-            .pipeline
-            .plan(&mut connection.session, stats, |session, out| plan(args, session, cx, now_ms, out));
-        bump(command.map_or(&cx.counters.unknown, |command| &cx.counters.commands[command.index()]), 1);
+        let ((command, row), what) =
+            connection.pipeline.plan(&mut connection.session, stats, |session, out| {
+                let begin = out.position();
+                let (command, what) = plan(args, session, cx, now_ms, out);
+                let row = command.map(|command| command.spec().row_for(args.get(1)));
+                if row.is_some() || !session.is_sentinel() {
+                    cx.counters.count_command(row, args.len(), out.error_at(begin));
+                }
+                ((command, row), what)
+            });
+        connection.latest_row = row;
+        match &what {
+            _ if !command.is_some_and(|command| command.spec().may_write) => {}
+            Plan::Ask { op: Op::Put { w, .. } | Op::Delete { w, .. }, .. } => note_write(cx, connection, *w),
+            Plan::Ask { .. } => note_write(cx, connection, None),
+            Plan::Run(task) if task.step().is_none_or(|step| step.may_write()) => {
+                note_write(cx, connection, None)
+            }
+            _ => {}
+        }
         connection.latest.set(command, args);
         connection.pipeline.set_gathered(connection.session.queued_answer_bytes());
         match what {
@@ -288,6 +310,16 @@ impl Dispatcher {
             }
             is_draining
         });
+    }
+}
+
+/// Notes for `WAIT` that a write begins, with its own `W` if it has one.
+#[inline(always)]
+fn note_write(cx: &Context<'_>, connection: &mut Connection, votes: Option<u8>) {
+    let session = &mut connection.session;
+    session.last_write.has_failed &= connection.pipeline.count() > 0;
+    if let Some(view) = &cx.view {
+        session.last_write.begin(&view.topology, session.keyspace, votes);
     }
 }
 

@@ -1,8 +1,11 @@
 //! Answers what commands ask about the node, from what its threads share. The view is the thread's own, so it stays the
 //! same while a command is planned.
 
-use crate::command::{ClientInfo, Interruption, NodeFacts, NodeLoad, NodeSettings};
+use crate::command::{
+    ClientInfo, CommandStats, Interruption, NodeFacts, NodeLoad, NodeSettings, Row, Scripts,
+};
 use crate::reactor::context::Context;
+use crate::reactor::readiness::{has_majority, is_unready};
 use crate::reactor::{Mail, SharedShard};
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
@@ -19,19 +22,31 @@ impl NodeFacts for Context<'_> {
     fn view(&self) -> Option<&Arc<ClusterView>> {
         self.view.as_ref()
     }
+    fn why_unavailable(&self) -> Option<&'static str> {
+        let is_cut_off = !self.view.as_ref().is_some_and(|view| has_majority(view));
+        is_unready(self.shared).or(is_cut_off.then_some("this node reaches no majority of the members"))
+    }
     fn now_us(&self) -> u64 {
         self.shared.clock.now().wall.0
     }
     fn load(&self) -> NodeLoad {
+        let connections_before = self.shared.stats.connections_before.load(Ordering::Relaxed);
         let mut load = NodeLoad {
             connections: self.shared.connection_count.load(Ordering::Relaxed) as u64,
-            connections_total: self.shared.connection_total.load(Ordering::Relaxed),
+            connections_total: self
+                .shared
+                .connection_total
+                .load(Ordering::Relaxed)
+                .saturating_sub(connections_before),
+            scripts: Scripts::of_process().count() as u64,
             ..NodeLoad::default()
         };
         load.commands = self.shared.command_count();
         load.commands_per_second =
             self.shared.stats.commands_per_second(self.shared.clock.now().mono, load.commands);
         for counters in &self.shared.counters {
+            load.received_bytes += counters.received_bytes.load(Ordering::Relaxed);
+            load.sent_bytes += counters.sent_bytes.load(Ordering::Relaxed);
             load.hits += counters.hits.load(Ordering::Relaxed);
             load.misses += counters.misses.load(Ordering::Relaxed);
             load.rejected += counters.clients_rejected.load(Ordering::Relaxed);
@@ -54,6 +69,9 @@ impl NodeFacts for Context<'_> {
         }
         load
     }
+    fn command_stats(&self, row: Row) -> CommandStats {
+        self.shared.command_stats(row)
+    }
     fn errors(&self) -> BTreeMap<String, u64> {
         self.shared.stats.errors()
     }
@@ -71,7 +89,9 @@ impl NodeFacts for Context<'_> {
     }
     fn reset_stats(&self) {
         for counters in &self.shared.counters {
-            counters.commands.iter().for_each(|count| count.store(0, Ordering::Relaxed));
+            counters.commands.iter().for_each(|command| command.reset());
+            counters.received_bytes.store(0, Ordering::Relaxed);
+            counters.sent_bytes.store(0, Ordering::Relaxed);
             counters.unknown.store(0, Ordering::Relaxed);
             counters.hits.store(0, Ordering::Relaxed);
             counters.misses.store(0, Ordering::Relaxed);
@@ -79,5 +99,8 @@ impl NodeFacts for Context<'_> {
         }
         self.shared.shards().iter().for_each(SharedShard::reset_expired);
         self.shared.stats.reset();
+        let connections = self.shared.connection_total.load(Ordering::Relaxed);
+        self.shared.stats.connections_before.store(connections, Ordering::Relaxed);
+        self.shared.settings.access.audit().reset_counts();
     }
 }

@@ -2,7 +2,7 @@
 
 use super::dispatch::{Dispatcher, send, since_of, start_task};
 use super::repeated_puts;
-use crate::command::{is_strong, reply_bytes};
+use crate::command::{is_strong, is_unacknowledged, reply_bytes};
 use crate::reactor::connection::{Connection, Effect, Queued, Work};
 use crate::reactor::context::Context;
 use crate::reactor::ids::Waiter;
@@ -100,6 +100,9 @@ impl Dispatcher {
                 Some(task)
             }
         };
+        if is_unacknowledged(reply) {
+            connection.note_failure(sequence);
+        }
         cx.count_reply(reply);
         let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
         connection.pipeline.answer(sequence, bytes, stats, &mut self.answered, |answer, out| {

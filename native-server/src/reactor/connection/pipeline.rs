@@ -6,7 +6,7 @@
 use super::output::Output;
 use super::queue::Queue;
 use crate::budget::SHARE_BYTES;
-use crate::command::{Answer, Plan, ReplyMode, Session, Summary, refuse};
+use crate::command::{Answer, Plan, ReplyMode, Row, Session, Summary, refuse};
 use crate::reactor::stats::{Family, Stats};
 use crate::reactor::unanswered::{NOT_BEGUN, UNANSWERED_READ, UNANSWERED_WRITE};
 use crate::resp::{Encoded, Protocol, Replies};
@@ -90,6 +90,9 @@ pub struct Timing {
     /// The place of its connection.
     pub place: u32,
     pub summary: Summary,
+    pub row: Option<Row>,
+    /// Its answer came later, and was an error.
+    pub is_error: bool,
 }
 
 /// A read that did not go to its shard at once: it may be large and takes turns, or there was no room for its first reply.
@@ -280,6 +283,15 @@ impl Pipeline {
         let taken = self.large.extract_if(.., |(of, _)| sequence.is_none_or(|sequence| sequence == *of));
         taken.map(|(_, bytes)| bytes).sum()
     }
+    /// Whether that command is in flight and may write.
+    pub fn may_write(&self, sequence: u32) -> bool {
+        let Some(Pending::Request { timing, .. } | Pending::Task { timing, .. }) =
+            self.ring.get(self.index_of(sequence))
+        else {
+            return false;
+        };
+        timing.summary.command.is_some_and(|command| command.spec().may_write)
+    }
     /// How the reply to that command is encoded; `None` if the client wants no answer.
     pub fn awaited(&self, sequence: u32) -> Option<&Answer> {
         match self.ring.get(self.index_of(sequence))? {
@@ -407,7 +419,11 @@ impl Pipeline {
             if !is_silent {
                 let begin = out.position();
                 encode(answer, &mut out);
-                stats.said(&out, begin);
+                if stats.said(&out, begin)
+                    && let Some(timing) = answered.last_mut()
+                {
+                    timing.is_error = true;
+                }
             }
         };
         let bytes = if index == 0 && !Encoded::is_worth(answer_bytes) {

@@ -10,7 +10,7 @@ fn eval(text: &str) -> Value {
     let script = Scripts::default().load(text.as_bytes(), false).unwrap();
     let (keys, arguments) = ([Bytes::from_static(b"k")], [Bytes::from_static(b"7")]);
     let limits = Limits { time: Duration::from_millis(200), memory_bytes: MEMORY_MAX };
-    run(&script, (&keys, &arguments), limits, &mut |words| match &words[0][..] {
+    run(&script, (&keys, &arguments), limits, &mut |words, _| match &words[0][..] {
         b"fail" => Response::error("CODE no"),
         b"ok" => Response::Ok,
         b"nil" => Response::Null,
@@ -105,13 +105,14 @@ fn functions_take_as_many_arguments_as_lua_can_pass() {
     let many = "local t = {} for i = 1, 7990 do t[i] = '1' end";
     for (call, count) in [
         ("bit.bor(unpack(t))", 1),
-        ("#redis.sha1hex(unpack(t))", 40),
         ("#redis.call(unpack(t))", 7_990),
         ("#{cmsgpack.unpack(cmsgpack.pack(unpack(t)))}", 7_990),
         ("#struct.pack(('b'):rep(7990), unpack(t))", 7_990),
     ] {
         assert_eq!(eval(&format!("{many} return {call}")), Value::Integer(count), "{call}");
     }
+    let most = "local t = {} for i = 1, 7999 do t[i] = 1 end return #redis.call('x', 'k', unpack(t))";
+    assert_eq!(eval(most), Value::Integer(8_001));
     assert!(problem("return cmsgpack.unpack(('a'):rep(9000))").contains("too many results"));
     assert!(problem("return cmsgpack.unpack(('\\145'):rep(1e6))").contains("nested too deeply"));
 }
@@ -124,7 +125,7 @@ fn a_script_gets_any_number_of_keys_and_arguments_in_order() {
         let words: Vec<Bytes> = (0..count).map(|number| number.to_string().into()).collect();
         let length = || Value::Integer(count as i64);
         let list = || Value::Array(words.iter().map(|word| Value::Bulk(word.to_vec())).collect());
-        let answer = run(&script, (&words, &words), limits, &mut |_| Response::Null);
+        let answer = run(&script, (&words, &words), limits, &mut |_, _| Response::Null);
         assert_eq!(answer, Ok(Value::Array(vec![length(), length(), list(), list()])));
     }
 }
@@ -164,8 +165,16 @@ fn errors_end_a_script_unless_it_catches_them() {
     assert_eq!(problem("return redis.error_reply('-MINE x')"), "MINE x");
     assert!(problem("return nil + 1").contains("user_script:1"));
     assert!(problem("return return").contains("Error compiling script"));
-    for words in ["{}", "", "'x', nil", "'x', nil, 'y'"] {
+    for words in ["{}", "'x', nil", "'x', nil, 'y'"] {
         assert!(problem(&format!("return redis.call({words})")).contains("must be strings or integers"));
+    }
+    for (script, error) in [
+        ("redis.call()", "at least one argument"),
+        ("redis.sha1hex()", "wrong number of arguments"),
+        ("redis.call = 1", "Attempt to modify a readonly table"),
+        ("setmetatable(_G, {})", "Attempt to modify a readonly table"),
+    ] {
+        assert!(problem(script).contains(error), "{script}");
     }
     let missing = "user_script:2: Script attempted to access nonexistent global variable 'x'";
     assert!(problem("local y = redis.x\nreturn x").contains(missing));
@@ -274,7 +283,7 @@ fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
     let script = Scripts::default().load(b"return 1", false).unwrap();
     check(&script).unwrap();
     let limits = Limits { time: Duration::ZERO, memory_bytes: MEMORY_MAX };
-    assert_eq!(run(&script, (&[], &[]), limits, &mut |_| Response::Ok), Err(Stop::TooLong));
+    assert_eq!(run(&script, (&[], &[]), limits, &mut |_, _| Response::Ok), Err(Stop::TooLong));
     assert!(
         MACHINE.with_borrow(|machine| machine.as_ref().is_some_and(|it| it.compiled.len() == 1)),
         "the state is kept"
@@ -287,7 +296,7 @@ fn a_long_text_is_compiled_or_built_only_with_more_time_than_a_data_thread_has()
         let script = Scripts::default().load(text.as_bytes(), false).unwrap();
         let within = |ms| {
             let limits = Limits { time: Duration::from_millis(ms), memory_bytes: MEMORY_MAX };
-            run(&script, (&[], &[]), limits, &mut |_| Response::Ok)
+            run(&script, (&[], &[]), limits, &mut |_, _| Response::Ok)
         };
         assert_eq!([5_000, 5].map(within), [Ok(Value::Integer(1)), Err(Stop::TooLong)]);
     }

@@ -42,6 +42,7 @@ impl Node {
             admin_names: Vec::new(),
             channels: crate::pubsub::Channels::new(0).into(),
             listen_plain: None,
+            sentinel: None,
             peer: address.to_string(),
             data_dir: "d".into(),
             shard_count: 1,
@@ -61,7 +62,7 @@ impl Node {
         let mailbox = Mailbox::new(mio::Waker::new(poll.registry(), WAKER).unwrap());
         let events = Box::new(crate::admin::Hub::new(clock));
         let shared = Arc::new(Shared::new(clock, settings, vec![mailbox], sender, events));
-        let listeners = Listeners::of_clients(poll.registry(), listener, None).unwrap();
+        let listeners = Listeners::of_clients(poll.registry(), listener, None, None).unwrap();
         let (node, me) = (shared.clone(), shared.greeting(1, address));
         std::thread::spawn(move || DataThread::new(&node, 0, poll, listeners, me).run());
         Node { shared, address, admin_calls }

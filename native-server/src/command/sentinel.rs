@@ -1,0 +1,191 @@
+//! The commands of the Sentinel port, through which clients of a single Redis find a node that can serve them.
+//!
+//! Any node serves any key, so nothing is elected: a node names itself as the master, or nobody. It lists no replicas and no other
+//! Sentinels. Every user that has logged in may ask, whatever its rights.
+
+use super::arguments::{CommandError, err, is};
+use super::local::{self, REDIS_VERSION};
+use super::node::{NodeFacts, Sentinel};
+use super::plan::Plan;
+use super::session::Session;
+use super::table::{Spec, Verb};
+use super::{login, pubsub, rights, route};
+use crate::pubsub::{Publication, Topic};
+use crate::resp::{Args, Replies};
+
+/// Most subscriptions of a connection, and the longest name. Sentinel's events are fewer and shorter.
+const SUBSCRIPTION_COUNT_MAX: usize = 64;
+const CHANNEL_BYTES_MAX: usize = 64;
+
+const HELP: [&str; 9] = [
+    "SENTINEL <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "GET-MASTER-ADDR-BY-NAME <name> | MASTER <name> | MASTERS",
+    "    Name this node, if it is ready and reaches a majority.",
+    "CKQUORUM <name>",
+    "    Say whether it does, or why not.",
+    "REPLICAS <name> | SENTINELS <name>",
+    "    Return an empty list.",
+    "MYID",
+    "    Return the id of this node.",
+];
+
+/// Plans any command of a connection to the Sentinel port.
+#[cold]
+pub fn plan(
+    spec: Option<&'static Spec>,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<Plan, CommandError> {
+    use Verb::*;
+    // A login would wait for the start of the node, while the client could ask the next one.
+    let Some(sentinel) = node.settings().sentinel.as_ref().filter(|_| node.view().is_some()) else {
+        return Ok(Plan::AnsweredAndClose);
+    };
+    if session.login().is_none() && !spec.is_some_and(|spec| spec.has_flag("no_auth")) {
+        return Err(rights::not_logged_in());
+    }
+    if is(args.get(0), "sentinel") && !session.only_listens() {
+        return discover(sentinel, args, node, out).map(|()| Plan::Answered);
+    }
+    let spec = spec.ok_or_else(|| route::unknown_command(args))?;
+    route::check_form(spec, args, session)?;
+    let is_about_itself = || ["id", "getname", "setname", "setinfo"].iter().any(|word| is(args.get(1), word));
+    match spec.verb {
+        // Lettuce asks only the first Sentinel that completes a handshake, and Jedis asks again only when its subscription ends.
+        Hello | Ping | Subscribe | PSubscribe if node.why_unavailable().is_some() => {
+            Ok(Plan::AnsweredAndClose)
+        }
+        Hello => login::hello(args, session, node, out),
+        Auth => login::auth(args, session, node, out),
+        Subscribe | PSubscribe if !has_room(args.from(1), session) => Err(err(format!(
+            "not done: a client of the Sentinel port has at most {SUBSCRIPTION_COUNT_MAX} subscriptions of {CHANNEL_BYTES_MAX} bytes"
+        ))),
+        Subscribe | PSubscribe | Unsubscribe | PUnsubscribe => pubsub::plan(spec, args, session, node, out),
+        Ping | Echo | Quit => local::run(spec, args, session, node, out).map(Plan::from),
+        Client if is_about_itself() => local::run(spec, args, session, node, out).map(Plan::from),
+        Role => {
+            out.array(2);
+            out.bulk(b"sentinel");
+            out.array(1);
+            out.bulk(sentinel.name.as_bytes());
+            Ok(Plan::Answered)
+        }
+        Info => {
+            out.verbatim(&info(sentinel, args.from(1), session, node));
+            Ok(Plan::Answered)
+        }
+        _ => Err(route::unknown_command(args)),
+    }
+}
+
+fn has_room(names: Args<'_>, session: &Session) -> bool {
+    let count = |topic| session.subscriptions().map_or(0, |all| all.names(topic).len());
+    count(Topic::Channel) + count(Topic::Pattern) + names.len() <= SUBSCRIPTION_COUNT_MAX
+        && names.iter().all(|name| name.len() <= CHANNEL_BYTES_MAX)
+}
+
+/// `SENTINEL`. A node that cannot serve gives each question the answer that sends its clients to their next Sentinel.
+fn discover(
+    sentinel: &Sentinel,
+    args: Args<'_>,
+    node: &dyn NodeFacts,
+    out: &mut Replies<'_>,
+) -> Result<(), CommandError> {
+    let given = String::from_utf8_lossy(&args.get(1)[..args.get(1).len().min(128)]);
+    let word = given.to_ascii_lowercase();
+    let arity = match word.as_str() {
+        "masters" | "myid" | "help" => 2,
+        "get-master-addr-by-name" | "master" | "replicas" | "slaves" | "sentinels" | "ckquorum" => 3,
+        _ if args.len() == 1 => return Err(err("wrong number of arguments for 'sentinel' command")),
+        _ => return Err(err(format!("unknown subcommand '{given}'. Try SENTINEL HELP."))),
+    };
+    if args.len() != arity {
+        return Err(err(format!("wrong number of arguments for 'sentinel|{word}' command")));
+    }
+    let is_known = args.get(2) == sentinel.name.as_bytes();
+    match (word.as_str(), node.why_unavailable()) {
+        ("help", _) => {
+            out.array(HELP.len());
+            HELP.iter().for_each(|line| out.simple(line));
+        }
+        ("myid", _) => out.bulk(run_id(node).as_bytes()),
+        ("masters", Some(_)) => out.array(0),
+        ("masters", None) => {
+            out.array(1);
+            describe(sentinel, node, out);
+        }
+        ("get-master-addr-by-name", None) if is_known => {
+            out.array(2);
+            host_and_port(&node.settings().listen).iter().for_each(|part| out.bulk(part.as_bytes()));
+        }
+        ("get-master-addr-by-name", _) => out.null_array(),
+        _ if !is_known => return Err(err("No such master with that name")),
+        ("master" | "ckquorum", Some(why)) => {
+            return Err(CommandError {
+                code: "NOQUORUM",
+                message: format!("ask another node: {why}").into(),
+            });
+        }
+        ("master", None) => describe(sentinel, node, out),
+        ("ckquorum", None) => out.simple("OK this node is ready and reaches a majority"),
+        _ => out.array(0),
+    }
+    Ok(())
+}
+
+fn describe(sentinel: &Sentinel, node: &dyn NodeFacts, out: &mut Replies<'_>) {
+    let [host, port] = host_and_port(&node.settings().listen);
+    let (epoch, member_count) =
+        node.view().map_or((0, 0), |view| (view.topology.epoch.0, view.topology.members.len()));
+    let fields = [
+        ["name", &sentinel.name],
+        ["ip", host],
+        ["port", port],
+        ["runid", &run_id(node)],
+        ["flags", "master"],
+        ["role-reported", "master"],
+        ["config-epoch", &epoch.to_string()],
+        ["num-slaves", "0"],
+        ["num-other-sentinels", "0"],
+        ["quorum", &(member_count / 2 + 1).to_string()],
+    ];
+    out.map(fields.len());
+    fields.as_flattened().iter().for_each(|text| out.bulk(text.as_bytes()));
+}
+
+fn info(sentinel: &Sentinel, wanted: Args<'_>, session: &Session, node: &dyn NodeFacts) -> String {
+    let server = format!(
+        "# Server\r\nredis_version:{REDIS_VERSION}\r\nredis_mode:sentinel\r\nrun_id:{}\r\ntcp_port:{}\r\n",
+        run_id(node),
+        session.info.laddr.port(),
+    );
+    let master = format!(
+        "# Sentinel\r\nsentinel_masters:1\r\nmaster0:name={},status={},address={},slaves=0,sentinels=1\r\n",
+        sentinel.name,
+        if node.why_unavailable().is_none() { "ok" } else { "odown" },
+        node.settings().listen,
+    );
+    let sections = [("server", server), ("sentinel", master)].into_iter();
+    let chosen = sections.filter(|(section, _)| local::is_section_wanted(section, wanted));
+    chosen.map(|(_, text)| text).collect::<Vec<_>>().join("\r\n")
+}
+
+fn run_id(node: &dyn NodeFacts) -> String {
+    format!("{:040x}", node.settings().store())
+}
+
+fn host_and_port(address: &str) -> [&str; 2] {
+    let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
+    [host.trim_matches(['[', ']']), port]
+}
+
+impl Sentinel {
+    /// The event that sends clients from one address to another.
+    pub fn switch_event(&self, from: &str, to: &str) -> Publication {
+        let [from, to] = [from, to].map(|address| host_and_port(address).join(" "));
+        let payload = format!("{} {from} {to}", self.name).into();
+        Publication { is_sharded: false, channel: "+switch-master".into(), payload }
+    }
+}

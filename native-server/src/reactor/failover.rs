@@ -1,0 +1,71 @@
+//! Moves the clients of a node with a Sentinel port away from nodes that cannot serve them.
+//!
+//! Most clients ask their Sentinels again only when a connection breaks. So a node that stops naming itself disconnects its clients, once.
+//! Others, such as Jedis, wait for `+switch-master`. So each node publishes that when it loses a member.
+
+use super::context::Context;
+use super::mailbox::Mail;
+use super::readiness::has_majority;
+use super::shared::Stage;
+use crate::command::{NodeFacts, Sentinel};
+use kvorum_core::base::{MemberId, Micros};
+use kvorum_core::ring::Member;
+
+const CHECK_EVERY: Micros = Micros::from_millis(100);
+/// Clients stay connected through a shorter outage.
+const GRACE: Micros = Micros::from_secs(1);
+
+/// What a data thread remembers between two checks.
+#[derive(Default)]
+pub struct Failover {
+    check_at: Micros,
+    was_available: bool,
+    disconnect_at: Option<Micros>,
+    /// On thread 0: the members that clients may be using, with their addresses.
+    serving: Vec<(MemberId, String)>,
+}
+
+impl Failover {
+    /// Returns whether this thread is to disconnect its clients now.
+    #[inline]
+    pub fn wake(&mut self, cx: &Context<'_>) -> bool {
+        let due = cx.shared.settings.sentinel.as_ref().filter(|_| self.check_at <= cx.now.mono);
+        due.is_some_and(|sentinel| self.check(cx, sentinel))
+    }
+
+    #[cold]
+    fn check(&mut self, cx: &Context<'_>, sentinel: &Sentinel) -> bool {
+        let (now, why) = (cx.now.mono, cx.why_unavailable());
+        self.check_at = now + CHECK_EVERY;
+        if cx.thread == 0 {
+            self.announce(cx, sentinel, why.is_none());
+        }
+        if std::mem::replace(&mut self.was_available, why.is_none()) {
+            self.disconnect_at = Some(now + GRACE);
+        }
+        // A node that stops closes its connections anyway.
+        let Some(why) = why.filter(|_| cx.shared.stage() == Stage::Running) else { return false };
+        let is_due = self.disconnect_at.take_if(|at| *at <= now).is_some();
+        if is_due && cx.thread == 0 {
+            tracing::warn!("clients are disconnected, so that they ask another Sentinel: {why}");
+        }
+        is_due
+    }
+
+    /// A node without a majority cannot know who serves. It announces its losses when it has one again.
+    fn announce(&mut self, cx: &Context<'_>, sentinel: &Sentinel, is_available: bool) {
+        let Some(view) = cx.view.as_ref().filter(|view| has_majority(view)) else { return };
+        let serves = |member: &&Member| {
+            view.is_usable(member.id) && !member.leaving && (member.id != view.me || is_available)
+        };
+        let serving = || view.topology.members.iter().filter(serves);
+        let Some(successor) = serving().min_by_key(|member| member.id != view.me) else { return };
+        let is_lost = |id: MemberId| view.topology.member(id).filter(serves).is_none();
+        for (_, address) in self.serving.iter().filter(|(id, _)| is_lost(*id)) {
+            sentinel.channels.publish(&sentinel.switch_event(address, &successor.listen), |client| {
+                cx.shared.mailboxes[client.thread].send(Mail::Messages(client));
+            });
+        }
+        self.serving = serving().map(|member| (member.id, member.listen.clone())).collect();
+    }
+}

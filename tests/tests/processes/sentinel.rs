@@ -1,0 +1,139 @@
+//! The Sentinel port. `queues` has real clients that fail over through it.
+
+use crate::access::certificates;
+use crate::stock_clients::run;
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::node::{Node, PATIENCE, complaint, free_address};
+use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::wait::until_true;
+use rustix::process::Signal;
+use std::net::SocketAddr;
+
+const VARIABLE: &str = "KVORUM_LISTEN_SENTINEL";
+
+pub fn start_with_sentinels(count: usize, flags: &[&str]) -> Cluster {
+    Cluster::empty()
+        .start_with(count, flags, |node| node.variables.push((VARIABLE, free_address().to_string())))
+}
+
+pub fn sentinel_address(node: &Node) -> SocketAddr {
+    node.variables.iter().find(|(name, _)| *name == VARIABLE).unwrap().1.parse().unwrap()
+}
+
+fn connect(node: &Node) -> Client {
+    Client::connect(sentinel_address(node), PATIENCE).unwrap()
+}
+
+fn ask(client: &mut Client, line: &str) -> Reply {
+    client.ask(&line.split(' ').collect::<Vec<_>>()).unwrap()
+}
+
+fn address_of(node: &Node) -> Reply {
+    Reply::Array(vec![Reply::bulk("127.0.0.1"), Reply::bulk(&node.listen.port().to_string())])
+}
+
+fn wait_until_it_names_itself(node: &Node) {
+    until_true(PATIENCE, "it names itself", || {
+        ask(&mut connect(node), "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster") == address_of(node)
+    });
+}
+
+#[test]
+fn the_sentinel_port_names_its_node_and_serves_no_data() {
+    let cluster =
+        start_with_sentinels(1, &["--partitions", "64", "--sentinel-name", "shop", "--max-connections", "2"]);
+    let (node, mut client, mut sentinel) = (&cluster[0], cluster[0].client(), connect(&cluster[0]));
+    assert!(ask(&mut client, "SENTINEL MASTERS").error().starts_with("ERR unknown command 'SENTINEL'"));
+    assert_eq!(
+        ask(&mut client, "ROLE").items(),
+        [Reply::bulk("master"), Reply::Integer(0), Reply::Array(vec![])]
+    );
+    let mut ask = |line: &str| ask(&mut sentinel, line);
+    for hello in ["HELLO 3", "HELLO 2"] {
+        assert_eq!(ask(hello).field("mode"), Some(&Reply::bulk("sentinel")));
+        assert_eq!(ask("sentinel get-master-addr-by-name shop"), address_of(node));
+        assert_eq!(ask("sentinel get-master-addr-by-name mymaster"), Reply::Null);
+        let master = ask("SENTINEL MASTER shop");
+        assert_eq!(["ip", "port"].map(|name| master.field(name).unwrap().clone()), address_of(node).items());
+        assert_eq!(ask("SENTINEL MASTERS").items(), [master]);
+        assert_eq!(ask("SENTINEL REPLICAS shop"), Reply::Array(vec![]));
+    }
+    assert_eq!(ask("ROLE").items()[0], Reply::bulk("sentinel"));
+    assert!(ask("INFO server").text().unwrap().contains("redis_mode:sentinel"));
+    for line in
+        ["GET k", "SET k 1", "EVAL return 0", "MULTI", "RESET", "CLIENT LIST", "CONFIG GET *", "PUBLISH a b"]
+    {
+        assert!(ask(line).error().starts_with("ERR unknown command"), "{line}");
+    }
+    for (line, error) in [
+        ("SENTINEL", "wrong number"),
+        ("SENTINEL MASTER", "wrong number"),
+        ("SENTINEL MASTER other", "No such master"),
+        ("SENTINEL FAILOVER shop", "unknown subcommand"),
+        (&format!("SUBSCRIBE{}", " a".repeat(65)), "at most 64 subscriptions"),
+    ] {
+        assert!(ask(line).error().contains(error), "{line}");
+    }
+    assert_eq!(ask("SUBSCRIBE +switch-master").items()[2], Reply::Integer(1));
+    assert_eq!(client.ask(&["PUBLISH", "+switch-master", "elsewhere"]).unwrap(), Reply::Integer(0));
+    assert_eq!(connect(node).receive().unwrap().error(), "ERR max number of clients reached");
+}
+
+#[test]
+fn a_node_without_a_majority_names_nobody_and_sends_its_clients_away() {
+    let mut cluster = start_with_sentinels(3, &["--partitions", "64", "--mode", "strong", "--shards", "2"]);
+    cluster.nodes.iter().for_each(wait_until_it_names_itself);
+    let (mut listener, mut idle, mut blocked) =
+        (connect(&cluster[0]), cluster[0].client(), cluster[0].client());
+    ask(&mut listener, "SUBSCRIBE +switch-master");
+    // The node looks at its members ten times a second, and has to have seen the one that it loses.
+    assert_eq!(ask(&mut blocked, "BLPOP jobs 0.3"), Reply::Null);
+    cluster[1].kill();
+    let event =
+        format!("mymaster 127.0.0.1 {} 127.0.0.1 {}", cluster[1].listen.port(), cluster[0].listen.port());
+    assert_eq!(listener.receive().unwrap().items()[2], Reply::bulk(&event));
+    assert_eq!(ask(&mut idle, "INCR n"), Reply::Integer(1));
+
+    // Its sockets stay open, as behind a cut cable.
+    blocked.send_raw(b"BLPOP jobs 0\r\n").unwrap();
+    cluster[2].signal(Signal::STOP);
+    assert!(idle.is_closed() && blocked.is_closed() && listener.is_closed());
+    let mut sentinel = connect(&cluster[0]);
+    assert_eq!(ask(&mut sentinel, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"), Reply::Null);
+    assert_eq!(ask(&mut sentinel, "SENTINEL MASTERS"), Reply::Array(vec![]));
+    assert!(ask(&mut sentinel, "SENTINEL MASTER mymaster").error().starts_with("NOQUORUM"));
+    assert_eq!(sentinel.ask_inline("HELLO 3"), "closed");
+
+    let mut later = cluster[0].client();
+    cluster[2].signal(Signal::CONT);
+    wait_until_it_names_itself(&cluster[0]);
+    until_true(PATIENCE, "it serves", || ask(&mut later, "GET n") == Reply::bulk("1"));
+}
+
+#[test]
+fn the_sentinel_port_has_the_tls_and_the_users_of_the_clients_port() {
+    let (mut cluster, address) = (Cluster::empty(), free_address());
+    let (certs, password) = (certificates(cluster.root(), "ours", "n1"), cluster.root().join("password"));
+    std::fs::write(&password, "a-long-secret-of-this-test").unwrap();
+    let node = cluster.add(&["--certs", &certs, "--partitions", "64"]);
+    let open = node.refused(&["--bootstrap", "--listen-sentinel", &format!("0.0.0.0:{}", address.port())]);
+    assert!(complaint(&open).contains("give --password-file"), "{}", complaint(&open));
+    node.spawn(&[
+        "--bootstrap",
+        "--listen-sentinel",
+        &address.to_string(),
+        "--password-file",
+        password.to_str().unwrap(),
+    ]);
+    until_true(PATIENCE, "it listens", || Client::connect(address, PATIENCE).is_ok());
+    let cli = |at: SocketAddr, line: &str| {
+        let line = format!("--tls --cacert {certs}/ca.crt -p {} {line}", at.port());
+        run("redis-cli", &line.split(' ').collect::<Vec<_>>())
+    };
+    let add_user = "-a a-long-secret-of-this-test ACL SETUSER app on >another-long-secret +get ~*";
+    until_true(PATIENCE, "the user is added", || cli(node.listen, add_user).trim() == "OK");
+    assert!(cli(address, "SENTINEL MASTERS").starts_with("NOAUTH"));
+    let as_user = |line: &str| cli(address, &format!("--user app -a another-long-secret {line}"));
+    until_true(PATIENCE, "it names itself", || as_user("SENTINEL MASTERS").contains("mymaster"));
+    assert!(cli(address, "-a a-long-secret-of-this-test GET k").starts_with("ERR unknown command"));
+}
