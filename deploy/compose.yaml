@@ -15,6 +15,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   environment:
     KVORUM_CERTS: /secrets
+    KVORUM_LISTEN_SENTINEL: 0.0.0.0:26379
     KVORUM_PASSWORD_FILE: /secrets/password
     KVORUM_MEMORY: 256M
     KVORUM_MODE: ${MODE:-available}

@@ -32,6 +32,11 @@ tls:
     issuerRef: { kind: Issuer, name: "" }
     extraDnsNames: []
 
+# Each pod answers as a Redis Sentinel at RELEASE-N.RELEASE-nodes:26379: see docs/clients.md.
+sentinel:
+  enabled: false
+  name: mymaster
+
 zones:
   # Spreads the pods over zones, and the copies of each key too. Pods need the label below: see docs/kubernetes.md.
   enabled: false

@@ -51,6 +51,10 @@ spec:
             - { name: KVORUM_MEMORY, value: {{ include "kvorum.text" .Values.memory }} }
             # For the page behind `kubectl port-forward`, and for the Service.
             - { name: KVORUM_ADMIN_NAME, value: "localhost,{{ $name }},{{ $name }}.$(NAMESPACE).svc" }
+            {{- if (.Values.sentinel).enabled }}
+            - { name: KVORUM_LISTEN_SENTINEL, value: "0.0.0.0:26379" }
+            - { name: KVORUM_SENTINEL_NAME, value: {{ .Values.sentinel.name | default "mymaster" | quote }} }
+            {{- end }}
             {{- range $variable, $value := .Values.env }}
             - { name: {{ quote $variable }}, value: {{ include "kvorum.text" $value }} }
             {{- end }}
@@ -58,6 +62,9 @@ spec:
             - { name: redis, containerPort: 7379 }
             - { name: admin, containerPort: 7380 }
             - { name: peer, containerPort: 7381 }
+            {{- if (.Values.sentinel).enabled }}
+            - { name: sentinel, containerPort: 26379 }
+            {{- end }}
           # /livez answers while the node reads its data, so a long start needs no startup probe.
           livenessProbe:
             httpGet: { path: /livez, port: admin, scheme: HTTPS }

@@ -12,6 +12,9 @@ spec:
     - { name: redis, port: 7379 }
     - { name: admin, port: 7380 }
     - { name: peer, port: 7381 }
+    {{- if (.Values.sentinel).enabled }}
+    - { name: sentinel, port: 26379 }
+    {{- end }}
 ---
 # For clients and the command line: only nodes that are ready.
 apiVersion: v1
