@@ -51,6 +51,14 @@ peer_version() { PATH="$peers_env/bin:$PATH" "$1" --version 2>/dev/null; }
 npm_packages() {
   [ "$1/node_modules/.package-lock.json" -nt "$1/package-lock.json" ] || (cd "$1" && npm ci --silent --no-audit --no-fund)
 }
+# python_packages VENV REQUIREMENTS: the same for Python.
+python_packages() {
+  if ! cmp -s "$2" "$1/requirements.txt"; then
+    python3 -m venv "$1" 2>/dev/null || { apt python3-venv; python3 -m venv "$1"; }
+    "$1/bin/pip" -q install --disable-pip-version-check -r "$2"
+    cp "$2" "$1/requirements.txt"
+  fi
+}
 
 for what in "$@"; do
   case "$what" in
@@ -128,11 +136,8 @@ for what in "$@"; do
     clients) npm_packages tests/clients ;;
     queues)
       # A venv of their own, so that their redis-py need not be that of the other tests.
-      if ! cmp -s tests/clients/queues/requirements.txt .tools/queues/requirements.txt; then
-        python3 -m venv .tools/queues 2>/dev/null || { apt python3-venv; python3 -m venv .tools/queues; }
-        .tools/queues/bin/pip -q install --disable-pip-version-check -r tests/clients/queues/requirements.txt
-        cp tests/clients/queues/requirements.txt .tools/queues/
-      fi
+      python_packages .tools/queues tests/clients/queues/requirements.txt
+      python_packages .tools/queues/redis5 tests/clients/queues/requirements-redis5.txt
       npm_packages tests/clients/queues
       has sidekiq || apt ruby-sidekiq
       ;;

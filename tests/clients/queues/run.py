@@ -1,4 +1,4 @@
-"""Runs a job queue, or Socket.IO's adapter, on three nodes while each node is killed once.
+"""Runs a job queue, or a layer for broadcasts, on three nodes while each node is killed once.
 
     .tools/queues/bin/python tests/clients/queues/run.py PROGRAM --db N [--tagged] --jobs 2000 PORT PORT PORT
 
@@ -13,7 +13,7 @@ the hash tag, or nothing, in QUEUE_TAG. The producer reads orders from stdin. Al
                 ran N WORKER, from the worker with that QUEUE_WORKER
     audit       audit WAITING N...: the length of the queue, and the jobs that the store keeps as taken but not done
     features    features, once delays, retries and results have worked
-    round N     round, once N broadcasts have reached every client (Socket.IO only)
+    round N     round, once N broadcasts have reached every client (Socket.IO and Channels only)
 """
 
 from __future__ import annotations
@@ -32,6 +32,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+# For the programs of requirements-redis5.txt.
+PYTHON_REDIS5 = f"{sys.prefix}/redis5/bin/python"
 NODE_COUNT = 3
 WORKERS = ("worker1", "worker2")
 # The producer stays this close to the workers, so that both are busy at each kill.
@@ -73,6 +75,13 @@ PROGRAMS = {
     "rq": Program(*script(sys.executable, "with_rq.py"), kept_max=1),
     # A job whose lock has expired is given back to the queue, so all have to run.
     "bullmq": Program(*script("node", "with_bullmq.mjs")),
+    # The ten jobs of a worker stay marked as taken for five minutes.
+    "arq": Program(*script(PYTHON_REDIS5, "with_arq.py"), kept_max=10),
+    # The four jobs of a fetch whose answer is lost stay with their worker as long as that lives.
+    "dramatiq": Program(*script(sys.executable, "with_dramatiq.py"), kept_max=4),
+    # A read takes 100 entries. They stay pending for ten minutes before another consumer claims them.
+    "taskiq": Program(*script(sys.executable, "with_taskiq.py"), kept_max=100),
+    "channels": Program([PYTHON_REDIS5, "with_channels.py"], []),
     "socket.io": Program(["node", "with_socket_io.mjs"], []),
 }
 

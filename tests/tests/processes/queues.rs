@@ -1,10 +1,11 @@
-//! Job queues and Socket.IO's adapter, unchanged, while each of three nodes is killed once.
+//! Job queues, broadcasts and clients of Sentinel, unchanged, while each of three nodes is killed once.
 //!
 //! `tests/clients/queues/run.py` runs the programs, asks for the kills and checks the jobs.
 //! `tests/tools/need.sh node queues` gets what it needs.
 //!
 //! Tier: long
 
+use crate::sentinel::{sentinel_address, start_with_sentinels};
 use crate::stock_clients::root;
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
@@ -71,14 +72,43 @@ fn in_a_single_keyspace(program: &str) {
     drive(cluster, &[program, "--db", "2"]);
 }
 
+/// With no setting but host and port.
+fn in_redis_mode(program: &str) {
+    drive(Cluster::start(3, &["--mode", "redis"]), &[program, "--db", "0"]);
+}
+
+/// A node stays dead until every client has gone on without it.
+fn through_sentinel(mut interpreter: Command, script: &str) {
+    let mut cluster = start_with_sentinels(3, &["--mode", "redis"]);
+    interpreter.arg(root().join("tests/clients/queues").join(script));
+    interpreter.args(cluster.nodes.iter().map(|node| sentinel_address(node).port().to_string()));
+    let mut driver = interpreter.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let (mut orders, mut lines) =
+        (driver.stdin.take().unwrap(), BufReader::new(driver.stdout.take().unwrap()).lines());
+    let mut expect_progress = |situation: &str| {
+        writeln!(orders, "{situation}").unwrap();
+        assert_eq!(lines.next().expect(situation).unwrap(), "progress");
+    };
+    for index in 0..3 {
+        expect_progress("with all nodes");
+        cluster[index].kill();
+        expect_progress(&format!("without node {index}"));
+        cluster.spawn(index);
+        cluster.wait_whole();
+    }
+    drop(orders);
+    lines.for_each(|line| say(line.unwrap()));
+    assert!(driver.wait().unwrap().success(), "{script} says why above");
+}
+
 /// With a hash tag, if the program takes one.
 fn in_database_1(program: &str) {
     drive(Cluster::start(3, &[]), &[program, "--db", "1", "--tagged"]);
 }
 
 #[test]
-fn sidekiq_survives_kills_in_a_single_keyspace() {
-    in_a_single_keyspace("sidekiq");
+fn sidekiq_survives_kills_in_redis_mode() {
+    in_redis_mode("sidekiq");
 }
 
 #[test]
@@ -87,8 +117,8 @@ fn sidekiq_survives_kills_in_database_1() {
 }
 
 #[test]
-fn celery_survives_kills_in_a_single_keyspace() {
-    in_a_single_keyspace("celery");
+fn celery_survives_kills_in_redis_mode() {
+    in_redis_mode("celery");
 }
 
 #[test]
@@ -98,8 +128,8 @@ fn celery_survives_kills_in_database_1() {
 
 /// RQ sends 65 commands for each job, one after the other. Beside other tests that outlasts the driver's patience.
 #[test]
-fn rq_survives_kills_in_a_single_keyspace_on_a_quiet_machine() {
-    in_a_single_keyspace("rq");
+fn rq_survives_kills_in_redis_mode_on_a_quiet_machine() {
+    in_redis_mode("rq");
 }
 
 #[test]
@@ -108,8 +138,8 @@ fn rq_survives_kills_in_database_1_on_a_quiet_machine() {
 }
 
 #[test]
-fn bullmq_survives_kills_in_a_single_keyspace() {
-    in_a_single_keyspace("bullmq");
+fn bullmq_survives_kills_in_redis_mode() {
+    in_redis_mode("bullmq");
 }
 
 #[test]
@@ -135,4 +165,34 @@ fn socket_io_survives_kills_in_a_single_keyspace() {
 #[test]
 fn socket_io_survives_kills_in_database_1() {
     in_database_1("socket.io");
+}
+
+#[test]
+fn arq_survives_kills_in_redis_mode() {
+    in_redis_mode("arq");
+}
+
+#[test]
+fn dramatiq_survives_kills_in_redis_mode() {
+    in_redis_mode("dramatiq");
+}
+
+#[test]
+fn channels_survives_kills_in_redis_mode() {
+    in_redis_mode("channels");
+}
+
+#[test]
+fn taskiq_survives_kills_in_redis_mode() {
+    in_redis_mode("taskiq");
+}
+
+#[test]
+fn redis_py_goes_on_through_sentinel() {
+    through_sentinel(Command::new(root().join(".tools/queues/bin/python")), "through_sentinel.py");
+}
+
+#[test]
+fn ioredis_goes_on_through_sentinel() {
+    through_sentinel(Command::new("node"), "through_sentinel.mjs");
 }
