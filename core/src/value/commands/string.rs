@@ -9,6 +9,7 @@ use super::keys::change_end;
 use super::lifetime::{EndOption, Lifetime, Unit};
 use super::response::Item;
 use super::run::{Args, Done, Fail, NOT_A_FLOAT, NOT_AN_INTEGER, Run, SYNTAX, TOO_LONG, integer};
+use super::score::Score;
 use crate::base::checksum;
 use crate::value::{Decimal, Entry, Expiry, Held, Kind};
 use crate::version::ExpireWhen;
@@ -248,6 +249,9 @@ fn subtract(run: &mut Run<'_, '_>) -> Done {
 }
 
 fn add_decimal(run: &mut Run<'_, '_>) -> Done {
+    if Score::parse(run.args.get(1)).is_some_and(Score::is_infinite) {
+        return Err(Fail::error("ERR increment would produce NaN or Infinity"));
+    }
     let (by, entry) = (Decimal::parse(run.args.get(1)).ok_or(NOT_A_FLOAT)?, run.open_string(0)?);
     let number = entry.live.as_ref().map_or(Some(Decimal::ZERO), |held| Decimal::parse(&held.bytes));
     let text = number.and_then(|number| number.plus(by)).ok_or(NOT_A_FLOAT)?.text();
