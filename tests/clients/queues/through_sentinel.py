@@ -2,8 +2,8 @@
 
     through_sentinel.py PORT PORT PORT
 
-Three clients work all the time, and each begins at another node. For each line on stdin this prints `progress` once every client has
-finished further rounds. At the end of stdin it checks that nothing acknowledged is lost, and prints a summary.
+Three clients work all the time, and each begins at another node. For each line on stdin this prints `progress` once every
+client has finished further rounds. At the end of stdin it checks that nothing acknowledged is lost, and prints a summary.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ fn kill_and_restart(cluster: &mut Cluster, index: usize) {
 /// If this panics, the driver finds its pipes closed and ends with its children.
 fn drive(mut cluster: Cluster, args: &[&str]) {
     let mut command = Command::new(root().join(".tools/queues/bin/python"));
-    command.arg("tests/clients/queues/run.py").args(args).args(["--jobs", "2000"]);
+    command.arg("tests/clients/queues/run.py").args(["--jobs", "2000"]).args(args);
     command.args(cluster.nodes.iter().map(|node| node.listen.port().to_string()));
     command.current_dir(root()).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut driver = command.spawn().expect("`tests/tools/need.sh node queues` has been run");
@@ -179,7 +179,8 @@ fn dramatiq_survives_kills_in_redis_mode() {
 
 #[test]
 fn channels_survives_kills_in_redis_mode() {
-    in_redis_mode("channels");
+    // Each broadcast waits for several writes, one after the other.
+    drive(Cluster::start(3, &["--mode", "redis"]), &["channels", "--db", "0", "--jobs", "400"]);
 }
 
 #[test]
