@@ -38,7 +38,9 @@ pub fn plan(
 ) -> Result<Plan, CommandError> {
     let view = node.view().ok_or_else(rights::no_member)?;
     let is_in_exec = session.subscriptions().is_some_and(Subscriptions::is_undecided);
-    if let Some(wait) = notifications::prepare(spec, args, node)? {
+    if !session.is_sentinel()
+        && let Some(wait) = notifications::prepare(spec, args, node)?
+    {
         return if is_in_exec { Err(err("the node has stopped following changes")) } else { Ok(wait) };
     }
     match spec.verb {
@@ -62,7 +64,7 @@ pub fn plan(
         }
     }
     // The feed may have broken before the names were in the table.
-    if matches!(notifications::prepare(spec, args, node), Ok(Some(_))) {
+    if !session.is_sentinel() && matches!(notifications::prepare(spec, args, node), Ok(Some(_))) {
         node.kill(&session.info);
     }
     Ok(Plan::Pushed)
