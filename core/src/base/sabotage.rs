@@ -148,6 +148,8 @@ bugs! {
     WaiterDoesNotPoll = "waiter-does-not-poll",
     /// A blocked client whose time is over drops the element of a pop that was under way.
     TimeoutDropsPop = "timeout-drops-pop",
+    /// A consumer that has waited gets entries which do not become pending.
+    WokenConsumerNotPending = "woken-consumer-not-pending",
     /// A request is handed to the next owner because it is old, although its proposer answers.
     OldRequestHandedOn = "old-request-handed-on",
     /// A step is sent again by a timer, although the first copy is still under way.

@@ -5,6 +5,8 @@
 //!
 //! **A pop that is under way is awaited**, also when the time is over: the answer is its element, nothing, or that nobody knows.
 //!
+//! `XREADGROUP` begins with its pop, which creates the consumer. While it waits it only reads whether its group has something new.
+//!
 //! Keys that can change in one step are one part. Otherwise each key is a part, and they are popped one at a time, in their order.
 
 use super::client::{Op, Refusal, Reply, Wait, Waiter};
@@ -86,7 +88,12 @@ impl Blocked {
             requests: VecDeque::new(),
             sabotage: Sabotage::NONE,
         };
-        (0..blocked.parts.len()).for_each(|at| blocked.peek(at));
+        if blocked.call.group().is_some() {
+            blocked.parts.iter_mut().for_each(|part| part.is_ready = true);
+            blocked.advance(now);
+        } else {
+            (0..blocked.parts.len()).for_each(|at| blocked.peek(at));
+        }
         blocked
     }
     pub(crate) fn with_sabotage(self, sabotage: Sabotage) -> Blocked {
@@ -192,6 +199,9 @@ impl Blocked {
             } else {
                 self.call.over(&self.parts[at].keys).into()
             };
+            if self.sabotage.is(Bug::WokenConsumerNotPending) && self.is_waiting && call.group().is_some() {
+                return self.ask(at, POP, Op::call(call.without_ack()));
+            }
             return self.ask(at, POP, Op::call(call));
         }
         self.is_waiting = true;
@@ -219,8 +229,9 @@ impl Blocked {
     }
     fn peek(&mut self, at: usize) {
         self.parts[at].is_peeking = true;
-        let keys: Vec<&[u8]> = self.parts[at].keys.iter().map(|key| &key[..]).collect();
-        self.ask(at, PEEK, Op::call(Call::of(".peek", &keys)));
+        let group = self.call.group();
+        let words: Vec<&[u8]> = group.into_iter().chain(&self.parts[at].keys).map(|word| &word[..]).collect();
+        self.ask(at, PEEK, Op::call(Call::of(if group.is_some() { ".unread" } else { ".peek" }, &words)));
     }
     fn wait(&mut self, at: usize, kind: u32, patience: Micros) {
         let (keys, waiter) = (self.parts[at].keys.clone(), Waiter { part: at as u32, ..self.waiter });

@@ -531,7 +531,10 @@ impl Options {
                     (self.keys, self.faults.delay, self.faults.kills) = (1_000, Level::High, Level::High);
                 }
             }
-            Bug::IdleRequestForgotten | Bug::WaiterDoesNotPoll | Bug::TimeoutDropsPop => {
+            Bug::IdleRequestForgotten
+            | Bug::WaiterDoesNotPoll
+            | Bug::TimeoutDropsPop
+            | Bug::WokenConsumerNotPending => {
                 // Few pops are in doubt, for each of those excuses a lost job. Half of the nodes own no copy of a list, and must be woken.
                 *faults = match bug {
                     Bug::WaiterDoesNotPoll => FaultLevels { loss: Level::High, ..FaultLevels::NONE },

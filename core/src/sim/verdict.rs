@@ -133,6 +133,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::LargeAnswerNotStored
         | Bug::FullVoterNotAskedFirst => Checker::Progress,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
+        Bug::WokenConsumerNotPending => Checker::C2,
         Bug::NewcomerNotHeard | Bug::SecondClusterServes => Checker::Told,
         Bug::ReplacedFolderTakenForEmpty
         | Bug::RecoverForgetsOldCopies

@@ -6,6 +6,7 @@
 
 mod keys;
 
+mod consumers;
 mod judging;
 
 use super::checkers::bounds::HEALED_GRACE;
@@ -41,6 +42,7 @@ type Life = (NodeIndex, u32);
 pub(super) struct Workers {
     random: Random,
     jobs: Jobs,
+    consumers: consumers::Consumers,
     commands: [Option<Blocking>; WORKER_COUNT],
     /// By request id.
     open: BTreeMap<u64, Open>,
@@ -89,6 +91,7 @@ enum Asked {
     },
     Count,
     Scratch,
+    Group(consumers::Request),
 }
 
 impl Options {
@@ -203,6 +206,7 @@ impl Workers {
         Workers {
             random: Random::named(seed, "workers"),
             jobs: Jobs::default(),
+            consumers: Default::default(),
             commands: Default::default(),
             open: BTreeMap::new(),
             last_id: FIRST_ID,
@@ -213,10 +217,15 @@ impl Workers {
         self.forget_the_dead(world);
         self.has_next_turn = world.load > 0;
         if !self.has_next_turn {
+            self.unblock_consumers(world)?;
             return (0..WORKER_COUNT).try_for_each(|worker| self.unblock(world, worker));
         }
         world.queue.add(world.now + Micros(self.random.below(PAUSE_MAX.0)), Event::WorkersAct);
         let Some(node) = self.pick_node(world) else { return Ok(()) };
+        // Runs on slow links and disks have no room for more load.
+        if world.progress.is_none() && self.random.chance(1, 2) {
+            self.let_consumer_act(world, node)?;
+        }
         let (list, queue) = (self.busy_list(), self.random.below(QUEUE_COUNT as u64) as usize);
         let worker = self.random.below(WORKER_COUNT as u64) as usize;
         match self.random.below(100) {
@@ -401,6 +410,7 @@ impl Workers {
             }
             Asked::Count => judge_count(&reply),
             Asked::Scratch => Ok(()),
+            Asked::Group(request) => self.on_consumer_reply(world, open.node, request, reply),
         };
         judged.and(in_time)
     }

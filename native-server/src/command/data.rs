@@ -72,7 +72,8 @@ pub fn plan(
             Ok(Plan::Run(match waiting {
                 Some(waiting) if waiting.timeout_ms != Some(0) || !is_one_step => {
                     // Only a pop can go through its keys one at a time.
-                    if call.effect != Effect::Takes || waiting.key_count < key_count {
+                    if call.effect != Effect::Takes || waiting.key_count < key_count || call.group().is_some()
+                    {
                         checked?;
                     }
                     let blocking = Blocking::new(call, waiting, is_one_step, session, node)?;

@@ -98,6 +98,8 @@ fn plan_own(
         | Verb::Acl
         | Verb::PubSub
         | Verb::Script
+        | Verb::XGroup
+        | Verb::XInfo
             if is(args.get(1), "help") =>
         {
             local::help(spec, args, out).map(Plan::from)
@@ -106,7 +108,7 @@ fn plan_own(
             op: Op::Explain { key: Bytes::copy_from_slice(args.get(1)) },
             answer: Answer::Explained,
         }),
-        Verb::Object | Verb::Memory => Err(unknown_subcommand(spec, args)),
+        Verb::Object | Verb::Memory | Verb::XGroup | Verb::XInfo => Err(unknown_subcommand(spec, args)),
         Verb::Scan | Verb::Keys | Verb::RandomKey | Verb::DbSize | Verb::FlushDb | Verb::FlushAll => {
             keyspace::plan(spec, args, session, node)
         }

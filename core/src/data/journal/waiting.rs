@@ -37,6 +37,8 @@ pub(super) struct Waiters {
     armed: Option<Micros>,
     /// Other nodes that wait, and until when.
     watchers: BTreeMap<Topic, SmallVec<[(MemberId, Micros); 2]>>,
+    /// What streams were like when their waiters were last woken. Most changes of a stream with groups are no news to a waiter.
+    streams: BTreeMap<Topic, [u64; 3]>,
 }
 
 #[derive(Debug, Clone)]
@@ -101,7 +103,7 @@ impl Waiters {
         }
         cx.reply(client, Reply::Woken(has_elements));
     }
-    /// Releases the first waiters of a key. A read of a stream takes nothing away, so all of its waiters go.
+    /// Releases the first waiters of a key. Those of a stream may be of different groups or of none, so all of them go.
     fn release_first(&mut self, cx: &mut Context, topic: Topic, count: u64, has_elements: bool) {
         let count = if topic.2 == Kind::Stream { usize::MAX } else { count as usize };
         let first = self.queues.get(&topic).into_iter().flat_map(|queue| queue.waiters.iter().take(count));
@@ -128,15 +130,26 @@ impl Waiters {
         id: JournalId,
         changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
     ) {
-        if self.queues.is_empty() && self.watchers.is_empty() {
+        if self.queues.is_empty() && self.watchers.is_empty() && self.streams.is_empty() {
             return;
         }
         for (record_key, record) in changes {
-            let Some(((_, key), record)) = key_in(record_key).zip(record) else { continue };
-            let Some(topic) = Kind::of_record(record).map(|kind| (id, hash_key(key), kind)) else { continue };
-            if self.queues.contains_key(&topic) || self.watchers.contains_key(&topic) {
-                let shape =
-                    Held::of_record(&Bytes::copy_from_slice(record)).ok().and_then(|held| held.shape());
+            let Some((_, key)) = key_in(record_key) else { continue };
+            // A key that is gone, or of a type for which nobody waits, may have been a stream whose consumers must be told.
+            let is_awaited = |kind: &Kind| matches!(kind, Kind::List | Kind::SortedSet | Kind::Stream);
+            let kind = record.and_then(Kind::of_record).filter(is_awaited);
+            let topic = (id, hash_key(key), kind.unwrap_or(Kind::Stream));
+            let known = self.streams.remove(&topic);
+            if self.queues.contains_key(&topic) || self.watchers.contains_key(&topic) || known.is_some() {
+                let shape = kind
+                    .and(record)
+                    .and_then(|it| Held::of_record(&Bytes::copy_from_slice(it)).ok()?.shape());
+                if let Some(news) = shape.filter(|_| topic.2 == Kind::Stream).map(|shape| shape.news()) {
+                    self.streams.insert(topic, news);
+                    if known == Some(news) {
+                        continue;
+                    }
+                }
                 let (count, (_, hash, kind)) = (shape.map_or(0, |shape| shape.length), topic);
                 for (member, _) in self.watchers.get(&topic).into_iter().flatten() {
                     send(cx, id, *member, 0, Word::Wake { hash, kind, count });
@@ -147,7 +160,7 @@ impl Waiters {
     }
     /// A key has so many elements now.
     pub fn on_wake(&mut self, cx: &mut Context, topic: Topic, count: u64) {
-        self.release_first(cx, topic, count, true);
+        self.release_first(cx, topic, count, count > 0);
         if let Some(queue) = self.queues.get_mut(&topic) {
             queue.poll_at = queue.poll_at.min(cx.now().mono + POLL_AFTER_WAKE);
         }
@@ -167,6 +180,7 @@ impl Waiters {
             watchers.retain(|(_, until)| now < *until);
             !watchers.is_empty()
         });
+        self.streams.retain(|topic, _| self.queues.contains_key(topic) || self.watchers.contains_key(topic));
         for (topic, queue) in self.queues.iter_mut() {
             if queue.poll_at <= now
                 || queue.source.is_some_and(|owner| !is_heard(cx, owner, topic.0.partition))

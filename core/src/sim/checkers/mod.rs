@@ -6,6 +6,7 @@
 mod abandoned;
 mod absent;
 mod counted;
+mod deliveries;
 mod forgotten;
 mod jobs;
 mod ledger;
@@ -25,6 +26,7 @@ pub use abandoned::AbandonedChecker;
 pub use absent::AbsentChecker;
 pub use control::ControlChecker;
 pub use counted::miscounted;
+pub(super) use deliveries::{Deliveries, EntryId};
 pub(super) use forgotten::{CACHE_KEY_COUNT, Change, Contents, FIELD_COUNT, Forgotten, Observed};
 pub use held::HeldChecker;
 pub(super) use jobs::{Heard, Interval, Jobs, Judged, LIST_COUNT, Places, Taking};

@@ -15,7 +15,7 @@ use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 
 type Audits = [(NodeIndex, Arc<ClusterView>, Audit)];
-type Journal = BTreeMap<Bytes, Bytes>;
+pub(super) type Journal = BTreeMap<Bytes, Bytes>;
 
 /// The records of a queue's partition, which all its owners must have alike.
 fn journal_of(queue: usize, audits: &Audits) -> Result<Journal, (Checker, String)> {
@@ -32,7 +32,7 @@ fn journal_of(queue: usize, audits: &Audits) -> Result<Journal, (Checker, String
     }
 }
 
-fn read(mut journal: &Journal, call: &Call) -> Result<Vec<Bytes>, (Checker, String)> {
+pub(super) fn read(mut journal: &Journal, call: &Call) -> Result<Vec<Bytes>, (Checker, String)> {
     match call.run(&mut Draft::new(&mut journal, Totals::default(), Time::UNKNOWN)) {
         Ok(response) => Ok(super::bulks_of(&response)),
         other => Err((Checker::C7, format!("{:?} cannot be read: {other:?}", call.key()))),
@@ -58,6 +58,7 @@ impl Workers {
         if world.rescue.is_loss_accepted {
             return Ok(());
         }
+        self.consumers.judge(&journals[0])?;
         let places = self.places(&journals)?;
         let since = world.healed_at.map_or(Micros(u64::MAX), |at| at + HEALED_GRACE);
         self.jobs.judge(&places).and(self.jobs.judge_waits(&places, since))

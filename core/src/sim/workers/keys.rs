@@ -46,7 +46,7 @@ pub fn op(name: &str, key: Bytes, rest: impl IntoIterator<Item = Bytes>) -> Op {
     Op::call(call(name, key, rest))
 }
 
-fn together(calls: Vec<Call>) -> Op {
+pub fn together(calls: Vec<Call>) -> Op {
     Op::Run(Box::new(Transaction::of(calls.into_iter().map(Command::from))))
 }
 

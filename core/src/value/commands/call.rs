@@ -193,7 +193,10 @@ impl Call {
         let ((kind, timeout), args) = (self.definition.waits?, self.args());
         let on_nothing = self.run(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
         let timeout_ms = match timeout {
-            _ if !on_nothing.is_ok_and(|response| response.is_null()) => return None,
+            // A consumer waits only for a stream that is there.
+            _ if self.group().is_none() && !on_nothing.is_ok_and(|response| response.is_null()) => {
+                return None;
+            }
             Timeout::Never => Some(0),
             Timeout::First => args.timeout_ms(0).ok()?,
             Timeout::Last => args.timeout_ms(args.len() - 1).ok()?,
@@ -202,6 +205,15 @@ impl Call {
         // A second kind of key is the target of a move.
         let key_count = self.key_indexes.len().checked_sub(self.definition.keys.len() - 1)?;
         Some(Waiting { kind, timeout_ms, key_count })
+    }
+    /// The group of an `XREADGROUP`.
+    pub fn group(&self) -> Option<&Bytes> {
+        self.definition.waits.filter(|(kind, _)| *kind == Kind::Stream)?;
+        self.words.get(stream::Reading::parse(self.args()).ok()?.group?)
+    }
+    /// For a named bug: an `XREADGROUP` with `NOACK`.
+    pub(crate) fn without_ack(&self) -> Call {
+        Call::with(self.definition, [&["noack".into()], &self.words[..]].concat())
     }
     /// A pop over several keys as one over these.
     pub fn over(&self, keys: &[Bytes]) -> Call {
@@ -239,7 +251,7 @@ impl Call {
                 (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).flat_map(of_name).collect()
             }
             Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).flat_map(of_name).collect(),
-            _ => list::ends(marks).map(|key| element_record(id, &key)).into(),
+            _ => list::ends(&marks).map(|key| element_record(id, &key)).into(),
         }
     }
 

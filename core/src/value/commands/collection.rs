@@ -1,7 +1,7 @@
 //! What all types have in common: an ordered map of elements under one key.
 //!
 //! ```text
-//!  value of the key:  ├ length ┼ marks ┼ 6 marks ┼ records ┼ bytes ┼ id ┼ [key ┼ element]… ┤      varints; on disk: add, never change
+//!  value of the key:  ├ length ┼ marks ┼ 9 marks ┼ records ┼ bytes ┼ id ┼ [key ┼ element]… ┤      varints; on disk: add, never change
 //! ```
 //!
 //! A small collection has the id 0, and its elements follow in the order in which they were added. A larger one is *spread*: each
@@ -22,13 +22,16 @@ const INLINE_BYTES_MAX: u64 = 2 << 10;
 /// Most elements of one scan.
 const PAGE_COUNT_MAX: u32 = 512;
 
+/// Format 2 has at most six.
+pub(super) type Marks = [u64; 9];
+
 /// What a collection's key says of it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Shape {
     /// As clients count its elements.
     pub length: u64,
     /// Numbers that its type keeps.
-    pub(super) marks: [u64; 6],
+    pub(super) marks: Marks,
     /// In its map.
     pub record_count: u64,
     /// About the size of those records.

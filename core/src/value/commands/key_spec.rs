@@ -99,9 +99,9 @@ impl KeySpec {
     pub(super) const fn counted(self) -> KeySpec {
         KeySpec { end: End::Count { at: 0, first: 1, step: 1 }, ..self }
     }
-    /// The keys are the first half of the arguments behind this word.
-    pub(super) const fn half_behind(self, word: &'static str) -> KeySpec {
-        KeySpec { begin: Begin::Keyword(word, 1), end: End::Range { last: -1, step: 1, limit: 2 }, ..self }
+    /// The keys are the first half of the arguments behind this word, which is searched from that index on.
+    pub(super) const fn half_behind(self, word: &'static str, from: i32) -> KeySpec {
+        KeySpec { begin: Begin::Keyword(word, from), end: End::Range { last: -1, step: 1, limit: 2 }, ..self }
     }
     /// Whether it has this flag.
     pub fn has_flag(&self, flag: &str) -> bool {

@@ -10,6 +10,7 @@ use super::key_spec::OVERWRITE;
 use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX, integer};
 use super::score::Score;
+use super::stream::rows;
 use crate::value::{Draft, Kind};
 use alloc::{format, string::String, vec::Vec};
 
@@ -39,10 +40,14 @@ fn load_part(run: &mut Run<'_, '_>) -> Done {
     if kind != Kind::Stream && (elements.is_empty() || !last_id.is_empty()) {
         return Err(Fail::error("ERR only a stream can be empty or have a last id"));
     }
+    // The rows of a stream's groups follow its entries.
+    let is_row = |words: &&&[&[u8]]| kind == Kind::Stream && rows::is_group_row(words[0]);
+    let (elements, groups) =
+        elements.split_at(elements.len() - elements.iter().rev().take_while(is_row).count());
     if offset == 0 {
         let entry = draft.find_to_replace(key)?;
         draft.write(entry, None)?;
-    } else if !is_due(draft, key, (kind, ends_ms), offset, &elements)? {
+    } else if !is_due(draft, key, (kind, ends_ms), offset, elements)? {
         return Ok(());
     }
     let command = ["", "rpush", "sadd", "zadd", "hset", "xadd"][kind as usize];
@@ -51,11 +56,12 @@ fn load_part(run: &mut Run<'_, '_>) -> Done {
         stream.is_changed = true; // An empty one has a key, too.
         stream.save(draft)?;
         elements.iter().try_for_each(|entry| call(draft, command, key, entry))?;
+        groups.iter().try_for_each(|row| rows::load(draft, key, row))?;
         if !last_id.is_empty() {
             call(draft, "xsetid", key, &[last_id])?;
         }
     } else if kind == Kind::Hash {
-        parts::load(draft, key, &elements)?;
+        parts::load(draft, key, elements)?;
     } else {
         call(draft, command, key, &elements.concat())?;
     }
@@ -79,6 +85,7 @@ fn elements_in<'w, 'a>(mut words: &'w [&'a [u8]], kind: Kind) -> Done<Vec<&'w [&
             Kind::SortedSet => {
                 (matches!(element, [score, _] if Score::parse(score).is_some()), "a score and a member")
             }
+            Kind::Stream if element.first().is_some_and(|word| rows::is_group_row(word)) => (true, ""),
             Kind::Stream => (
                 count.is_some_and(|count| count >= 3 && count % 2 == 1)
                     && element[0].split(|byte| *byte == b'-').map(is_number).eq([true, true]),
@@ -112,6 +119,10 @@ fn is_due(
     // The other types take an element twice without harm. Their length says nothing: an export may meet a member again whose score has grown.
     let may_have_expired = kind == Kind::Hash && elements.iter().any(|it| parts::end_in(it).is_some());
     if (collection.exists() || may_have_expired) && (!has_order || length == offset) {
+        return Ok(true);
+    }
+    // An offset counts the rows of groups too. The part with the first of them has found all entries.
+    if kind == Kind::Stream && elements.is_empty() && length < offset && rows::has_groups(&collection.shape) {
         return Ok(true);
     }
     if length >= offset + elements.len() as u64 {

@@ -43,6 +43,7 @@ pub use kv::version_text;
 pub use lifetime::expiry_in;
 pub use response::{Item, Response};
 pub use run::integer;
+pub use stream::rows::{groups_cursor, is_group_row};
 
 const TABLES: [&[Definition]; 11] = [
     string::COMMANDS,

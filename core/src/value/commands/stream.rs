@@ -1,35 +1,67 @@
-//! Streams without consumer groups: each entry lies under its id, with its fields and values one behind the other.
+//! Streams: each entry lies under its id, with its fields and values one behind the other. The records of its consumer groups
+//! follow the entries: see `group`.
 //!
 //! Differs from Redis: a trim with `~` is exact.
 
-use super::collection::{Collection, everything, unpack};
-use super::definition::Effect::{Adds, Reads, Removes};
+mod group;
+mod lag;
+
+mod delivery;
+mod info;
+mod managing;
+pub(super) mod rows;
+
+use super::collection::{Collection, Marks, Shape, unpack};
+use super::definition::Effect::{Adds, Reads, Removes, Takes};
 use super::definition::{Definition, Timeout};
-use super::key_spec::{DELETE, INSPECT, READ, UPDATE};
+use super::key_spec::{DELETE, INSERT, INSPECT, READ, UPDATE};
 use super::response::{Builder, Item};
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer, length, timeout};
 use crate::base::Writer;
-use crate::value::{Draft, Kind, Span, after};
+use crate::value::{Draft, Kind, REMOVED_ONE_BY_ONE, Span, after};
 use alloc::{format, string::String, vec::Vec};
+use bytes::Bytes;
 use core::ops::Range;
 
 /// Its marks, two for each id: the last one that was given, one that no entry is below, and the greatest one that `XDEL` has removed.
 const LAST: usize = 0;
 const FIRST: usize = 2;
 const DELETED: usize = 4;
+/// The entries that it has ever got, less its length. A stream of format 2 has counted none.
+const REMOVED_COUNT: usize = 6;
+/// Its groups, and the bytes of all their records.
+const GROUP_COUNT: usize = 7;
+const GROUP_BYTES: usize = 8;
 
 const BAD_ID: Fail = Fail::error("ERR Invalid stream ID specified as stream command argument");
+const BAD_START: Fail = Fail::error("ERR invalid start ID for the interval");
+const BAD_END: Fail = Fail::error("ERR invalid end ID for the interval");
 
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("xadd", -5, &[UPDATE], Adds, add),
     Definition::new("xlen", 2, &[INSPECT], Reads, |run| length(run, Kind::Stream)),
     Definition::new("xrange", -4, &[READ], Reads, |run| range(run, false)),
     Definition::new("xrevrange", -4, &[READ], Reads, |run| range(run, true)),
-    Definition::new("xread", -4, &[READ.half_behind("STREAMS")], Reads, read)
+    Definition::new("xread", -4, &[READ.half_behind("STREAMS", 1)], Reads, read)
         .waits(Kind::Stream, Timeout::Block),
     Definition::new("xtrim", -4, &[DELETE], Removes, trim).deletes(),
     Definition::new("xdel", -3, &[DELETE], Removes, delete).deletes(),
     Definition::new("xsetid", -3, &[UPDATE], Removes, set_id),
+    Definition::new("xgroup|create", -5, &[INSERT.at(2)], Adds, |run| managing::set(run, true)),
+    Definition::new("xgroup|setid", -5, &[UPDATE.at(2)], Removes, |run| managing::set(run, false)),
+    Definition::new("xgroup|destroy", 4, &[DELETE.at(2)], Removes, managing::destroy),
+    Definition::new("xgroup|createconsumer", 5, &[INSERT.at(2)], Adds, managing::create_consumer),
+    Definition::new("xgroup|delconsumer", 5, &[DELETE.at(2)], Removes, managing::delete_consumer),
+    Definition::new("xreadgroup", -7, &[READ.half_behind("STREAMS", 4)], Takes, delivery::read)
+        .waits(Kind::Stream, Timeout::Block),
+    Definition::new(".unread", -3, &[INSPECT.at(2).all()], Reads, delivery::peek),
+    Definition::new("xack", -4, &[UPDATE], Removes, delivery::acknowledge).deletes(),
+    Definition::new("xclaim", -6, &[UPDATE], Takes, delivery::claim),
+    Definition::new("xautoclaim", -6, &[DELETE], Takes, delivery::auto_claim),
+    Definition::new("xpending", -3, &[READ], Reads, info::pending),
+    Definition::new("xinfo|stream", -3, &[READ.at(2)], Reads, info::stream),
+    Definition::new("xinfo|groups", 3, &[READ.at(2)], Reads, info::groups),
+    Definition::new("xinfo|consumers", 4, &[READ.at(2)], Reads, info::consumers),
 ];
 
 /// Milliseconds in its upper half, and a sequence number.
@@ -39,7 +71,7 @@ fn id_of(ms: u64, sequence: u64) -> Id {
     u128::from(ms) << 64 | u128::from(sequence)
 }
 
-pub(super) fn id_in(key: &[u8]) -> Id {
+fn id_in(key: &[u8]) -> Id {
     key.first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes))
 }
 
@@ -47,8 +79,15 @@ pub(super) fn text_of(id: Id) -> String {
     format!("{}-{}", id >> 64, id as u64)
 }
 
-pub(super) fn last_id(marks: [u64; 6]) -> Id {
+pub(super) fn last_id(marks: Marks) -> Id {
     id_of(marks[LAST], marks[LAST + 1])
+}
+
+impl Shape {
+    /// Of a stream: what changes when it gets an entry or loses a group. Deliveries and acknowledgements leave it as it is.
+    pub(crate) fn news(&self) -> [u64; 3] {
+        [LAST, LAST + 1, GROUP_COUNT].map(|mark| self.marks[mark])
+    }
 }
 
 /// Reads an id, whose sequence number is `sequence` if it has none.
@@ -169,6 +208,9 @@ impl<'k> Stream<'k> {
         self.0.shape.marks[at..at + 2].copy_from_slice(&[(id >> 64) as u64, id as u64]);
         self.0.is_changed = true;
     }
+    fn count_removed(&mut self, count: u64) {
+        self.0.shape.marks[REMOVED_COUNT] = self.0.shape.marks[REMOVED_COUNT].wrapping_add(count);
+    }
     /// Both are inclusive.
     fn span(&self, first: Id, last: Id) -> Span {
         let (first, last) = (first.max(self.mark(FIRST)), last.min(self.mark(LAST)));
@@ -188,7 +230,16 @@ impl<'k> Stream<'k> {
         let count = if trimming.limit > 0 { count.min(trimming.limit) } else { count };
         if count > 0 {
             let last = id_in(&self.0.key_at(draft, all, length, count - 1)?);
-            self.0.remove_span(draft, self.span(0, last), count)?;
+            if count > REMOVED_ONE_BY_ONE {
+                // The records of groups say nothing about the size of an entry.
+                let bytes = self.0.shape.bytes.saturating_sub(self.0.shape.marks[GROUP_BYTES]);
+                let share = u128::from(bytes) * u128::from(count) / u128::from(length);
+                self.0.drop_records(draft, &self.span(0, last), count, share as u64);
+                self.0.shape.length -= count;
+            } else {
+                self.0.remove_span(draft, self.span(0, last), count)?;
+            }
+            self.count_removed(count);
             self.set_mark(FIRST, last.saturating_add(1));
         }
         Ok(count)
@@ -197,22 +248,32 @@ impl<'k> Stream<'k> {
     fn answer(&self, run: &mut Run<'_, '_>, span: Span, reverse: bool, count: u64) -> Done {
         let (place, mut walk, mut found) = (run.out.open(Item::Array), self.0.walk(span, reverse, count), 0);
         while let Some((key, entry)) = walk.next(run.draft)? {
-            run.out.push(Item::Array(2))?;
-            run.out.bulk(text_of(id_in(&key)).as_bytes())?;
-            run.out.begin(Item::Array, 2 * unpack(&entry).count() as u64)?;
-            answer_fields(&mut run.out, &entry)?;
+            answer_entry(&mut run.out, id_in(&key), Some(&entry))?;
             found += 1;
         }
         run.out.close(place, found)
     }
-    /// The id of its last entry.
-    fn top(&self, draft: &mut Draft<'_>) -> Done<Option<Id>> {
-        Ok(self.0.walk(self.span(0, Id::MAX), true, 1).next(draft)?.map(|(key, _)| id_in(&key)))
+    /// Its first or its last entry, with its key.
+    fn end(&self, draft: &mut Draft<'_>, is_last: bool) -> Done<Option<(Bytes, Bytes)>> {
+        self.0.walk(self.span(0, Id::MAX), is_last, self.0.length().min(1)).next(draft)
     }
 }
 
+fn answer_id(out: &mut Builder, id: Id) -> Done {
+    out.bulk(text_of(id).as_bytes())
+}
+
+/// Appends an entry, which has no fields if it was deleted.
+fn answer_entry(out: &mut Builder, id: Id, entry: Option<&[u8]>) -> Done {
+    out.push(Item::Array(2))?;
+    answer_id(out, id)?;
+    let Some(entry) = entry else { return out.push(Item::NullArray) };
+    out.begin(Item::Array, 2 * unpack(entry).count() as u64)?;
+    answer_fields(out, entry)
+}
+
 /// Appends the fields and values of an entry.
-pub(super) fn answer_fields(out: &mut Builder, entry: &[u8]) -> Done {
+fn answer_fields(out: &mut Builder, entry: &[u8]) -> Done {
     unpack(entry).try_for_each(|(field, value, _)| out.bulk(field).and_then(|()| out.bulk(value)))
 }
 
@@ -274,15 +335,16 @@ fn delete(run: &mut Run<'_, '_>) -> Done {
         }
     }
     let count = before - stream.0.length();
+    stream.count_removed(count);
     run.save(stream.0, count)
 }
 
 fn range(run: &mut Run<'_, '_>, reverse: bool) -> Done {
     let (args, mut count) = (run.args, u64::MAX);
     let first = parse_bound(args.get(1 + usize::from(reverse)), false)?;
-    let first = first.ok_or(Fail::error("ERR invalid start ID for the interval"))?;
+    let first = first.ok_or(BAD_START)?;
     let last = parse_bound(args.get(2 - usize::from(reverse)), true)?;
-    let last = last.ok_or(Fail::error("ERR invalid end ID for the interval"))?;
+    let last = last.ok_or(BAD_END)?;
     for at in (3..args.len()).step_by(2) {
         count = if args.is_option(at, "count") {
             args.integer(at + 1)?.max(0) as u64
@@ -297,19 +359,23 @@ fn range(run: &mut Run<'_, '_>, reverse: bool) -> Done {
     stream.answer(run, stream.span(first, last), reverse, count)
 }
 
-/// The arguments of `XREAD`.
+/// The arguments of `XREAD` and `XREADGROUP`.
 pub(super) struct Reading {
     /// Their ids follow them.
     pub keys: Range<usize>,
     /// Set by `BLOCK`; the inner `None` is for ever.
     pub timeout_ms: Option<Option<u64>>,
+    /// Where the name of the group is. That of the consumer follows it.
+    pub group: Option<usize>,
+    needs_ack: bool,
     count: u64,
 }
 
 impl Reading {
     pub fn parse(args: Args<'_>) -> Done<Reading> {
-        let (mut timeout_ms, mut count) = (None, u64::MAX);
-        for at in (0..args.len()).step_by(2) {
+        let (mut timeout_ms, mut count, mut group, mut needs_ack) = (None, u64::MAX, None, true);
+        let (takes_group, mut at) = (args.name == "xreadgroup", 0);
+        while at < args.len() {
             let rest = args.len() - at - 1;
             if args.is_option(at, "block") {
                 let millis = integer(args.get(at + 1));
@@ -320,9 +386,17 @@ impl Reading {
                 count =
                     u64::try_from(args.integer(at + 1)?).ok().filter(|count| *count > 0).unwrap_or(u64::MAX);
             } else if args.is_option(at, "streams") && rest.is_multiple_of(2) {
-                return Ok(Reading { keys: at + 1..at + 1 + rest / 2, timeout_ms, count });
+                return Ok(Reading { keys: at + 1..at + 1 + rest / 2, timeout_ms, group, needs_ack, count });
+            } else if takes_group && args.is(at, "group") && rest >= 2 {
+                (group, at) = (Some(at + 1), at + 1);
+            } else if takes_group && args.is(at, "noack") {
+                (needs_ack, at) = (false, at + 1);
+                continue;
             } else {
                 return Err(match () {
+                    () if takes_group && args.is_option(at, "streams") => Fail::error(
+                        "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified.",
+                    ),
                     () if args.is_option(at, "streams") => Fail::error(
                         "ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.",
                     ),
@@ -335,6 +409,7 @@ impl Reading {
                     () => SYNTAX,
                 });
             }
+            at += 2;
         }
         Err(SYNTAX)
     }
@@ -346,7 +421,7 @@ fn read(run: &mut Run<'_, '_>) -> Done {
         let stream = Stream::open(run, at)?;
         let first = match run.args.get(at + keys.len()) {
             b"$" => None,
-            b"+" => stream.top(run.draft)?,
+            b"+" => stream.end(run.draft, true)?.map(|(key, _)| id_in(&key)),
             b">" => {
                 return Err(Fail::error(
                     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
@@ -385,7 +460,7 @@ fn set_id(run: &mut Run<'_, '_>) -> Done {
         }
     }
     let mut stream = Stream::open(run, 0)?;
-    let top = stream.0.walk(everything(), true, stream.0.length().min(1)).next(run.draft)?;
+    let top = stream.end(run.draft, true)?;
     match () {
         () if !stream.0.exists() => Err("ERR no such key"),
         () if id < stream.mark(DELETED) => {
@@ -401,6 +476,9 @@ fn set_id(run: &mut Run<'_, '_>) -> Done {
     }
     .map_err(Fail::error)?;
     stream.set_mark(LAST, id);
+    if added != u64::MAX {
+        stream.0.shape.marks[REMOVED_COUNT] = added - stream.0.length();
+    }
     if deleted > 0 {
         stream.set_mark(DELETED, deleted);
     }

@@ -2,6 +2,7 @@
 //! touches. The answers are compared with those of a real Redis by a test of the server.
 
 mod field_ends;
+mod groups;
 mod large;
 
 use super::collection::{Shape, unpack};
@@ -148,8 +149,12 @@ fn misfit(kind: Kind, shape: Shape, elements: &[Element<'_>]) -> Option<&'static
     let (Shape { length, marks, record_count, .. }, count) = (shape, elements.len() as u64);
     let number = |bytes: &[u8]| u64::from_be_bytes(*bytes.first_chunk().unwrap());
     let record = |key: &[u8]| elements[elements.binary_search_by_key(&key, |it| it.0).unwrap()].1;
-    let (indexed, page_count) =
-        if kind == Kind::Stream { Default::default() } else { tree::checked(shape, &record) };
+    let (indexed, page_count) = if kind == Kind::Stream {
+        (Vec::new(), groups::checked(shape, elements))
+    } else {
+        tree::checked(shape, &record)
+    };
+    let bytes: usize = elements.iter().map(|(key, it)| ELEMENT_PREFIX_BYTES + key.len() + it.len()).sum();
     let elements = &elements[..(count - page_count) as usize];
     if kind == Kind::Hash {
         field_ends::check_hash(shape, elements, &indexed);
@@ -164,7 +169,6 @@ fn misfit(kind: Kind, shape: Shape, elements: &[Element<'_>]) -> Option<&'static
         }
         _ => Vec::new(),
     };
-    let bytes: usize = elements.iter().map(|(key, it)| ELEMENT_PREFIX_BYTES + key.len() + it.len()).sum();
     let is_within_marks = match kind {
         Kind::List if marks[2] == 0 => keys().map(number).eq((marks[0]..=marks[1]).step_by(1 << 16)),
         Kind::List => keys().all(|key| (marks[0]..=marks[1]).contains(&number(key))),
@@ -262,6 +266,18 @@ const FORMS: &[(&str, &str)] = &[
     ("xtrim", "K maxlen N|K minid D|K maxlen ~ N limit N"),
     ("xdel", "K D D"),
     ("xsetid", "K D|K D entriesadded N maxdeletedid D"),
+    ("xgroup|create", "word K g/h D|word K M $ mkstream entriesread N"),
+    ("xgroup|setid", "word K g 0|word K g D entriesread N"),
+    ("xgroup|destroy xinfo|consumers", "word K g/h"),
+    ("xgroup|createconsumer xgroup|delconsumer", "word K g ann/bob|word K g M"),
+    ("xreadgroup", "group g M count N streams K >|group g ann block N noack streams K K 0/> D"),
+    (".unread", "g K K"),
+    ("xack", "K g D D"),
+    ("xclaim", "K g bob 0 D D|K g M N D force justid idle/time/retrycount N lastid D"),
+    ("xautoclaim", "K g bob 0 D|K g M 0 - count N justid"),
+    ("xpending", "K g|K g - + N|K g idle N D D N ann"),
+    ("xinfo|groups", "word K"),
+    ("xinfo|stream", "word K|word K full count N"),
     ("setbit", "K N 0/1"),
     ("bitfield", "K overflow wrap/sat/fail incrby i5/u63/i64 N I|K set u8/i64 N I get i16 N"),
     ("bitfield_ro", "K get u8/i64 N"),
@@ -358,6 +374,9 @@ fn draw_run(seed: u64) -> (Partition, Vec<String>) {
     partition.fill(kind, "edge", 0..if kind == Kind::SortedSet { 64 } else { 128 });
     partition.fill(kind, "large", 0..if random.chance(1, 4) { REMOVED_ONE_BY_ONE + 200 } else { 140 });
     partition.fill(*random.pick(&KINDS).unwrap(), "other", 0..if random.chance(1, 2) { 3 } else { 130 });
+    if kind == Kind::Stream {
+        [("small", 2), ("large", 600)].into_iter().for_each(|(key, count)| partition.deliver(key, count));
+    }
     let line = |_| match random.below(40) {
         0 => format!("del {}", draw_word(random, "K")),
         1 => format!("rename {} {}", draw_word(random, "K"), draw_word(random, "K")),

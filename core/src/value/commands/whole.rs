@@ -185,6 +185,7 @@ fn page(run: &mut Run<'_, '_>) -> Done {
         Kind::SortedSet if from.first() != Some(&0) => return page_by_score(run, collection, count),
         Kind::SortedSet => Span::new(from, &[1]),
         Kind::List => Span::new(from, &[PAGE_MARK]),
+        Kind::Stream => stream::rows::span_from(from),
         _ => Span::new(from, &everything().to),
     };
     let mut walk = collection.walk(span, false, u64::MAX);
@@ -199,11 +200,7 @@ fn page(run: &mut Run<'_, '_>) -> Done {
             Kind::List | Kind::String | Kind::Chunked => {
                 [Item::Array(1), Item::Bulk(&element)].into_iter().try_for_each(|it| out.push(it))?
             }
-            Kind::Stream => {
-                out.begin(Item::Array, 1 + 2 * unpack(&element).count() as u64)?;
-                out.bulk(stream::text_of(stream::id_in(&key)).as_bytes())?;
-                stream::answer_fields(out, &element)?;
-            }
+            Kind::Stream => stream::rows::answer(out, &key, element)?,
             Kind::SortedSet => {
                 let (member, score) = named::name_in((key, element))?;
                 push_member(out, Score::decode(&score), &member)?;
@@ -214,6 +211,9 @@ fn page(run: &mut Run<'_, '_>) -> Done {
             }
         }
     };
+    if kind == Kind::Stream && next.is_none() {
+        found += stream::rows::answer_counters(out, &collection.shape)?;
+    }
     out.close(place, found)?;
     out.bulk_or_null(next)
 }

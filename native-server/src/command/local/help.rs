@@ -16,6 +16,8 @@ pub fn lines_of(verb: Verb) -> &'static [&'static str] {
         Verb::PubSub => PUBSUB,
         Verb::Script => SCRIPT,
         Verb::SlowLog => SLOWLOG,
+        Verb::XGroup => XGROUP,
+        Verb::XInfo => XINFO,
         _ => &[],
     }
 }
@@ -178,6 +180,28 @@ const OBJECT: &[&str] = &[
 const MEMORY: &[&str] = &[
     "USAGE <key> [SAMPLES <count>]",
     "    Return memory in bytes that one copy of <key> and its value take, an estimate.",
+];
+
+const XGROUP: &[&str] = &[
+    "CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]",
+    "    Create a group that reads the entries after the id.",
+    "CREATECONSUMER <key> <group> <consumer>",
+    "    Add a consumer to a group.",
+    "DELCONSUMER <key> <group> <consumer>",
+    "    Remove a consumer and its pending entries.",
+    "DESTROY <key> <group>",
+    "    Remove a group with its consumers and pending entries.",
+    "SETID <key> <group> <id|$> [ENTRIESREAD <count>]",
+    "    Have a group go on after the id.",
+];
+
+const XINFO: &[&str] = &[
+    "CONSUMERS <key> <group>",
+    "    List the consumers of a group.",
+    "GROUPS <key>",
+    "    List the groups of a stream.",
+    "STREAM <key> [FULL [COUNT <count>]]",
+    "    Describe a stream; with FULL also its first entries, its groups and their consumers.",
 ];
 
 const SLOWLOG: &[&str] = &[

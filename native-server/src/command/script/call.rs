@@ -206,16 +206,17 @@ impl Commands<'_, '_> {
         let (publishes, args) = (matches!(spec.verb, Verb::Publish | Verb::SPublish), || {
             OwnedArgs::of_words(words.iter().map(|word| &word[..]))
         });
-        if self.is_read_only && (publishes || spec.has_flag("write")) {
+        let command = spec.description_for(words.get(1).map_or(&[], |word| word));
+        if self.is_read_only && (publishes || command.flags.contains(&"write")) {
             return Err(err("Write commands are not allowed from read-only scripts."));
         }
         if let Some(user) = &self.user {
             permit(user, spec, args().as_args())?;
         }
-        if !spec.takes(words.len()) {
+        if !command.takes(words.len()) {
             return Err(err("Wrong number of args calling Redis command from script"));
         }
-        if let Some(row) = spec.description_for(words.get(1).map_or(&[], |word| word)).definition {
+        if let Some(row) = command.definition {
             words.remove(0);
             return self.call(Call::with(row, words));
         }

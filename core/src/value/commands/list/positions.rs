@@ -32,7 +32,7 @@ pub const LEFT: bool = false;
 pub const RIGHT: bool = true;
 
 /// The keys of the first and the last element, as far as the marks tell.
-pub fn ends(marks: [u64; 6]) -> [[u8; 8]; 2] {
+pub fn ends(marks: &[u64]) -> [[u8; 8]; 2] {
     [marks[FIRST], marks[LAST]].map(u64::to_be_bytes)
 }
 

@@ -54,7 +54,7 @@ fn commands_answer_the_same_with_a_tree_with_a_part_of_one_and_without() {
         let ((mut whole, lines), random) = (draw_run(seed), &mut Random::new(seed));
         let has_lists = whole.answer("llen large").is_ok_and(|it| !is_error(&it));
         // These show how a value is stored.
-        let left_out = &["memory", ".dump", ".index", ".page"][..3 + usize::from(has_lists)];
+        let left_out = &["memory", ".get", ".dump", ".index", ".page"][..4 + usize::from(has_lists)];
         if has_lists {
             whole.fill_with_holes("large", 0..random.between(1, 400));
         }
