@@ -2,11 +2,11 @@
 //! A key travels in the query, because a browser would change `.` and `..` in a path.
 
 use super::budget::Room;
-use super::elements::{Found, found_in, page_op};
+use super::elements::{Found, Page, found_in, page_op};
 use super::keyspaces::Within;
 use super::kv::{bad, read, refused};
 use super::login::permit_elements;
-use super::words::OwnedWord;
+use super::words::{Elements, OwnedWord};
 use super::{Admin, percent_decode};
 use crate::access::{KeyUse, Login};
 use crate::command::rights::permit_named;
@@ -17,9 +17,9 @@ use axum::extract::State;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::Response;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, from_hex, glob_matches};
+use kvorum_core::base::{KeyspaceId, from_hex, glob_matches, to_hex};
 use kvorum_core::data::{Op, ReadReply, Refusal, Reply};
-use kvorum_core::value::Kind;
+use kvorum_core::value::{Kind, groups_cursor};
 use serde_json::{Value, json};
 
 /// A page of names ends with so many, with so many bytes, or after so many calls like those of `SCAN`.
@@ -141,7 +141,13 @@ pub async fn key(
                     if let Err(refusal) = permit_elements(&login, kind, KeyUse::READ) {
                         return *refusal;
                     }
-                    Ok(json!(page))
+                    if kind == Kind::Stream {
+                        let groups = [page_op(&key, &groups_cursor(), ELEMENT_COUNT)];
+                        let reply = read(&admin, keyspace, &groups, &mut room, 0).await.pop();
+                        found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))).map(|found| stream(page, found))
+                    } else {
+                        Ok(json!(page))
+                    }
                 }
                 Ok(Found::Nothing) => Ok(Value::Null),
                 Ok(Found::String) => Err(Refusal::TryAgain("the key has changed its type")),
@@ -157,6 +163,20 @@ pub async fn key(
     });
     let answer = json!({ "held": held.ok(), "refusal": refusal, "owners": owners, "now_ms": admin.now_ms() });
     send(room, answer).await
+}
+
+/// A page of entries with the stream's first groups: for each its name, its last id, and its numbers of consumers and pending entries.
+fn stream(page: Page, first_groups: Found) -> Value {
+    let mut groups = Elements::default();
+    if let Found::Collection(rows) = first_groups {
+        for row in rows.groups.iter() {
+            if let [b"group", name, last_id, _, consumers, pending] = row.collect::<Vec<_>>()[..] {
+                [name, last_id, consumers, pending].into_iter().for_each(|word| groups.push_word(word));
+                groups.end_element();
+            }
+        }
+    }
+    json!(Page { groups, cursor: page.cursor.filter(|next| *next < to_hex(&groups_cursor())), ..page })
 }
 
 /// As `KV.EXPLAIN` has them; null for a user without that command.

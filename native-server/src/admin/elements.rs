@@ -19,7 +19,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, from_hex, to_hex};
 use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::ring::Mode;
-use kvorum_core::value::{Call, Item, Kind};
+use kvorum_core::value::{Call, Item, Kind, is_group_row};
 use serde::{Deserialize, Serialize};
 
 /// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
@@ -43,6 +43,9 @@ pub struct Page {
     pub cursor: Option<String>,
     /// Those of this page.
     pub elements: Elements,
+    /// The rows of a stream's consumer groups, which follow its entries.
+    #[serde(default, skip_serializing_if = "Elements::is_empty")]
+    pub groups: Elements,
 }
 
 /// Some elements that are to be written. Other fields are ignored, so a line of an export is one.
@@ -56,13 +59,20 @@ pub struct Part {
     pub last_id: Option<String>,
     /// Those of this part.
     pub elements: Elements,
+    /// The rows of a stream's consumer groups, which follow its entries.
+    #[serde(default, skip_serializing_if = "Elements::is_empty")]
+    pub groups: Elements,
 }
 
 impl Part {
+    /// What its groups add to the offset of the next part.
+    pub fn group_row_count(&self) -> u64 {
+        self.groups.iter().filter(|words| words.clone().next() != Some(b"counters")).count() as u64
+    }
     /// The entry that writes it; `None` if there is nothing to write.
     pub fn into_entry(self, key: Bytes, kind: Kind, expires_at_ms: u64) -> Option<Entry> {
         let json = || serde_json::to_vec(&self).expect("numbers and strings can be written to memory");
-        (self.elements.count() > 0 || self.last_id.is_some())
+        (self.elements.count() > 0 || self.last_id.is_some() || !self.groups.is_empty())
             .then(|| Entry::new(key, kind, json().into(), expires_at_ms))
     }
 }
@@ -106,8 +116,11 @@ fn page_of<'a>(items: &mut impl Iterator<Item = Item<'a>>) -> Option<Page> {
     let (kind, length, ends_ms) = (Kind::of(number()? as u8)?, number()?, number()?);
     let (Item::Bulk(last_id), Item::Array(count)) = (items.next()?, items.next()?) else { return None };
     let mut elements = Elements::default();
+    let (mut groups, mut items) = (Elements::default(), items.peekable());
     for _ in 0..count {
         let Item::Array(word_count) = items.next()? else { return None };
+        let is_row = kind == Kind::Stream && matches!(items.peek()?, Item::Bulk(word) if is_group_row(word));
+        let elements = if is_row { &mut groups } else { &mut elements };
         for _ in 0..word_count {
             match items.next()? {
                 Item::Bulk(word) => elements.push_word(word),
@@ -124,22 +137,27 @@ fn page_of<'a>(items: &mut impl Iterator<Item = Item<'a>>) -> Option<Page> {
         last_id: (kind == Kind::Stream).then(|| String::from_utf8_lossy(last_id).into_owned()),
         cursor: if let Item::Bulk(next) = items.next()? { Some(to_hex(next)) } else { None },
         elements,
+        groups,
     })
 }
 
 /// The request that writes an entry of a collection, and whether it continues an earlier one.
 pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
-    let Part { offset, last_id, elements } = serde_json::from_slice(&entry.value)
+    let Part { offset, last_id, elements, groups } = serde_json::from_slice(&entry.value)
         .map_err(|error| format!("not done: the elements cannot be read: {error}"))?;
+    if !groups.iter().all(|mut words| entry.kind == Kind::Stream && words.next().is_some_and(is_group_row)) {
+        return Err("not done: `groups` has something other than the rows of a stream's groups".into());
+    }
     let numbers = [offset, entry.expires_at_ms].map(|number| number.to_string());
     let head = [entry.kind.name(), &numbers[0], &numbers[1], last_id.as_deref().unwrap_or_default()];
     // The call wants the number of its words in front of each element.
     let mut counts = Elements::default();
-    for words in elements.iter() {
+    for words in elements.iter().chain(groups.iter()) {
         counts.push_word(words.len().to_string().as_bytes());
         counts.end_element();
     }
-    let words = counts.iter().zip(elements.iter()).flat_map(|(count, words)| count.chain(words));
+    let words =
+        counts.iter().zip(elements.iter().chain(groups.iter())).flat_map(|(count, words)| count.chain(words));
     let words = std::iter::once(&entry.key[..]).chain(head.map(str::as_bytes)).chain(words);
     Ok((Op::call(Call::new(Call::of(".load", &[]).definition, words)), offset > 0))
 }

@@ -36,6 +36,10 @@ impl Elements {
     pub fn count(&self) -> usize {
         self.element_ends.len()
     }
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.element_ends.is_empty()
+    }
     /// The words of each element.
     pub fn iter(&self) -> impl Iterator<Item = impl ExactSizeIterator<Item = &[u8]> + Clone> + Clone {
         (0..self.count()).map(move |element| {

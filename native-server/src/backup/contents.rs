@@ -120,8 +120,8 @@ impl Collection {
             };
             cursor = page.cursor.and_then(|cursor| from_hex(cursor.as_bytes()));
             let last_id = page.last_id.filter(|_| cursor.is_none() && self.record_count == 0);
-            let part = Part { offset: self.offset, last_id, elements: page.elements };
-            self.offset += part.elements.count() as u64;
+            let part = Part { offset: self.offset, last_id, elements: page.elements, groups: page.groups };
+            self.offset += part.elements.count() as u64 + part.group_row_count();
             writes.extend(part.into_entry(self.key.clone(), self.held.kind, self.held.ends_ms.unwrap_or(0)));
         }
         Ok(writes)

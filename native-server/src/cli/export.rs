@@ -187,9 +187,14 @@ fn parts_of(page: &Page, offset: &mut u64) -> Vec<Part> {
         part.elements.end_element();
         (*offset, bytes) = (*offset + 1, bytes + own_bytes);
     }
+    part.groups = page.groups.clone();
+    *offset += part.group_row_count();
     // A stream that has its last id takes no entry below it.
     part.last_id = page.last_id.clone().filter(|_| page.cursor.is_none());
-    parts.extend(Some(part).filter(|part| part.elements.count() > 0 || part.last_id.is_some()));
+    parts.extend(
+        Some(part)
+            .filter(|part| part.elements.count() > 0 || part.last_id.is_some() || !part.groups.is_empty()),
+    );
     parts
 }
 

@@ -9,6 +9,7 @@ mod source;
 mod copy;
 mod elements;
 mod field_expiry;
+mod groups;
 mod verify;
 
 use super::client::Client;

@@ -82,7 +82,7 @@ export interface Owner {
 
 export interface KeyDetail {
   /** `null`: the key has no value, or the read was refused. */
-  held: { type: string; length: number; expires_at_ms: number | null; siblings?: number; cursor: string | null; elements: Word[][] } | null;
+  held: { type: string; length: number; expires_at_ms: number | null; siblings?: number; cursor: string | null; elements: Word[][]; groups?: Word[][] } | null;
   refusal: { code: string; message: string } | null;
   /** `null`: the user may not see them. */
   owners: Owner[] | null;
@@ -124,6 +124,7 @@ const holds: Read<Owner["holds"]> = (value, path) =>
 const keyDetail = object<KeyDetail>({
   held: orNull(object<NonNullable<KeyDetail["held"]>>({
     type: text, length: amount, expires_at_ms: count, siblings: maybe(amount), cursor: orNull(text), elements: list(element),
+    groups: maybe(list(element)),
   })),
   refusal: orNull(object<NonNullable<KeyDetail["refusal"]>>({ code: text, message: text })),
   owners: orNull(list(object<Owner>({ name: text, holds }))),

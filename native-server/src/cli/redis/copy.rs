@@ -4,6 +4,7 @@
 use super::Progress;
 use super::connection::Reply;
 use super::elements::{PAGE_BYTES, Pages};
+use super::groups;
 use super::source::Server;
 use crate::admin::Entry;
 use crate::cli::loading::{Loader, Target, quoted};
@@ -204,12 +205,18 @@ impl Copy<'_> {
         let Some(last_id) = info.field("last-generated-id") else {
             return Ok(Err(format!("the stream's last id and groups are unknown: {}", info.refusal())));
         };
-        pages.end_of_stream(last_id.text()).map_or(Ok(()), |entry| self.loader.push(entry))?;
-        Ok(match info.field("groups") {
+        let lacks = match info.field("groups") {
             Some(Reply::Integer(1..)) => {
-                Err("the stream's entries were copied, but not its consumer groups".into())
+                groups::copy(&mut server.connection, self.target, &pages.key.clone(), &mut |rows| {
+                    self.progress.add(0);
+                    pages.entry_of_groups(rows).map_or(Ok(()), |entry| self.loader.push(entry))
+                })?
             }
             _ => Ok(()),
-        })
+        };
+        pages
+            .end_of_stream(last_id.text(), groups::counters(&info))
+            .map_or(Ok(()), |entry| self.loader.push(entry))?;
+        Ok(lacks)
     }
 }

@@ -2,7 +2,7 @@
 //! key, so an import that is run again doubles nothing.
 
 use super::connection::{Connection, Reply};
-use crate::admin::{Entry, Part};
+use crate::admin::{Elements, Entry, Part};
 use crate::server::VALUE_BYTES_MAX;
 use bytes::Bytes;
 use kvorum_core::value::Kind;
@@ -106,9 +106,19 @@ impl Pages {
         entries.extend(self.entry_of(part));
         Ok(entries)
     }
+    /// The entry that writes rows of a stream's groups.
+    pub fn entry_of_groups(&mut self, groups: Elements) -> Option<Entry> {
+        let part = Part { groups, ..self.part() };
+        self.offset += part.group_row_count();
+        self.entry_of(part)
+    }
     /// The entry that ends a stream with the last id that it has given.
-    pub fn end_of_stream(&self, last_id: &[u8]) -> Option<Entry> {
-        self.entry_of(Part { last_id: Some(String::from_utf8_lossy(last_id).into_owned()), ..self.part() })
+    pub fn end_of_stream(&self, last_id: &[u8], counters: Elements) -> Option<Entry> {
+        self.entry_of(Part {
+            last_id: Some(String::from_utf8_lossy(last_id).into_owned()),
+            groups: counters,
+            ..self.part()
+        })
     }
     fn part(&self) -> Part {
         Part { offset: self.offset, ..Part::default() }
@@ -123,7 +133,7 @@ fn bytes_of(words: &[&[u8]]) -> usize {
 }
 
 /// Redis before 6.2 has no exclusive ranges.
-fn id_after(id: &[u8]) -> Option<String> {
+pub fn id_after(id: &[u8]) -> Option<String> {
     let (ms, sequence) = std::str::from_utf8(id).ok()?.split_once('-')?;
     let id = u128::from(ms.parse::<u64>().ok()?) << 64 | u128::from(sequence.parse::<u64>().ok()?);
     id.checked_add(1).map(|next| format!("{}-{}", next >> 64, next as u64))

@@ -4,6 +4,7 @@
 use super::Progress;
 use super::connection::Reply;
 use super::field_expiry::end_of;
+use super::groups::Check;
 use super::source::{SKEW_MS_MAX, Server, Source};
 use crate::admin::{Entry, Page, read_entries};
 use crate::cli::client::{Answer, Client, patiently};
@@ -22,6 +23,7 @@ enum Expected {
     FieldEnds(Vec<u64>),
     Score(f64),
     LastId(String),
+    Groups(Check),
     /// With what is said otherwise.
     Reply(Reply, &'static str),
 }
@@ -89,6 +91,16 @@ impl Questions<'_> {
     }
     /// About the elements of a page, before which there are `offset` others.
     fn add_page(&mut self, key: &Bytes, kind: Kind, page: &Page, offset: usize) {
+        if kind == Kind::Stream {
+            for (command, rest, check) in Check::all_of(page) {
+                self.add(
+                    command,
+                    key,
+                    &rest.iter().map(Vec::as_slice).collect::<Vec<_>>(),
+                    Expected::Groups(check),
+                );
+            }
+        }
         let elements: Vec<Vec<&[u8]>> = page.elements.iter().map(Iterator::collect).collect();
         let same = |reply| Expected::Reply(reply, OTHER_ELEMENTS);
         let (Some(&[first, ..]), Some(&[last, ..])) =
@@ -160,6 +172,7 @@ impl Questions<'_> {
                 Expected::LastId(id) => {
                     (reply.field("last-generated-id") == Some(&text(id.as_bytes())), "the last ids differ")
                 }
+                Expected::Groups(check) => check.judge(&reply),
                 Expected::Reply(expected, otherwise) => (reply == expected, otherwise),
             };
             if !is_equal {

@@ -4,6 +4,7 @@
   import type { OpenKey, Version } from "../../model/console/keys.svelte.ts";
   import Failed from "./Failed.svelte";
   import { moment, relative } from "./formats.ts";
+  import StreamGroups from "./StreamGroups.svelte";
   import Text from "./Text.svelte";
 
   let { open, onturn }: { open: OpenKey; onturn: (cursors: readonly string[]) => void } = $props();
@@ -69,6 +70,7 @@
           </tbody>
         </table>
       </div>
+      {#if held.groups}<StreamGroups groups={held.groups} />{/if}
     {/if}
     <h3 class="t13 b">{t("keys.owners")}</h3>
     {#if owners === null}
