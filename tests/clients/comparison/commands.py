@@ -5,6 +5,7 @@ import random
 from typing import Union
 
 import grammar
+import groups
 from wire import Command
 
 Word = Union[bytes, str, int]
@@ -244,6 +245,15 @@ class Words:
     def read_id(self) -> Word:
         return self.pick(self.id(), self.id(), self.id(), 0, "$", "+")
 
+    def group(self) -> Word:
+        return self.pick("h", "", "gg") if self.chance(0.2) else "g"
+
+    def consumer(self) -> Word:
+        return self.pick("ann", "ann", "bob", "an", "", b"\xff\xff")
+
+    def min_idle(self) -> Word:
+        return self.pick(0, 0, groups.LONG_MS)
+
     def idle_trim(self) -> list[Word]:
         """An approximate trim that removes nothing, or a LIMIT without `~`, which is an error."""
         trim = self.pick("MAXLEN ~ 1000000", "MINID ~ 0", "MAXLEN ~ 1000000 LIMIT 10", "MINID ~ 0 LIMIT 0", "MAXLEN 5 LIMIT 1")
@@ -341,6 +351,9 @@ class Commands:
         if remover and self.words.chance(0.2):
             return [(remover, key, *map(self.words.nth_member, self.dice.sample(range(size), size - self.dice.randrange(3))))]
         anew: list[Command] = [(b"DEL", key)] if self.words.chance(0.5) else []
+        if family == "stream" and self.words.chance(0.8):
+            read = (b"XREADGROUP", b"GROUP", b"g", b"ann", b"COUNT", encode(self.dice.randint(1, size)), b"STREAMS", key, b">")
+            return [*anew, *(self.fill(family, key) for _ in range(size)), (b"XGROUP", b"CREATE", key, b"g", b"0"), read]
         return anew + [self.fill(family, key) for _ in range(size if family == "stream" else 1)]
 
     def homes(self) -> list[tuple[str, bytes]]:

@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+import groups
 from wire import Command, Connection, Reply
 
 # The number of items that belong together, in replies whose order Redis does not specify.
@@ -69,6 +70,8 @@ def is_comparable(command: Command, setting: Setting) -> bool:
     """Whether both servers must give the same reply, and soon."""
     name = name_of(command)
     if setting.is_redis_7_0 and not is_same_in_7_0(command, setting):
+        return False
+    if name in groups.NAMES and not groups.is_comparable(command, setting.is_redis_7_0):
         return False
     if len(command) < 3:
         return True
@@ -133,7 +136,7 @@ def adds_exactly(text: bytes) -> bool:
 def may_block_long(command: Command) -> bool:
     """Nobody else writes, so a command that blocks waits for its whole timeout. A timeout of 0 has no end."""
     name = name_of(command)
-    if name == b"XREAD":
+    if name in (b"XREAD", b"XREADGROUP"):
         return any(word == b"0" or is_between(word, 11, 2**62) for word in words_after(command, b"BLOCK"))
     if name not in TIMEOUT_PLACES:
         return False
@@ -299,10 +302,12 @@ def normal(command: Command, reply: Reply, is_redis_7_0: bool) -> Reply:
     name = name_of(command)
     if reply.kind == "error":
         return reply._replace(text=error_in_7_0(reply.text)) if is_redis_7_0 else reply
+    if name in (b"XINFO", b"XPENDING"):
+        return groups.normal(reply)
     if name in UNORDERED:
         width = UNORDERED[name]
-        groups = sorted(reply.items[start:start + width] for start in range(0, len(reply.items), width))
-        return reply._replace(items=tuple(item for group in groups for item in group))
+        parts = sorted(reply.items[start:start + width] for start in range(0, len(reply.items), width))
+        return reply._replace(items=tuple(item for part in parts for item in part))
     if name.startswith((b"Z", b"BZ")):
         # Redis 7.0 writes scores with 17 digits. Redis 7.4 keeps a score of -0 in a large set, and makes it 0 in a small one.
         return rewrite(reply, by_value if is_redis_7_0 else shortest)
@@ -321,6 +326,9 @@ def shortest(text: bytes) -> bytes:
 
 def error_in_7_0(text: bytes) -> bytes:
     """Gives an error of Redis 7.0 the wording of 7.4."""
+    if text.startswith(b"ERR Unbalanced 'xreadgroup'"):
+        # 7.0 has one text for both commands.
+        return text.replace(b"'xreadgroup'", b"'xread'").replace(b"'>'", b"'$'")
     return text.replace(b"Unbalanced XREAD list", b"Unbalanced 'xread' list")
 
 

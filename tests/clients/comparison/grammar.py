@@ -108,6 +108,16 @@ XREAD [ COUNT count ] [ BLOCK ( 1 | 2 ) ] STREAMS ( stream read_id | stream stre
 XTRIM stream ( MAXLEN [ = ] length | MINID [ = ] id | idle_trim )
 XDEL stream { id }
 XSETID stream ( id | new_id ) [ ENTRIESADDED ( length | 1000000 ) ] [ MAXDELETEDID id ]
+XGROUP CREATE stream group ( 0 | 0 | id | $ ) [ MKSTREAM ] [ ENTRIESREAD ( length | -1 ) ]
+XGROUP ( SETID stream group ( 0 | id | $ | - ) [ ENTRIESREAD length ] | DESTROY stream group )
+XGROUP ( CREATECONSUMER | DELCONSUMER ) stream group consumer
+XREADGROUP GROUP group consumer COUNT ( 1 | 2 | count ) [ BLOCK ( 1 | 2 ) ] STREAMS stream >
+XREADGROUP [ NOACK ] GROUP group consumer [ COUNT count ] STREAMS ( stream | stream stream ( > | 0 ) ) ( > | 0 | read_id )
+XACK stream group { id }
+XPENDING stream group [ [ IDLE min_idle ] ( ids | - + ) count [ consumer ] ]
+XCLAIM stream group consumer min_idle { id } [ IDLE 5000000 | TIME 5 ] [ RETRYCOUNT count ] [ FORCE ] [ JUSTID ] [ LASTID id ]
+XAUTOCLAIM stream group consumer min_idle ( 0 | - | id ) [ COUNT ( 1 | count ) ] [ JUSTID ]
+XINFO ( STREAM stream [ FULL [ COUNT count ] ] | GROUPS stream | CONSUMERS stream group )
 """
 
 BITS = """

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from itertools import cycle, islice
 
 import differences
+import groups
 from batches import Batch, Outcome
 from commands import Commands
 from differences import name_of
@@ -105,8 +106,8 @@ class SeedRun:
         """Watches a key while another connection runs a command, which may or may not change it."""
         watcher, other, transaction = next(self.servers.kvorum[protocol]), Batch(5 - protocol), Batch(protocol, in_multi=True)
         between = self.draw(other, family)
-        if name_of(between[0]) in (b"BITFIELD", b"XSETID"):
-            # Redis tells no watcher of XSETID, nor of a BITFIELD whose changes all fail and whose string only grows.
+        if name_of(between[0]) in (b"BITFIELD", b"XSETID", *groups.NAMES):
+            # Redis tells no watcher of XSETID or groups, nor of a BITFIELD whose changes all fail and whose string only grows.
             between = [(b"GET", self.keys[0])]
         key = self.dice.choice([word for word in between[0] if word in self.keys] or self.keys)
         self.compare(Batch(protocol), [(b"WATCH", key)], watcher)
@@ -118,6 +119,8 @@ class SeedRun:
             batch = Batch(self.dice.choice(PROTOCOLS))
             name, *rest = READERS.get(self.servers.redis[2].call(b"TYPE", key).text, b"EXISTS").split()
             self.compare(batch, [(b"TYPE", key), (b"TTL", key), (name, key, *rest)])
+            if name == b"XRANGE" and not self.servers.is_redis_7_0:
+                self.compare(batch, [(b"XINFO", b"STREAM", key, b"FULL", b"COUNT", b"0")])
 
     def compare(self, batch: Batch, commands: Sequence[Command], kvorum: Connection | None = None) -> None:
         """Kvorum goes first, so that Redis can follow its random choices."""

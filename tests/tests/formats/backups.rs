@@ -1,7 +1,7 @@
 //! Backups of released builds are verified and restored.
 
 use crate::folders::Folders;
-use kvorum_tests::folders::{Row, ask};
+use kvorum_tests::folders::{Kind, Row, ask};
 use kvorum_tests::node::{complaint, kvorum};
 use kvorum_tests::resp::Reply;
 
@@ -51,15 +51,30 @@ fn fills_a_running_cluster(mut folders: Folders) {
         ask(&mut folders.held.client(&node, 0), &[b"ACL", b"SETUSER", b"default", b"off"]),
         Reply::ok()
     );
-    // Today such a restore keeps the last id of a stream, but not the greatest deleted one, which only `XSETID` looks at.
-    for row in folders.held.rows.values_mut().flatten() {
-        if let Row::Collection(stream) = row {
-            stream.deleted_id = None;
-        }
-    }
     folders.nodes.push(node);
     folders.check();
     folders.go_on();
+}
+
+/// Streams take a consumer group, which delivers their first entries.
+fn add_groups(folders: &Folders) {
+    for (keyspace, rows) in &folders.held.rows {
+        let client = &mut folders.held.client(&folders.nodes[0], *keyspace);
+        for row in rows {
+            let key = match row {
+                Row::Collection(it) if it.kind == Kind::Stream && it.ends_at_ms.is_none() => it.key.bytes(),
+                _ => continue,
+            };
+            assert_eq!(ask(client, &[b"XGROUP", b"CREATE", &key, b"g", b"0"]), Reply::ok());
+            let [_, history] = [b">", b"0"].map(|id| {
+                ask(client, &[b"XREADGROUP", b"GROUP", b"g", b"c", b"COUNT", b"9", b"STREAMS", &key, id])
+            });
+            assert_eq!(
+                history.items()[0].items()[1],
+                ask(client, &[b"XRANGE", &key, b"-", b"+", b"COUNT", b"9"])
+            );
+        }
+    }
 }
 
 fn becomes_a_cluster(mut folders: Folders) {
@@ -69,6 +84,7 @@ fn becomes_a_cluster(mut folders: Folders) {
     done(&["restore", backup, "--data", data.to_str().unwrap(), "--shards", "2"]);
     folders.nodes.push(folders.node("first"));
     folders.open();
+    add_groups(&folders);
 
     let mut second = folders.node("second");
     second.spawn(&["--join", &folders.nodes[0].peer.to_string()]);

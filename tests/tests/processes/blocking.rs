@@ -27,7 +27,7 @@ pub fn send(client: &mut Client, lines: &str) {
 }
 
 /// A client that has become the `count`th blocked one of its node.
-fn blocked(node: &Node, count: usize, commands: &str) -> Client {
+pub fn blocked(node: &Node, count: usize, commands: &str) -> Client {
     let mut client = client(node, "1");
     send(&mut client, commands);
     wait_blocked(node, count);

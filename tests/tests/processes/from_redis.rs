@@ -22,7 +22,7 @@ pub struct Redis {
 }
 
 impl Redis {
-    fn start(flags: &[&str]) -> Redis {
+    pub fn start(flags: &[&str]) -> Redis {
         Redis::start_program("redis-server", flags)
     }
     pub fn start_program(program: &str, flags: &[&str]) -> Redis {
@@ -204,8 +204,7 @@ fn what_cannot_be_imported_is_counted_and_named() {
         3,
         &["1 key copied", "1 key: type list", "strong keyspace", "\"a:jobs\""],
     );
-    let texts =
-        ["2 keys copied", "consumer groups: \"events\"", "larger than 16 MiB: \"huge\"", "database 3"];
+    let texts = ["3 keys copied", "larger than 16 MiB: \"huge\"", "database 3"];
     import(&url, node, &["--keyspace", "1"], 3, &texts);
     converse(&mut client(node, "1"), "XLEN events => 1\n DBSIZE => 3");
     import(&format!("{url}/3"), node, &[], 0, &["1 key copied"]);

@@ -64,6 +64,7 @@ mod import;
 mod scheduled_backups;
 mod settings;
 
+mod consumer_groups;
 mod copies;
 mod failed_joins;
 mod joining;
