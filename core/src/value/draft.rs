@@ -623,6 +623,8 @@ impl<'a> Draft<'a> {
     /// [`Records::scan`] with the changes.
     pub(super) fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
         let Draft { gaps, records, earlier, latest, .. } = self;
+        // The write of a key closes no gap, so none is kept among keys.
+        let gaps = if super::key_in(&span.from).is_none() { gaps } else { &mut Gaps::default() };
         let sets = || earlier.iter().chain([&*latest]);
         let entries = gaps.scan(span, reverse, &mut |span| {
             // A page ends where it has too many changes.

@@ -5,7 +5,7 @@ use super::key::{JournalId, RECORD_PREFIX_BYTES, push_record_key};
 use super::{Miss, PageRange, Store};
 use crate::data::io::{Outbox, Tables};
 use crate::lsm::{self, ScanPage, ScanRange};
-use crate::value::{Entries, Span, after, hash_of, key_record};
+use crate::value::{Entries, Span, after, hash_of, key_in, key_record};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -89,11 +89,11 @@ impl Store {
             Some(next) => Span { from: next, to: part.to.clone() },
             None => Span::default(),
         };
-        self.journals.gaps.on_read(
-            rest.take_until(part.reached(&unread, reverse), reverse),
-            reverse,
-            &entries,
-        );
+        let read = rest.take_until(part.reached(&unread, reverse), reverse);
+        // The write of a key closes no gap, so none is kept among keys.
+        if key_in(&part.from[RECORD_PREFIX_BYTES..]).is_none() {
+            self.journals.gaps.on_read(read, reverse, &entries);
+        }
         let keys = entries.iter_mut().map(|(key, _)| key).chain([&mut rest.from, &mut rest.to]);
         keys.for_each(|key| bytes::Buf::advance(key, RECORD_PREFIX_BYTES));
         (entries, rest)
