@@ -262,8 +262,11 @@ fn core_uses_nothing_that_would_make_it_undecided() {
     let mut problems = Vec::new();
     for file in core_files() {
         let text = read(&file);
-        // What is drawn decides nothing, and the scores of sorted sets are what Redis says that they are.
-        let has_floats = file.file_name().is_some_and(|name| name == "picture.rs" || name == "score.rs");
+        // What is drawn decides nothing, and scores, places and estimates are what Redis says that they are.
+        let has_floats =
+            ["picture.rs", "score.rs", "geo.rs", "geo/earth.rs", "geo/search.rs", "hyperloglog/estimate.rs"]
+                .iter()
+                .any(|name| file.ends_with(name));
         for (number, line) in code_lines(&text) {
             for (word, instead) in banned {
                 if line.contains(word) && !(has_floats && word == "f64") {

@@ -1,6 +1,6 @@
 //! Maps keys to slots as Redis Cluster does, hash tags included, and slots to partitions.
 
-use crate::base::{PartitionId, Slot};
+use crate::base::{PartitionId, Slot, hash_tag};
 
 /// Slots of the ring, as in Redis Cluster.
 pub const SLOT_COUNT: u16 = 16_384;
@@ -53,7 +53,7 @@ fn crc16(bytes: &[u8]) -> u16 {
 /// Source: the Redis Cluster specification, "hash tags": the bytes between the first `{` and the first `}` after it,
 /// if there is at least one.
 pub fn slot_of(key: &[u8]) -> Slot {
-    let hashed = if has_brace(key) { tag(key).unwrap_or(key) } else { key };
+    let hashed = if has_brace(key) { hash_tag(key).unwrap_or(key) } else { key };
     Slot(crc16(hashed) % SLOT_COUNT)
 }
 
@@ -66,13 +66,6 @@ fn has_brace(key: &[u8]) -> bool {
         zero_where_brace.wrapping_sub(ONES) & !zero_where_brace & (ONES << 7) != 0
     };
     eights.iter().any(among) || rest.contains(&b'{')
-}
-
-fn tag(key: &[u8]) -> Option<&[u8]> {
-    let open = key.iter().position(|byte| *byte == b'{')?;
-    let behind = &key[open + 1..];
-    let close = behind.iter().position(|byte| *byte == b'}')?;
-    (close > 0).then(|| &behind[..close])
 }
 
 /// The partition of a slot when the ring is cut into `partition_count` equal ones (a power of two up to 16,384).

@@ -19,7 +19,7 @@ use super::layout::{
 use super::{
     ANSWER_BYTES_MAX, Budget, Entries, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet,
 };
-use crate::base::{BTreeMap, KeyspaceId, Random, Sabotage};
+use crate::base::{BTreeMap, KeyspaceId, PartitionId, Random, Sabotage};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -280,6 +280,8 @@ pub struct Draft<'a> {
     pub key_bytes_max: u32,
     /// Whose records these are.
     pub keyspace: KeyspaceId,
+    /// Where they lie.
+    pub partition: PartitionId,
     /// How many owners acknowledge a write.
     pub votes_needed: u8,
     /// Whether all keys of the keyspace are in these records. Otherwise a script may use only those of one slot.
@@ -315,6 +317,7 @@ impl<'a> Draft<'a> {
             value_bytes_max: u32::MAX,
             key_bytes_max: u32::MAX,
             keyspace: KeyspaceId(0),
+            partition: PartitionId(0),
             votes_needed: 0,
             has_all_keys: false,
             only_reads: false,

@@ -24,7 +24,7 @@ pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
     Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, Response, Shape, Split,
-    Waiting, expiry_in, groups_cursor, integer, is_group_row, version_text,
+    Waiting, cursor_of, expiry_in, groups_cursor, integer, is_group_row, place_of, version_text,
 };
 pub use content::Content;
 pub use decimal::Decimal;

@@ -113,6 +113,7 @@ pub fn in_protocol(item: Item<'_>, protocol: Protocol) -> Option<Item<'_>> {
         (Item::Set(count) | Item::Table(count), Protocol::V2) | (Item::Pairs(count), _) => Item::Array(count),
         (Item::Table(count), _) => Item::Map(count),
         (Item::Double(bits), Protocol::V2) => Item::DoubleText(bits),
+        (Item::Decimal(text), Protocol::V2) => Item::Bulk(text),
         _ => item,
     })
 }
@@ -133,6 +134,7 @@ pub fn encode(response: &Response, out: &mut Replies<'_>) {
             Item::Bulk(bytes) => out.value_in(bytes, response.as_bytes()),
             Item::Double(bits) => out.double(f64::from_bits(bits)),
             Item::DoubleText(bits) => out.bulk(double_text(f64::from_bits(bits)).as_bytes()),
+            Item::Decimal(text) => out.line(b',', text),
             Item::Error(text) => out.line(b'-', text),
             Item::Array(count) => out.array(count as usize),
             Item::Set(count) => out.set(count as usize),

@@ -60,6 +60,8 @@ pub fn plan(
             Ok(Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Value })
         }
         _ if scope == Scope::Nothing => available(call, key.unwrap_or_default(), session, now_ms),
+        // A pipeline orders requests only by the keys that they name.
+        _ if key_count <= 1 && call.reads_other_keys() => Ok(Plan::Run(step_of(call))),
         None => check_arguments(&call, session, now_ms).and(Err(err("syntax error"))),
         _ if key_count == 1 && waiting.is_none() && !call.takes_many() => Ok(of_one_key(call)),
         _ => {

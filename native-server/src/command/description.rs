@@ -186,6 +186,9 @@ impl Description {
     }
     /// The indexes of keys among the arguments, with what is done to them; `None` if the arguments do not fit.
     pub fn keys_in(&self, args: Args<'_>) -> Option<Vec<(usize, &KeySpec)>> {
+        if let Some(target) = self.definition.and_then(|row| row.target(args.len(), &|at| args.get(at))) {
+            return Some([(1, &self.specs[0])].into_iter().chain(target.zip(self.specs.last())).collect());
+        }
         let mut keys = Vec::new();
         for spec in self.specs.iter().filter(|spec| !spec.has_flag("not_key")) {
             keys.extend(spec.indexes(args.len(), |index| args.get(index))?.map(|index| (index, spec)));
@@ -236,7 +239,7 @@ mod tests {
     fn each_name_is_described_once_and_found() {
         assert!(all().is_sorted_by(|one, other| one.name < other.name));
         assert!(refusal_of(b"HSETEX").is_some_and(|reason| reason.contains("HEXPIRE")));
-        assert!(refusal_of(b"BitOp").is_some_and(|reason| reason.contains("GET it")));
+        assert!(refusal_of(b"Lcs").is_some_and(|reason| reason.contains("GET it")));
         assert_eq!([refusal_of(b"get"), refusal_of(b"nosuch"), refusal_of(b"function|list")], [None; 3]);
         let names = |name| subcommands_of(name).map(|known| known.name).collect::<Vec<_>>();
         assert_eq!(names("memory").len(), 6);
@@ -258,6 +261,11 @@ mod tests {
             ("XREAD COUNT 2 STREAMS a b 0 0", Some("a b")),
             ("MIGRATE h 1 \"\" 0 5 KEYS a b", Some("\"\" a b")),
             ("SPUBLISH channel text", Some("")),
+            ("SORT a STORE b BY store LIMIT 0 1 STORE c GET store ASC", Some("a c")),
+            ("SORT_RO a STORE b", Some("a")),
+            ("GEORADIUS a 0 0 1 m STORE b STOREDIST store ASC", Some("a store")),
+            ("GEORADIUSBYMEMBER a store 1 m", Some("a")),
+            ("BITOP AND a b c", Some("a b c")),
             ("KV.PUT a 1", Some("a")),
             ("PING", Some("")),
         ] {

@@ -6,11 +6,11 @@ use super::plan::Plan;
 use super::rights;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::task::{RandomWalk, ScanWalk, Task, TaskKind, Walk, place_of};
+use super::task::{RandomWalk, ScanWalk, Task, TaskKind, Walk};
 use crate::resp::Args;
 use bytes::Bytes;
 use kvorum_core::ring::SLOT_COUNT;
-use kvorum_core::value::Kind;
+use kvorum_core::value::{Kind, place_of};
 use std::collections::VecDeque;
 
 fn run(kind: TaskKind) -> Plan {

@@ -1,6 +1,6 @@
 //! Checks a command against the rights of the user that sends it. Categories and key positions come from `description`.
 
-use super::arguments::{CommandError, is};
+use super::arguments::{CommandError, err, is};
 use super::description::description_of;
 use super::messages::names_in;
 use super::node::NodeFacts;
@@ -83,6 +83,16 @@ fn judge<'a>(user: &User, spec: &Spec, args: Args<'a>) -> Result<(), (&'static s
         if !user.may_use(args.get(index), wanted) {
             return Err(("key", args.get(index), forbidden_key()));
         }
+    }
+    if let Some(option) =
+        command.definition.and_then(|row| row.pattern_option(args.len(), &|at| args.get(at)))
+        && !user.may_use_all(KeyUse { reads: true, writes: false })
+    {
+        return Err((
+            "key",
+            b"*",
+            err(format!("{option} option of SORT denied due to insufficient ACL permissions.")),
+        ));
     }
     let names = names_in(spec.verb, args);
     if let Some(name) =

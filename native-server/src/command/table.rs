@@ -1,6 +1,8 @@
 //! Finds a supported command by its name. `CONTRIBUTING.md` says how to add one.
 
 use super::description::{Description, commands, subcommands_of};
+use crate::resp::Args;
+use kvorum_core::value::{Call, Definition};
 use std::num::{NonZeroU8, NonZeroU16};
 use std::sync::LazyLock;
 
@@ -102,7 +104,7 @@ pub struct Spec {
 }
 
 const INDEX_SIZE: usize = 1_024;
-/// Longest known name.
+/// So many bytes of a name are hashed.
 const NAME_BYTES_MAX: usize = 16;
 
 /// All supported commands, and a hash table of their names.
@@ -159,6 +161,16 @@ impl Spec {
     pub fn has_flag(&self, flag: &str) -> bool {
         self.description.flags.contains(&flag)
     }
+    /// The call that `KEYS`, `SCAN` or `DBSIZE` is in a script or a transaction.
+    pub fn listing_call(&self, args: Args<'_>) -> Option<Call> {
+        let name = match self.verb {
+            Verb::Keys => ".keys",
+            Verb::Scan => ".scan",
+            Verb::DbSize => ".dbsize",
+            _ => return None,
+        };
+        Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
+    }
     /// Whether so many arguments (the name among them) are right.
     #[inline]
     pub fn takes(&self, count: usize) -> bool {
@@ -205,6 +217,6 @@ mod tests {
             let upper = spec.name.to_ascii_uppercase();
             assert_eq!(find(upper.as_bytes()).map(|found| found.id), Some(spec.id));
         }
-        assert!(["nosuch", "", "pfadd", "config|get"].iter().all(|name| find(name.as_bytes()).is_none()));
+        assert!(["nosuch", "", "lcs", "config|get"].iter().all(|name| find(name.as_bytes()).is_none()));
     }
 }

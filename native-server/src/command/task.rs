@@ -14,7 +14,7 @@ pub use blocking::Blocking;
 pub use key_by_key::KeyByKey;
 pub use rename::Rename;
 pub use step::{OneStep, Part, Shape};
-pub use walk::{RandomWalk, ScanWalk, Walk, cursor_of, place_of};
+pub use walk::{RandomWalk, ScanWalk, Walk};
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
 use super::copies::is_unacknowledged;

@@ -274,7 +274,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         return Err(abort("the rights of the user have changed since MULTI"));
     }
     let (mut commands, mut answer_bytes) = (Vec::new(), 0);
-    for queued in queue.into_commands() {
+    for queued in with_listing_calls(queue.into_commands(), &watched, Scope::of(session, node)) {
         let due = Due::of(queued, session, node, now_ms)?;
         answer_bytes += if let Due::Planned(step) = &due { step.encoded_bytes() } else { 0 };
         if answer_bytes > QUEUE_BYTES_MAX {
@@ -291,7 +291,7 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
         let asking = || commands.iter().filter(|due| due.asks());
         if scope == Scope::Keyspace && asking().count() > 1 && asking().any(|due| due.keys().is_none()) {
             return Err(abort(
-                "a command about all keys, such as DBSIZE or FLUSHDB, cannot be part of a step: send it by itself",
+                "FLUSHDB, FLUSHALL, RANDOMKEY and CLUSTER COUNTKEYSINSLOT cannot be part of a step: send them by themselves",
             ));
         }
         return batch_of(commands, of_client, &|call| data::plan(call, false, session, node, now_ms))
@@ -306,6 +306,20 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     let step = Task::of_step(OneStep::new(calls, watched, Shape::Exec(parts)));
     let in_parts = move || batch_of(commands, of_client, &|call| Ok(data::plan_basic(call))).ok();
     Ok(Plan::Run(if may_split { step.or_else(Fallback::new(in_parts)) } else { step }))
+}
+
+/// Makes calls of `KEYS`, `SCAN` and `DBSIZE` in a single keyspace. One that is alone stays the plain command, which needs no budget.
+fn with_listing_calls(mut commands: Vec<Queued>, watched: &[Watched], scope: Scope) -> Vec<Queued> {
+    if scope == Scope::Keyspace && commands.len() + watched.len() > 1 {
+        for queued in &mut commands {
+            let Queued::Command(command) = queued else { continue };
+            let args = command.as_args();
+            if let Some(call) = find(args.get(0)).and_then(|spec| spec.listing_call(args)) {
+                *queued = Queued::Call(Arc::new(call));
+            }
+        }
+    }
+    commands
 }
 
 /// Runs each command by itself.

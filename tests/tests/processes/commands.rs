@@ -131,15 +131,15 @@ fn command_says_where_keys_are_and_what_is_refused() {
         let found = all.items().iter().find(|command| command.items()[0] == Reply::bulk(name));
         found.unwrap_or_else(|| panic!("COMMAND does not name {name}")).items().to_vec()
     };
-    let [get, pfadd, memory] = ["get", "pfadd", "memory"].map(named);
+    let [get, lcs, memory] = ["get", "lcs", "memory"].map(named);
     assert_eq!(strings(&get[6]), ["@read", "@string", "@fast"]);
     assert!(get[7].items().is_empty() && get[8].items().len() == 1);
     let spec = &get[8].items()[0];
     assert_eq!(spec.field("begin_search").and_then(|begin| begin.field("type")), Some(&Reply::bulk("index")));
     // A cluster client finds the node by this, and that refuses.
-    assert_eq!(pfadd[3..6], [Reply::Integer(1), Reply::Integer(1), Reply::Integer(1)]);
-    assert_eq!(strings(&pfadd[7]), ["refused"]);
-    assert!(ask("PFADD k v").error().contains("no HyperLogLog"));
+    assert_eq!(lcs[3..6], [Reply::Integer(1), Reply::Integer(2), Reply::Integer(1)]);
+    assert_eq!(strings(&lcs[7]), ["refused"]);
+    assert!(ask("LCS k v").error().contains("GET it"));
     let usage = memory[9].items().iter().find(|sub| sub.items()[0] == Reply::bulk("memory|usage")).unwrap();
     assert_eq!(usage.items()[3], Reply::Integer(2));
 

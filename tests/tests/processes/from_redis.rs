@@ -136,6 +136,38 @@ pub fn all_types_in(client: &mut Client) -> Vec<Reply> {
 }
 
 #[test]
+fn hyperloglogs_and_geo_sets_answer_the_same_after_an_import() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let (mut source, mut target) = (redis.client(), client(&cluster[0], "1"));
+    script(
+        &mut source,
+        "for i = 1, 50000 do redis.call('PFADD', i % 99 == 0 and '{h}sparse' or '{h}dense', i) end",
+    );
+    script(
+        &mut source,
+        "for i = 1, 1200 do redis.call('GEOADD', 'geo', 9 + i / 701, 48 + i * i % 997 / 500, i) end",
+    );
+    play(&mut source, "PFMERGE {h}cached {h}dense\nPFCOUNT {h}cached");
+    import(&redis.url(), &cluster[0], &["--keyspace", "1"], 0, &["4 keys copied"]);
+    let mut compare = |line: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        let reply = target.ask(&words).unwrap();
+        assert!(reply.error().is_empty() && reply == source.ask(&words).unwrap(), "{line}: {reply:?}");
+    };
+    let new: Vec<String> = (0..50).map(|number| format!("new-element-{number}")).collect();
+    for key in ["{h}sparse", "{h}dense", "{h}cached"] {
+        compare(&format!("PFCOUNT {key} {{h}}sparse"));
+        compare(&format!("PFADD {key} {}", new.join(" ")));
+        // With equal bytes, Redis can count what Kvorum has written.
+        compare(&format!("GET {key}"));
+        compare(&format!("PFCOUNT {key}"));
+    }
+    compare("GEOHASH geo 1 1200");
+    compare("GEODIST geo 1 1200");
+    compare("GEOSEARCH geo FROMMEMBER 600 BYRADIUS 30 km ASC WITHDIST WITHHASH");
+}
+
+#[test]
 fn all_types_are_imported_and_every_difference_is_found() {
     let (redis, cluster) = (Redis::start(&[]), Cluster::start(3, &FLAGS));
     let (mut source, mut target, node) = (redis.client(), client(&cluster[1], "1"), &cluster[0]);

@@ -184,7 +184,7 @@ fn a_single_keyspace_is_one_redis_also_after_a_restore() {
              EXEC => [1]
              MULTI => OK
              DEL b => QUEUED
-             DBSIZE => QUEUED
+             FLUSHDB => QUEUED
              EXEC => -EXECABORT",
         );
     }

@@ -70,6 +70,7 @@ mod failed_joins;
 mod joining;
 mod leaving;
 mod new_addresses;
+mod unnamed_keys;
 mod upgrade;
 mod zones;
 

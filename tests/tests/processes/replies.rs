@@ -49,7 +49,7 @@ fn wrong_commands_are_named_and_the_connection_goes_on() {
         ("SET k v GET", "-NOAPSAFE"),
         ("GETSET k v", "-NOAPSAFE"),
         ("FCALL x 0", "-ERR unsupported command 'FCALL'"),
-        ("PFADD l 1", "-ERR unsupported command 'PFADD'"),
+        ("LCS l 1", "-ERR unsupported command 'LCS'"),
         ("KV.PUT k v CONTEXT 00ff", "-ERR"),
     ] {
         let said = client.ask_inline(line);
@@ -210,8 +210,8 @@ fn conditions_of_expire_go_together_as_in_redis() {
         ("EXPIRE k 60 GT LT", "-ERR GT and LT options at the same time are not compatible"),
         ("EXPIRE k 60 XX GT LT", "-ERR GT and LT options at the same time are not compatible"),
         (
-            "BITOP NOT k a",
-            "-ERR unsupported command 'BITOP': a value is read and written whole: GET it, change it, and SET it",
+            "LCS k a",
+            "-ERR unsupported command 'LCS': a value is read and written whole: GET it, change it, and SET it",
         ),
     ] {
         assert_eq!(client.ask_inline(line), said, "{line}");

@@ -218,8 +218,8 @@ fn a_script_hears_why_a_command_is_refused() {
     let mut client = client(&cluster[0], "1");
     client.ask(&["SET", "k", &"x".repeat(1 << 20)]).unwrap();
     for (script, wanted) in [
-        ("redis.call('pfadd', 'k', 'a')", "ERR unsupported command 'pfadd': "),
-        ("redis.call('dbsize')", "ERR This Redis command is not allowed from script: 'dbsize'"),
+        ("redis.call('lcs', 'k', 'a')", "ERR unsupported command 'lcs': "),
+        ("redis.call('dbsize')", "ERR This Redis command is not allowed from script: it needs all keys"),
         ("redis.call('mget', 'k', 'other')", "ERR Script attempted to access a non local key"),
         (
             "local t = {} for i = 1, 80 do t[i] = 'k' end redis.call('mget', unpack(t))",

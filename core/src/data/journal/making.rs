@@ -9,7 +9,7 @@ use super::evicting::{Upkeep, quota_of};
 use super::expiring::{sweep_page, time_of};
 use super::line::wait_max;
 use super::records::{Disk, Source};
-use crate::base::{Bug, KeyspaceId, Micros, Sabotage};
+use crate::base::{Bug, KeyspaceId, Micros, PartitionId, Sabotage};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
@@ -60,6 +60,7 @@ pub(super) struct Setting {
     /// The last applied step.
     pub last: StepId,
     keyspace: KeyspaceId,
+    partition: PartitionId,
     is_single: bool,
     quota: Option<Quota>,
     votes_needed: u8,
@@ -80,6 +81,7 @@ impl Setting {
             time: time_of(cx, id.partition),
             last: state.applied,
             keyspace: id.keyspace,
+            partition: id.partition,
             is_single: cx.view().extension.is_single(id.keyspace),
             quota: quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
@@ -107,6 +109,7 @@ impl Setting {
         (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
         draft.quota = self.quota;
         draft.sabotage = self.sabotage;
+        draft.partition = self.partition;
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
         draft.record_events(self.events);
         draft.budget = Budget::new(meter.map(|meter| meter as &mut dyn Meter));

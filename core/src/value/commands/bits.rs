@@ -4,10 +4,11 @@ use super::available::read;
 use super::chunks::Text;
 use super::definition::Definition;
 use super::definition::Effect::{Adds, Reads};
-use super::key_spec::{EXCHANGE, KeySpec, READ};
+use super::key_spec::{EXCHANGE, KeySpec, OVERWRITE, READ};
 use super::response::Item;
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer};
 use super::string::{is_reversed, part_of};
+use crate::value::{BYTES_IN_UNIT, Kind};
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
@@ -21,6 +22,7 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("setbit", 4, &[EXCHANGE], Adds, set_bit),
     Definition::new("bitfield", -2, &[FIELDS], Adds, |run| fields(run, false)),
     Definition::new("bitfield_ro", -2, &[READ], Reads, |run| fields(run, true)).available(read),
+    Definition::new("bitop", -4, &[OVERWRITE.at(2), READ.at(3).all()], Adds, combine),
     Definition::new("getbit", 3, &[READ], Reads, get_bit).available(read).basic(),
     Definition::new("bitcount", -2, &[READ], Reads, count).available(read).basic(),
     Definition::new("bitpos", -3, &[READ], Reads, find).available(read).basic(),
@@ -265,4 +267,33 @@ fn find(run: &mut Run<'_, '_>) -> Done {
     }
     let is_found = at < to || (!is_set && range.to.is_none() && from < to);
     run.out.push(Item::Integer(if is_found { at as i64 } else { -1 }))
+}
+
+/// `BITOP`. It holds the result and one source at a time. A shorter string goes on with zeros.
+fn combine(run: &mut Run<'_, '_>) -> Done {
+    let args = run.args;
+    let operation = ["and", "or", "xor", "not"].into_iter().find(|name| args.is(0, name)).ok_or(SYNTAX)?;
+    if operation == "not" && args.len() > 3 {
+        return Err(Fail::error("ERR BITOP NOT must be called with a single source key."));
+    }
+    let (mut result, mut length) = (Vec::new(), 0);
+    for at in 2..args.len() {
+        let source = run.string(at)?.unwrap_or_default();
+        run.draft.charge((source.len() / BYTES_IN_UNIT) as u64)?;
+        length = length.max(source.len());
+        let narrows = operation == "and" && at > 2;
+        result.resize(if narrows { result.len().min(source.len()) } else { length }, 0);
+        let pairs = result.iter_mut().zip(&source[..]);
+        match operation {
+            _ if narrows => pairs.for_each(|(byte, other)| *byte &= other),
+            "xor" => pairs.for_each(|(byte, other)| *byte ^= other),
+            "not" => pairs.for_each(|(byte, other)| *byte = !other),
+            _ => pairs.for_each(|(byte, other)| *byte |= other),
+        }
+    }
+    run.check_length(length as u64)?;
+    result.resize(length, 0);
+    let target = run.draft.find_to_replace(args.get(1))?;
+    run.draft.write(target, (length > 0).then(|| (Kind::String, result.into(), None)))?;
+    run.out.count(length as u64)
 }

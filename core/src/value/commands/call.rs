@@ -64,7 +64,11 @@ impl Call {
             };
             indexes.for_each(|index| key_indexes.push(index as u32 - 1));
         }
-        let effect = definition.effect_of.map_or(definition.effect, |effect_of| effect_of(args));
+        let mut effect = definition.effect_of.map_or(definition.effect, |effect_of| effect_of(args));
+        if let Some(target) = definition.target(args.len() + 1, &|index| args.get(index - 1)) {
+            key_indexes = [0].into_iter().chain(target.map(|index| index as u32 - 1)).collect();
+            effect = target.map_or(Effect::Reads, |_| effect);
+        }
         let message_bytes = words.iter().map(|word| 4 + word.len() as u64).sum();
         Call { definition, effect, words, key_indexes, message_bytes }
     }
@@ -113,6 +117,12 @@ impl Call {
     pub fn key(&self) -> Option<&Bytes> {
         self.keys().next()
     }
+    /// Whether it may read keys that it does not name.
+    #[inline]
+    pub fn reads_other_keys(&self) -> bool {
+        let (row, args) = (self.definition, self.args());
+        row.keys.is_empty() || row.pattern_option(args.len() + 1, &|index| args.get(index - 1)).is_some()
+    }
     /// About how many bytes it takes in a message.
     pub fn message_bytes(&self) -> u64 {
         self.message_bytes
@@ -129,7 +139,7 @@ impl Call {
     /// Carries it out. One that can wait does not: it answers with nothing.
     #[inline]
     pub fn run(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
-        if self.key_indexes.is_empty() {
+        if self.key_indexes.is_empty() && !self.definition.keys.is_empty() {
             // No right and no slot was checked for it, so it may see no key.
             return self.run_function(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
         }
@@ -167,7 +177,7 @@ impl Call {
     /// The error that it answers with before it looks at a key, if there is one.
     pub fn wrong_argument(&self, keyspace: KeyspaceId, now_ms: u64) -> Option<Response> {
         let run = |draft: &mut Draft<'_>| {
-            draft.keyspace = keyspace;
+            (draft.keyspace, draft.has_all_keys) = (keyspace, true);
             self.run(draft)
         };
         Draft::on_one_key(None, Time::at(now_ms), run).ok().filter(|response| response.as_error().is_some())

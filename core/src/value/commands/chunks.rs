@@ -44,7 +44,11 @@ pub(super) enum Text<'k> {
 impl<'k> Text<'k> {
     /// The string whose key is the first argument.
     pub fn open(run: &mut Run<'k, '_>) -> Done<Text<'k>> {
-        let entry = run.draft.find(run.args.get(0))?;
+        Text::open_at(run, 0)
+    }
+    /// The same for any argument.
+    pub fn open_at(run: &mut Run<'k, '_>, at: usize) -> Done<Text<'k>> {
+        let entry = run.draft.find(run.args.get(at))?;
         match entry.live.as_ref().map(|held| (held.kind, held.bytes.clone())).unwrap_or_default() {
             (Kind::String, bytes) => Ok(Text::Whole(entry, bytes)),
             (Kind::Chunked, _) => Ok(Text::Chunked(Box::new(Collection::of(entry, Kind::Chunked)?))),
@@ -112,6 +116,19 @@ impl<'k> Text<'k> {
             (offset, part) = (offset + own.len(), rest);
         }
         Ok(())
+    }
+    /// Replaces its bytes, which are `old`, with as many `new` ones. It writes its key and the chunks that differ.
+    pub fn save_changes(self, run: &mut Run<'_, '_>, old: &[u8], new: &[u8]) -> Done {
+        let mut text = self.grown_to(run, new.len() as u64)?;
+        for (index, (old, new)) in old.chunks(CHUNK_BYTES).zip(new.chunks(CHUNK_BYTES)).enumerate() {
+            if old != new {
+                text.write(run.draft, (index * CHUNK_BYTES) as u64, new)?;
+            }
+        }
+        if let Text::Chunked(chunks) = &mut text {
+            chunks.is_changed = true;
+        }
+        text.save(run)
     }
     /// Writes its key, which keeps its end.
     pub fn save(self, run: &mut Run<'_, '_>) -> Done {

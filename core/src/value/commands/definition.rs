@@ -2,7 +2,7 @@
 
 use super::TABLES;
 use super::available::Available;
-use super::key_spec::KeySpec;
+use super::key_spec::{KeySpec, options};
 use super::run::{Args, Done, Run};
 use crate::value::{Kind, Stop};
 
@@ -79,6 +79,8 @@ pub struct Definition {
     pub(super) effect: Effect,
     /// Replaces `effect` where that depends on an option.
     pub(super) effect_of: Option<fn(Args<'_>) -> Effect>,
+    /// The index of its first option, if one of them may name a key for the result.
+    stores_from: Option<u8>,
     pub(super) function: fn(&mut Run<'_, '_>) -> Done,
     pub(super) translation: Option<Translation>,
     pub(super) wants: Wants,
@@ -107,6 +109,7 @@ impl Definition {
             deletes: false,
             effect,
             effect_of: None,
+            stores_from: None,
             function,
             translation: None,
             wants: Wants::Unknown,
@@ -125,6 +128,17 @@ impl Definition {
     }
     pub(super) const fn effect_of(self, effect_of: fn(Args<'_>) -> Effect) -> Definition {
         Definition { effect_of: Some(effect_of), ..self }
+    }
+    /// It only reads, unless it has `STORE` or `STOREDIST` among the options that begin at this index.
+    pub(super) const fn may_store(self, from: u8) -> Definition {
+        Definition { stores_from: Some(from), ..self }
+    }
+    /// `Some` for a command that has a `STORE` option, with the index of that key if it is given. The last such option counts, which
+    /// [`Definition::keys`] cannot say. Its only other key is the first argument. The arguments are those of [`KeySpec::indexes`].
+    #[inline]
+    pub fn target<'a>(&self, count: usize, word: &dyn Fn(usize) -> &'a [u8]) -> Option<Option<usize>> {
+        let options = options(self.stores_from.filter(|_| count > 1)?.into(), count, word);
+        Some(options.filter(|(name, _)| name.starts_with("STORE")).last().map(|(_, at)| at))
     }
     pub(super) const fn wants(self, wants: Wants) -> Definition {
         Definition { wants, ..self }

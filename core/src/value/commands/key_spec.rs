@@ -103,6 +103,14 @@ impl KeySpec {
     pub(super) const fn half_behind(self, word: &'static str, from: i32) -> KeySpec {
         KeySpec { begin: Begin::Keyword(word, from), end: End::Range { last: -1, step: 1, limit: 2 }, ..self }
     }
+    /// The key follows this word, which is searched from that index on.
+    pub(super) const fn behind(self, word: &'static str, from: i32) -> KeySpec {
+        KeySpec { begin: Begin::Keyword(word, from), ..self }
+    }
+    /// No specification can say where the keys are.
+    pub(super) const fn unknown(self) -> KeySpec {
+        KeySpec { begin: Begin::Unknown, end: End::Unknown, ..self }
+    }
     /// Whether it has this flag.
     pub fn has_flag(&self, flag: &str) -> bool {
         self.flags.split(',').any(|known| known == flag)
@@ -141,4 +149,22 @@ impl KeySpec {
         };
         (last < count).then(|| (first as usize..(last + 1).max(0) as usize).step_by(step.max(1) as usize))
     }
+}
+
+/// Those options of `SORT` or `GEORADIUS` that have values, from an index on, each with the index of its last value. A value that looks
+/// like an option is none. The other arguments are those of [`KeySpec::indexes`].
+pub(super) fn options<'a>(
+    from: usize,
+    count: usize,
+    word: &dyn Fn(usize) -> &'a [u8],
+) -> impl Iterator<Item = (&'static str, usize)> {
+    let named = move |at| {
+        let known = ["STORE", "STOREDIST", "BY", "GET", "COUNT", "LIMIT"];
+        known.into_iter().find(|name| word(at).eq_ignore_ascii_case(name.as_bytes()))
+    };
+    let mut rest = from..count;
+    core::iter::from_fn(move || {
+        let name = rest.find_map(named)?;
+        Some((name, rest.nth(usize::from(name == "LIMIT"))?))
+    })
 }

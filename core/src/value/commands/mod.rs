@@ -18,15 +18,20 @@ mod chunks;
 mod collection;
 mod lifetime;
 mod named;
+mod ranking;
 mod score;
 mod tree;
 
 mod bits;
+mod geo;
 mod hash;
+mod hyperloglog;
 mod keys;
 mod kv;
 mod list;
+mod listing;
 mod set;
+mod sort;
 mod sorted_set;
 mod stream;
 mod string;
@@ -41,11 +46,12 @@ pub use definition::{Definition, Effect, Split};
 pub use key_spec::{Begin, End, KeySpec};
 pub use kv::version_text;
 pub use lifetime::expiry_in;
+pub use listing::{cursor_of, place_of};
 pub use response::{Item, Response};
 pub use run::integer;
 pub use stream::rows::{groups_cursor, is_group_row};
 
-const TABLES: [&[Definition]; 11] = [
+const TABLES: [&[Definition]; 15] = [
     string::COMMANDS,
     hash::COMMANDS,
     list::COMMANDS,
@@ -55,6 +61,10 @@ const TABLES: [&[Definition]; 11] = [
     keys::COMMANDS,
     bits::COMMANDS,
     kv::COMMANDS,
+    hyperloglog::COMMANDS,
+    geo::COMMANDS,
+    sort::COMMANDS,
+    listing::COMMANDS,
     whole::COMMANDS,
     loading::COMMANDS,
 ];

@@ -35,6 +35,8 @@ pub enum Item<'a> {
     Double(u64),
     /// The same where every protocol has it as text.
     DoubleText(u64),
+    /// A floating-point number with exactly these digits.
+    Decimal(&'a [u8]),
     /// Nothing was done: a code and a message.
     Error(&'a [u8]),
     /// So many values follow.
@@ -173,8 +175,8 @@ impl<'a> Item<'a> {
                 w.u8(if self == Item::Double(bits) { 5 } else { 6 });
                 w.u64(bits);
             }
-            Item::Status(text) => {
-                w.u8(15);
+            Item::Status(text) | Item::Decimal(text) => {
+                w.u8(if matches!(self, Item::Status(_)) { 15 } else { 16 });
                 w.bytes(text);
             }
             Item::Bulk(bytes) | Item::Error(bytes) => {
@@ -202,6 +204,7 @@ impl<'a> Item<'a> {
             13 => Item::Pair,
             14 => Item::Row,
             15 => Item::Status(r.bytes()?),
+            16 => Item::Decimal(r.bytes()?),
             _ => return Err(r.error("an item of an answer")),
         })
     }

@@ -1,4 +1,4 @@
-//! The scores of sorted sets, and time-outs in seconds: the only floating-point numbers of the core. Reading, adding and multiplying them
+//! The scores of sorted sets, and time-outs in seconds. Reading, adding and multiplying these floating-point numbers
 //! gives the same bits on every machine (IEEE 754), and only a step's proposer does it.
 
 /// A number that is not NaN, as bits that order as the numbers do. Both zeros are one.
@@ -11,7 +11,7 @@ impl Score {
     pub const ZERO: Score = Score(SIGN);
     pub const ONE: Score = Score(SIGN | 1f64.to_bits());
 
-    fn of(number: f64) -> Option<Score> {
+    pub fn of(number: f64) -> Option<Score> {
         let bits = (number + 0.0).to_bits();
         (!number.is_nan()).then_some(Score(if bits & SIGN == 0 { bits | SIGN } else { !bits }))
     }
@@ -19,7 +19,7 @@ impl Score {
     pub fn bits(self) -> u64 {
         if self.0 & SIGN == 0 { !self.0 } else { self.0 & !SIGN }
     }
-    fn number(self) -> f64 {
+    pub fn number(self) -> f64 {
         f64::from_bits(self.bits())
     }
     /// Reads what an element holds of it.

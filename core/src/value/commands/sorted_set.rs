@@ -98,9 +98,9 @@ impl SortedSet<'_> {
         }
         self.into_map(run.draft)?.save(run.draft)
     }
-    /// Replaces whatever the key of the first argument holds, and answers with the number of members.
-    fn store(run: &mut Run<'_, '_>, members: Vec<(Score, Bytes)>) -> Done {
-        let (mut target, count) = (SortedSet::replacing(run)?, members.len() as u64);
+    /// Replaces whatever the key in that argument holds, and answers with the number of members.
+    pub(super) fn store(run: &mut Run<'_, '_>, at: usize, members: Vec<(Score, Bytes)>) -> Done {
+        let (mut target, count) = (SortedSet::replacing(run, at)?, members.len() as u64);
         members.into_iter().try_for_each(|(score, member)| target.set(run.draft, &member, score, None))?;
         target.save(run, count)
     }
@@ -113,7 +113,7 @@ fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
     {
         (flags[flag], first) = (true, first + 1);
     }
-    let ([only_new, only_known, only_greater, only_less, counts_changed, increments], rest) =
+    let ([only_new, only_known, only_greater, only_less, _, increments], rest) =
         (flags, args.from(first).len());
     match () {
         () if rest == 0 || rest % 2 == 1 => Err(SYNTAX),
@@ -130,8 +130,15 @@ fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
     }?;
     let pair = |at| Ok((Score::parse(args.get(at)).ok_or(NOT_A_FLOAT)?, args.get(at + 1)));
     let pairs = (first..args.len()).step_by(2).map(pair).collect::<Done<SmallVec<[_; 2]>>>()?;
+    add_pairs(run, &pairs, flags)
+}
+
+/// Gives members scores, and answers as `ZADD` does. The flags are `NX`, `XX`, `GT`, `LT`, `CH` and `INCR`.
+#[inline]
+pub(super) fn add_pairs(run: &mut Run<'_, '_>, pairs: &[(Score, &[u8])], flags: [bool; 6]) -> Done {
+    let [only_new, only_known, only_greater, only_less, counts_changed, increments] = flags;
     let (mut set, mut count, mut last) = (SortedSet::open(run, 0)?, 0, None);
-    for (mut score, member) in pairs {
+    for &(mut score, member) in pairs {
         let old = set.score_of(run.draft, member)?;
         if if old.is_some() { only_new } else { only_known } {
             continue;

@@ -4,6 +4,7 @@
 mod field_ends;
 mod groups;
 mod large;
+mod searches;
 
 use super::collection::{Shape, unpack};
 use super::tree::{self, PAGE_MARK};
@@ -60,6 +61,7 @@ impl Partition {
         let mut draft =
             Draft::new(&mut records, self.totals, Time { agreed_ms: self.agreed_ms, ..Time::UNKNOWN });
         (draft.version, draft.value_bytes_max, draft.answer_bytes_max) = (self.version, 1 << 16, 1 << 18);
+        draft.has_all_keys = true;
         let run = |command: &Command| {
             draft.begin();
             let response = command.run(&mut draft, None);
@@ -280,6 +282,19 @@ const FORMS: &[(&str, &str)] = &[
     ("xinfo|stream", "word K|word K full count N"),
     ("setbit", "K N 0/1"),
     ("bitfield", "K overflow wrap/sat/fail incrby i5/u63/i64 N I|K set u8/i64 N I get i16 N"),
+    ("bitop", "and/or/xor K K K|not K K"),
+    ("pfadd geopos geohash", "K|K M M"),
+    ("pfcount pfmerge", "K|K K"),
+    ("geoadd", "K S S M|K nx/xx/ch 1 2 M"),
+    ("geodist", "K M M|K M M km"),
+    ("geosearch", "K frommember M byradius S km withcoord|K fromlonlat S S bybox S S mi count N any"),
+    ("geosearchstore", "K K fromlonlat -180 -85 byradius S km desc/storedist"),
+    ("georadius georadius_ro", "K -180 -85 S km withdist|K -180 -85 S km store/storedist K"),
+    ("georadiusbymember georadiusbymember_ro", "K M S m withhash count N|K M S m store/storedist K"),
+    ("sort sort_ro", "K alpha/desc limit I I|K by nosort/*/*->f limit N I get #/* desc store K"),
+    (".keys", "*/s*"),
+    (".scan", "N|0 match *e count N type list/string"),
+    (".dbsize", ""),
     ("bitfield_ro", "K get u8/i64 N"),
     ("get .get getdel incr decr strlen type ttl pttl expiretime pexpiretime persist .version kv.del", "K"),
     ("set .put", "K M|K M nx/xx/get/keepttl|K M ex/px/exat/pxat N get|K M ifeq/ifne M"),
@@ -349,7 +364,7 @@ fn draw_word(random: &mut Random, form: &str) -> String {
 fn draw_line(random: &mut Random, name: &str) -> String {
     let (_, forms) = FORMS.iter().find(|(names, _)| names.split(' ').any(|it| it == name)).expect(name);
     let mut words: Vec<String> =
-        any(random, forms, '|').split(' ').map(|form| draw_word(random, form)).collect();
+        any(random, forms, '|').split_terminator(' ').map(|form| draw_word(random, form)).collect();
     while random.chance(1, 4) {
         let (at, odd) = (random.below(words.len() as u64 + 1) as usize, any(random, ODD_WORDS, ' ').into());
         match random.below(4) {

@@ -243,9 +243,10 @@ impl Commands<'_, '_> {
             }
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
             (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),
+            _ if let Some(call) = spec.listing_call(args().as_args()) => self.call(call),
             _ => Err(err(format!(
-                "This Redis command is not allowed from script: '{}' does not name its keys",
-                spec.name
+                "This Redis command is not allowed from script: '{}' cannot be part of a step; send it by itself",
+                spec.description_for(words.get(1).map_or(&[], |word| word)).name
             ))),
         }
     }

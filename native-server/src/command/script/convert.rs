@@ -59,6 +59,9 @@ fn next_value<'a>(
         Some(Item::Error(error)) => field("err", text(error)?),
         Some(Item::Double(bits)) => field("double", LuaValue::Number(f64::from_bits(bits))),
         Some(Item::DoubleText(bits)) => text(double_text(f64::from_bits(bits)).as_bytes()),
+        Some(Item::Decimal(digits)) => {
+            field("double", String::from_utf8_lossy(digits).parse().map_or(LuaValue::Nil, LuaValue::Number))
+        }
         Some(Item::Array(count)) => {
             let table = lua.create_table()?;
             (1..=count).try_for_each(|index| table.raw_set(index, next()?))?;

@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use kvorum_core::base::PartitionId;
 use kvorum_core::data::{Op, Page, PageEntry};
+use kvorum_core::value::cursor_of;
 use std::collections::VecDeque;
 
 /// Most keys of a page, dead ones among them.
@@ -21,17 +22,6 @@ const PARTITION_LOOK: u32 = 8;
 const CANDIDATE_COUNT: usize = 32;
 /// When it has found fewer, it looks at about so many keys before it makes do with them.
 const CANDIDATE_LOOK_MAX: u32 = 8_192;
-
-/// The cursor of `SCAN` for a place: 0 is the start and the end, so places count from 1.
-pub fn cursor_of(partition: PartitionId, hash: u32) -> u64 {
-    (u64::from(partition.0) << 32 | u64::from(hash)) + 1
-}
-/// The place of a cursor; `None` for one that no `SCAN` gave.
-pub fn place_of(cursor: u64, partition_count: u16) -> Option<(PartitionId, u32)> {
-    let place = cursor.saturating_sub(1);
-    let partition = u16::try_from(place >> 32).ok().filter(|partition| *partition < partition_count)?;
-    Some((PartitionId(partition), place as u32))
-}
 
 /// Over all partitions, several pages at a time: `KEYS`, `FLUSHALL`.
 #[derive(Debug)]
@@ -227,6 +217,7 @@ impl RandomWalk {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kvorum_core::value::place_of;
     use std::collections::BTreeMap;
 
     const PARTITION_COUNT: u16 = 64;

@@ -123,7 +123,7 @@ pub(super) fn combine(run: &mut Run<'_, '_>, operation: Operation, output: Outpu
     members.sort_unstable();
     match output {
         Output::Count => run.out.count(count),
-        Output::Stored => SortedSet::store(run, members),
+        Output::Stored => SortedSet::store(run, 0, members),
         Output::Answer => {
             run.out
                 .begin(if options.has_scores { Item::Pairs } else { Item::Array }, members.len() as u64)?;

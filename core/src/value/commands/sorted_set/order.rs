@@ -64,9 +64,9 @@ impl<'k> SortedSet<'k> {
     pub fn open(run: &mut Run<'k, '_>, at: usize) -> Done<SortedSet<'k>> {
         SortedSet::of(run.open(at, Kind::SortedSet)?, run.draft)
     }
-    /// An empty one in place of whatever the key of the first argument holds.
-    pub fn replacing(run: &mut Run<'k, '_>) -> Done<SortedSet<'k>> {
-        SortedSet::of(Collection::replacing(run.draft, run.args.get(0), Kind::SortedSet)?, run.draft)
+    /// An empty one in place of whatever the key in that argument holds.
+    pub fn replacing(run: &mut Run<'k, '_>, at: usize) -> Done<SortedSet<'k>> {
+        SortedSet::of(Collection::replacing(run.draft, run.args.get(at), Kind::SortedSet)?, run.draft)
     }
     #[inline]
     pub fn of(map: Collection<'k>, draft: &mut Draft<'_>) -> Done<SortedSet<'k>> {

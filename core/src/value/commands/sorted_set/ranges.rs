@@ -301,7 +301,7 @@ pub(super) fn store(run: &mut Run<'_, '_>) -> Done {
     query.run(run, &set, &mut |_, score, member| {
         within_memory(&mut bytes, member.len()).map(|()| members.push((score, member)))
     })?;
-    SortedSet::store(run, members)
+    SortedSet::store(run, 0, members)
 }
 
 pub(super) fn count(run: &mut Run<'_, '_>, by: By) -> Done {

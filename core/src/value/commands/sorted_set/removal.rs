@@ -78,7 +78,7 @@ pub(super) fn remove_span(run: &mut Run<'_, '_>, mut set: SortedSet<'_>, span: S
     };
     if is_rewritten {
         drop(gone);
-        let mut rest = SortedSet::replacing(run)?;
+        let mut rest = SortedSet::replacing(run, 0)?;
         rest.map.ends_ms = set.map.ends_ms;
         staying.members.iter().try_for_each(|(score, member)| rest.set(run.draft, member, *score, None))?;
         rest.map.forget_added();

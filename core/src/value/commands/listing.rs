@@ -1,0 +1,145 @@
+//! `KEYS`, `SCAN` and `DBSIZE` as parts of a transaction, which see its changes. They need a single keyspace. The plain commands are walks of
+//! the server over all partitions.
+
+use super::definition::Definition;
+use super::definition::Effect::Reads;
+use super::named::within_memory;
+use super::response::Item;
+use super::run::{Done, Fail, Run, SYNTAX};
+use crate::base::{PartitionId, glob_matches_charged};
+use crate::value::{BEHIND_KEYS, Draft, Held, Kind, Span, Stop, end_record, key_head, key_in};
+use alloc::{string::ToString, vec::Vec};
+use bytes::Bytes;
+use core::cmp::Ordering;
+
+const NOT_SINGLE: Fail = Fail::error(
+    "ERR This Redis command is not allowed from script: it needs all keys, and a script here reaches only one slot; send it by \
+     itself, or use a keyspace that was created with --single",
+);
+/// Most records of one read.
+const PAGE_COUNT_MAX: u32 = 512;
+/// A `SCAN` ends after so many keys or reads, whatever its `COUNT`. A read may find nothing but deleted keys.
+const SCAN_COUNT_MAX: u64 = 10_000;
+const SCAN_READS_MAX: u64 = 64;
+/// `DBSIZE` leaves out about so many expired keys that are not removed yet, as the plain command does.
+const ENDED_COUNT_MAX: u64 = 16_384;
+
+pub(super) const COMMANDS: &[Definition] = &[
+    Definition::new(".keys", 2, &[], Reads, keys),
+    Definition::new(".scan", -2, &[], Reads, scan),
+    Definition::new(".dbsize", 1, &[], Reads, count),
+];
+
+/// The cursor of `SCAN` for a place: 0 is the start and the end, so places count from 1.
+pub fn cursor_of(partition: PartitionId, hash: u32) -> u64 {
+    (u64::from(partition.0) << 32 | u64::from(hash)) + 1
+}
+
+/// The place of a cursor; `None` for one that no `SCAN` gave.
+pub fn place_of(cursor: u64, partition_count: u16) -> Option<(PartitionId, u32)> {
+    let place = cursor.saturating_sub(1);
+    let partition = u16::try_from(place >> 32).ok().filter(|partition| *partition < partition_count)?;
+    Some((PartitionId(partition), place as u32))
+}
+
+struct Query<'a> {
+    pattern: &'a [u8],
+    type_name: Option<&'a [u8]>,
+    /// It ends after about so many keys, matching or not, or so many reads.
+    count: u64,
+    read_count: u64,
+}
+
+impl Query<'_> {
+    fn matches(&self, draft: &mut Draft<'_>, key: &[u8], record: &Bytes) -> Result<bool, Stop> {
+        let held = Held::of_record(record).map_err(|_| Stop::Unreadable)?;
+        Ok(self.type_name.is_none_or(|name| Kind::named(name) == Some(held.kind.for_clients()))
+            && glob_matches_charged(self.pattern, key, |bytes| draft.charge(bytes as u64 / 32))?
+            // One clock alone may not end a key.
+            && (held.lives_at(draft.now_ms()) || held.lives_at(draft.agreed_ms()?)))
+    }
+    /// The matching keys from a hash on, and the hash at which to go on. Keys of one hash stay together.
+    fn list(&self, draft: &mut Draft<'_>, from: u32) -> Done<(Vec<Bytes>, Option<u32>)> {
+        let (mut rest, mut found) = (Span::new(&key_head(from), BEHIND_KEYS), Vec::new());
+        let (mut last, mut seen, mut read_count, mut bytes) = (from, 0, 0, 0);
+        let mut limit = self.count.min(PAGE_COUNT_MAX.into()) as u32;
+        while !rest.is_empty() {
+            let next = key_in(&rest.from).map(|(hash, _)| hash).filter(|hash| *hash != last);
+            if next.is_some() && (seen >= self.count || read_count >= self.read_count) {
+                return Ok((found, next));
+            }
+            for (record_key, record) in draft.scan(&mut rest, false, limit)? {
+                let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
+                if seen >= self.count && hash != last {
+                    return Ok((found, Some(hash)));
+                }
+                (seen, last) = (seen + 1, hash);
+                if self.matches(draft, key, &record)? {
+                    within_memory(&mut bytes, key.len())?;
+                    // A slice could keep the values of its page in memory.
+                    found.push(Bytes::copy_from_slice(key));
+                }
+            }
+            // Deleted keys take time too.
+            draft.charge(u64::from(limit) / 4)?;
+            (read_count, limit) = (read_count + 1, PAGE_COUNT_MAX.min(2 * limit));
+        }
+        Ok((found, None))
+    }
+}
+
+fn check_keyspace(draft: &Draft<'_>) -> Done {
+    if draft.has_all_keys { Ok(()) } else { Err(NOT_SINGLE) }
+}
+
+fn answer(run: &mut Run<'_, '_>, keys: &[Bytes]) -> Done {
+    run.out.begin(Item::Array, keys.len() as u64)?;
+    keys.iter().try_for_each(|key| run.out.bulk(key))
+}
+
+fn keys(run: &mut Run<'_, '_>) -> Done {
+    check_keyspace(run.draft)?;
+    let query = Query { pattern: run.args.get(0), type_name: None, count: u64::MAX, read_count: u64::MAX };
+    let (found, _) = query.list(run.draft, 0)?;
+    answer(run, &found)
+}
+
+fn scan(run: &mut Run<'_, '_>) -> Done {
+    check_keyspace(run.draft)?;
+    let (args, own) = (run.args, run.draft.partition);
+    let place =
+        core::str::from_utf8(args.get(0)).ok().and_then(|text| place_of(text.parse().ok()?, u16::MAX));
+    let (partition, hash) = place.ok_or(Fail::error("ERR invalid cursor"))?;
+    let mut query = Query { pattern: b"*", type_name: None, count: 10, read_count: SCAN_READS_MAX };
+    for at in (1..args.len()).step_by(2) {
+        match () {
+            () if args.is_option(at, "match") => query.pattern = args.get(at + 1),
+            () if args.is_option(at, "type") => query.type_name = Some(args.get(at + 1)),
+            () if args.is_option(at, "count") => {
+                args.integer(at + 1)?;
+                query.count = args.at_least(at + 1, 1, SYNTAX)?.min(SCAN_COUNT_MAX);
+            }
+            () => return Err(SYNTAX),
+        }
+    }
+    // The plain command also stops in the other partitions, which are empty.
+    let (found, next) = match partition.cmp(&own) {
+        Ordering::Less => query.list(run.draft, 0)?,
+        Ordering::Equal => query.list(run.draft, hash)?,
+        Ordering::Greater => Default::default(),
+    };
+    run.out.push(Item::Array(2))?;
+    run.out.bulk(next.map_or(0, |hash| cursor_of(own, hash)).to_string().as_bytes())?;
+    answer(run, &found)
+}
+
+fn count(run: &mut Run<'_, '_>) -> Done {
+    check_keyspace(run.draft)?;
+    let (totals, now_ms, mut ended) = (run.draft.latest().totals, run.draft.now_ms(), 0);
+    let mut rest =
+        Span { from: end_record(totals.first_end, b""), to: end_record((now_ms.saturating_add(1), 0), b"") };
+    while totals.may_have_ended(now_ms) && ended < ENDED_COUNT_MAX && !rest.is_empty() {
+        ended += run.draft.scan(&mut rest, false, PAGE_COUNT_MAX)?.len() as u64;
+    }
+    run.out.count(totals.keys.saturating_sub(ended))
+}
