@@ -17,6 +17,9 @@ FAMILIES = {
     "zset": grammar.parse(grammar.SORTED_SETS),
     "stream": grammar.parse(grammar.STREAMS),
     "string": grammar.parse(grammar.BITS),
+    "hyperloglog": grammar.parse(grammar.HYPERLOGLOGS),
+    "geo": grammar.parse(grammar.GEO),
+    "numbers": grammar.parse(grammar.SORTING),
 }
 GENERIC = grammar.parse(grammar.GENERIC)
 BAD_GENERIC = grammar.parse(grammar.BAD_GENERIC)
@@ -50,7 +53,7 @@ class Words:
 
     def __init__(self, seed: int, dice: random.Random) -> None:
         self.dice = dice
-        tag = b"{s%d}" % seed
+        self.tag = tag = b"{s%d}" % seed
         self.keys_of = {family: [tag + b"%b%d" % (family.encode(), n) for n in range(2)] for family in FAMILIES}
         self.lex_key = tag + b"lex"
         self.missing_key = tag + b"missing"
@@ -58,6 +61,10 @@ class Words:
         self.sizes = {key: dice.choice(SIZES) for key in self.keys}
         if dice.random() < LARGE_SEED_SHARE:
             self.sizes.update({key: dice.choice(LARGE_SIZES) for key in dice.sample(self.keys, 3)})
+        # A HyperLogLog becomes dense at about 1,700 elements.
+        self.sizes[self.keys_of["hyperloglog"][0]] = dice.choice([8, 1650, 2500])
+        self.region = dice.choice([(13, 38), (0, 0), (180, -70), (-100, 84)])
+        self.spread_degrees = dice.choice([0.1, 3, 180])
         self.size = 1
         self.last_key = self.missing_key
         self.member_prefix = dice.choice([b"m", b"m", b"", b"a-longer-member-name-"])
@@ -259,6 +266,26 @@ class Words:
         trim = self.pick("MAXLEN ~ 1000000", "MINID ~ 0", "MAXLEN ~ 1000000 LIMIT 10", "MINID ~ 0 LIMIT 0", "MAXLEN 5 LIMIT 1")
         return list(str(trim).split())
 
+    def place(self) -> list[Word]:
+        def near(middle: int, limit: int) -> str:
+            return f"{(middle + self.dice.uniform(-1, 1) * self.spread_degrees + limit) % (2 * limit) - limit:.7f}"
+
+        return [near(self.region[0], 180), near(self.region[1], 85)]
+
+    def distance(self) -> str:
+        return f"{self.spread_degrees * 10 ** self.dice.uniform(0.5, 3):.3f}"
+
+    def unit(self) -> Word:
+        return self.pick("KM", "KM", "MI", "MI", "M", "FT")
+
+    def distances(self) -> bytes:
+        """The key for STOREDIST. No other command computes with its scores: see `differences`."""
+        return self.tag + b"distances"
+
+    def pattern(self) -> Word:
+        """The elements 0 and 1 make keys of these."""
+        return self.pick("#", "NOSORT", *(self.tag + rest for rest in (b"string*", b"hash*->WEIGHT", b"hash*->", b"list*")))
+
     def bit_offset(self) -> int:
         return self.dice.randrange(40000 if self.chance(0.03) else 200)
 
@@ -338,6 +365,13 @@ class Commands:
             name, rest = "SADD", list(members)
         elif family == "zset":
             name, rest = "ZADD", [word for member in members for word in (0 if key == words.lex_key else words.score(), member)]
+        elif family == "hyperloglog":
+            name, rest = "PFADD", [key + member for member in members]
+        elif family == "geo":
+            name, rest = "GEOADD", [word for member in members for word in (*words.place(), member)]
+        elif family == "numbers":
+            name = self.dice.choice(["RPUSH", "SADD", "ZADD"])
+            rest = [words.pick(words.small_count(), words.length(), words.numeral()) for _ in 2 * members]
         elif family == "stream":
             name, rest = "XADD", [f"{words.next_ms()}-0", "n", words.value()]
         else:
@@ -350,7 +384,8 @@ class Commands:
         remover = {"hash": b"HDEL", "set": b"SREM", "zset": b"ZREM"}.get(family)
         if remover and self.words.chance(0.2):
             return [(remover, key, *map(self.words.nth_member, self.dice.sample(range(size), size - self.dice.randrange(3))))]
-        anew: list[Command] = [(b"DEL", key)] if self.words.chance(0.5) else []
+        # APPEND may have corrupted a HyperLogLog: see `differences`.
+        anew: list[Command] = [(b"DEL", key)] if self.words.chance(0.5) or family == "hyperloglog" else []
         if family == "stream" and self.words.chance(0.8):
             read = (b"XREADGROUP", b"GROUP", b"g", b"ann", b"COUNT", encode(self.dice.randint(1, size)), b"STREAMS", key, b">")
             return [*anew, *(self.fill(family, key) for _ in range(size)), (b"XGROUP", b"CREATE", key, b"g", b"0"), read]

@@ -53,8 +53,10 @@ def running_redis(program: str) -> Iterator[int]:
             port = free_port()
             # Redis notices the timeout of a blocked client only `hz` times a second.
             options = ["--bind", "127.0.0.1", "--port", str(port), "--dir", folder, "--save", "", "--hz", "500"]
+            # SORT with ALPHA follows the locale.
+            command = ["env", "LC_ALL=C", program, *options]
             with log.open("w") as output:
-                process = subprocess.Popen([program, *options], stdout=output, stderr=subprocess.STDOUT)
+                process = subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT)
             try:
                 deadline = time.monotonic() + PATIENCE_SECONDS
                 while process.poll() is None and time.monotonic() < deadline:

@@ -73,6 +73,11 @@ def is_comparable(command: Command, setting: Setting) -> bool:
         return False
     if name in groups.NAMES and not groups.is_comparable(command, setting.is_redis_7_0):
         return False
+    if not all(word.startswith(b"{") for word in words_after(command, b"STORE")):
+        # Damage has made a key of another slot, and COMMAND GETKEYS of Redis may not see it.
+        return False
+    if name.startswith((b"PF", b"GEO", b"SORT")) and len(command) > 1:
+        return {b"P": is_intact, b"G": has_distinct_places, b"S": has_one_order}[name[:1]](command, setting)
     if len(command) < 3:
         return True
     if setting.may_block and may_block_long(command):
@@ -123,6 +128,40 @@ def is_comparable(command: Command, setting: Setting) -> bool:
 def peek(setting: Setting, key: bytes, *command: bytes) -> list[bytes] | None:
     """Reads from Redis, unless an earlier command of the batch may change the key."""
     return None if any(key in earlier for earlier in setting.earlier) else setting.redis.call(*command).leaves()
+
+
+def is_intact(command: Command, setting: Setting) -> bool:
+    """PFADD refuses any corrupt HyperLogLog. Redis notices only damage before the register that it changes."""
+    key = command[1]
+    if any(key in earlier and not name_of(earlier).startswith(b"PF") for earlier in setting.earlier):
+        return False
+    return name_of(command) != b"PFADD" or not setting.redis.call(b"PFCOUNT", key, key).text.startswith(b"INVALIDOBJ")
+
+
+def has_distinct_places(command: Command, setting: Setting) -> bool:
+    """Redis does not specify the order of equal distances, nor the place of a negative or huge score."""
+    if name_of(command) == b"GEOADD" or len(command) < 3:
+        return True
+    key = command[2 if name_of(command) == b"GEOSEARCHSTORE" else 1]
+    stored = peek(setting, key, b"ZRANGE", key, b"0", b"-1", b"WITHSCORES")
+    scores = (stored or [])[1::2]
+    return stored is not None and len(set(scores)) == len(scores) and all(is_between(score, 1e6, 2**53) for score in scores)
+
+
+def has_one_order(command: Command, setting: Setting) -> bool:
+    """Whether Redis specifies the answer of a SORT, and its patterns stay in the slot."""
+    key, words, by = command[1], set(map(bytes.upper, command)), words_after(command, b"BY")
+    elements = peek(setting, key, b"SORT", key, b"BY", b"NOSORT")
+    if elements is None or b"*" in words:
+        return False
+    kind = setting.redis.call(b"TYPE", key).text
+    if not all(b"*" in pattern for pattern in by):
+        return kind != b"set" or b"STORE" in words
+    if b"ALPHA" in words and by:
+        # Equal weights stay as they came, unless there is a LIMIT.
+        return kind == b"list" and b"STORE" in words and b"LIMIT" not in words
+    # Without STORE, Redis compares texts only up to a zero byte.
+    return b"ALPHA" not in words or b"STORE" in words or not any(b"\0" in element for element in elements)
 
 
 def adds_exactly(text: bytes) -> bool:
@@ -191,6 +230,12 @@ def is_unpredictable(command: Command) -> bool:
 def mirror(command: Command, got: Reply | None) -> Mirror:
     """Makes Redis follow the choices that Kvorum was free to make in its reply `got`."""
     name = name_of(command)
+    if name.startswith(b"SORT") and len(command) > 1:
+        # A bug of Redis: SORT fails on the `errno` that an earlier command has left. Reading a score clears that.
+        return Mirror([(b"ZADD", command[1] + b"-none", b"XX", b"0.5", b"m"), command], lambda replies: replies[1])
+    if name == b"PFCOUNT" and len(command) == 2:
+        # With one key Redis writes the count into the value. Kvorum only reads.
+        return Mirror([(*command, command[1])], lambda replies: replies[0])
     if got is not None and got.leaves():
         if name in RANDOM:
             return mirror_random(command, got)
@@ -300,6 +345,9 @@ def rewrite(reply: Reply, change: Callable[[bytes], bytes]) -> Reply:
 def normal(command: Command, reply: Reply, is_redis_7_0: bool) -> Reply:
     """The form in which two replies are compared."""
     name = name_of(command)
+    if reply.text.startswith(b"ERR exactly one of"):
+        # Redis repeats the command's name as it was sent.
+        return reply._replace(text=reply.text.lower())
     if reply.kind == "error":
         return reply._replace(text=error_in_7_0(reply.text)) if is_redis_7_0 else reply
     if name in (b"XINFO", b"XPENDING"):
@@ -308,7 +356,10 @@ def normal(command: Command, reply: Reply, is_redis_7_0: bool) -> Reply:
         width = UNORDERED[name]
         parts = sorted(reply.items[start:start + width] for start in range(0, len(reply.items), width))
         return reply._replace(items=tuple(item for part in parts for item in part))
-    if name.startswith((b"Z", b"BZ")):
+    if name == b"ZRANGE" and command[1].endswith(b"distances"):
+        # The last digits of a distance depend on the library for sines.
+        return rewrite(reply, lambda text: text if number(text) is None else b"%.9g" % float(text))
+    if name.startswith((b"Z", b"BZ", b"GEO")):
         # Redis 7.0 writes scores with 17 digits. Redis 7.4 keeps a score of -0 in a large set, and makes it 0 in a small one.
         return rewrite(reply, by_value if is_redis_7_0 else shortest)
     if reply.kind == "integer" and reply.text == b"-9223372036854775808":

@@ -125,6 +125,38 @@ SETBIT string bit_offset ( 0 | 1 )
 BITFIELD string { GET bit_field | [ OVERFLOW ( WRAP | SAT | FAIL ) ] ( SET | INCRBY ) bit_field integer }
 BITFIELD string { [ OVERFLOW ( WRAP | SAT | FAIL ) ] ( SET | INCRBY ) bit_field integer }
 BITFIELD_RO string { GET bit_field }
+BITOP ( ( AND | OR | XOR ) string { string } | NOT string string )
+( SETBIT string 90000 1 | BITOP XOR string string hyperloglog )
+"""
+
+HYPERLOGLOGS = """
+PFADD hyperloglog [ { value } ]
+PFADD hyperloglog { value }
+PFCOUNT { hyperloglog }
+PFMERGE { hyperloglog }
+GET hyperloglog
+"""
+
+GEO_ORDER = "[ ASC | DESC ] [ COUNT ( count | page ) [ ANY ] ]"
+GEO_DETAILS = "[ WITHDIST ] [ WITHHASH ] [ WITHCOORD ]"
+GEO_AREA = "( FROMMEMBER member | FROMLONLAT place ) ( BYRADIUS distance | BYBOX distance distance ) unit"
+GEO = f"""
+GEOADD geo [ NX | XX ] [ CH ] {{ place member }}
+( GEOPOS | GEOHASH ) geo {{ member }}
+GEODIST geo member member [ unit ]
+GEOSEARCH geo {GEO_AREA} {GEO_ORDER} {GEO_DETAILS}
+GEOSEARCHSTORE ( ( geo | zset ) geo | distances geo STOREDIST ) {GEO_AREA} {GEO_ORDER}
+( GEORADIUS | GEORADIUS_RO ) geo place distance unit {GEO_ORDER} {GEO_DETAILS}
+( GEORADIUSBYMEMBER | GEORADIUSBYMEMBER_RO ) geo member distance unit {GEO_ORDER} {GEO_DETAILS}
+( GEORADIUS geo place | GEORADIUSBYMEMBER geo member ) distance unit {GEO_ORDER} ( STORE zset | STOREDIST distances )
+ZRANGE distances 0 -1 WITHSCORES
+"""
+
+SORTING = """
+( SORT | SORT_RO ) numbers [ BY pattern ] [ LIMIT limit ] [ { GET pattern } ] [ ASC | DESC ] [ ALPHA ]
+SORT numbers [ BY pattern ] [ LIMIT limit ] [ { GET pattern } ] [ DESC ] [ ALPHA ] STORE ( list | numbers )
+SORT ( list | set | zset ) [ ALPHA | BY NOSORT ] [ ALPHA ] [ LIMIT limit ] [ DESC ] [ STORE list ]
+HSET hash WEIGHT quarters
 """
 
 # These are not damaged at random: a changed number could let a key expire during the run.

@@ -52,7 +52,7 @@ class SeedRun:
 
     def run(self, count: int) -> None:
         # An earlier run that failed has left its keys behind.
-        next(self.servers.kvorum[2]).call(b"DEL", *self.keys)
+        next(self.servers.kvorum[2]).call(b"DEL", *self.keys, self.commands.words.distances())
         for family, key in self.commands.homes():
             self.resize(family, key)
         while self.drawn < count:
@@ -60,7 +60,7 @@ class SeedRun:
             while self.drawn < until:
                 self.step()
             self.compare_contents()
-        self.compare(Batch(2), [(b"DEL", *self.keys)])
+        self.compare(Batch(2), [(b"DEL", *self.keys, self.commands.words.distances())])
 
     def step(self) -> None:
         protocol, family, way = self.dice.choice(PROTOCOLS), self.commands.family(), self.dice.random()
