@@ -122,7 +122,8 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
         // Keys that the cluster has already were not written for a cache.
         let holds_keys = || has_keys(&Client::of_keys(&KeysOptions { keyspace: id.0, admin: admin.clone() }));
         let is_known = status.databases.iter().any(|known| known.id == id.0);
-        if !status.caches.contains_key(&id.0) && !(is_known && holds_keys()?) {
+        let stays = status.caches.contains_key(&id.0) || (is_known && holds_keys()?);
+        if !stays {
             creations
                 .push(format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0));
         }
