@@ -28,7 +28,7 @@ use bytes::Bytes;
 pub const IN_PLACE_TIME: Micros = Micros::from_millis(5);
 /// The same for a transaction of a job that is not its first. A job takes no further one after so long.
 const IN_JOB_TIME: Micros = Micros::from_millis(50);
-/// No step and no transaction begins in a turn that has taken so long for them.
+/// No step begins in a turn that has taken so long for them.
 const TURN_TIME: Micros = Micros::from_millis(10);
 /// Most requests that are remembered, one for each node.
 const REQUESTS_MAX: usize = 64;
@@ -164,6 +164,8 @@ pub(super) struct Maker {
     /// [`FULL_BYTES`], or less for owners that lack space.
     full_bytes: u64,
     transaction_count: usize,
+    /// What the meter showed at its first transaction.
+    began_at: Option<Micros>,
 }
 
 /// What a [`Maker`] has made.
@@ -229,6 +231,7 @@ impl Maker {
             answer_bytes: 0,
             full_bytes: FULL_BYTES,
             transaction_count: 0,
+            began_at: None,
         }
     }
     /// Runs as many transactions of a request as the step has room and time for. `false` if that is none.
@@ -315,7 +318,9 @@ impl Maker {
     ) -> Option<Verdict> {
         let (is_first, time) = (self.transaction_count == 0, draft.budget.time());
         let is_full = draft.latest().bytes.max(self.answer_bytes) >= self.full_bytes || draft.ends_step;
-        if !is_first && (is_full || time >= if self.is_job { IN_JOB_TIME } else { TURN_TIME }) {
+        // Reading ahead for a long batch may have used up the turn. With one transaction in each step, that would be repeated for each.
+        let in_place_until = TURN_TIME.max(*self.began_at.get_or_insert(time) + IN_PLACE_TIME);
+        if !is_first && (is_full || time >= if self.is_job { IN_JOB_TIME } else { in_place_until }) {
             return None;
         }
         if self.sabotage.is(Bug::VersionIsIndex) {
