@@ -183,6 +183,10 @@ fn note_put_back(
         extension.misled = all_misled(topology, requests.extension, requests.misled);
         noted.push(member);
     }
+    if !extension.misled.is_empty() {
+        // Once they are emptied, they may copy the wrong branch back from a member that they have misled.
+        add(&mut extension.misled, &noted);
+    }
     noted
 }
 

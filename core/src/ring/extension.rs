@@ -55,7 +55,7 @@ pub struct Extension {
     pub to_merge: Vec<PartitionId>,
     /// Members whose outdated data is being merged. Their journals count only where they continue those of the others.
     pub old_copies: Vec<MemberId>,
-    /// Members that have worked with the latest old copies before those were found. Their journals may be of the wrong branch.
+    /// Members that have worked with the latest old copies before those were found, and then those too. Their journals may be of the wrong branch.
     pub misled: Vec<MemberId>,
     /// While a recovered cluster is merged: the members of which any one is refilled if it turns out to be an old copy.
     pub spare: Vec<MemberId>,
