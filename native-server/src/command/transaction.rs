@@ -143,7 +143,8 @@ pub fn plan(
 fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<Plan, CommandError> {
     let keys = || session.watched.iter().map(|watched| &watched.key[..]).chain(args.from(1).iter());
     Scope::of(session, node).check(keys())?;
-    let is_new = |key: &&[u8]| session.watched.iter().all(|watched| watched.key != key);
+    let is_new =
+        |key: &&[u8]| session.watched.iter().all(|it| it.key != key || it.keyspace != session.keyspace);
     let bytes = |key: &[u8]| key.len() + COMMAND_BYTES;
     let known: usize = session.watched.iter().map(|watched| bytes(&watched.key)).sum();
     if args.len() > WATCHED_BYTES_MAX / COMMAND_BYTES
@@ -154,10 +155,14 @@ fn watch(args: Args<'_>, session: &mut Session, node: &dyn NodeFacts) -> Result<
     let mut asked = Vec::new();
     for key in args.from(1).iter().map(Bytes::copy_from_slice) {
         // The first look counts, as in Redis.
-        let at = session.watched.iter().position(|watched| watched.key == key).unwrap_or_else(|| {
-            session.watched.push(Watched { key, version: Arc::default() });
-            session.watched.len() - 1
-        });
+        let at = session
+            .watched
+            .iter()
+            .position(|it| it.key == key && it.keyspace == session.keyspace)
+            .unwrap_or_else(|| {
+                session.watched.push(Watched { key, keyspace: session.keyspace, version: Arc::default() });
+                session.watched.len() - 1
+            });
         asked.push(session.watched[at].clone());
     }
     let call = |watched: &Watched| Call::of(".version", &[&watched.key]);
@@ -272,6 +277,9 @@ fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan
     }
     if queue.is_outdated {
         return Err(abort("the rights of the user have changed since MULTI"));
+    }
+    if watched.iter().any(|watched| watched.keyspace != session.keyspace) {
+        return Err(abort("a watched key is in another database"));
     }
     let (mut commands, mut answer_bytes) = (Vec::new(), 0);
     for queued in with_listing_calls(queue.into_commands(), &watched, Scope::of(session, node)) {

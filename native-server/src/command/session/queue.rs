@@ -40,6 +40,8 @@ pub struct Queue {
 pub struct Watched {
     /// The key.
     pub key: Bytes,
+    /// Its database.
+    pub keyspace: kvorum_core::base::KeyspaceId,
     /// Set by the answer to `WATCH`.
     pub version: Arc<OnceLock<Watch>>,
 }
