@@ -164,7 +164,9 @@ fn copy(run: &mut Run<'_, '_>) -> Done {
         } else if !args.is_option(at, "db") {
             return Err(SYNTAX);
         } else if args.integer(at + 1)? != i64::from(run.draft.keyspace.0) {
-            return Err(Fail::error("ERR Copying to another database is not allowed in cluster mode"));
+            return Err(Fail::error(
+                "ERR Copying to another database is not allowed: no command is atomic across databases",
+            ));
         } else {
             at += 1;
         }

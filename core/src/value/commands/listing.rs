@@ -65,7 +65,7 @@ impl Query<'_> {
         let mut limit = self.count.min(PAGE_COUNT_MAX.into()) as u32;
         while !rest.is_empty() {
             let next = key_in(&rest.from).map(|(hash, _)| hash).filter(|hash| *hash != last);
-            if next.is_some() && (seen >= self.count || read_count >= self.read_count) {
+            if next.is_some() && read_count >= self.read_count {
                 return Ok((found, next));
             }
             for (record_key, record) in draft.scan(&mut rest, false, limit)? {

@@ -290,7 +290,7 @@ const FORMS: &[(&str, &str)] = &[
     ("geosearch", "K frommember M byradius S km withcoord|K fromlonlat S S bybox S S mi count N any"),
     ("geosearchstore", "K K fromlonlat -180 -85 byradius S km desc/storedist"),
     ("georadius georadius_ro", "K -180 -85 S km withdist|K -180 -85 S km store/storedist K"),
-    ("georadiusbymember georadiusbymember_ro", "K M S m withhash count N|K M S m store/storedist K"),
+    ("georadiusbymember georadiusbymember_ro", "K M 9 km|K M S m withhash count N|K M S m store/storedist K"),
     ("sort sort_ro", "K alpha/desc limit I I|K by nosort/*/*->f limit N I get #/* desc store K"),
     (".keys", "*/s*"),
     (".scan", "N|0 match *e count N type list/string"),
@@ -396,6 +396,10 @@ fn draw_run(seed: u64) -> (Partition, Vec<String>) {
         0 => format!("del {}", draw_word(random, "K")),
         1 => format!("rename {} {}", draw_word(random, "K"), draw_word(random, "K")),
         2 => format!("copy {} {} replace", draw_word(random, "K"), draw_word(random, "K")),
+        3..6 if kind == Kind::SortedSet => {
+            let name = random.pick(super::geo::COMMANDS).unwrap().name;
+            draw_line(random, name)
+        }
         choice => {
             let definition =
                 if choice < 10 { random.pick(&all).copied() } else { random.pick(TABLES[table]) };
