@@ -67,7 +67,7 @@ pub struct Settings {
     /// evicted, the soonest first. With nothing to evict, writes are refused
     #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
     max_bytes: Option<u64>,
-    /// Every key of a strong keyspace expires at most so long after it was written, and existing keys without an expiry get one.
+    /// A key that is written to a strong keyspace expires after at most this time, and existing keys without an expiry get one.
     /// Seconds, or a number with s, m, h or d; `never` for no limit
     #[arg(long, value_parser = ttl_ms, value_name = "TIME")]
     ttl_max: Option<u64>,
@@ -81,7 +81,7 @@ fn ttl_ms(text: &str) -> Result<u64, String> {
 }
 
 /// The limits that are set, as their flags take them.
-fn described(limits: CacheLimits) -> String {
+pub(super) fn described(limits: CacheLimits) -> String {
     let flag = |name: &str, number: u64, units: &[(u64, &str)]| {
         let (size, unit) = units.iter().find(|(size, _)| number > 0 && number.is_multiple_of(*size))?;
         Some(format!("{name} {}{unit}", number / size))

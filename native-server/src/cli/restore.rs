@@ -61,19 +61,40 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     let refused = |why| Failure { message: format!("nothing was restored: {why}"), status: NOT_DONE };
     let admin = &options.admin;
     let mut backup = Backup::open(&options.backup).map_err(refused)?;
-    let creations = check_cluster(&backup, admin, options.overwrite).map_err(refused)?;
+    let (creations, limits) = check_cluster(&backup, admin, options.overwrite).map_err(refused)?;
     // A running cluster cannot be marked as unfinished, so not even a pipe is written before it is checked.
     let manifest = backup.spool().and_then(|()| backup.check()).map_err(refused)?;
-    for path in creations {
-        Witnesses::of(admin, "")
-            .and_then(|witnesses| witnesses.wait_until_settled(&path))
-            .map_err(refused)?;
-    }
-    let notes = write_keys(&backup, admin).and_then(|()| add_users(&backup, admin)).map_err(|why| Failure {
+    let decide = |paths: &[String]| {
+        paths.iter().try_for_each(|path| Witnesses::of(admin, "")?.wait_until_settled(path))
+    };
+    decide(&creations).map_err(refused)?;
+    // The limits come after the keys, because a cache may have been above its size.
+    let written = write_keys(&backup, admin).and_then(|()| decide(&limits));
+    let notes = written.and_then(|()| add_users(&backup, admin)).map_err(|why| Failure {
         message: format!("{why}\nThe cluster holds only a part of the backup: fix the cause, and run this again with --overwrite"),
         status: PARTLY,
     })?;
-    Ok(format!("The cluster is restored.\n{manifest}{notes}"))
+    let unset = unset_settings(&backup, admin)
+        .unwrap_or_else(|why| format!("\nIts limits could not be checked: {why}"));
+    Ok(format!("The cluster is restored.\n{manifest}{notes}{unset}"))
+}
+
+/// Names the settings of the backup that are left to the operator.
+fn unset_settings(backup: &Backup, admin: &AdminOptions) -> Result<String, String> {
+    let (settings, mut text) = (backup.manifest.extension().settings, String::new());
+    if settings.keyspace_events != 0 {
+        let classes = kvorum_core::value::EventClasses(settings.keyspace_events).text();
+        text += &format!(
+            "\nKeyspace notifications were on. To get them, run CONFIG SET notify-keyspace-events {classes}"
+        );
+    }
+    for (id, limits) in settings.limits {
+        if Client::new(admin).get("/status")?.read::<Status>()?.caches.get(&id.0) != Some(&limits) {
+            let (id, limits) = (id.0, super::keyspace::described(limits));
+            text += &format!("\nKeyspace {id} had {limits}. To get that, use `kvorum keyspace alter`.");
+        }
+    }
+    Ok(text)
 }
 
 /// A setting as the admin port names it.
@@ -81,8 +102,13 @@ fn word(setting: impl Serialize) -> String {
     serde_json::to_value(setting).ok().and_then(|word| word.as_str().map(Into::into)).unwrap_or_default()
 }
 
-/// Refuses a cluster that cannot take the backup. Returns the requests that create the keyspaces and limits which it lacks.
-fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<Vec<String>, String> {
+/// Refuses a cluster that cannot take the backup. Returns the requests that create the keyspaces which it lacks, and those
+/// that set their limits.
+fn check_cluster(
+    backup: &Backup,
+    admin: &AdminOptions,
+    overwrites: bool,
+) -> Result<(Vec<String>, Vec<String>), String> {
     let client = Client::new(admin);
     let status: Status = client.get("/status")?.read()?;
     let n = status.databases.first().ok_or("the node is not a member of a cluster yet")?.n;
@@ -92,7 +118,7 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
     if extension.settings.standalone && !status.standalone {
         return Err("the backup is of a cluster with `--mode redis`: begin a cluster with that flag".into());
     }
-    let mut creations = Vec::new();
+    let (mut creations, mut limits) = (Vec::new(), Vec::new());
     for Keyspace { id, mode, resolve, r, w, durability, .. } in &backup.topology.keyspaces {
         let (number, is_single) = (id.0, extension.is_single(*id));
         let (mode, resolve, durability) = (word(mode), word(resolve), word(durability));
@@ -124,8 +150,7 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
         let is_known = status.databases.iter().any(|known| known.id == id.0);
         let stays = status.caches.contains_key(&id.0) || (is_known && holds_keys()?);
         if !stays {
-            creations
-                .push(format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0));
+            limits.push(format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0));
         }
     }
     for keyspace in status.databases.iter().map(|known| known.id).filter(|_| !overwrites) {
@@ -135,7 +160,7 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
             ));
         }
     }
-    Ok(creations)
+    Ok((creations, limits))
 }
 
 fn has_keys(client: &Client) -> Result<bool, String> {

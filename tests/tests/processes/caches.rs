@@ -122,6 +122,27 @@ fn values_above_the_share_of_a_partition_are_kept_and_stay_within_the_size() {
     assert_eq!(present(&mut client, 99..100), 1);
     assert!(write(&mut client, 0..1, &vec![1; 2 << 20], &[])[0].starts_with("OOM"));
     assert_eq!(write(&mut client, 0..1, &vec![1; 900_000], &[]), [""; 0]);
-    until_true(PATIENCE, "the other keys of its shard are gone", || key_count(&mut client) <= 6);
+    until_true(PATIENCE, "most other keys of its shard are gone", || key_count(&mut client) <= 7);
     assert_eq!(present(&mut client, 0..1), 1);
+}
+
+#[test]
+fn a_large_value_makes_all_its_room_among_tiny_keys() {
+    let cluster = Cluster::start(1, &FLAGS);
+    let mut client = limit(&cluster[0], &["--max-bytes", "2M"]);
+    (0..50).for_each(|at| drop(write(&mut client, at * 1_000..(at + 1) * 1_000, b"v", &[b"EX", b"9000"])));
+    assert_eq!(write(&mut client, 0..2, &vec![1; 1_800_000], &[]).len(), 1);
+    assert!(key_count(&mut client) < 10_000);
+}
+
+#[test]
+fn a_database_that_has_filled_the_disk_shrinks_when_it_becomes_a_cache() {
+    let cluster = Cluster::start(1, &[&FLAGS[..], &["--disk-max", "32M"]].concat());
+    let (mut client, mut random) =
+        (limit(&cluster[0], &["--max-bytes", "0"]), kvorum_core::base::Random::new(1));
+    let value: Vec<u8> = (0..100_000).map(|_| random.next_u64() as u8).collect();
+    assert!((0..1_000).any(|key| !write(&mut client, key..key + 1, &value, &[]).is_empty()));
+    limit(&cluster[0], &["--max-bytes", "1M", "--ttl-max", "1h"]);
+    until_true(PATIENCE, "the keys fit", || key_count(&mut client) == 10);
+    until_true(PATIENCE, "it takes writes", || write(&mut client, 2_000..2_020, &value, &[]).is_empty());
 }

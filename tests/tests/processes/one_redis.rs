@@ -37,6 +37,7 @@ fn each_database_is_atomic_by_itself_through_nodes_that_joined_without_the_flag(
         play(&mut reader, &format!("SELECT {number}"));
         assert_eq!(ask(&mut reader, "LRANGE active 0 -1").items(), [Reply::bulk(&number.to_string())]);
     }
+    play(&mut writer, "WATCH absent\nSELECT 1\nMULTI\nSET k v\nEXEC -> EXECABORT");
     play(&mut writer, "SELECT 16 -> ERR\nFLUSHALL");
     assert_eq!(ask(&mut reader, "DBSIZE").integer(), Some(0));
 
@@ -53,6 +54,8 @@ fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
     let (url, backup) = (old[0].url(), old.root().join("backup"));
     done(&["keyspace", "alter", "3", "--max-bytes", "10M", "--ttl-max", "2h", "--admin", &url]);
     play(&mut old[0].client(), "SELECT 15\nRPUSH jobs a");
+    play(&mut old[0].client(), &format!("SELECT 4\nSET large {}", "v".repeat(100_000)));
+    done(&["keyspace", "alter", "4", "--max-bytes", "64K", "--admin", &url]);
     done(&["backup", text(&backup), "--admin", &url]);
     let listed = done(&["keyspace", "list", "--admin", &url]);
     assert!(listed.contains("max-bytes 10M, ttl-max 2h"), "{listed}");

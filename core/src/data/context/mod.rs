@@ -263,4 +263,6 @@ pub struct CacheUse {
     pub bytes: u64,
     /// Those of the partitions that have nothing to evict.
     pub pinned_bytes: u64,
+    /// Those of the largest partition.
+    pub largest_bytes: u64,
 }

@@ -9,41 +9,49 @@ use super::{IN_PLACE_TIME, Journals};
 use crate::base::{KeyspaceId, Micros, Order};
 use crate::data::context::{CacheUse, Context};
 use crate::data::store::JournalId;
+use crate::ring::CacheLimits;
 use crate::value::{Draft, Eviction, Quota, Totals};
 use alloc::vec::Vec;
 
 /// Writes leave eviction to the sweeps until the shard is one part in so many above its share.
 const SLACK_DIVISOR: u64 = 16;
 
-/// What the next sweep of a journal does for the limits of its keyspace.
+/// What a sweep does for the limits of its keyspace.
+#[derive(Debug, Clone, Copy)]
+enum Task {
+    Evict(Eviction),
+    /// See [`Draft::limit_old_keys`].
+    LimitOldKeys {
+        down_to: u64,
+        may_write: bool,
+    },
+}
+
+/// That work, for one journal.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Upkeep {
-    eviction: Option<Eviction>,
-    /// The size for which that was planned.
-    bytes_max: u64,
-    gives_expiries: bool,
+    /// With the limits for which it was planned.
+    task: Option<(Task, CacheLimits)>,
     /// The hash at which the search for keys without an expiry goes on.
     from_hash: u32,
 }
 
 impl Upkeep {
-    /// Drops an eviction that the operator has made needless since it was planned.
+    /// Drops a task if the operator has changed the limits since it was planned.
     pub fn revise(&mut self, cx: &Context, id: JournalId) {
-        self.eviction
-            .take_if(|_| self.bytes_max != cx.view().extension.settings.limits_of(id.keyspace).bytes_max);
+        self.task.take_if(|(_, limits)| *limits != cx.view().extension.settings.limits_of(id.keyspace));
     }
     /// Does as much as one step has room and time for, and some of it however slow the disk is.
     pub fn run(&mut self, draft: &mut Draft<'_>) {
-        let (eviction, gives_expiries) = (self.eviction.take(), core::mem::take(&mut self.gives_expiries));
-        if eviction.is_none() && !gives_expiries {
-            return;
-        }
+        let Some((task, _)) = self.task.take() else { return };
         let (until, mut from_hash) = (draft.budget.time() + IN_PLACE_TIME, self.from_hash);
         draft.budget.end_at(Micros(u64::MAX));
         draft.begin();
-        let done = match eviction {
-            Some(eviction) => draft.evict(eviction, Some(until)).map(drop),
-            None => draft.give_expiries(&mut from_hash, until),
+        let done = match task {
+            Task::Evict(eviction) => draft.evict(eviction, Some(until)).map(drop),
+            Task::LimitOldKeys { down_to, may_write } => {
+                draft.limit_old_keys(&mut from_hash, down_to, may_write, until)
+            }
         };
         draft.end(done.is_ok());
         self.from_hash = done.map_or(self.from_hash, |()| from_hash);
@@ -61,19 +69,22 @@ pub(super) fn quota_of(cx: &Context, id: JournalId, totals: &Totals) -> Option<Q
     let limits = cx.view().extension.settings.limits.get(&id.keyspace)?;
     let bytes_max = if limits.bytes_max == 0 { u64::MAX } else { limits.bytes_max };
     let used = cx.caches.get(&id.keyspace).copied().unwrap_or_default();
-    let share = share_of(cx, bytes_max, used);
+    let share = allowed_bytes(cx, bytes_max, used);
     // Until the others have used up the share, one partition may grow to the whole size.
     let beside = |others: u64, divisor: u64| match others > share.saturating_add(share / divisor) {
         true => 0,
         false => bytes_max.saturating_add(bytes_max / divisor) - others,
     };
-    let refuse_above = beside(used.pinned_bytes.saturating_sub(pinned_bytes(totals)), u64::MAX);
+    let pinned = if limits.ttl_max_ms > 0 { 0 } else { used.pinned_bytes };
+    let refuse_above = beside(pinned.saturating_sub(pinned_bytes(totals)), u64::MAX);
     let evict_above = beside(used.bytes.saturating_sub(totals.bytes), SLACK_DIVISOR).min(refuse_above);
     Some(Quota { evict_above, refuse_above, ttl_max_ms: limits.ttl_max_ms })
 }
 
-fn share_of(cx: &Context, bytes_max: u64, used: CacheUse) -> u64 {
-    part_of(bytes_max, used.partition_count, cx.view().topology.partition_count().into())
+/// The share of this shard. A large value or hash tag takes only half of it, and the rest comes on top, up to the whole size.
+fn allowed_bytes(cx: &Context, bytes_max: u64, used: CacheUse) -> u64 {
+    let share = part_of(bytes_max, used.partition_count, cx.view().topology.partition_count().into());
+    share.saturating_add(used.largest_bytes.saturating_sub(share / 2)).min(bytes_max)
 }
 
 fn part_of(whole: u64, part: u64, all: u64) -> u64 {
@@ -86,6 +97,7 @@ pub(super) fn count_step(cx: &mut Context, id: JournalId, before: &Totals, after
     cx.counters.expirations += after.expired.saturating_sub(before.expired);
     cx.counters.evictions += after.evicted.saturating_sub(before.evicted);
     if let Some(used) = cx.caches.get_mut(&id.keyspace) {
+        used.largest_bytes = used.largest_bytes.max(after.bytes);
         used.bytes = (used.bytes + after.bytes).saturating_sub(before.bytes);
         used.pinned_bytes = (used.pinned_bytes + pinned_bytes(after)).saturating_sub(pinned_bytes(before));
     }
@@ -126,35 +138,46 @@ impl Journals {
     }
     fn tend_cache(&mut self, cx: &mut Context, keyspace: KeyspaceId) {
         let limits = cx.view().extension.settings.limits_of(keyspace);
-        let (mut used, mut largest, mut journals) = (CacheUse::default(), 0, Vec::new());
+        let (mut used, mut journals) = (CacheUse::default(), Vec::new());
         for partition in cx.partitions().filter(|partition| cx.owns(*partition)) {
             let id = JournalId { partition, keyspace };
             let totals = cx.store.journal(id).state.summary.totals;
             used.partition_count += 1;
             used.bytes += totals.bytes;
             used.pinned_bytes += pinned_bytes(&totals);
-            largest = largest.max(totals.bytes);
+            used.largest_bytes = used.largest_bytes.max(totals.bytes);
             journals.extend((totals.keys > 0).then_some((id, totals)));
         }
         cx.caches.insert(keyspace, used);
 
         let is_mine = |id: JournalId| self.proposer_of(cx, id) == Some(cx.me());
-        let lacking = journals.iter().filter(|(id, totals)| {
-            limits.ttl_max_ms > 0
-                && totals.expiring < totals.keys
-                && is_mine(*id)
-                && can_give_expiries(cx, *id)
-        });
-        let mut due: Vec<_> = lacking.map(|(id, _)| (*id, None)).take(SWEEPS_MAX).collect();
-        if limits.bytes_max > 0 {
-            let allowed = share_of(cx, limits.bytes_max, used).max(largest.min(limits.bytes_max));
+        let allowed = match limits.bytes_max {
+            0 => u64::MAX,
+            bytes_max => allowed_bytes(cx, bytes_max, used),
+        };
+        let is_old =
+            |(_, totals): &&(JournalId, Totals)| limits.ttl_max_ms > 0 && totals.expiring < totals.keys;
+        let for_old = |(id, totals): &(JournalId, Totals)| {
+            let down_to =
+                if used.bytes > allowed { part_of(totals.bytes, allowed, used.bytes) } else { u64::MAX };
+            // A step that only removes is taken by a full disk too.
+            let may_write =
+                used.bytes <= allowed.saturating_add(allowed / SLACK_DIVISOR) && can_give_expiries(cx, *id);
+            (may_write || used.bytes > allowed).then_some((*id, Task::LimitOldKeys { down_to, may_write }))
+        };
+        let mut due: Vec<_> = journals
+            .iter()
+            .filter(is_old)
+            .filter(|it| is_mine(it.0))
+            .filter_map(for_old)
+            .take(SWEEPS_MAX)
+            .collect();
+        if due.is_empty() {
             let evictions = plan(journals, allowed).into_iter().filter(|(id, _)| is_mine(*id));
-            due.extend(evictions.map(|(id, eviction)| (id, Some(eviction))).take(SWEEPS_MAX));
+            due.extend(evictions.map(|(id, eviction)| (id, Task::Evict(eviction))).take(SWEEPS_MAX));
         }
-        for (id, eviction) in due {
-            let upkeep = &mut self.live.get_mut(id).proposer.upkeep;
-            (upkeep.eviction, upkeep.bytes_max) = (eviction, limits.bytes_max);
-            upkeep.gives_expiries = eviction.is_none();
+        for (id, task) in due {
+            self.live.get_mut(id).proposer.upkeep.task = Some((task, limits));
             self.sweep_soon(cx, id);
         }
     }

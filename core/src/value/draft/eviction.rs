@@ -45,8 +45,9 @@ impl Draft<'_> {
             return Ok(());
         }
         let down_to = allowed - (allowed / 256).min(AHEAD_BYTES_MAX);
-        let has_more = self.evict(Eviction { down_to, through_ms: u64::MAX }, None)?;
-        // What this step has no room to evict is left to the next sweep.
+        let has_more = self.evict(Eviction { down_to, through_ms: u64::MAX }, None)?
+            || (quota.ttl_max_ms > 0 && self.latest.totals.expiring < self.latest.totals.keys);
+        // Sweeps evict what this step has no room for, and the keys that are older than the limit on lifetimes.
         let staying = if has_more { bytes - bytes_before } else { self.latest.totals.bytes };
         if staying > quota.refuse_above.max(bytes_before) { Err(Stop::KeyspaceFull) } else { Ok(()) }
     }
@@ -59,7 +60,7 @@ impl Draft<'_> {
     ) -> Result<bool, Stop> {
         let reverse = self.sabotage.is(Bug::LatestExpiryEvicted);
         let step_bytes_max =
-            (self.latest.bytes + ONE_BY_ONE_BYTES_MAX).min(self.step_bytes_max.saturating_sub(REMOVAL_BYTES));
+            until.map_or(self.step_bytes_max.saturating_sub(REMOVAL_BYTES), |_| ONE_BY_ONE_BYTES_MAX);
         let from = end_record(self.latest.totals.first_end, b"");
         let (mut rest, mut spared) = (Span { from, to: Bytes::from_static(BEHIND_ENDS) }, 0);
         while self.latest.totals.expiring > spared && !rest.is_empty() {
@@ -91,10 +92,11 @@ impl Draft<'_> {
         if end.0 <= self.time.removes_through_ms {
             return self.remove_expired(end, key, stored, elements);
         }
-        self.remove_indexed(end, key, stored, elements)?;
+        self.remove_indexed(end, key, stored, elements).map(|()| self.count_eviction(key))
+    }
+    fn count_eviction(&mut self, key: &[u8]) {
         self.note_removal(b'e', "evicted", key);
         self.latest.totals.evicted += 1;
-        Ok(())
     }
     /// Brings the end that a key is about to get within the longest lifetime.
     pub(super) fn limit_end(&mut self, entry: &mut Entry<'_>, ends_ms: &mut Option<u64>) -> Result<(), Stop> {
@@ -104,23 +106,36 @@ impl Draft<'_> {
         }
         Ok(())
     }
-    /// Gives an expiry to keys that are older than the limit on lifetimes. It begins at the hash `from`, and moves that on.
-    pub fn give_expiries(&mut self, from: &mut u32, until: Micros) -> Result<(), Stop> {
+    /// Visits the keys that lack an expiry because they are older than the limit on lifetimes. It evicts them while the partition is above
+    /// `down_to`, and gives the others an expiry if it `may_write`. It begins at the hash `from`, and moves that on.
+    pub fn limit_old_keys(
+        &mut self,
+        from: &mut u32,
+        down_to: u64,
+        may_write: bool,
+        until: Micros,
+    ) -> Result<(), Stop> {
         let first = *from;
         let mut rest = Span { from: key_record(first, b""), to: Bytes::from_static(BEHIND_KEYS) };
         while !rest.is_empty() {
             for (record_key, record) in self.scan(&mut rest, false, PAGE_COUNT)? {
                 let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
                 *from = hash;
-                if self.latest.bytes > REMOVAL_BYTES {
+                let evicts = self.latest.totals.bytes > down_to;
+                if self.latest.bytes > ONE_BY_ONE_BYTES_MAX || !(evicts || may_write) {
                     return Ok(());
                 }
                 let Ok(mut held @ Held { ends_ms: None, .. }) = Held::of_record(&record) else { continue };
                 let (stored, elements) = Stored::of(&record_key, &record, &held);
                 let entry = Entry::unstored(key, hash, record_key.clone(), Some(held.clone()));
                 let mut entry = Entry { stored: Some(stored), elements, ..entry };
-                self.limit_end(&mut entry, &mut held.ends_ms)?;
-                self.store(entry, Some(held))?;
+                if evicts {
+                    self.store(entry, None)?;
+                    self.count_eviction(key);
+                } else {
+                    self.limit_end(&mut entry, &mut held.ends_ms)?;
+                    self.store(entry, Some(held))?;
+                }
             }
             if *from != first && self.budget.time() > until {
                 return Ok(());
