@@ -192,7 +192,7 @@ impl Stored {
 /// A key that was looked up, and can be written once.
 #[derive(Debug)]
 pub(super) struct Entry<'k> {
-    key: &'k [u8],
+    pub key: &'k [u8],
     hash: u32,
     record_key: Bytes,
     stored: Option<Stored>,

@@ -144,6 +144,9 @@ impl<'k> Collection<'k> {
     pub fn forget_added(&mut self) {
         self.adds = false;
     }
+    pub fn key(&self) -> &[u8] {
+        self.entry.key
+    }
     pub fn kind(&self) -> Kind {
         self.kind
     }

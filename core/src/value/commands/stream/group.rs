@@ -27,7 +27,7 @@ const NAME_BYTES_MAX: usize = 1 << 10;
 /// Most pending entries that go with their consumer if they lie among those of others.
 const SCATTERED_COUNT_MAX: u64 = 50_000;
 /// A consumer that asks in vain is noted as seen only so often, because that is a write.
-const SEEN_EVERY_MS: u64 = 1_000;
+const SEEN_EVERY_MS: u64 = 50;
 /// The bytes of a pending entry's record before the name of its consumer.
 const PENDING_HEAD_BYTES: usize = 16;
 /// For a count or a time, as Redis answers with it.
@@ -290,6 +290,10 @@ impl Group {
         }
         if is_active {
             consumer.active_ms = now_ms as i64;
+        }
+        let stored = self.stored.as_deref().map(decode::<4>).transpose()?;
+        if stored.is_some_and(|[.., consumer_count]| consumer_count < self.consumer_count) {
+            draft.notify(b't', "xgroup-createconsumer", stream.0.key());
         }
         self.save(stream, draft)
     }
