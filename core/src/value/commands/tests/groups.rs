@@ -112,14 +112,14 @@ fn a_long_pending_list_makes_no_command_dearer() {
 fn idle_times_decide_claims_and_a_vain_read_seldom_writes() {
     let mut partition = with_pending(1);
     partition.run("xreadgroup group g bob noack streams k >");
-    for (now_ms, written_count) in [(10_999, 0), (11_000, 1), (11_500, 0)] {
+    for (now_ms, written_count) in [(10_049, 0), (11_480, 1), (11_500, 0)] {
         partition.agreed_ms = Some(now_ms);
         assert_eq!(partition.run("xreadgroup group g bob streams k >").written_count, written_count);
     }
     for (line, answer) in [
         (
             "xinfo|consumers consumers k g",
-            "name ann pending 1 idle 1500 inactive 1500 name bob pending 1 idle 500 inactive 1500",
+            "name ann pending 1 idle 1500 inactive 1500 name bob pending 1 idle 20 inactive 1500",
         ),
         ("xclaim k g cy 1501 1-1", ""),
         ("xclaim k g cy 1500 1-1 idle 20", "1-1 field value"),
