@@ -20,8 +20,9 @@ def check(port: int, writer_port: int, db: int) -> None:
     assert all(cached.get("price") == b"19" for _ in range(50))
     stats = observer.info("stats")
     assert isinstance(stats, dict)
-    # Database 0 is available, so nothing of it stays in the cache.
-    assert stats["keyspace_hits"] <= 1 if db == 1 else stats["keyspace_hits"] == 50, stats["keyspace_hits"]
+    # Database 0 of a ring is available, so nothing of it stays in the cache.
+    is_strong = db == 1 or observer.config_get("cluster-enabled") == {"cluster-enabled": "no"}
+    assert stats["keyspace_hits"] <= 1 if is_strong else stats["keyspace_hits"] == 50, stats["keyspace_hits"]
 
 
 ports = [int(port) for port in sys.argv[1:]]

@@ -92,7 +92,7 @@ def is_comparable(command: Command, setting: Setting) -> bool:
         # A timeout is a long double in Redis, and a double here.
         return False
     if name.startswith(b"BITFIELD") and setting.in_script and {b"U63", b"I64"} & set(map(bytes.upper, command)):
-        # Lua rounds the greatest of these numbers up to 2^63. Redis on x86 then answers with the least integer, Kvorum with the greatest.
+        # Lua may round such a number up to 2^63. Redis on x86 makes the least integer of that, Kvorum the greatest.
         return False
     if name == b"BITFIELD" and any(is_between(word.lstrip(b"-"), 2**62, 2**63) for word in command):
         # The checks of Redis for overflow do overflow with such numbers, and it saturates at the wrong end.

@@ -269,7 +269,9 @@ fn a_node_that_hears_no_majority_disconnects_who_follows_changes() {
 
 #[test]
 fn the_cache_of_redis_py_works() {
-    let cluster = Cluster::start(3, &[]);
-    let [a, b, c] = [0, 1, 2].map(|index| cluster[index].listen.port().to_string());
-    say(run(root().join(".tools/venv/bin/python"), &["tests/clients/cache.py", &a, &b, &c]).trim());
+    for mode in ["available", "redis"] {
+        let cluster = Cluster::start(3, &["--mode", mode]);
+        let [a, b, c] = [0, 1, 2].map(|index| cluster[index].listen.port().to_string());
+        say(run(root().join(".tools/venv/bin/python"), &["tests/clients/cache.py", &a, &b, &c]).trim());
+    }
 }
