@@ -85,10 +85,7 @@ impl Draft<'_> {
         Ok(false)
     }
     fn evict_key(&mut self, end: End, key: &[u8], indexed_bytes: u64) -> Result<(), Stop> {
-        let (stored, elements) = match indexed_bytes {
-            0 => self.entry(key).map(|entry| (entry.stored.unwrap_or_default(), entry.elements))?,
-            bytes => (Stored { bytes, ..Stored::default() }, None),
-        };
+        let (stored, elements) = self.stored_of(key, indexed_bytes)?;
         if end.0 <= self.time.removes_through_ms {
             return self.remove_expired(end, key, stored, elements);
         }

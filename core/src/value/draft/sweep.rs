@@ -55,12 +55,18 @@ impl Draft<'_> {
         first_removed.unwrap_or(rest)
     }
     fn sweep_key(&mut self, end: End, key: &[u8], indexed_bytes: u64) -> Result<(), Stop> {
+        let (stored, elements) = self.stored_of(key, indexed_bytes)?;
+        self.remove_expired(end, key, stored, elements)
+    }
+    /// What a key of the index has stored. A string is not read, because the index has its size.
+    pub(super) fn stored_of(
+        &mut self,
+        key: &[u8],
+        indexed_bytes: u64,
+    ) -> Result<(Stored, Option<Elements>), Stop> {
         match indexed_bytes {
-            0 => {
-                let entry = self.entry(key)?;
-                self.remove_expired(end, key, entry.stored.unwrap_or_default(), entry.elements)
-            }
-            bytes => self.remove_expired(end, key, Stored { bytes, ..Stored::default() }, None),
+            0 => self.entry(key).map(|entry| (entry.stored.unwrap_or_default(), entry.elements)),
+            bytes => Ok((Stored { bytes, ..Stored::default() }, None)),
         }
     }
     pub(super) fn remove_expired(
