@@ -677,7 +677,7 @@ impl World {
         };
         self.next_message += 1;
         let id = self.next_message;
-        self.held_checker.on_sent(from, to, &message);
+        self.held_checker.on_sent(from, to, &message, self.now);
         self.judge_vote(from, &message);
         self.violations.extend(self.control_checker.on_sent(from, &message, self.now));
         self.emit(from, Kind::Sent, &received(id, from, to, &message));

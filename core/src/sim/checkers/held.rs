@@ -4,7 +4,7 @@
 //! holds when it starts again.
 
 use crate::base::{BTreeMap, VecMap};
-use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
+use crate::base::{KeyspaceId, MemberId, Micros, Order, PartitionId};
 use crate::data::Audit;
 use crate::message::{DataMessage, PeerMessage, Reason, Write, WriteAnswer};
 use crate::sim::script::{NODE_COUNT_MAX, NodeIndex};
@@ -28,26 +28,26 @@ struct Sent {
 /// What each node has acknowledged since its disk was new.
 #[derive(Debug, Clone, Default)]
 pub struct HeldChecker {
-    /// By sender, receiver and operation.
-    sent: BTreeMap<(NodeIndex, NodeIndex, u64), Sent>,
+    /// By sender, receiver and operation, with the time of the last copy.
+    sent: BTreeMap<(NodeIndex, NodeIndex, u64), (Sent, Micros)>,
     acknowledged: VecMap<NodeIndex, Vec<Sent>>,
     /// By node, keyspace and key: all that it sent to owners and that is held there, merged.
     delivered: BTreeMap<(NodeIndex, KeyspaceId, Bytes), Bytes>,
 }
 
-/// Writes that may be on their way. Older ones are forgotten: their operations are over.
+/// Writes that may be on their way. Beyond that the older half is forgotten: their operations are over.
 const SENT_MAX: usize = 4_096;
 
 impl HeldChecker {
     /// A message leaves.
-    pub fn on_sent(&mut self, from: NodeIndex, to: NodeIndex, message: &PeerMessage) {
+    pub fn on_sent(&mut self, from: NodeIndex, to: NodeIndex, message: &PeerMessage, now: Micros) {
         let PeerMessage::Data { partition, message } = message else { return };
         match message {
             // What owners of a strong keyspace hold, C1 judges.
             DataMessage::Write(Write { cell, .. }) if cell.first() == Some(&RECORD_MARK) => {}
             DataMessage::Write(Write { op, keyspace, reason, key, cell, .. }) if *op != 0 => {
                 if self.sent.len() >= SENT_MAX {
-                    self.sent.pop_first();
+                    self.forget_older_half();
                 }
                 let target = match reason {
                     Reason::Hint { target } => Some(*target),
@@ -55,13 +55,13 @@ impl HeldChecker {
                 };
                 let (partition, keyspace) = (*partition, *keyspace);
                 let sent = Sent { partition, keyspace, key: key.clone(), cell: cell.clone(), target };
-                self.sent.insert((from, to, *op), sent);
+                self.sent.insert((from, to, *op), (sent, now));
             }
             DataMessage::WriteAnswer {
                 op,
                 answer: WriteAnswer::Held | WriteAnswer::HeldAfter(..) | WriteAnswer::Outrun(_),
             } => {
-                if let Some(sent) = self.sent.remove(&(to, from, *op)) {
+                if let Some((sent, _)) = self.sent.remove(&(to, from, *op)) {
                     if sent.target.is_none() {
                         // Hints of it that this covers have done their work.
                         let known = self.delivered.entry((to, sent.keyspace, sent.key.clone())).or_default();
@@ -73,6 +73,11 @@ impl HeldChecker {
             _ => {}
         }
     }
+    fn forget_older_half(&mut self) {
+        let mut times: Vec<Micros> = self.sent.values().map(|(_, at)| *at).collect();
+        times.order();
+        self.sent.retain(|_, (_, at)| *at >= times[times.len() / 2]);
+    }
     /// A node lost its disk.
     pub fn on_wiped(&mut self, node: NodeIndex) {
         self.acknowledged.remove(&node);
@@ -83,7 +88,7 @@ impl HeldChecker {
         if let Some(acknowledged) = self.acknowledged.get_mut(&node) {
             acknowledged.retain(|sent| sent.partition != partition);
         }
-        self.sent.retain(|(_, to, _), sent| *to != node || sent.partition != partition);
+        self.sent.retain(|(_, to, _), (sent, _)| *to != node || sent.partition != partition);
     }
     /// A node starts again with this on its disk. With `is_rotten` its disk was damaged: it may have lost the end of its
     /// log, which nothing can tell from a torn tail. How much of it the world judges: acknowledgements do not come in
