@@ -88,8 +88,12 @@ fn unset_settings(backup: &Backup, admin: &AdminOptions) -> Result<String, Strin
             "\nKeyspace notifications were on. To get them, run CONFIG SET notify-keyspace-events {classes}"
         );
     }
+    if settings.limits.is_empty() {
+        return Ok(text);
+    }
+    let Status { caches, .. } = Client::new(admin).get("/status")?.read()?;
     for (id, limits) in settings.limits {
-        if Client::new(admin).get("/status")?.read::<Status>()?.caches.get(&id.0) != Some(&limits) {
+        if caches.get(&id.0) != Some(&limits) {
             let (id, limits) = (id.0, super::keyspace::described(limits));
             text += &format!("\nKeyspace {id} had {limits}. To get that, use `kvorum keyspace alter`.");
         }
