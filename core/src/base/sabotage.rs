@@ -216,6 +216,8 @@ bugs! {
     LatestExpiryEvicted = "latest-expiry-evicted",
     /// `HSET` on a field leaves its old expiry in force.
     OverwriteKeepsFieldExpiry = "overwrite-keeps-field-expiry",
+    /// A proposer that has fetched a step of a greater ballot makes the next one under its own.
+    StepUnderOlderBallot = "step-under-older-ballot",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

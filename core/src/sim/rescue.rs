@@ -134,10 +134,17 @@ impl World {
             }
         }
     }
-    /// No strong key is voted on while its partition is merged: the voters may lack its newest value.
+    /// No strong key is voted on while its partition is merged: the voters may lack its newest value. No step is proposed that sorts
+    /// before the one that it follows: if it were decided, owners would take it for old news.
     pub(super) fn judge_vote(&mut self, from: NodeIndex, message: &PeerMessage) {
-        if let PeerMessage::Data { partition, message: DataMessage::Journal(vote) } = message
-            && matches!(vote.word, Word::Prepare { .. } | Word::Accept { .. })
+        let PeerMessage::Data { partition, message: DataMessage::Journal(vote) } = message else { return };
+        if let Word::Accept { step, .. } = &vote.word
+            && step.id < step.before()
+        {
+            let text = format!("{from} proposes {:?} after {:?} in {partition}", step.id, step.before());
+            self.violations.push(Violation { checker: Checker::C1, at: self.now, text });
+        }
+        if matches!(vote.word, Word::Prepare { .. } | Word::Accept { .. })
             && let Some(view) = self.node(from).and_then(|node| node.view())
             && view.extension.is_merging(*partition)
             && view.partition(*partition).is_some_and(|state| state.since == vote.since)

@@ -503,6 +503,7 @@ impl Options {
             | Bug::OnlyOwnStepsRecovered
             | Bug::LowestBallotRecovered
             | Bug::ProposerDoesNotCatchUp
+            | Bug::StepUnderOlderBallot
             | Bug::AppliedByIndex
             | Bug::OnlyLastStepKept => {
                 // Proposers that lose messages, stand still or die with a vote under way.

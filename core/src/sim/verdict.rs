@@ -110,6 +110,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::OnlyOwnStepsRecovered
         | Bug::LowestBallotRecovered
         | Bug::ProposerDoesNotCatchUp
+        | Bug::StepUnderOlderBallot
         | Bug::AppliedByIndex
         | Bug::OnlyLastStepKept
         | Bug::CopyWithoutSteps

@@ -114,16 +114,12 @@ impl Journals {
         let waiting = proposer.queue.iter().find(|waiting| stands && waiting.name() == making.request)?;
         Some((making, waiting))
     }
-    /// Stops waiting for a job that is not wanted any more. It has proposed nothing, so the ballot is still good, unless a step of a
-    /// greater one has come. No voter will say so, since each further step would end the job before it is proposed.
+    /// Stops waiting for a job that is not wanted any more. It has proposed nothing, so the ballot can be used again.
     pub(super) fn end_stale_job(&mut self, cx: &mut Context, id: JournalId) {
-        if let Some(&Phase::Making(Making { name, ballot, .. })) = self.live.get_mut(id).proposer.phase()
+        if let Some(&Phase::Making(Making { name, .. })) = self.live.get_mut(id).proposer.phase()
             && self.wanted_job(cx, StepJob { partition: id.partition, keyspace: id.keyspace, name }).is_none()
         {
-            match cx.store.journal(id).newest().name {
-                newest if newest > ballot => self.on_displaced(cx, id, newest),
-                _ => self.begin_phase(cx, id, Phase::Ready),
-            }
+            self.begin_phase(cx, id, Phase::Ready);
         }
     }
     pub fn on_job_done(&mut self, cx: &mut Context, job: StepJob) {

@@ -32,6 +32,7 @@
 //! - **Nothing is answered before a majority has accepted its step**, of both sets while a partition moves.
 //! - **An owner accepts across a gap, and keeps every step that it has not applied.** So one that lags votes at once.
 //! - **A step is applied only when its name is known to be decided**, not its index alone.
+//! - **No step is made under a smaller ballot than the one before it**, for owners compare steps by their names.
 //! - **A request is carried out once.** Its node stamps it once, and the journal remembers the last stamp of each node.
 //! - **Messages name the epoch in which the owners last changed.** A voter that knows other owners does not answer.
 //!

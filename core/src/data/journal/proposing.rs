@@ -316,6 +316,15 @@ impl Journals {
             proposer.lead.take_if(|lead| !matches!(lead.phase, Phase::Ready));
             return self.rest(id);
         }
+        // A fetch may bring a step of a greater ballot before any voter has rejected this one. A step made behind it would sort before
+        // it, and another proposer might recover that. A sole owner takes its latest ballot for each step.
+        let newest = journal.newest().name;
+        if proposer.lead.as_ref().is_some_and(|lead| lead.ballot < newest)
+            && !is_alone(cx, id.partition)
+            && !cx.has_bug(Bug::StepUnderOlderBallot)
+        {
+            return self.on_displaced(cx, id, newest);
+        }
         if journal.applying.is_some() {
             return;
         }

@@ -135,7 +135,7 @@ impl Waiters {
         }
         for (record_key, record) in changes {
             let Some((_, key)) = key_in(record_key) else { continue };
-            // A key that is gone, or of a type for which nobody waits, may have been a stream whose consumers must be told.
+            // A deleted key, or one of any other type, may have been a stream. Its blocked consumers then have to get an error.
             let is_awaited = |kind: &Kind| matches!(kind, Kind::List | Kind::SortedSet | Kind::Stream);
             let kind = record.and_then(Kind::of_record).filter(is_awaited);
             let topic = (id, hash_key(key), kind.unwrap_or(Kind::Stream));

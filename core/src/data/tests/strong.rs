@@ -406,3 +406,38 @@ fn an_owner_whose_history_has_lost_is_copied_anew() {
         );
     }
 }
+
+/// An owner that has missed a greater ballot would accept its step, and the next ballot would recover it. It would then sort before the
+/// step that it follows, and be replaced by a copy.
+#[test]
+fn a_proposer_that_has_fetched_a_step_of_a_greater_ballot_makes_none_under_its_own() {
+    let mut world = World::strong(5, 5);
+    let &[first, second, third, fourth, unaware] = &world.place("n").1[..] else { panic!("five owners") };
+    let count = |world: &mut World, at, by: &[u8]| {
+        let request = world.ask(at, 0, call("incrby", &[b"n", by]));
+        world.run(5_000);
+        world.reply(request).and_then(Reply::response).cloned()
+    };
+    assert_eq!(count(&mut world, first, b"1"), Some(Response::Integer(1)));
+    [first, unaware].into_iter().for_each(|member| world.set_up(member, false));
+    assert_eq!(count(&mut world, second, b"1"), Some(Response::Integer(2)));
+    [second, fourth].into_iter().for_each(|member| world.set_up(member, false));
+    world.set_up(first, true);
+    world.run(5_000);
+    world.set_up(unaware, true);
+    assert_eq!(count(&mut world, first, b"1"), Some(Response::Integer(3)));
+    assert_eq!(count(&mut world, third, b"0"), Some(Response::Integer(3)));
+}
+
+/// With one transaction in each step, the rest would be read ahead again for each of them.
+#[test]
+fn a_batch_shares_a_step_although_reading_ahead_has_used_up_the_turn() {
+    let mut world = World::strong(3, 3);
+    let owner = world.place("n").1[0];
+    world.turn_time = Some(Micros::from_millis(50));
+    let request = world.ask(owner, 0, Op::batch((0..100).map(|_| call("incr", &[b"n"])), 1 << 20).unwrap());
+    world.run(100);
+    assert!(world.reply(request).is_some());
+    assert_eq!(world.context(owner).counters.steps, 1);
+    assert_eq!(run(&mut world, owner, call("incr", &[b"n"])), Response::Integer(101));
+}

@@ -12,7 +12,7 @@ use crate::message::{Ballot, DataMessage};
 use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
-use crate::value::{Held, Kind, Version};
+use crate::value::{Held, Kind, Meter, Version};
 use crate::version::CELL_VALUE_BYTES_MAX;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -27,6 +27,15 @@ struct Member {
     shard: Shard,
     disk: MemoryDisk,
     cache: BlockCache,
+}
+
+/// A meter that always shows the same time.
+struct Stopped(Micros);
+
+impl Meter for Stopped {
+    fn time(&mut self) -> Micros {
+        self.0
+    }
 }
 
 /// A message on its way.
@@ -50,6 +59,8 @@ pub(super) struct World {
     pub messages_per_ms: usize,
     /// How long a client waits.
     pub patience: Micros,
+    /// How long each turn has taken before its steps are made, which then take no time.
+    pub turn_time: Option<Micros>,
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
     has_journals: bool,
@@ -104,6 +115,7 @@ impl World {
             held_back: Vec::new(),
             messages_per_ms: usize::MAX,
             patience: PATIENCE,
+            turn_time: None,
             replies: BTreeMap::new(),
             next_request: 0,
             has_journals: true,
@@ -265,7 +277,9 @@ impl World {
                 }
                 Output::MakeSteps | Output::Job(_) => {
                     let tables = &mut (&*disk as &dyn crate::storage::Storage, &mut *cache);
-                    let mut tools = Tools { tables, interpreter: &mut crate::sim::Teller, meter: None };
+                    let mut stopped = self.turn_time.map(Stopped);
+                    let meter = stopped.as_mut().map(|meter| meter as &mut dyn Meter);
+                    let mut tools = Tools { tables, interpreter: &mut crate::sim::Teller, meter };
                     match output {
                         Output::Job(job) => {
                             Shard::run_job(job, &mut |work| work(shard), tools);
