@@ -218,6 +218,8 @@ bugs! {
     OverwriteKeepsFieldExpiry = "overwrite-keeps-field-expiry",
     /// A proposer that has fetched a step of a greater ballot makes the next one under its own.
     StepUnderOlderBallot = "step-under-older-ballot",
+    /// The change feed goes on behind a step that it has missed.
+    FeedSkipsGap = "feed-skips-gap",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

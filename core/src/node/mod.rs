@@ -66,6 +66,8 @@ pub enum Input {
     AlterKeyspace(control::KeyspaceRequest),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
+    /// See [`Shard::want_feed`].
+    WantFeed,
     /// A shard's log write ended.
     Log(ShardIndex, lsm::LogDone),
     /// A shard's log sync ended.
@@ -124,6 +126,8 @@ pub enum Output {
     MakeSteps(ShardIndex),
     /// Call [`Node::run_job`], and then hand it back as [`Input::Job`].
     Job(ShardIndex, data::StepJob),
+    /// What a shard tells after [`Input::WantFeed`].
+    Feed(ShardIndex, data::Feed),
     /// For the operator's log.
     Notice(Notice),
 }
@@ -161,6 +165,7 @@ impl Node {
             Input::Assign(assignment) => self.control.handle(now, control::Input::Assign(assignment)),
             Input::AlterKeyspace(request) => self.control.handle(now, control::Input::AlterKeyspace(request)),
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
+            Input::WantFeed => self.shards.iter_mut().for_each(|shard| shard.want_feed(now)),
             Input::Log(shard, done) => self.shard(shard, data::Input::Log(done)),
             Input::LogSync(shard, done) => self.shard(shard, data::Input::LogSync(done)),
             Input::Job(shard, job) => self.shard(shard, data::Input::Job(job)),
@@ -269,7 +274,7 @@ impl Node {
             data::Output::Job(job) => self.out.push_back(Output::Job(shard, job)),
             // Whoever drives a node by itself sees its disk by itself.
             data::Output::Unreadable { .. } => {}
-            data::Output::Feed(_) => {} // It asks for none.
+            data::Output::Feed(feed) => self.out.push_back(Output::Feed(shard, feed)),
             data::Output::Control(word) => self.control.handle(self.now, told(word)),
         }
     }

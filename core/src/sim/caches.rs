@@ -33,6 +33,7 @@ pub(super) fn options(seed: u64) -> Options {
 pub(super) fn script(options: &Options) -> Script {
     let mut script = usual_script(options);
     script.push(Micros(0), Action::Strain(Strain::Cache(16_000 + (options.seed % 5) as u32 * 4_000)));
+    script.push(Micros(0), Action::Strain(Strain::Listen));
     script.sort();
     script
 }

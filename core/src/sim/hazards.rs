@@ -70,7 +70,9 @@ impl Hazard {
             Bug::PartlyAppliedStepForgotten | Bug::LargeAnswerNotStored => (Hazard::Slow, SCENE_COUNT, 10),
             Bug::ProposesWithoutMajority => (Hazard::Slow, SCENE_COUNT, 11),
             Bug::WorkingProposerDisplaced => (Hazard::Slow, SCENE_COUNT, 17),
-            Bug::LatestExpiryEvicted | Bug::OverwriteKeepsFieldExpiry => (Hazard::Caches, 1, 0),
+            Bug::LatestExpiryEvicted | Bug::OverwriteKeepsFieldExpiry | Bug::FeedSkipsGap => {
+                (Hazard::Caches, 1, 0)
+            }
             _ => return None,
         })
     }

@@ -12,7 +12,8 @@
 //! - `joins` draws and judges joins that cannot finish, and `folders` starts on any data folder;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress.
-//!   `caches` has those of a cache, `sessions` those of a node alone whose clock jumps, and `clocks` notes when clocks were wrong;
+//!   `caches` has those of a cache, `listeners` those that follow changes,
+//!   `sessions` those of a node alone whose clock jumps, and `clocks` notes when clocks were wrong;
 //! - `checkers` and `judge` find broken promises, `verdict` names them and says which of them each named bug breaks, and
 //!   `rest` and `run` lead a world to its judgement;
 //! - `picture` shows a world to the page.
@@ -45,6 +46,7 @@ mod clocks;
 mod filling;
 mod guest;
 mod history;
+mod listeners;
 mod requests;
 mod sessions;
 mod steady;

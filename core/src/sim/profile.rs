@@ -67,7 +67,11 @@ impl Profile {
             "nodes that start with any folder that they ever had, in any order",
             Hazard::Folders,
         ),
-        Profile::with("caches", "a keyspace that evicts, and fields of hashes that expire", Hazard::Caches),
+        Profile::with(
+            "caches",
+            "a keyspace that evicts, fields of hashes that expire, and clients that follow changes",
+            Hazard::Caches,
+        ),
     ];
 
     const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {

@@ -58,6 +58,7 @@ impl World {
             }
             self.let_sessions_act();
             self.let_caches_act();
+            self.let_listeners_act();
             if self.options.mode == Mode::Strong && !self.clients.is_empty() {
                 self.begin_banking();
                 self.start_workers();

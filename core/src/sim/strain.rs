@@ -14,7 +14,7 @@ use core::fmt;
 /// Most writes of a burst, and most journals of the steady clients.
 const COUNT_MAX: u32 = 10_000;
 
-/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single`, `Journals` and `Cache`.
+/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single`, `Journals`, `Cache` and `Listen`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Strain {
@@ -44,6 +44,8 @@ pub enum Strain {
     Settled,
     /// Further clients use a cache of so many bytes.
     Cache(u32),
+    /// Further clients follow the changes of a strong keyspace, at every node.
+    Listen,
 }
 
 impl Strain {
@@ -61,6 +63,7 @@ impl Strain {
             ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
             ("journals", [count]) => Strain::Journals(parse_bounded(count, COUNT_MAX)?),
             ("cache", [bytes]) => Strain::Cache(parse_bounded(bytes, u32::MAX)?.max(1)),
+            ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
             ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
             _ => return Ok(None),
@@ -90,6 +93,7 @@ impl fmt::Display for Strain {
             Strain::Work(ms) => write!(f, "work {ms}"),
             Strain::Journals(count) => write!(f, "journals {count}"),
             Strain::Cache(bytes) => write!(f, "cache {bytes}"),
+            Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
             Strain::Progress(ms) => write!(f, "progress {ms}"),
         }
@@ -145,7 +149,7 @@ impl World {
             Strain::Work(ms) => self.steady.work_ms = ms,
             Strain::Journals(count) => self.steady.journals = count,
             Strain::Progress(ms) if let Some(progress) = &mut self.progress => progress.demand(now, span(ms)),
-            _ => {} // `Single` and `Cache` count from the start, and a script may name a node that the run does not have.
+            _ => {} // `Single`, `Cache` and `Listen` count from the start, and a script may name a node that the run does not have.
         }
     }
     /// Judges the progress so far, and lets the disk calls end that hang.

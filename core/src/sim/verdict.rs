@@ -76,6 +76,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RecoverKeepsOneCopy
         | Bug::LatestExpiryEvicted
         | Bug::OverwriteKeepsFieldExpiry
+        | Bug::FeedSkipsGap
         | Bug::ActorReusedAfterWipe => Checker::C2,
         Bug::TombstoneDroppedEarly
         | Bug::FlushSkipsHidden

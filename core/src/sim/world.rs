@@ -26,6 +26,7 @@ use super::folders::Folders;
 use super::guest::Guest;
 use super::history::{History, OpNumber};
 use super::host::{Arrival, DiskCall, Host, WALL_AT_START_MS, failure};
+use super::listeners::Listeners;
 use super::network::{Fate, Network};
 use super::operator::{Leaving, Way};
 use super::queue::Queue;
@@ -87,6 +88,8 @@ pub(super) enum Event {
     SessionsAct,
     /// Those of a cache do.
     CachesAct,
+    /// Those that follow changes do.
+    ListenersAct,
     /// A client has no more patience, though its node may still answer.
     ClientHangsUp { client: u16, op: OpNumber },
     /// The time of a request is over, and its answer had time to come.
@@ -126,6 +129,7 @@ pub struct World {
     /// If a node is alone, and its clock jumps.
     pub(super) sessions: Option<Sessions>,
     pub(super) caches: Option<Caches>,
+    pub(super) listeners: Option<Listeners>,
     pub(super) clocks_ahead: ClocksAhead,
     /// If the script demands progress.
     pub(super) progress: Option<Progress>,
@@ -210,6 +214,7 @@ impl World {
             sessions: (has_wild_clocks && hosts_count == 1 && options.clients > 0)
                 .then(|| Sessions::new(options.seed)),
             caches: Caches::of(&options, &script),
+            listeners: Listeners::of(&options, &script),
             clocks_ahead: ClocksAhead::default(),
             habits: match () {
                 () if progress.is_some() => habits.patient(),
@@ -515,6 +520,7 @@ impl World {
             Event::SteadyActs => self.let_steady_act(),
             Event::KeyWritten => self.write_or_delete(),
             Event::CachesAct => self.let_caches_act(),
+            Event::ListenersAct => self.let_listeners_act(),
             Event::SessionsAct => self.let_sessions_act(),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
@@ -598,6 +604,7 @@ impl World {
                     self.progress.iter_mut().for_each(|progress| progress.on_reply(id, &reply, self.now));
                     if let Some(reply) = self.on_kept_reply(id, reply)
                         && let Some(reply) = self.on_cache_reply(id, reply)
+                        && let Some(reply) = self.on_listener_reply(id, reply)
                         && let Some(reply) = self.on_bank_reply(id, reply)
                         && let Some(reply) = self.on_steady_reply(id, reply)
                         && let Some(reply) = self.on_session_reply(id, reply)
@@ -634,6 +641,7 @@ impl World {
                 Output::Log { shard, write, .. } => self.call(at, DiskCall::Log(shard, write)),
                 Output::LogSync { shard, sync } => self.call(at, DiskCall::Sync(shard, sync)),
                 Output::Work { shard, id, work } => self.call(at, DiskCall::Work(shard, id, work)),
+                Output::Feed(shard, feed) => self.on_feed(at, shard, feed),
                 Output::Notice(Notice::Left) => end = Some(String::new()),
                 Output::Notice(Notice::Refused(reason)) => end = Some(reason),
                 Output::Notice(_) => {}

@@ -6,7 +6,7 @@
 //! has told every change that was acknowledged before that poll. If that proof is older than [`UNCONFIRMED_MAX`], the feed is broken.
 
 use super::{Asker, electorate, is_unused, say, send};
-use crate::base::{MemberId, Micros, VecMap};
+use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::{Context, Lane};
 use crate::data::io::{Feed, Output};
 use crate::data::store::{ByJournal, JournalId};
@@ -175,7 +175,8 @@ impl Listener {
         for StepChanges { before, id, bytes } in steps {
             if !is_live {
                 cursor.advance(cursor.position.max(id));
-            } else if before == cursor.position {
+            } else if before == cursor.position || (before > cursor.position && cx.has_bug(Bug::FeedSkipsGap))
+            {
                 cursor.advance(id);
                 cx.out.push(Output::Feed(Feed::Changes(asker.id.keyspace, bytes)));
             } else if cursor.is_forked(before) || cursor.is_forked(id) {

@@ -12,6 +12,7 @@ mod jobs;
 mod ledger;
 mod linear;
 mod lost;
+mod notified;
 mod progress;
 mod quorum;
 mod stale;
@@ -33,6 +34,7 @@ pub(super) use jobs::{Heard, Interval, Jobs, Judged, LIST_COUNT, Places, Taking}
 pub(super) use ledger::{ACCOUNT_COUNT, Ledger, Transfer};
 pub use linear::{Act, Call, Order, order_of};
 pub use lost::lost_acks;
+pub(super) use notified::{Notified, Writes};
 pub(super) use progress::Progress;
 pub use quorum::{Needed, QuorumChecker};
 pub use stale::{Quorum, StaleChecker};
