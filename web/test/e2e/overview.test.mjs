@@ -106,6 +106,26 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await close();
   });
 
+  it("shows the consumer groups of a stream, and when the fields of a hash expire", async () => {
+    ["1-1", "2-1"].forEach((id) => redis("-n", "1", "xadd", "orders", id, "item", "milk"));
+    redis("-n", "1", "xgroup", "create", "orders", MARKUP, "0");
+    redis("-n", "1", "xreadgroup", "group", MARKUP, "alice", "count", "1", "streams", "orders", ">");
+    redis("-n", "1", "hset", "visit", "token", "abc", "name", "Ada");
+    redis("-n", "1", "hexpire", "visit", "7200", "fields", "1", "token");
+    const { page, close } = await visit("/overview.html#keys");
+    await page.getByRole("combobox").selectOption("1");
+    await page.getByRole("textbox").fill("orders");
+    await page.keyboard.press("Enter");
+    await page.locator("[data-groups]").waitFor();
+    assert.deepEqual(await page.locator("[data-groups] td").allInnerTexts(), [MARKUP, "1-1", "1", "1"]);
+    await page.getByRole("textbox").fill("visit");
+    await page.keyboard.press("Enter");
+    await page.locator("[data-value] tr", { hasText: /token\s*abc.*UTC \(in (2 hours|1\d\d minutes)\)/s }).waitFor();
+    await page.locator("[data-value] tr", { hasText: /name\s*Ada\s*never/i }).waitFor();
+    assert.equal(await page.locator("img").count(), 0);
+    await close();
+  });
+
   matrix({ short: [["en", "dark"]], long: [["ko", "light"]] }, ([language]) => `passes axe, and no words overlap at three sizes: ${language}`, async ([language, theme]) => {
     redis("set", "k".repeat(300), "v".repeat(3_000));
     const { page, close } = await visit("/overview.html", { language, theme });
