@@ -12,11 +12,10 @@ use kvorum_core::ring::{Durability, Mode, Topology};
 /// The quorum of a connection's last write, as it was when that write began.
 #[derive(Debug, Default, Clone)]
 pub struct LastWrite {
-    /// What the next three fields were derived from: the topology, the keyspace, and the write's own `W`.
+    /// What the next two fields were derived from: the topology, the keyspace, and the write's own `W`.
     basis: Option<(Epoch, KeyspaceId, Option<u8>)>,
-    /// The fewest owners that a partition has.
-    owner_count: u8,
-    copy_count: u8,
+    /// Its `W`; `None` for a majority.
+    votes_needed: Option<u8>,
     is_synced: bool,
     /// The lowest `W` that a command has asked for since `MULTI`.
     queued_votes: Option<u8>,
@@ -41,15 +40,8 @@ impl LastWrite {
     #[cold]
     fn derive(&mut self, topology: &Topology, id: KeyspaceId, votes: Option<u8>) {
         let Some(keyspace) = topology.keyspace(id) else { return };
-        if self.basis.is_none_or(|(epoch, ..)| epoch != topology.epoch) {
-            let counts = topology.partitions.iter().map(|it| it.owners.len().min(it.to_be().len()));
-            self.owner_count = counts.min().unwrap_or(0) as u8;
-        }
         let votes = votes.or(self.queued_votes.take().map(|queued| queued.min(keyspace.w)));
-        self.copy_count = match keyspace.mode {
-            Mode::Strong => self.owner_count / 2 + 1,
-            Mode::Available => votes.unwrap_or(keyspace.w).min(self.owner_count),
-        };
+        self.votes_needed = (keyspace.mode == Mode::Available).then_some(votes.unwrap_or(keyspace.w));
         self.is_synced = keyspace.durability == Durability::Always;
         self.basis = Some((topology.epoch, id, votes));
     }
@@ -60,8 +52,12 @@ impl LastWrite {
         if write.basis.is_none() {
             write.derive(topology, keyspace, None);
         }
+        // The owners of now: a write that began during a move may have waited for its end, and a move takes earlier writes along.
+        let owner_counts = topology.partitions.iter().map(|it| it.owners.len().min(it.to_be().len()));
+        let owner_count = owner_counts.min().unwrap_or(0) as u8;
+        let copy_count = write.votes_needed.unwrap_or(owner_count / 2 + 1).min(owner_count);
         let counts = !write.has_failed && (verb == Verb::Wait || write.is_synced);
-        let count = if counts { write.copy_count } else { 0 };
+        let count = if counts { copy_count } else { 0 };
         if verb == Verb::WaitAof {
             out.array(2);
             out.integer(count.min(1).into());

@@ -56,8 +56,8 @@ fn wait_counts_what_the_quorum_of_the_last_write_guaranteed() {
 }
 
 #[test]
-fn a_write_on_one_node_has_no_further_copy() {
-    let cluster = Cluster::start(1, &["--partitions", "64"]);
+fn a_write_on_one_node_has_no_further_copy_until_another_one_has_joined() {
+    let mut cluster = Cluster::start(1, &["--partitions", "64"]);
     let client = &mut cluster[0].client();
     for commands in ["SET a 1", "SELECT 1;INCR n"] {
         assert_eq!(copies_after(client, commands), [0, 1, 0], "{commands}");
@@ -76,4 +76,7 @@ fn a_write_on_one_node_has_no_further_copy() {
     ] {
         assert!(client.ask_inline(line).contains(error), "{line}");
     }
+    cluster.add(&[]);
+    cluster.spawn(1);
+    until_true(PATIENCE, "the last write has moved", || copies_after(client, "PING") == [1; 3]);
 }
