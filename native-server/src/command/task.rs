@@ -288,6 +288,14 @@ impl Task {
         }
         !(self.refusal.as_ref().is_some_and(Refusal::is_in_doubt) && self.may_publish())
     }
+    /// See [`OneStep::count_lookups`]. The reads of other tasks are requests of their own, and were counted as such.
+    pub fn count_lookups(&self, count: &mut dyn FnMut(bool)) {
+        match &self.kind {
+            TaskKind::Batch(batch) => batch.tasks_run().for_each(|task| task.count_lookups(count)),
+            TaskKind::Step(step) => step.count_lookups(count),
+            _ => {}
+        }
+    }
     /// Whether it keeps values that it reads now for its answer.
     fn keeps_values(&self) -> bool {
         match &self.kind {

@@ -167,8 +167,9 @@ impl<'a> Context<'a> {
         self.read_turns.end(self.now.mono, pack(self.thread, waiter), size, read_bytes);
     }
 
-    /// Sends the messages of a task that is finished.
-    pub fn publish(&mut self, task: &mut Task) {
+    /// Counts the hits and misses of a task that is finished, and sends its messages.
+    pub fn finish(&mut self, task: &mut Task) {
+        task.count_lookups(&mut |is_hit| self.count_lookup(is_hit));
         let shared = &**self.shared;
         if !task.publish(&mut |publication| self.publishing.publish(shared, publication)) {
             self.publishing.report_gap(shared);
@@ -198,13 +199,14 @@ impl<'a> Context<'a> {
     pub fn count_reply(&mut self, reply: &Reply) {
         match reply {
             Reply::Refused(refusal) => self.count_refusal(refusal),
-            Reply::Read(read) => {
-                let now_ms = self.now.wall.as_millis();
-                let is_hit = read.winner(now_ms).is_some();
-                bump(if is_hit { &self.counters.hits } else { &self.counters.misses }, 1);
-            }
+            Reply::Read(read) => self.count_lookup(read.winner(self.now.wall.as_millis()).is_some()),
             _ => {}
         }
+    }
+
+    #[inline(always)]
+    fn count_lookup(&self, is_hit: bool) {
+        bump(if is_hit { &self.counters.hits } else { &self.counters.misses }, 1);
     }
 
     #[cold]

@@ -226,7 +226,7 @@ impl Tasks {
                 self.generations[place as usize] = entry.generation;
                 match self.entries.remove(place as usize).running {
                     Running::Command { mut task, connection, sequence } => {
-                        cx.publish(&mut task);
+                        cx.finish(&mut task);
                         clients.end_task(cx, connection, sequence, &mut task);
                     }
                     Running::Calls { replies, done, .. } => done(replies),

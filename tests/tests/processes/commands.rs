@@ -66,6 +66,28 @@ fn info(client: &mut Client, name: &str) -> String {
 }
 
 #[test]
+fn hits_and_misses_count_the_keys_of_steps_once() {
+    let cluster = Cluster::start(1, &[]);
+    let mut client = cluster[0].client();
+    client.ask_inline("SELECT 1");
+    client.ask_inline("SET {t}a 1");
+    for (commands, counts) in [
+        ("MGET {t}a {t}b {t}c", ["1", "2"]),
+        ("MGET {t}a other", ["1", "1"]),
+        ("MULTI;GET {t}a;SET {t}d 1;GET {t}b;MGET {t}d {t}a;EXEC", ["3", "1"]),
+        ("MULTI;MGET {t}a {t}b;GET other;EXEC", ["1", "2"]),
+    ] {
+        client.ask_inline("CONFIG RESETSTAT");
+        commands.split(';').for_each(|command| drop(client.ask_inline(command)));
+        assert_eq!(
+            ["keyspace_hits", "keyspace_misses"].map(|name| info(&mut client, name)),
+            counts,
+            "{commands}"
+        );
+    }
+}
+
+#[test]
 fn info_counts_what_happened() {
     let cluster = Cluster::start(1, &["--max-connections", "2"]);
     let mut client = cluster[0].client();

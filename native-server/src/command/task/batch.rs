@@ -174,6 +174,10 @@ impl Batch {
         };
         self.steps.iter().any(may_publish)
     }
+    /// Those of its commands that have run as tasks.
+    pub fn tasks_run(&self) -> impl Iterator<Item = &Task> {
+        self.steps.iter().filter_map(|step| if let Step::Ran(task) = step { Some(&**task) } else { None })
+    }
     /// See [`Task::publish`].
     pub fn publish(&mut self, send: &mut dyn FnMut(Publication) -> u64) -> bool {
         let mut is_certain = true;

@@ -11,7 +11,7 @@ use crate::pubsub::Publication;
 use crate::resp::Replies;
 use bytes::Bytes;
 use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::value::{ANSWER_BYTES_MAX, Command, Response, Transaction};
+use kvorum_core::value::{ANSWER_BYTES_MAX, Command, Item, Response, Transaction};
 
 /// The room that every step has for its answer, and what each of its commands adds.
 const ANSWER_BYTES: u32 = 64 << 10;
@@ -222,6 +222,16 @@ impl OneStep {
                         }
                     }
                 }
+            }
+        }
+    }
+    /// Tells of each key that a `GET` or an `MGET` has asked for whether it had a value.
+    pub fn count_lookups(&self, count: &mut dyn FnMut(bool)) {
+        let State::Done(responses) = &self.state else { return };
+        for (command, response) in self.transaction.commands.iter().zip(responses) {
+            if command.call().is_some_and(|call| matches!(call.definition.name, "get" | "mget")) {
+                let values = response.items().filter(|item| matches!(item, Item::Bulk(_) | Item::Null));
+                values.for_each(|item| count(item != Item::Null));
             }
         }
     }

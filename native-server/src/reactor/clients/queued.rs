@@ -96,7 +96,7 @@ impl Dispatcher {
                 if !task.on_step_reply(reply.clone(), moment) {
                     return false;
                 }
-                cx.publish(task);
+                cx.finish(task);
                 Some(task)
             }
         };
