@@ -209,14 +209,14 @@ FIRST_SEED := $(shell date +%s)0000
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
 .PHONY: soak-quick soak-ci soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
-# With --all the profiles take turns, so 26 runs are two seeds of each.
+# With --all the profiles take turns, so 32 runs are two seeds of each.
 soak-quick: process-build
-	$(STEP) 'target/debug/soak seeds 0..30 --all'
+	$(STEP) 'target/debug/soak seeds 0..32 --all'
 soak-ci: process-build
-	$(STEP) 'target/debug/soak seeds 30..135 --all && target/debug/soak seeds 10..20'
-soak-long: optimized-library ## 1,560 new runs of all profiles, optimized; FIRST_SEED=N repeats them
+	$(STEP) 'target/debug/soak seeds 32..135 --all && target/debug/soak seeds 10..20'
+soak-long: optimized-library ## 1,600 new runs of all profiles, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
-		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1560)) --all --twice 20'
+		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1600)) --all --twice 20'
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
 
