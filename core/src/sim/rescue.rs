@@ -142,7 +142,7 @@ impl World {
             && step.id < step.before()
         {
             let text = format!("{from} proposes {:?} after {:?} in {partition}", step.id, step.before());
-            self.violations.push(Violation { checker: Checker::C1, at: self.now, text });
+            self.report(Checker::C1, text);
         }
         if matches!(vote.word, Word::Prepare { .. } | Word::Accept { .. })
             && let Some(view) = self.node(from).and_then(|node| node.view())
@@ -150,7 +150,7 @@ impl World {
             && view.partition(*partition).is_some_and(|state| state.since == vote.since)
         {
             let text = format!("{from} proposes for a key of {partition} before that is merged");
-            self.violations.push(Violation { checker: Checker::C1, at: self.now, text });
+            self.report(Checker::C1, text);
         }
     }
     /// No node has removed a value before its end by the true time, as long as any member's clock is right.
