@@ -1,24 +1,25 @@
-//! Keys over HTTP: one at a time under `/kv/{key}`, many at once with `/bulk` and `/scan`, all of it
-//! under `/keyspace/{number}`, too. The bodies of `/bulk` and `/scan` are sequences of [`Entry`], which `kvorum import` writes and `kvorum export` reads.
+//! Keys over HTTP: one at a time under `/kv/{key}`, and writes of many with `/bulk`, all of it under `/keyspace/{number}`, too.
+//! The body of `/bulk` is a sequence of [`Entry`], which `kvorum import` writes.
 
 use super::budget::Room;
-use super::elements::{COUNT_DEFAULT, Found, check_keyspace, found_in, load_op, page_op};
+use super::elements::{check_keyspace, load_op};
 use super::keyspaces::Within;
 use super::login::permit_elements;
 use super::{Admin, percent_decode, problem};
 use crate::access::{KeyUse, Login};
-use crate::command::{ScanWalk, cursor_of, reply_bytes};
+use crate::command::reply_bytes;
+use crate::command::rights::permit_named;
 use crate::reactor::NOT_BEGUN;
 use axum::Extension;
 use axum::Json;
 use axum::body::Bytes as Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId};
-use kvorum_core::data::{Expiry, Op, PageEntry, Refusal, Reply, WriteReply};
+use kvorum_core::data::{Expiry, Op, Refusal, Reply, WriteReply};
 use kvorum_core::ring::{Keyspace, Mode};
 use kvorum_core::value::{Held, Kind, expiry_in};
 use kvorum_core::version::{self, Actor, Cell, Dot, Hlc, Resolve, Sibling, Stamp, encode_context};
@@ -29,15 +30,6 @@ use std::collections::HashMap;
 pub const BULK_BYTES_MAX: usize = 64 << 20;
 /// Longest body of one value, with room for a clear refusal of one slightly too long.
 pub const VALUE_BODY_BYTES_MAX: usize = 17 << 20;
-/// Says where the next page of a scan starts.
-pub const CURSOR_HEADER: &str = "x-kvorum-cursor";
-/// Keys of a page of a scan.
-const SCAN_COUNT_MAX: u32 = 4_096;
-/// Bytes of values of a page, about.
-const SCAN_BYTES_MAX: usize = 16 << 20;
-/// Values that a scan reads at once: at first, and at most while they are small.
-const SCAN_READS_START: usize = 2;
-const SCAN_READS_MAX: usize = 128;
 
 /// A key and its value, as batches and scans carry them.
 ///
@@ -46,7 +38,7 @@ const SCAN_READS_MAX: usize = 128;
 ///  ├─ key u24 ┼ type u8 ┼─ value u32 ┼─ expires u64 ┼─ key ─┼─ value ─┤     all little-endian
 /// ```
 ///
-/// A type above 128 is a string with [`Entry::sibling`] added to that number.
+/// A type above 128 is a string with [`Entry::sibling`] added to that number. The type 127 is a deletion.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// Any bytes, also none: the empty key is a key like any other.
@@ -60,22 +52,31 @@ pub struct Entry {
     pub expires_at_ms: u64,
     /// 0 replaces what the key holds. In a batch for a keyspace with siblings, 1 and up stand beside the values before them.
     pub sibling: u8,
+    /// In a batch: it deletes the key.
+    pub is_deletion: bool,
 }
 
 /// The greatest [`Entry::sibling`].
 pub const SIBLING_MAX: u8 = 127;
 const SIBLING_TYPE: u8 = 128;
+const DELETION_TYPE: u8 = 127;
 
 impl Entry {
     /// One that is no sibling.
     pub fn new(key: Bytes, kind: Kind, value: Bytes, expires_at_ms: u64) -> Entry {
-        Entry { key, kind, value, expires_at_ms, sibling: 0 }
+        Entry { key, kind, value, expires_at_ms, sibling: 0, is_deletion: false }
+    }
+    /// One that deletes its key.
+    pub fn deletion(key: Bytes) -> Entry {
+        Entry { is_deletion: true, ..Entry::new(key, Kind::String, Bytes::new(), 0) }
     }
     /// Appends its bytes.
     pub fn write(&self, out: &mut Vec<u8>) {
         let type_at = out.len() + 3;
         write_entry(out, &self.key, self.kind, &self.value, self.expires_at_ms);
-        if self.sibling > 0 {
+        if self.is_deletion {
+            out[type_at] = DELETION_TYPE;
+        } else if self.sibling > 0 {
             out[type_at] = SIBLING_TYPE + self.sibling;
         }
     }
@@ -105,7 +106,8 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
         let (value, rest) = rest.split_first_chunk::<4>()?;
         let expires_at_ms = u64::from_le_bytes(*rest.first_chunk::<8>()?);
         let sibling = key[3].saturating_sub(SIBLING_TYPE);
-        let kind = if sibling > 0 { Kind::String } else { Kind::of(key[3])? };
+        let is_deletion = key[3] == DELETION_TYPE;
+        let kind = if sibling > 0 || is_deletion { Kind::String } else { Kind::of(key[3])? };
         let (key, value) =
             (u32::from_le_bytes(*key) as usize & ENTRY_KEY_BYTES_MAX, u32::from_le_bytes(*value) as usize);
         let from = at + ENTRY_HEAD_BYTES;
@@ -117,6 +119,7 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
             value: bytes.slice(middle..end),
             expires_at_ms,
             sibling,
+            is_deletion,
         });
         at = end;
     }
@@ -264,7 +267,7 @@ fn key(uri: &axum::http::Uri) -> Option<Bytes> {
 }
 
 /// What became of a batch.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct BulkReply {
     /// How many were written.
     pub written: u64,
@@ -276,6 +279,12 @@ pub struct BulkReply {
     /// Likewise: why the keyspace takes no collections, if it takes none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_collections: Option<String>,
+    /// Likewise: whether the user may send deletions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_delete: Option<bool>,
+    /// Likewise: which cluster this is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<String>,
 }
 
 /// One entry of a batch that is not known to be written.
@@ -313,6 +322,12 @@ pub async fn bulk(
     {
         return *refusal;
     }
+    let may_delete = match permit_named(&login.user, b"del") {
+        Err(error) if entries.iter().any(|entry| entry.is_deletion) => {
+            return problem(StatusCode::FORBIDDEN, error.code, error.message.into());
+        }
+        permitted => permitted.is_ok(),
+    };
     let takes_collections = check_keyspace(&admin, keyspace);
     // Only the last entry of a key is written, because shards may finish two puts in either order. The others share its reply.
     let (mut by_key, mut writes, mut places) = (HashMap::new(), Vec::new(), Vec::new());
@@ -320,6 +335,9 @@ pub async fn bulk(
         let place = *by_key.entry(entry.key.clone()).or_insert(writes.len());
         places.push(place);
         let write = match entry.kind {
+            _ if entry.is_deletion => {
+                Ok((Op::Delete { key: Bytes::copy_from_slice(&entry.key), context: None, w: None }, false))
+            }
             Kind::String if entry.sibling > 0 => sibling_of(&admin, keyspace, &entry).map(|put| (put, true)),
             Kind::String => Ok((put_of(&entry, None), false)),
             _ => takes_collections.clone().and_then(|()| load_op(&entry)),
@@ -348,9 +366,11 @@ pub async fn bulk(
         None => failure_in(&admin, replies.next().unwrap_or(Reply::Refused(NOT_BEGUN))),
     };
     let failures: Vec<_> = mistakes.into_iter().map(failure_of).collect();
-    let mut result = BulkReply { written: 0, failed: Vec::new(), now_ms: None, no_collections: None };
+    let mut result = BulkReply::default();
     if places.is_empty() {
         (result.now_ms, result.no_collections) = (Some(admin.now_ms()), takes_collections.err());
+        result.may_delete = Some(may_delete);
+        result.lineage = admin.shared.view().map(|view| format!("{:016x}", view.topology.lineage));
     }
     for (index, place) in (0..).zip(places) {
         match failures[place].clone() {
@@ -395,148 +415,6 @@ fn failure_in(admin: &Admin, reply: Reply) -> Option<(&'static str, String)> {
             Some(("ERR", format!("not done: {}", text.split_once(' ').map_or(&*text, |(_, why)| why))))
         }
     }
-}
-
-/// `POST /missing`: takes entries, and returns the places of those whose keys do not exist.
-pub async fn missing(State(admin): State<Admin>, Within(keyspace): Within, body: Body) -> Response {
-    let Some(entries) = read_entries(&body) else {
-        return bad("the body is not a sequence of complete entries");
-    };
-    let (mut room, mut read_count, mut done, mut missing) =
-        (Room::new(&admin), SCAN_READS_START, 0, Vec::new());
-    while done < entries.len() {
-        let some = entries[done..].iter().take(read_count);
-        let reads: Vec<Op> = some.map(|entry| Op::Get { key: entry.key.clone(), r: None }).collect();
-        let replies = read(&admin, keyspace, &reads, &mut room, 0).await;
-        read_count = next_read_count(read_count, &replies);
-        for (place, reply) in (done..).zip(replies) {
-            match reply {
-                Reply::Read(read) => missing.extend(read.winner(admin.now_ms()).is_none().then_some(place)),
-                Reply::Refused(refusal) => return refused(&admin, &refusal),
-                _ => return bad("internal error: unexpected reply from a shard"),
-            }
-        }
-        done += reads.len();
-    }
-    Json(missing).into_response()
-}
-
-/// How many values to read at once after these.
-fn next_read_count(read_count: usize, replies: &[Reply]) -> usize {
-    let largest = replies.iter().map(reply_bytes).max().unwrap_or(0);
-    (SCAN_BYTES_MAX / 4 / largest.max(1)).clamp(1, SCAN_READS_MAX.min(4 * read_count))
-}
-
-/// Where a scan goes on.
-#[derive(Debug, Deserialize)]
-pub struct ScanQuery {
-    #[serde(default)]
-    cursor: u64,
-    #[serde(default)]
-    count: u32,
-    /// The asker knows entries of collections. One that does not would take them for damage, or for strings.
-    #[serde(default)]
-    types: bool,
-}
-
-/// `GET /scan`: a page of keys with their values; the header says where the next one starts, 0 at the end.
-pub async fn scan(
-    State(admin): State<Admin>,
-    Within(keyspace): Within,
-    Extension(login): Extension<Login>,
-    Query(query): Query<ScanQuery>,
-) -> Response {
-    let Some(view) = admin.shared.view() else {
-        return refused(&admin, &Refusal::TryAgain("this node is not a member of a cluster yet"));
-    };
-    let partition_count = view.topology.partition_count();
-    let limit = if query.count == 0 { 1_024 } else { query.count.min(SCAN_COUNT_MAX) };
-    let Some(at) = crate::command::place_of(query.cursor, partition_count) else {
-        return bad("invalid cursor");
-    };
-    let mut walk = ScanWalk::new(Some(at), partition_count, limit).through_all();
-    let (mut body, mut room, mut read_count, mut cut) =
-        (Vec::new(), Room::new(&admin), SCAN_READS_START, None);
-    while let Some(op) = walk.pull().filter(|_| body.len() < SCAN_BYTES_MAX) {
-        let Op::Scan { partition, .. } = op else { break };
-        let entries = match admin.ask_one(keyspace, op).await {
-            Reply::Page(page) => walk.on_page(page),
-            Reply::Refused(refusal) => return refused(&admin, &refusal),
-            _ => return bad("internal error: unexpected reply from a shard"),
-        };
-        let mut rest = &entries[..];
-        while let Some(last) = rest.get(read_count - 1).or(rest.last()) {
-            if body.len() >= SCAN_BYTES_MAX {
-                cut = Some(cursor_of(partition, rest[0].hash));
-                break;
-            }
-            // Keys of one hash stay together, for a cursor cannot lie between them.
-            let (next, behind) = rest.split_at(rest.partition_point(|entry| entry.hash <= last.hash));
-            if let Some(entry) = next.iter().find(|entry| entry.kind != Kind::String && !query.types) {
-                let (key, kind) = (entry.key.escape_ascii(), entry.kind.name());
-                let why = format!(
-                    "key {key} holds a {kind}: scan with types=true, or export with the `kvorum` of the cluster's version"
-                );
-                return problem(StatusCode::CONFLICT, "WRONGTYPE", why);
-            }
-            if let Err(refusal) =
-                next.iter().try_for_each(|entry| permit_elements(&login, entry.kind, KeyUse::READ))
-            {
-                return *refusal;
-            }
-            let reads: Vec<Op> = next.iter().map(read_of).collect();
-            let replies = read(&admin, keyspace, &reads, &mut room, body.len()).await;
-            read_count = next_read_count(read_count, &replies);
-            if let Err(refusal) = write_entries(&mut body, next, replies, admin.now_ms()) {
-                return refused(&admin, &refusal);
-            }
-            rest = behind;
-        }
-    }
-    // JSON is longer than the replies for which there was room.
-    if !room.grow_to(body.len(), 0) {
-        room.wait().await;
-    }
-    let mut headers = HeaderMap::new();
-    headers.insert(CURSOR_HEADER, HeaderValue::from(cut.unwrap_or(walk.cursor())));
-    (headers, room.send(body.into())).into_response()
-}
-
-/// The request for the value of a key, or for its first elements.
-fn read_of(entry: &PageEntry) -> Op {
-    match entry.kind {
-        Kind::String => Op::Get { key: entry.key.clone(), r: None },
-        _ => page_op(&entry.key, &[], COUNT_DEFAULT),
-    }
-}
-
-/// Appends the keys with what was read of them. A key that has gone meanwhile is left out.
-fn write_entries(
-    body: &mut Vec<u8>,
-    keys: &[PageEntry],
-    replies: Vec<Reply>,
-    now_ms: u64,
-) -> Result<(), Refusal> {
-    const RETYPED: Refusal = Refusal::TryAgain("a key has changed its type during the scan");
-    for (PageEntry { key, kind, .. }, reply) in keys.iter().zip(replies) {
-        match reply {
-            Reply::Read(read) if read.kind != Kind::String => return Err(RETYPED),
-            Reply::Read(read) => {
-                let winner = read.winner(now_ms);
-                if let Some((winner, value)) = winner.and_then(|winner| Some((winner, winner.value()?))) {
-                    write_entry(body, key, Kind::String, value, winner.expires_at_ms().unwrap_or(0));
-                }
-            }
-            reply => match found_in(reply)? {
-                Found::Nothing => {}
-                Found::Collection(page) if page.kind == kind.name() => {
-                    write_entry(body, key, *kind, &page.to_json(), page.expires_at_ms.unwrap_or(0));
-                }
-                _ => return Err(RETYPED),
-            },
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

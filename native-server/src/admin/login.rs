@@ -60,7 +60,7 @@ impl Need {
             "kv" | "elements" => Need::Key("get", KeyUse::READ, key()),
             "bulk" => Need::AllKeys(&["set"], KeyUse::WRITE),
             "scan" => Need::AllKeys(&["scan", "get"], KeyUse::READ),
-            "missing" => Need::AllKeys(&["get"], KeyUse::READ),
+            "missing" | "lookup" => Need::AllKeys(&["get"], KeyUse::READ),
             "backup" => Need::Backup,
             _ => Need::Admin,
         }

@@ -27,6 +27,7 @@ mod budget;
 mod elements;
 mod kv;
 mod last_backup;
+mod scan;
 mod words;
 
 mod copies;
@@ -235,11 +236,12 @@ fn keys(admin: &Admin) -> Router<Admin> {
         .route("/elements/", get(elements::get))
         .route("/elements", post(elements::post))
         .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(kv::BULK_BYTES_MAX)))
-        .route("/scan", get(kv::scan))
+        .route("/scan", get(scan::scan))
         .route("/keys", get(browse::keys))
         .route("/key", get(browse::key))
         .route("/hot", get(hot_keys::hot))
-        .route("/missing", post(kv::missing))
+        .route("/missing", post(scan::missing))
+        .route("/lookup", post(scan::lookup))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), budget::meter))
 }
 

@@ -66,6 +66,10 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
         "server" => {
             line("redis_version", &REDIS_VERSION);
             line("kvorum_version", &env!("CARGO_PKG_VERSION"));
+            line(
+                "kvorum_lineage",
+                &format_args!("{:016x}", node.view().map_or(0, |view| view.topology.lineage)),
+            );
             line("redis_mode", &if is_cluster { "cluster" } else { "standalone" });
             line("server_name", &"kvorum");
             line("os", &std::env::consts::OS);
