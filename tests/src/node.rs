@@ -170,9 +170,7 @@ impl Node {
     }
     /// The most memory that its process has had, in MiB.
     pub fn peak_mib(&self) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).expect("it runs");
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
-        peak.and_then(|kib| kib.parse::<u64>().ok()).expect("Linux tells it") >> 10
+        peak_mib(self.pid())
     }
     /// Sends a signal. After SIGSTOP it waits until the process stands still: its threads run on until one of them has seen
     /// the signal, which takes a while on a busy machine.
@@ -239,4 +237,11 @@ impl Drop for Node {
             let _ = child.wait();
         }
     }
+}
+
+/// The most memory that a process has had, in MiB.
+pub fn peak_mib(pid: u32) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
+    peak.and_then(|kib| kib.parse::<u64>().ok()).expect("Linux tells it") >> 10
 }

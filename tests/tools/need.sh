@@ -141,6 +141,8 @@ for what in "$@"; do
       npm_packages tests/clients/queues
       has sidekiq || apt ruby-sidekiq
       ;;
+    valkey-9) optional valkey-9 valkey-server 'valkey-server=9' ;;
+    kvrocks-2) optional kvrocks-2 kvrocks 'kvrocks=2' ;;
     redis-7.4) optional redis-7.4 redis-server 'redis-server=7.4' ;;
     helm) has helm || optional helm helm kubernetes-helm ;;
     actionlint) has actionlint || optional actionlint actionlint actionlint ;;

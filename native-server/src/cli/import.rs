@@ -51,12 +51,17 @@ UTF-8 or UTF-16; name any other encoding with --encoding.
 With --exported the file comes from `kvorum export`. Each key gets the same value or elements, and the same expiry time. Keys
 that have expired since are left out. Collections need a strong keyspace: choose it with --keyspace.
 
-From a running Redis, Valkey or Redis Cluster it copies one database with all types and expiry times, and only reads there.
-Collections need a strong keyspace. What cannot be copied is counted and named. After an interruption, run it again.
+From a running Redis, Valkey, Redis Cluster, Kvrocks or Kvorum it copies one database with all types and expiry times, and
+only reads there. Collections need a strong keyspace. What cannot be copied is counted and named. After an interruption, run
+it again.
+
+With --follow it also copies what changes meanwhile. When few keys are behind, stop the writers and press Ctrl-C. It catches
+up, compares both sides, and exits with 0 if they are equal. Only then start the writers on Kvorum.
 
 Examples:
   kvorum import redis://cache.example --keyspace 1
   kvorum import redis://cache.example --keyspace 1 --verify
+  kvorum import redis://cache.example --keyspace 1 --follow
   kvorum import people.csv --key id
   kvorum import cities.jsonl --key 'city:{country}:{name}' --repeat number
   kvorum import big.csv --key id --on-error skip
@@ -187,7 +192,7 @@ fn import_file(options: &ImportOptions) -> u8 {
         let stops = options.on_error == OnError::Stop;
         let mut lanes = Lanes::open(scope, || Client::of_keys(&options.at), &is_lost, stops);
         run.feed(maker, &mut rows, &mut lanes);
-        lanes.finish().for_each(|outcome| run.settle(outcome));
+        lanes.flush().into_iter().for_each(|outcome| run.settle(outcome));
     });
     run.bar.finish_and_clear();
     run.report()

@@ -68,6 +68,8 @@ pub struct Outcome {
 pub struct Lanes {
     lanes: Vec<(SyncSender<Batch>, Batch)>,
     outcomes: Receiver<Outcome>,
+    /// Batches whose outcomes have not been taken.
+    open_count: usize,
 }
 
 impl Lanes {
@@ -96,7 +98,7 @@ impl Lanes {
             });
             (batch_in, Batch::default())
         });
-        Lanes { lanes: lanes.collect(), outcomes }
+        Lanes { lanes: lanes.collect(), outcomes, open_count: 0 }
     }
     /// Puts a row on its way. Its line is 0 if it comes from no file.
     pub fn push(&mut self, line: u64, entry: Entry) {
@@ -105,29 +107,28 @@ impl Lanes {
         let (lane, batch) = &mut self.lanes[hasher.finish() as usize % LANES];
         // A sibling or a part of a collection may add to the row before it, so it cannot take that row's place.
         if (entry.kind != Kind::String || entry.sibling > 0) && batch.places.contains_key(&entry.key) {
-            hand_over(lane, batch);
+            hand_over(lane, batch, &mut self.open_count);
         }
         batch.push(line, entry);
         if batch.items.len() >= BATCH_ENTRIES || batch.bytes >= BATCH_BYTES {
-            hand_over(lane, batch);
+            hand_over(lane, batch, &mut self.open_count);
         }
     }
     /// What has become of batches since the last call.
-    pub fn settled(&self) -> impl Iterator<Item = Outcome> {
-        self.outcomes.try_iter()
+    pub fn settled(&mut self) -> impl Iterator<Item = Outcome> {
+        self.outcomes.try_iter().inspect(|_| self.open_count -= 1)
     }
     /// Sends the rest, and waits for all that is on its way.
-    pub fn finish(self) -> impl Iterator<Item = Outcome> {
-        for (lane, mut batch) in self.lanes {
-            if !batch.items.is_empty() {
-                hand_over(&lane, &mut batch);
-            }
+    pub fn flush(&mut self) -> Vec<Outcome> {
+        for (lane, batch) in self.lanes.iter_mut().filter(|(_, batch)| !batch.items.is_empty()) {
+            hand_over(lane, batch, &mut self.open_count);
         }
-        self.outcomes.into_iter()
+        self.outcomes.iter().take(std::mem::take(&mut self.open_count)).collect()
     }
 }
 
-fn hand_over(lane: &SyncSender<Batch>, batch: &mut Batch) {
+fn hand_over(lane: &SyncSender<Batch>, batch: &mut Batch, open_count: &mut usize) {
+    *open_count += 1;
     lane.send(std::mem::take(batch)).expect("a lane takes batches as long as there may be some");
 }
 

@@ -2,9 +2,10 @@
 //! --into-cluster` use it.
 
 use super::KeysOptions;
-use super::client::Client;
+use super::client::{Client, patiently};
 use super::lanes::{Lanes, Outcome};
-use crate::admin::{BulkReply, Entry};
+use crate::admin::{BulkReply, Entry, read_entries};
+use bytes::Bytes;
 use kvorum_core::base::checksum;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
@@ -20,10 +21,17 @@ const REASON_COUNT_MAX: usize = 30;
 /// Keys that are remembered, so that a collection of which several parts fail counts once.
 const REMEMBERED_COUNT_MAX: usize = 100_000;
 
+/// Why a command cannot use a node.
+pub const OLDER_NODE: &str = "the node runs an older version of kvorum: upgrade it first";
+
 /// What a keyspace says of itself before anything is written.
 pub struct Target {
     /// Why it takes no collections, if it takes none.
     pub no_collections: Option<String>,
+    /// Whether the user may delete keys. An older node does not say, and takes no deletions.
+    pub may_delete: Option<bool>,
+    /// Which cluster it is in, unless the node is older.
+    pub lineage: Option<String>,
     /// The cluster's time in Unix milliseconds, and when it was told.
     time: (u64, Instant),
 }
@@ -31,9 +39,10 @@ pub struct Target {
 impl Target {
     /// Fails if the keyspace does not exist, or the user may not write to it.
     pub fn ask(client: &Client) -> Result<Target, String> {
-        let reply: BulkReply = client.post("/bulk", &[])?.read()?;
-        let now_ms = reply.now_ms.ok_or("the node runs an older version of kvorum: upgrade it first")?;
-        Ok(Target { no_collections: reply.no_collections, time: (now_ms, Instant::now()) })
+        let BulkReply { now_ms, no_collections, may_delete, lineage, .. } =
+            client.post("/bulk", &[])?.read()?;
+        let now_ms = now_ms.ok_or(OLDER_NODE)?;
+        Ok(Target { no_collections, may_delete, lineage, time: (now_ms, Instant::now()) })
     }
     /// The cluster's time. It decides when keys expire, and this machine's clock may differ.
     pub fn now_ms(&self) -> u64 {
@@ -41,16 +50,52 @@ impl Target {
     }
 }
 
+/// The pages of a scan of a keyspace, with further parameters in `query`. They end with the first error.
+pub fn scan(client: &Client, query: &str) -> impl Iterator<Item = Result<Vec<Entry>, String>> {
+    let mut cursor = Some(0);
+    std::iter::from_fn(move || {
+        let path = format!("/scan?cursor={}&types=true&{query}", cursor.take()?);
+        Some(patiently(|| client.get(&path)).and_then(|answer| {
+            cursor = answer.cursor.filter(|next| *next != 0);
+            entries_in(answer.done()?)
+        }))
+    })
+}
+
+/// Reads the body of such a page.
+pub fn entries_in(body: Vec<u8>) -> Result<Vec<Entry>, String> {
+    read_entries(&body.into()).ok_or_else(|| "the node's answer is truncated".into())
+}
+
+/// Whether a keyspace has any.
+pub fn has_keys(client: &Client) -> Result<bool, String> {
+    let found = scan(client, "count=1&names=true").find(|page| !page.as_ref().is_ok_and(Vec::is_empty));
+    Ok(found.transpose()?.is_some())
+}
+
 /// Keys that something is wrong with, by reason.
 #[derive(Debug, Default)]
 pub struct Findings {
     reasons: BTreeMap<String, (u64, Vec<String>)>,
     seen: HashSet<u64>,
+    /// Those noted since [`Findings::take_keys`], if they are kept.
+    keys: Option<Vec<Bytes>>,
 }
 
 impl Findings {
+    /// Ones that keep their keys until those are taken.
+    pub fn keeping_keys() -> Findings {
+        Findings { keys: Some(Vec::new()), ..Findings::default() }
+    }
+    /// The keys that were noted since the last call.
+    pub fn take_keys(&mut self) -> Vec<Bytes> {
+        self.keys.as_mut().map(std::mem::take).unwrap_or_default()
+    }
     /// Counts a key, under the first reason that is given for it.
     pub fn note(&mut self, key: &[u8], reason: &str) {
+        if let Some(keys) = &mut self.keys {
+            keys.push(Bytes::copy_from_slice(key));
+        }
         if self.seen.len() == REMEMBERED_COUNT_MAX {
             self.seen.clear();
         }
@@ -64,6 +109,10 @@ impl Findings {
         if names.len() < NAMED_COUNT_MAX {
             names.push(quoted(key));
         }
+    }
+    /// How many keys have this reason.
+    pub fn count_of(&self, reason: &str) -> u64 {
+        self.reasons.get(reason).map_or(0, |(count, _)| *count)
     }
     /// How many keys.
     pub fn count(&self) -> u64 {
@@ -117,9 +166,13 @@ impl Loader {
         self.lanes.settled().try_for_each(|outcome| settle(&mut self.findings, outcome))
     }
     /// Waits for all that is on its way.
+    pub fn flush(&mut self) -> Result<(), String> {
+        let settled = self.lanes.flush().into_iter().map(|outcome| settle(&mut self.findings, outcome));
+        settled.fold(Ok(()), Result::and)
+    }
+    /// The same, at the end.
     pub fn finish(mut self) -> (Findings, Result<(), String>) {
-        let settled = self.lanes.finish().map(|outcome| settle(&mut self.findings, outcome));
-        let ended = settled.fold(Ok(()), Result::and);
+        let ended = self.flush();
         (self.findings, ended)
     }
 }

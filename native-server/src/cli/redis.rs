@@ -1,32 +1,41 @@
-//! `kvorum import redis://…`: copies the keys of a running Redis, Valkey or Redis Cluster, or compares both sides. It sends the source
-//! only commands that read.
+//! `kvorum import redis://…`: copies the keys of a running Redis or of one of its kin, or compares both sides. It sends the source only
+//! commands that read.
 //!
-//! A `connection` talks to one server of the `source`. `copy` reads its keys, and `elements` the pages of a collection. `verify` compares.
+//! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, and `elements`
+//! the pages of a collection. `verify` compares. For `follow`, `tracking` gathers the keys that change in a `backlog`.
 
+mod address;
 mod connection;
+mod tls;
+
+mod masters;
+mod server;
 mod source;
 
 mod copy;
 mod elements;
 mod field_expiry;
 mod groups;
+mod progress;
 mod verify;
 
+mod backlog;
+mod follow;
+mod lag;
+mod tracking;
+
 use super::client::Client;
-use super::loading::{Findings, Loader, Target, keys};
+use super::loading::{Loader, Target, has_keys, keys};
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, Password, complain, password};
+use address::Address;
 use clap::Args;
-use connection::Address;
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use progress::Progress;
 use source::Source;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
-
-/// Between two lines of progress, where stderr is no terminal.
-const TELL_EVERY: Duration = Duration::from_secs(5);
+use std::time::Instant;
 
 /// The flags of `kvorum import` for a Redis.
 #[derive(Debug, Args)]
@@ -39,10 +48,19 @@ pub struct RedisOptions {
     /// Write nothing, and compare the keys of both sides; exit status 1 if they differ
     #[arg(long)]
     verify: bool,
+    /// Also copy what changes, until Ctrl-C says that the writers have stopped. Then catch up and compare both sides
+    #[arg(long, conflicts_with = "verify")]
+    follow: bool,
+    /// Import into a keyspace that has keys. With --follow, those that the source lacks are DELETED
+    #[arg(long, conflicts_with = "verify")]
+    overwrite: bool,
+    /// For the address of a Sentinel that watches several masters: the name of one
+    #[arg(long, value_name = "NAME")]
+    source_master: Option<String>,
     /// File with the source's password, which other accounts could see in the address
     #[arg(long, value_name = "FILE", value_parser = password)]
     source_password_file: Option<Password>,
-    /// For rediss://: the authorities that sign the source's certificate [default: those of the system]
+    /// For rediss://: the authorities that sign the source's certificate, or that certificate itself [default: those of the system]
     #[arg(long, value_name = "FILE")]
     source_ca: Option<PathBuf>,
     /// For rediss://: a certificate to show the source
@@ -67,32 +85,8 @@ pub fn is_address(source: &Path) -> bool {
         .any(|known| scheme.eq_ignore_ascii_case(known.as_bytes()))
 }
 
-/// How many keys have been read: a bar on a terminal, else a line now and then.
-struct Progress {
-    bar: ProgressBar,
-    told_at: Instant,
-}
-
-impl Progress {
-    fn new(total: Option<u64>) -> Progress {
-        let (bar, template) = match total {
-            Some(total) => (ProgressBar::new(total), "{bar:30} {pos}/{len} keys  {per_sec:0}  ETA {eta}"),
-            None => (ProgressBar::no_length(), "{pos} keys  {per_sec:0}"),
-        };
-        let style = ProgressStyle::with_template(template).expect("both are templates");
-        Progress { bar: bar.with_style(style).with_finish(ProgressFinish::AndClear), told_at: Instant::now() }
-    }
-    fn add(&mut self, count: u64) {
-        self.bar.inc(count);
-        if self.bar.is_hidden() && self.told_at.elapsed() >= TELL_EVERY {
-            self.told_at = Instant::now();
-            let total = self.bar.length().map_or_else(String::new, |total| format!(" of about {total}"));
-            complain(format!("{}{total} so far", keys(self.bar.position())));
-        }
-    }
-    fn finish(self) -> u64 {
-        self.bar.position()
-    }
+fn warn(what: impl std::fmt::Display) {
+    complain(format!("warning: {what}"));
 }
 
 /// Runs the command, and returns its exit status.
@@ -106,6 +100,7 @@ pub fn run(url: &Path, options: &RedisOptions, at: &KeysOptions) -> u8 {
     };
     let (status, said) = match options.verify {
         true => compare(&address, options, at),
+        false if options.follow => follow::run(&address, options, at),
         false => import(&address, options, at),
     }
     .unwrap_or_else(|why| {
@@ -116,13 +111,19 @@ pub fn run(url: &Path, options: &RedisOptions, at: &KeysOptions) -> u8 {
 }
 
 fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
-    let (target, began) = (Target::ask(&Client::of_keys(at))?, Instant::now());
-    let mut source = Source::open(address, target.now_ms())?;
-    if source.is_kvorum()? {
-        // If it is this very keyspace, the first part of a collection would replace what is still to be read.
-        return Err(format!("{address} is a Kvorum node: use `kvorum backup` or `kvorum export` there"));
+    let (client, began) = (Client::of_keys(at), Instant::now());
+    let target = Target::ask(&client)?;
+    let mut source = Source::open(address, &target)?;
+    source.check_is_other(&target, at.keyspace)?;
+    source.warnings.iter().for_each(warn);
+    source.notices().for_each(complain);
+    // A user that may only write cannot ask.
+    if !options.overwrite && has_keys(&client) == Ok(true) {
+        warn(format!(
+            "keyspace {} is not empty: it has keys already, and those of the source replace any of the same name, also newer ones",
+            at.keyspace
+        ));
     }
-    source.notices().iter().for_each(complain);
     let mut progress = Progress::new(options.pattern.is_none().then(|| source.key_count()).flatten());
     let is_lost = AtomicBool::new(false);
     let (findings, ended) = std::thread::scope(|scope| {
@@ -130,7 +131,7 @@ fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result
         let mut copy = copy::Copy { target: &target, loader: &mut loader, progress: &mut progress };
         let read = source.servers.iter_mut().try_for_each(|server| copy.all(server, options.pattern()));
         let (findings, written) = loader.finish();
-        (findings, read.and(written).and_then(|()| source.check_slots(address)))
+        (findings, read.and(written).and_then(|()| source.check_masters()))
     });
     let (read, left_out) = (progress.finish(), findings.count());
     let details = if left_out > 0 {
@@ -162,16 +163,10 @@ fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result
 fn compare(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
     let client = Client::of_keys(at);
     let target = Target::ask(&client)?;
-    let mut source = Source::open(address, target.now_ms())?;
-    let (progress, findings) = (Progress::new(None), Findings::default());
-    let mut comparison = verify::Comparison {
-        client: &client,
-        target: &target,
-        pattern: options.pattern(),
-        progress,
-        findings,
-    };
-    let ended = comparison.run(&mut source).and_then(|()| source.check_slots(address));
+    let mut source = Source::open(address, &target)?;
+    source.warnings.iter().for_each(warn);
+    let mut comparison = verify::Comparison::new(&client, &target, options.pattern());
+    let ended = comparison.run::<String>(&mut source, || Ok(Vec::new()));
     let (count, findings) = (comparison.progress.finish(), comparison.findings);
     Ok(match (ended, findings.count()) {
         (Ok(()), 0) => (DONE, format!("both sides are equal: {}", keys(count))),

@@ -3,7 +3,7 @@
 
 use super::client::{Answer, Client, patiently};
 use super::follow::Witnesses;
-use super::loading::{Loader, Target};
+use super::loading::{Loader, Target, has_keys};
 use super::status::Status;
 use super::{AdminOptions, KeysOptions, NOT_DONE, PARTLY, tell};
 use crate::backup::{Backup, Contents, local_folder};
@@ -165,18 +165,6 @@ fn check_cluster(
         }
     }
     Ok((creations, limits))
-}
-
-fn has_keys(client: &Client) -> Result<bool, String> {
-    let mut cursor = 0;
-    loop {
-        let answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1&types=true")))?;
-        cursor = answer.cursor.unwrap_or(0);
-        let is_empty = answer.done()?.is_empty();
-        if !is_empty || cursor == 0 {
-            return Ok(!is_empty);
-        }
-    }
 }
 
 fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! Keyspace notifications and `CLIENT TRACKING`: a client of any node is told of each change, or it is disconnected.
 
 use crate::blocking::{next, send};
+use crate::from_redis::optional_program;
 use crate::journals::{client, converse, shown};
 use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
@@ -102,17 +103,10 @@ fn a_cache_that_is_created_later_tells_what_it_evicts() {
 // Tier: long
 #[test]
 fn commands_have_the_events_of_redis_7_4() {
-    let redis_server = root().join(".tools/redis-7.4/bin/redis-server");
-    if !redis_server.exists() {
-        return say("SKIPPED: `tests/tools/need.sh redis-7.4` has not got Redis 7.4");
-    }
+    let Some(redis_server) = optional_program("redis-7.4", "redis-server") else { return };
     let cluster = with_events(2, "AnKE");
     let [one, other] = [0, 1].map(|index| cluster[index].listen.port().to_string());
-    say(run(
-        "python3",
-        &["tests/clients/comparison/events.py", redis_server.to_str().unwrap(), &one, &other],
-    )
-    .trim());
+    say(run("python3", &["tests/clients/comparison/events.py", &redis_server, &one, &other]).trim());
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! Hashes, lists, sets, sorted sets and streams: the same answers as a real Redis, and what Kvorum adds to them.
 
+use crate::from_redis::optional_program;
 use crate::journals::{client, converse};
-use crate::stock_clients::{root, run};
+use crate::stock_clients::run;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
@@ -29,11 +30,8 @@ fn random_commands_get_the_answers_of_redis_7_0() {
 // Tier: long
 #[test]
 fn random_commands_get_the_answers_of_redis_7_4() {
-    let redis_server = root().join(".tools/redis-7.4/bin/redis-server");
-    if !redis_server.exists() {
-        return say("SKIPPED: `tests/tools/need.sh redis-7.4` has not got Redis 7.4");
-    }
-    compare_with(redis_server.to_str().unwrap(), "1..40");
+    let Some(redis_server) = optional_program("redis-7.4", "redis-server") else { return };
+    compare_with(&redis_server, "1..40");
 }
 
 #[test]

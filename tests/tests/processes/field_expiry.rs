@@ -1,12 +1,10 @@
 //! Fields of hashes that expire: their removal in the background, backups, exports and the import from Redis.
 
-use crate::from_redis::{Redis, import};
+use crate::from_redis::{Redis, import, optional_program};
 use crate::journals::{client, converse};
-use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
 use std::ops::Range;
 
@@ -99,15 +97,12 @@ fn backups_and_exports_keep_the_ends_of_fields() {
 // Tier: long
 #[test]
 fn the_import_copies_and_verifies_the_ends_of_fields() {
-    let program = root().join(".tools/redis-7.4/bin/redis-server");
-    if !program.exists() {
-        return say("SKIPPED: `tests/tools/need.sh redis-7.4` has not got Redis 7.4");
-    }
+    let Some(program) = optional_program("redis-7.4", "redis-server") else { return };
     let cluster = Cluster::start(1, &FLAGS);
     let (node, target, verify) =
         (&cluster[0], &mut client(&cluster[0], "1"), ["--keyspace", "1", "--verify"]);
     for flags in [&[][..], &["--rename-command", "HPEXPIRETIME", ""]] {
-        let redis = Redis::start_program(program.to_str().unwrap(), flags);
+        let redis = Redis::start_program(&program, flags);
         let source = &mut redis.client();
         fill(source);
         converse(target, "FLUSHDB => OK");

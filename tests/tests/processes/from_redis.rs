@@ -2,21 +2,23 @@
 
 use crate::access::certificates;
 use crate::journals::{client, converse};
-use crate::stock_clients::run;
+use crate::stock_clients::root;
 use crate::users::play;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::say;
+use kvorum_tests::wait::until_true;
 use rustix::process::{Pid, Signal, kill_process};
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
-const FLAGS: [&str; 4] = ["--partitions", "64", "--durability", "interval"];
+pub const FLAGS: [&str; 4] = ["--partitions", "64", "--durability", "interval"];
 
 pub struct Redis {
-    address: SocketAddr,
+    pub address: SocketAddr,
+    command: Command,
     child: Child,
     _folder: TempDir,
 }
@@ -26,15 +28,68 @@ impl Redis {
         Redis::start_program("redis-server", flags)
     }
     pub fn start_program(program: &str, flags: &[&str]) -> Redis {
-        let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
-        let mut command = Command::new(program);
+        let (address, mut command) = (free_address(), Command::new(program));
         command
             .args(["--bind", "127.0.0.1", "--save", "", "--port", &address.port().to_string()])
             .args(flags);
+        Redis::spawn(command, address, tempfile::tempdir().unwrap())
+    }
+    /// A server that needs a file of settings, whose name goes between the two lists of arguments.
+    pub fn with_settings(program: &[&str], settings: &str, flags: &[&str]) -> Redis {
+        let (address, folder, mut command) =
+            (free_address(), tempfile::tempdir().unwrap(), Command::new(program[0]));
+        let text =
+            format!("bind 127.0.0.1\nport {}\ndir {}\n{settings}\n", address.port(), folder.path().display());
+        std::fs::write(folder.path().join("settings"), text).unwrap();
+        command.args(&program[1..]).arg("settings").args(flags);
+        Redis::spawn(command, address, folder)
+    }
+    fn spawn(mut command: Command, address: SocketAddr, folder: TempDir) -> Redis {
         let child = command.current_dir(&folder).stdout(Stdio::null()).spawn().unwrap();
-        let redis = Redis { address, child, _folder: folder };
-        until_true(PATIENCE, "Redis listens", || Client::connect(address, PATIENCE).is_ok());
+        let redis = Redis { address, command, child, _folder: folder };
+        redis.wait_listening();
         redis
+    }
+    fn wait_listening(&self) {
+        until_true(PATIENCE, "Redis listens", || Client::connect(self.address, PATIENCE).is_ok());
+    }
+    /// A cluster of `count` masters, of which the first three share the slots.
+    pub fn cluster(program: &str, count: usize, flags: &[&str]) -> Vec<Redis> {
+        let mut masters: Vec<Redis> = Vec::new();
+        for index in 0..count {
+            let bus = free_address().port().to_string();
+            let new = Redis::start_program(
+                program,
+                &[&["--cluster-enabled", "yes", "--cluster-port", &bus], flags].concat(),
+            );
+            play(&mut new.client(), &format!("CLUSTER SET-CONFIG-EPOCH {}", index + 1));
+            if let Some(range) = ["0 5460", "5461 10922", "10923 16383"].get(index) {
+                play(&mut new.client(), &format!("CLUSTER ADDSLOTSRANGE {range}"));
+            }
+            for old in &masters {
+                play(&mut old.client(), &format!("CLUSTER MEET 127.0.0.1 {} {bus}", new.address.port()));
+            }
+            masters.push(new);
+        }
+        let is_formed = |master: &Redis| {
+            master.text("CLUSTER INFO").contains("cluster_state:ok")
+                && master.text("CLUSTER NODES").matches("master").count() == count
+        };
+        until_true(PATIENCE, "the cluster has formed", || masters.iter().all(is_formed));
+        masters
+    }
+    pub fn restart(&mut self) {
+        self.child.kill().unwrap();
+        self.child.wait().unwrap();
+        self.child = self.command.spawn().unwrap();
+        self.wait_listening();
+    }
+    pub fn text(&self, command: &str) -> String {
+        self.client().ask(&command.split(' ').collect::<Vec<_>>()).unwrap().text().unwrap()
+    }
+    /// Ends the connection on which it reports changes.
+    pub fn cut_tracking(&self) {
+        converse(&mut self.client(), "CLIENT KILL TYPE pubsub => 1");
     }
     pub fn client(&self) -> Client {
         Client::connect(self.address, PATIENCE).unwrap()
@@ -51,6 +106,39 @@ impl Drop for Redis {
     }
 }
 
+/// Writes the strings and sets `k0` to `k299` to a database of a cluster.
+pub fn fill(masters: &[Redis], database: u8) {
+    for mut client in masters.iter().map(Redis::client) {
+        play(&mut client, &format!("SELECT {database}"));
+        for number in 0..300 {
+            let reply = client.ask(&[["SET", "SADD"][number % 2], &format!("k{number}"), "v"]).unwrap();
+            assert!(reply.error().is_empty() || reply.error().starts_with("MOVED"), "{reply:?}");
+        }
+    }
+}
+
+/// Begins to move the slot of `{b}` from the first master to the last one, with these keys. Returns the command that ends the move.
+pub fn begin_move(masters: &[Redis], keys: &str) -> String {
+    let (from, to) = (&masters[0], &masters[masters.len() - 1]);
+    let [from_id, to_id] = [from, to].map(|master| master.text("CLUSTER MYID"));
+    play(&mut to.client(), &format!("CLUSTER SETSLOT 3300 IMPORTING {from_id}"));
+    play(&mut from.client(), &format!("CLUSTER SETSLOT 3300 MIGRATING {to_id}"));
+    converse(
+        &mut from.client(),
+        &format!("MIGRATE 127.0.0.1 {}  0 30000 KEYS {keys} => OK", to.address.port()),
+    );
+    format!("CLUSTER SETSLOT 3300 NODE {to_id}")
+}
+
+/// The path of a server that `tests/tools/need.sh` gets if it can.
+pub fn optional_program(name: &str, program: &str) -> Option<String> {
+    let path = root().join(format!(".tools/{name}/bin/{program}"));
+    if !path.exists() {
+        say(format!("SKIPPED: `tests/tools/need.sh {name}` has not got {program}"));
+    }
+    path.exists().then(|| path.display().to_string())
+}
+
 /// Runs the command, and checks its status and that it says all these texts.
 #[track_caller]
 pub fn import(url: &str, node: &Node, flags: &[&str], status: i32, texts: &[&str]) -> String {
@@ -63,7 +151,7 @@ pub fn import(url: &str, node: &Node, flags: &[&str], status: i32, texts: &[&str
     said
 }
 
-fn script(client: &mut Client, text: &str) {
+pub fn script(client: &mut Client, text: &str) {
     assert_eq!(client.ask(&["EVAL", text, "0"]).unwrap(), Reply::Null);
 }
 
@@ -224,7 +312,7 @@ fn what_cannot_be_imported_is_counted_and_named() {
     assert!(!said.contains("mistyped"), "{said}");
     assert!(!import(&format!("{url}/x"), node, &[], 2, &["give the source as"]).contains("s3cret"));
     import(&format!("redis://{}", free_address()), node, &[], 1, &["nothing was imported", "refused"]);
-    import(&format!("redis://{}/1", node.listen), node, &[], 1, &["is a Kvorum node"]);
+    import(&format!("redis://{}/1", node.listen), node, &["--keyspace", "1"], 1, &["copied into itself"]);
     import(&url, node, &["--keyspace", "9"], 1, &["there is no keyspace 9"]);
     let orphan = Redis::start(&["--replicaof", "127.0.0.1", &free_address().port().to_string()]);
     import(&orphan.url(), node, &["--verify"], 1, &["has lost its master"]);
@@ -288,19 +376,8 @@ fn an_import_that_is_killed_or_loses_its_source_is_run_again_and_doubles_nothing
 #[test]
 fn a_redis_cluster_and_a_redis_with_tls_are_imported() {
     let cluster = Cluster::start(1, &FLAGS);
-    let start =
-        |_| Redis::start(&["--cluster-enabled", "yes", "--cluster-port", &free_address().port().to_string()]);
-    let masters = [0, 1, 2].map(start);
-    let addresses = masters.each_ref().map(|master| master.address.to_string());
-    run("redis-cli", &["--cluster", "create", &addresses[0], &addresses[1], &addresses[2], "--cluster-yes"]);
-    for number in 0..300 {
-        let (key, command) = (format!("k{number}"), if number % 2 == 0 { "SET" } else { "SADD" });
-        until(PATIENCE, "a master takes the key", || {
-            let takes =
-                |master: &Redis| master.client().ask(&[command, &key, "v"]).unwrap().error().is_empty();
-            masters.iter().any(takes).then_some(()).ok_or_else(String::new)
-        });
-    }
+    let masters = Redis::cluster("redis-server", 3, &[]);
+    fill(&masters, 0);
     import(&masters[1].url(), &cluster[0], &["--keyspace", "1"], 0, &["300 keys copied"]);
     converse(&mut client(&cluster[0], "1"), "DBSIZE => 300\n GET k0 => v\n SCARD k299 => 1");
     import(&masters[2].url(), &cluster[0], &["--keyspace", "1", "--verify"], 0, &["equal: 300 keys"]);

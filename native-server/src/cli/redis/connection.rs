@@ -1,160 +1,16 @@
-//! The address of a Redis, and a blocking connection to it that pipelines commands in RESP2.
+//! A blocking connection to a Redis that pipelines commands. They only read, so it sends them again if it finds its socket closed.
 
-use super::RedisOptions;
-use crate::certificates::pem::{certificates_in, key_in, roots_of};
-use crate::certificates::provider;
+use super::address::{Address, SILENT_MAX, Socket, is_closed};
 use bytes::Bytes;
-use percent_encoding::percent_decode_str;
-use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
-use std::fmt;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
-use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-const CONNECT_MAX: Duration = Duration::from_secs(10);
-/// A source that sends nothing for so long is given up.
-const SILENT_MAX: Duration = Duration::from_secs(30);
+const BUSY_PAUSE: Duration = Duration::from_millis(100);
+/// Kvorum reads no more commands while its replies are not read, so it gets only as many at once as the sockets' buffers hold.
+const KVORUM_SLICE_BYTES: usize = 64 << 10;
 /// No line of a reply is longer, and no reply is nested deeper.
 const LINE_BYTES_MAX: u64 = 64 << 10;
 const DEPTH_MAX: u32 = 8;
-
-/// `redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]`, with what the flags add. It is shown without its password.
-#[derive(Clone)]
-pub struct Address {
-    pub host: String,
-    pub port: u16,
-    pub database: u32,
-    /// The arguments of `AUTH`.
-    login: Vec<Vec<u8>>,
-    tls: Option<Arc<ClientConfig>>,
-    /// The host that the user named. The members of a cluster often tell IP addresses, and have certificates for that name.
-    first_host: String,
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (open, close) = if self.host.contains(':') { ("[", "]") } else { ("", "") };
-        write!(f, "{open}{}{close}:{}", self.host.escape_debug(), self.port)
-    }
-}
-
-impl Address {
-    /// No error repeats the text, which may hold a password.
-    pub fn parse(url: &str, options: &RedisOptions) -> Result<Address, String> {
-        let wrong = || "give the source as redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or with rediss:// for TLS";
-        let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
-        let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let (server, database) = rest.split_once('/').unwrap_or((rest, ""));
-        let (host, port) =
-            server.rsplit_once(':').filter(|_| !server.ends_with(']')).unwrap_or((server, "6379"));
-        let host = host.trim_matches(['[', ']']).to_owned();
-        ServerName::try_from(host.as_str()).map_err(|_| wrong())?;
-        let decode = |text: &str| percent_decode_str(text).collect::<Vec<u8>>();
-        // As for redis-cli, a word alone is a password, unless a file has that.
-        let (user, password) = match (login.split_once(':'), &options.source_password_file) {
-            (Some((_, password)), Some(_)) if !password.is_empty() => {
-                return Err(
-                    "give the password in the address or with --source-password-file, not both".into()
-                );
-            }
-            (split, Some(file)) => (split.map_or(login, |(user, _)| user), file.0.clone()),
-            (Some((user, password)), None) => (user, decode(password)),
-            (None, None) => ("", decode(login)),
-        };
-        let has_tls = matches!(scheme.to_ascii_lowercase().as_str(), "rediss" | "valkeys");
-        if !has_tls && (options.source_ca.is_some() || options.source_cert.is_some()) {
-            return Err("--source-ca and --source-cert are for an address that begins with rediss://".into());
-        }
-        Ok(Address {
-            port: port.parse().map_err(|_| wrong())?,
-            database: if database.is_empty() { 0 } else { database.parse().map_err(|_| wrong())? },
-            login: match (user, password.is_empty()) {
-                ("", true) => Vec::new(),
-                ("", false) => vec![password],
-                (user, _) => vec![decode(user), password],
-            },
-            tls: has_tls.then(|| tls_config(options)).transpose()?,
-            first_host: host.clone(),
-            host,
-        })
-    }
-    /// Another member of the same cluster.
-    pub fn of_member(&self, host: String, port: u16) -> Address {
-        Address { host, port, ..self.clone() }
-    }
-    fn connect(&self) -> io::Result<Box<dyn Socket>> {
-        let connect = || {
-            let mut failure = io::Error::other("the name has no address");
-            for address in (self.host.as_str(), self.port).to_socket_addrs()? {
-                match TcpStream::connect_timeout(&address, CONNECT_MAX) {
-                    Ok(tcp) => {
-                        tcp.set_read_timeout(Some(SILENT_MAX))?;
-                        tcp.set_write_timeout(Some(SILENT_MAX))?;
-                        return tcp.set_nodelay(true).map(|()| tcp);
-                    }
-                    Err(error) => failure = error,
-                }
-            }
-            Err(failure)
-        };
-        let Some(config) = &self.tls else { return Ok(Box::new(connect()?)) };
-        let greet = |host: &String| -> io::Result<Box<dyn Socket>> {
-            let name = ServerName::try_from(host.clone()).map_err(io::Error::other)?;
-            let (mut tls, mut tcp) =
-                (ClientConnection::new(config.clone(), name).map_err(io::Error::other)?, connect()?);
-            tls.complete_io(&mut tcp)?;
-            Ok(Box::new(StreamOwned::new(tls, tcp)))
-        };
-        greet(&self.host).or_else(|error| match error.kind() {
-            ErrorKind::InvalidData if self.host != self.first_host => greet(&self.first_host),
-            _ => Err(error),
-        })
-    }
-    fn failure(&self, error: &io::Error) -> String {
-        let text = error.to_string();
-        let why = match error.kind() {
-            ErrorKind::WouldBlock | ErrorKind::TimedOut => "it does not answer in time",
-            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
-                "it has closed the connection"
-            }
-            _ if text.contains("UnknownIssuer") => {
-                "its certificate is from an unknown authority: give --source-ca"
-            }
-            _ if text.contains("CertificateRequired") => {
-                "it wants a certificate: give --source-cert and --source-key"
-            }
-            _ => &text,
-        };
-        format!("the source {self}: {why}")
-    }
-}
-
-fn tls_config(options: &RedisOptions) -> Result<Arc<ClientConfig>, String> {
-    fn read<T>(file: &Path, parse: impl Fn(&[u8]) -> Result<T, String>) -> Result<T, String> {
-        let bytes = std::fs::read(file).map_err(|error| error.to_string());
-        bytes.and_then(|bytes| parse(&bytes)).map_err(|why| format!("{}: {why}", file.display()))
-    }
-    let mut roots = RootCertStore::empty();
-    match &options.source_ca {
-        Some(file) => roots = read(file, |bytes| roots_of(&certificates_in(bytes)?))?,
-        None => _ = roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs),
-    }
-    let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    let config = config.map_err(|error| error.to_string())?.with_root_certificates(roots);
-    Ok(Arc::new(match options.source_cert.as_ref().zip(options.source_key.as_ref()) {
-        Some((chain, key)) => config
-            .with_client_auth_cert(read(chain, certificates_in)?, read(key, key_in)?)
-            .map_err(|error| format!("--source-cert and --source-key do not fit: {error}"))?,
-        None => config.with_no_client_auth(),
-    }))
-}
-
-trait Socket: Read + Write {}
-
-impl<T: Read + Write> Socket for T {}
 
 /// A reply of the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -173,6 +29,19 @@ impl Reply {
     pub fn text(&self) -> &[u8] {
         if let Reply::Text(text) = self { text } else { &[] }
     }
+    /// The same as a string.
+    pub fn string(&self) -> String {
+        String::from_utf8_lossy(self.text()).into_owned()
+    }
+    /// The value of a line, in a reply to `INFO`.
+    pub fn line(&self, name: &str) -> Option<&str> {
+        let mut lines = self.text().split(|byte| *byte == b'\n').filter_map(|line| str::from_utf8(line).ok());
+        lines.find_map(|line| line.trim_end().strip_prefix(name)?.strip_prefix(':'))
+    }
+    /// Whether it is an error with these words. Kvrocks puts others in front of Redis's codes.
+    pub fn says(&self, words: &str) -> bool {
+        matches!(self, Reply::Error(text) if text.contains(words))
+    }
     /// Its items; none unless it is an array.
     pub fn items(&self) -> &[Reply] {
         if let Reply::Array(items) = self { items } else { &[] }
@@ -185,8 +54,8 @@ impl Reply {
     pub fn refusal(&self) -> String {
         let Reply::Error(text) = self else { return "the source gives an unexpected reply".into() };
         match text.split(' ').next() {
-            Some("MOVED" | "ASK" | "TRYAGAIN") => "its slot is being moved at the source".into(),
-            Some("WRONGTYPE") => "it changed its type while it was read".into(),
+            Some("MOVED" | "ASK") => "its slot is being moved at the source".into(),
+            _ if self.says("WRONGTYPE") => "it changed its type while it was read".into(),
             _ => format!("the source answers {text}"),
         }
     }
@@ -195,11 +64,13 @@ impl Reply {
 /// A connection that has logged in and selected its database.
 pub struct Connection {
     pub address: Address,
-    socket: BufReader<Box<dyn Socket>>,
+    /// The reply to `INFO server`.
+    pub info: Reply,
+    /// `None` while it is closed.
+    wire: Option<Wire>,
     out: Vec<u8>,
-    line: Vec<u8>,
-    /// Commands in `out`.
-    count: usize,
+    /// Where each command in `out` ends.
+    ends: Vec<usize>,
 }
 
 impl Connection {
@@ -212,15 +83,20 @@ impl Connection {
             (false, Some(_)) => why + "; if it does not speak TLS, use redis://",
         };
         let socket = address.connect().map_err(|error| hint(address.failure(&error)))?;
-        let socket = BufReader::with_capacity(64 << 10, socket);
-        let mut connection =
-            Connection { address: address.clone(), socket, out: Vec::new(), line: Vec::new(), count: 0 };
+        let wire = Some(Wire { socket: BufReader::with_capacity(64 << 10, socket), line: Vec::new() });
+        let mut connection = Connection {
+            address: address.clone(),
+            info: Reply::Nil,
+            wire,
+            out: Vec::new(),
+            ends: Vec::new(),
+        };
         if !address.login.is_empty() {
             connection.push(std::iter::once(&b"AUTH"[..]).chain(address.login.iter().map(Vec::as_slice)));
         }
         connection.push(["PING"]);
         // A user may lack the right to PING. Another error of AUTH could repeat the password, so none is shown.
-        match &connection.replies().map_err(hint)?[..] {
+        match &connection.exchange().map_err(|error| hint(address.failure(&error)))?[..] {
             [Reply::Error(why), _]
                 if why.contains("without any password") || why.contains("no password is set") =>
             {
@@ -237,12 +113,33 @@ impl Connection {
             }
             _ => {}
         }
-        if address.database > 0
-            && let Reply::Error(why) = connection.ask(["SELECT", &address.database.to_string()])?
-        {
-            return Err(format!("the source {address} refuses database {}: {why}", address.database));
+        connection.push(["INFO", "server"]);
+        if address.database > 0 {
+            connection.push(["SELECT", &address.database.to_string()]);
         }
-        Ok(connection)
+        let mut replies = connection.exchange().map_err(|error| address.failure(&error))?;
+        connection.info = replies.remove(0);
+        match replies.pop() {
+            Some(Reply::Error(why)) if !connection.is_sentinel() => {
+                Err(format!("the source {address} refuses database {}: {why}", address.database))
+            }
+            _ => Ok(connection),
+        }
+    }
+    pub fn is_sentinel(&self) -> bool {
+        self.info.line("redis_mode").or(self.info.line("server_mode")) == Some("sentinel")
+    }
+    /// What changes when the server restarts, if the user may see it.
+    pub fn run_id(&self) -> Option<&str> {
+        self.info.line("run_id").or(self.info.line("process_id"))
+    }
+    /// Closes the socket until the next command.
+    pub fn close(&mut self) {
+        self.wire = None;
+    }
+    /// The socket, for a use that must notice when it closes.
+    pub fn into_wire(self) -> Wire {
+        self.wire.expect("a connection that has just answered is open")
     }
     /// Adds a command to those that [`Connection::replies`] sends.
     pub fn push(&mut self, words: impl IntoIterator<Item: AsRef<[u8]>, IntoIter: Clone>) {
@@ -254,15 +151,38 @@ impl Connection {
             self.out.extend_from_slice(word.as_ref());
             self.out.extend_from_slice(b"\r\n");
         }
-        self.count += 1;
+        self.ends.push(self.out.len());
     }
     /// Sends them, and returns a reply for each.
     pub fn replies(&mut self) -> Result<Vec<Reply>, String> {
-        let sent = self.socket.get_mut().write_all(&self.out).and_then(|()| self.socket.get_mut().flush());
+        let was_open = self.wire.is_some();
+        let closed = match self.exchange() {
+            Err(error) if is_closed(&error) => was_open.then(|| self.address.failure(&error)),
+            replies => return replies.map_err(|error| self.address.failure(&error)),
+        };
+        let new = Connection::open(&self.address).map_err(|why| closed.unwrap_or(why))?;
+        // A cursor means something else to another process.
+        if new.run_id() != self.run_id() {
+            return Err(format!("the source {} has restarted", self.address));
+        }
+        self.wire = new.wire;
+        self.exchange().map_err(|error| self.address.failure(&error))
+    }
+    /// One attempt. After a failure the socket is closed, and the commands are kept.
+    fn exchange(&mut self) -> io::Result<Vec<Reply>> {
+        let mut wire = self.wire.take().ok_or(ErrorKind::BrokenPipe)?;
+        let is_sliced = self.out.len() > KVORUM_SLICE_BYTES && self.info.line("kvorum_version").is_some();
+        let slice_bytes = if is_sliced { KVORUM_SLICE_BYTES } else { usize::MAX };
+        let (mut replies, mut sent) = (Vec::with_capacity(self.ends.len()), 0);
+        for ends in self.ends.chunk_by(|end, next| end / slice_bytes == next / slice_bytes) {
+            let end = ends[ends.len() - 1];
+            replies.extend(wire.ask(&self.out[sent..end], ends.len())?);
+            sent = end;
+        }
         self.out.clear();
-        let replies =
-            sent.and_then(|()| (0..std::mem::take(&mut self.count)).map(|_| self.read(0)).collect());
-        replies.map_err(|error| self.address.failure(&error))
+        self.ends.clear();
+        self.wire = Some(wire);
+        Ok(replies)
     }
     /// Sends one command.
     pub fn ask(
@@ -272,30 +192,91 @@ impl Connection {
         self.push(words);
         Ok(self.replies()?.pop().unwrap_or(Reply::Nil))
     }
+}
+
+/// A socket that speaks RESP2, and as much of RESP3 as tracking needs.
+pub struct Wire {
+    socket: BufReader<Box<dyn Socket>>,
+    /// The first line of the latest reply, with its type and its end.
+    line: Vec<u8>,
+}
+
+fn foreign() -> io::Error {
+    io::Error::other("it does not speak the Redis protocol")
+}
+
+impl Wire {
+    pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.socket.get_mut().write_all(bytes).and_then(|()| self.socket.get_mut().flush())
+    }
+    /// Sends `count` commands and reads their replies; again while the server is busy with a long script.
+    fn ask(&mut self, commands: &[u8], count: usize) -> io::Result<Vec<Reply>> {
+        let began = Instant::now();
+        while began.elapsed() < SILENT_MAX {
+            self.send(commands)?;
+            let replies: Vec<Reply> = (0..count).map(|_| self.read(0)).collect::<Result<_, _>>()?;
+            if !replies.iter().any(|reply| matches!(reply, Reply::Error(why) if why.starts_with("BUSY "))) {
+                return Ok(replies);
+            }
+            std::thread::sleep(BUSY_PAUSE);
+        }
+        Err(ErrorKind::TimedOut.into())
+    }
+    /// Reads up to the next reply. Each key that is invalidated before it goes to `on_key`, and `None` stands for a flush.
+    pub fn read_tracked(&mut self, mut on_key: impl FnMut(Option<Bytes>)) -> io::Result<Reply> {
+        while self.read_line()? == b'>' {
+            let (count, name) = (self.number()?, self.read(1)?);
+            if name.text() != b"invalidate" {
+                (1..count).try_for_each(|_| self.read(1).map(drop))?;
+            } else if self.read_line()? == b'*' && self.number()? >= 0 {
+                // One at a time, for a script may have changed millions.
+                for _ in 0..self.number()? {
+                    let Reply::Text(key) = self.read(1)? else { return Err(foreign()) };
+                    on_key(Some(key));
+                }
+            } else {
+                on_key(None);
+            }
+        }
+        self.read_rest(0)
+    }
     fn read(&mut self, depth: u32) -> io::Result<Reply> {
-        let foreign = || io::Error::other("it does not speak the Redis protocol");
+        self.read_line()?;
+        self.read_rest(depth)
+    }
+    /// Returns the type of the reply.
+    fn read_line(&mut self) -> io::Result<u8> {
         self.line.clear();
         let count = (&mut self.socket).take(LINE_BYTES_MAX).read_until(b'\n', &mut self.line)?;
-        let [kind, text @ .., b'\r', b'\n'] = &self.line[..] else {
+        let [kind, .., b'\r', b'\n'] = self.line[..] else {
             let is_cut = (count as u64) < LINE_BYTES_MAX && self.line.last() != Some(&b'\n');
             return Err(if is_cut { ErrorKind::UnexpectedEof.into() } else { foreign() });
         };
-        let number =
-            || std::str::from_utf8(text).ok().and_then(|text| text.parse::<i64>().ok()).ok_or_else(foreign);
-        Ok(match kind {
-            b'+' => Reply::Text(Bytes::copy_from_slice(text)),
-            b'-' => Reply::Error(String::from_utf8_lossy(text).replace(char::is_control, " ")),
-            b':' => Reply::Integer(number()?),
-            b'$' | b'*' if number()? < 0 => Reply::Nil,
+        Ok(kind)
+    }
+    fn text(&self) -> &[u8] {
+        &self.line[1..self.line.len() - 2]
+    }
+    fn number(&self) -> io::Result<i64> {
+        str::from_utf8(self.text()).ok().and_then(|text| text.parse().ok()).ok_or_else(foreign)
+    }
+    fn read_rest(&mut self, depth: u32) -> io::Result<Reply> {
+        Ok(match self.line[0] {
+            b'+' => Reply::Text(Bytes::copy_from_slice(self.text())),
+            b'-' => Reply::Error(String::from_utf8_lossy(self.text()).replace(char::is_control, " ")),
+            b':' => Reply::Integer(self.number()?),
+            b'_' => Reply::Nil,
+            b'$' | b'*' if self.number()? < 0 => Reply::Nil,
             b'$' => {
-                let length = number()? as u64;
+                let length = self.number()? as u64;
                 let mut bytes = Vec::with_capacity(length.min(1 << 20) as usize);
                 (&mut self.socket).take(length).read_to_end(&mut bytes)?;
                 self.socket.read_exact(&mut [0; 2])?;
                 Reply::Text(bytes.into())
             }
-            b'*' if depth < DEPTH_MAX => {
-                Reply::Array((0..number()?).map(|_| self.read(depth + 1)).collect::<Result<_, _>>()?)
+            kind @ (b'*' | b'%') if depth < DEPTH_MAX => {
+                let count = self.number()?.saturating_mul(if kind == b'%' { 2 } else { 1 });
+                Reply::Array((0..count).map(|_| self.read(depth + 1)).collect::<Result<_, _>>()?)
             }
             _ => return Err(foreign()),
         })

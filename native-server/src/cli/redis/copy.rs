@@ -1,11 +1,11 @@
 //! Copies the keys of one server. It asks for sizes before values, so that neither the source nor this command holds more than a few
 //! megabytes of replies.
 
-use super::Progress;
 use super::connection::Reply;
 use super::elements::{PAGE_BYTES, Pages};
 use super::groups;
-use super::source::Server;
+use super::progress::Progress;
+use super::server::{Scan, Server, kind_named};
 use crate::admin::Entry;
 use crate::cli::loading::{Loader, Target, quoted};
 use crate::server::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
@@ -19,6 +19,15 @@ const GROUP_BYTES: usize = 2 << 20;
 struct Found {
     key: Bytes,
     expires_at_ms: u64,
+}
+
+/// What `--follow` has to know of the keys of a page.
+#[derive(Default)]
+pub struct Seen {
+    /// Those that the source lacks. If one goes while it is read, the source reports it again.
+    pub gone: Vec<Bytes>,
+    /// The streams, with their [`groups::fingerprint`].
+    pub streams: Vec<(Bytes, Option<u64>)>,
 }
 
 /// An import under way. An error ends it; a key that cannot be copied is only noted.
@@ -47,27 +56,27 @@ fn groups_of<T>(items: Vec<(T, usize)>) -> Vec<Vec<T>> {
 impl Copy<'_> {
     /// All keys of the server that match.
     pub fn all(&mut self, server: &mut Server, pattern: &[u8]) -> Result<(), String> {
-        let mut cursor = Some(Bytes::from_static(b"0"));
-        while cursor.is_some() {
-            let keys = server.scan(&mut cursor, pattern)?;
+        let mut scan = Scan::new(pattern);
+        while let Some(keys) = scan.next(server)? {
             self.page(server, keys)?;
         }
-        Ok(())
+        scan.check_count(server).map(drop)
     }
     fn leave_out(&mut self, key: &[u8], reason: &str) {
         self.loader.findings.note(key, reason);
         self.progress.add(1);
     }
-    fn page(&mut self, server: &mut Server, keys: Vec<Bytes>) -> Result<(), String> {
+    /// These keys of the server.
+    pub fn page(&mut self, server: &mut Server, keys: Vec<Bytes>) -> Result<Seen, String> {
         for key in &keys {
             server.connection.push([b"STRLEN", &key[..]]);
             server.connection.push([server.expiry_command(), key]);
         }
         let (replies, now_ms) = (server.connection.replies()?, self.target.now_ms());
-        let (mut strings, mut others) = (Vec::new(), Vec::new());
+        let (mut strings, mut others, mut seen) = (Vec::new(), Vec::new(), Seen::default());
         for (key, replies) in keys.into_iter().zip(replies.chunks_exact(2)) {
             match (&replies[0], server.expiry_in(&replies[1], now_ms)) {
-                (_, Ok(None)) => {}
+                (_, Ok(None)) => seen.gone.extend((key.len() <= KEY_BYTES_MAX as usize).then_some(key)),
                 (_, Err(why)) => self.leave_out(&key, &why),
                 _ if key.len() > KEY_BYTES_MAX as usize => {
                     self.leave_out(&key, &format!("the key is longer than {} KiB", KEY_BYTES_MAX >> 10));
@@ -78,7 +87,7 @@ impl Copy<'_> {
                 (Reply::Integer(length), Ok(Some(expires_at_ms))) => {
                     strings.push((Found { key, expires_at_ms }, *length as usize));
                 }
-                (Reply::Error(why), Ok(Some(expires_at_ms))) if why.starts_with("WRONGTYPE") => {
+                (reply, Ok(Some(expires_at_ms))) if reply.says("WRONGTYPE") => {
                     others.push(Found { key, expires_at_ms });
                 }
                 (other, _) => self.leave_out(&key, &other.refusal()),
@@ -86,10 +95,13 @@ impl Copy<'_> {
         }
         groups_of(strings).into_iter().try_for_each(|group| self.strings(server, group))?;
         let collections = self.collections_among(server, others)?;
+        if collections.iter().any(|(pages, _)| pages.kind == Kind::Hash) {
+            server.field_expiry.refresh(&mut server.connection)?;
+        }
         for group in groups_of(collections) {
             group.iter().for_each(|pages| _ = pages.request(&mut server.connection));
             for (mut pages, first) in group.into_iter().zip(server.connection.replies()?) {
-                let copied = self.collection(server, &mut pages, first);
+                let copied = self.collection(server, &mut pages, first, &mut seen);
                 let copied = copied.map_err(|why| {
                     format!("{why}, in the middle of the {} {}", pages.kind.name(), quoted(&pages.key))
                 })?;
@@ -99,7 +111,7 @@ impl Copy<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(seen)
     }
     fn strings(&mut self, server: &mut Server, group: Vec<Found>) -> Result<(), String> {
         // MGET would need keys of one slot, and would hide a key that has become a collection.
@@ -133,13 +145,13 @@ impl Copy<'_> {
             keys.into_iter().zip(server.connection.replies()?.chunks_exact(2))
         {
             let bytes = if let Reply::Integer(bytes) = replies[1] { bytes as usize } else { PAGE_BYTES };
-            match (&replies[0], Kind::named(replies[0].text())) {
+            match (&replies[0], kind_named(&replies[0])) {
                 (Reply::Text(name), _) if name == "none" => {}
                 (Reply::Text(name), None) => {
                     self.leave_out(&key, &format!("Kvorum has no type {}", name.escape_ascii()))
                 }
                 (other, None) => self.leave_out(&key, &other.refusal()),
-                (_, Some(Kind::String)) => self.leave_out(&key, "it changed its type while it was read"),
+                (_, Some(Kind::String)) => self.strings(server, vec![Found { key, expires_at_ms }])?,
                 (_, Some(kind)) => match &self.target.no_collections {
                     Some(why) => {
                         let why = why.trim_start_matches("not done: ");
@@ -174,6 +186,7 @@ impl Copy<'_> {
         server: &mut Server,
         pages: &mut Pages,
         first: Reply,
+        seen: &mut Seen,
     ) -> Result<Result<(), String>, String> {
         let (mut next, mut lacks, mut has_ends) = (Some(first), Ok(()), false);
         while let Some(reply) = next.take() {
@@ -202,6 +215,8 @@ impl Copy<'_> {
             return Ok(lacks);
         }
         let info = server.connection.ask([b"XINFO", &b"STREAM"[..], &pages.key])?;
+        let info = groups::with_count(&mut server.connection, &pages.key, info)?;
+        seen.streams.push((pages.key.clone(), groups::fingerprint(&info)));
         let Some(last_id) = info.field("last-generated-id") else {
             return Ok(Err(format!("the stream's last id and groups are unknown: {}", info.refusal())));
         };

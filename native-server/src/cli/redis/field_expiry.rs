@@ -1,33 +1,37 @@
 //! Asks the source when the fields of a hash expire.
 
 use super::connection::{Connection, Reply};
-use super::source::SKEW_MS_MAX;
+use super::server::SKEW_MS_MAX;
 
 /// How a source is asked.
 #[derive(Debug, Clone, Copy)]
 pub struct FieldExpiry {
     /// False if the source lacks the commands, or says that no field has an expiry.
     pub is_used: bool,
+    /// The source has the commands.
+    is_known: bool,
     /// It tells Unix times by the cluster's clock. Otherwise it tells what time is left.
     is_absolute: bool,
 }
 
 impl FieldExpiry {
-    /// `database` is the source's line of `INFO keyspace`, if the user may read that.
-    pub fn of(
-        connection: &mut Connection,
-        database: Option<&str>,
-        has_cluster_time: bool,
-    ) -> Result<FieldExpiry, String> {
+    pub fn of(connection: &mut Connection, has_cluster_time: bool) -> Result<FieldExpiry, String> {
         connection.push(["HPTTL"]);
         connection.push(["HPEXPIRETIME"]);
         let replies = connection.replies()?;
-        let says = |at: usize, text| matches!(&replies[at], Reply::Error(why) if why.contains(text));
-        let is_zero = |count| matches!(count, "subexpiry=0" | "keys_with_volatile_items=0");
-        let has_none = database.is_some_and(|line| line.split(',').any(is_zero));
-        let is_absolute = has_cluster_time && says(1, "wrong number");
-        let is_known = is_absolute || says(0, "wrong number") || says(0, "NOPERM");
-        Ok(FieldExpiry { is_used: is_known && !has_none, is_absolute })
+        let is_absolute = has_cluster_time && replies[1].says("wrong number");
+        let is_known = is_absolute || replies[0].says("wrong number") || replies[0].says("NOPERM");
+        Ok(FieldExpiry { is_used: is_known, is_known, is_absolute })
+    }
+    /// Asks whether any field has an expiry now.
+    pub fn refresh(&mut self, connection: &mut Connection) -> Result<(), String> {
+        if self.is_known {
+            let databases = connection.ask(["INFO", "keyspace"])?;
+            let line = databases.line(&format!("db{}", connection.address.database));
+            let is_zero = |count| matches!(count, "subexpiry=0" | "keys_with_volatile_items=0");
+            self.is_used = !line.is_some_and(|line| line.split(',').any(is_zero));
+        }
+        Ok(())
     }
     /// Pushes the command about the fields of these elements.
     pub fn request(self, connection: &mut Connection, key: &[u8], elements: &[Vec<&[u8]>]) {

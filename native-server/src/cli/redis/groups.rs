@@ -4,6 +4,7 @@ use super::connection::{Connection, Reply};
 use super::elements::id_after;
 use crate::admin::{Elements, Page};
 use crate::cli::loading::Target;
+use kvorum_core::base::checksum;
 use std::collections::{HashMap, HashSet};
 
 /// Rows of a part.
@@ -54,6 +55,21 @@ fn elements_of(rows: &[Row]) -> Elements {
 /// The row for the last part of a stream, from the reply to `XINFO STREAM`.
 pub fn counters(info: &Reply) -> Elements {
     elements_of(&[counters_row(info)])
+}
+
+/// Adds the number of groups to a reply to `XINFO STREAM` that lacks it, as that of Kvrocks does.
+pub fn with_count(connection: &mut Connection, key: &[u8], info: Reply) -> Result<Reply, String> {
+    if info.items().is_empty() || info.field("groups").is_some() {
+        return Ok(info);
+    }
+    let count = connection.ask([b"XINFO", &b"GROUPS"[..], key])?.items().len();
+    Ok(Reply::Array([info.items(), &[Reply::Text("groups".into()), Reply::Integer(count as i64)]].concat()))
+}
+
+/// A checksum of all that can change in a stream without an invalidation, from the reply to `XINFO STREAM`. `None` if it has groups.
+pub fn fingerprint(info: &Reply) -> Option<u64> {
+    let words = [counters_row(info), vec![word_of(info.field("last-generated-id"))]].concat();
+    (number_of(info.field("groups")) == Some(0)).then(|| checksum(&words.join(&b' ')))
 }
 
 /// Hands the rows of all groups to `write`, a part at a time. The inner error says what was not copied.

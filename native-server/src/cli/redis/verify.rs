@@ -1,20 +1,31 @@
 //! `--verify`: compares both sides, a page at a time. First the source is asked about each key and element that the cluster has. A scan
 //! there may return an element twice, so digests would not do. Then the cluster is asked for each key of the source.
+//!
+//! It does not rely on the copy's way of finding keys: redirections lead it to the masters, and it also draws random keys.
 
-use super::Progress;
 use super::connection::Reply;
 use super::field_expiry::end_of;
-use super::groups::Check;
-use super::source::{SKEW_MS_MAX, Server, Source};
-use crate::admin::{Entry, Page, read_entries};
+use super::groups::{self, Check};
+use super::progress::Progress;
+use super::server::{SKEW_MS_MAX, Scan, Server, kind_named};
+use super::source::Source;
+use crate::admin::{Entry, Page};
 use crate::cli::client::{Answer, Client, patiently};
-use crate::cli::loading::{Findings, Target};
+use crate::cli::loading::{Findings, Target, entries_in, scan};
 use crate::server::KEY_BYTES_MAX;
 use bytes::Bytes;
 use kvorum_core::base::glob_matches;
 use kvorum_core::value::Kind;
+use std::collections::{HashMap, HashSet};
 
 const OTHER_ELEMENTS: &str = "the elements differ";
+pub const ONLY_IN_CLUSTER: &str = "only in the cluster";
+/// Random keys that are drawn from a server: always, and if its scan has listed fewer keys than it has.
+const SAMPLE_COUNT_MIN: usize = 32;
+const SAMPLE_COUNT_MAX: usize = 4_096;
+/// Keys, and bytes of keys, in a request to the cluster.
+const REQUEST_KEY_COUNT: usize = 512;
+const REQUEST_BYTES: usize = 1 << 20;
 
 /// What the source should reply to a command.
 enum Expected {
@@ -30,9 +41,9 @@ enum Expected {
 
 /// A comparison under way.
 pub struct Comparison<'a> {
-    pub client: &'a Client,
-    pub target: &'a Target,
-    pub pattern: &'a [u8],
+    client: &'a Client,
+    target: &'a Target,
+    pattern: &'a [u8],
     pub progress: Progress,
     pub findings: Findings,
 }
@@ -42,10 +53,32 @@ struct Questions<'a> {
     server: &'a mut Server,
     target: &'a Target,
     asked: Vec<(Bytes, Expected)>,
+    /// When the keys expire in the cluster; 0 for never.
+    ends: HashMap<&'a Bytes, u64>,
 }
 
 fn text(bytes: &[u8]) -> Reply {
     Reply::Text(Bytes::copy_from_slice(bytes))
+}
+
+/// A key or a field that is about to expire may be gone on one side.
+fn is_expiring(end_ms: u64, now_ms: u64) -> bool {
+    (1..now_ms + SKEW_MS_MAX).contains(&end_ms)
+}
+
+/// The body of a request about the first keys, and how many those are.
+fn request_for(keys: &[Bytes]) -> (Vec<u8>, usize) {
+    let (mut body, mut count) = (Vec::new(), 0);
+    while count < keys.len().min(REQUEST_KEY_COUNT) && body.len() < REQUEST_BYTES {
+        Entry::new(keys[count].clone(), Kind::String, Bytes::new(), 0).write(&mut body);
+        count += 1;
+    }
+    (body, count)
+}
+
+/// Those that the cluster can have, and those that are too long.
+fn split_by_length(keys: Vec<Bytes>) -> (Vec<Bytes>, Vec<Bytes>) {
+    keys.into_iter().partition(|key| key.len() <= KEY_BYTES_MAX as usize)
 }
 
 fn score_in(text: &[u8]) -> Option<f64> {
@@ -134,9 +167,8 @@ impl Questions<'_> {
         }
     }
     fn add_fields(&mut self, key: &Bytes, mut elements: Vec<Vec<&[u8]>>) {
-        // A field that is about to expire may be gone on one side.
-        let soon = 1..self.target.now_ms() + SKEW_MS_MAX;
-        elements.retain(|words| !soon.contains(&end_of(words)));
+        let now_ms = self.target.now_ms();
+        elements.retain(|words| !is_expiring(end_of(words), now_ms));
         for words in &elements {
             self.add("HGET", key, &words[..1], Expected::Reply(text(words[1]), OTHER_ELEMENTS));
         }
@@ -150,13 +182,16 @@ impl Questions<'_> {
     fn judge(&mut self, findings: &mut Findings) -> Result<(), String> {
         let (replies, now_ms) = (self.server.connection.replies()?, self.target.now_ms());
         for ((key, expected), reply) in self.asked.drain(..).zip(replies) {
+            if self.ends.get(&key).is_some_and(|end| is_expiring(*end, now_ms)) {
+                continue;
+            }
             if matches!(reply, Reply::Error(_)) {
                 findings.note(&key, &reply.refusal());
                 continue;
             }
             let (is_equal, otherwise) = match expected {
-                Expected::Type(_) if reply.text() == b"none" => (false, "only in the cluster"),
-                Expected::Type(kind) => (reply.text() == kind.name().as_bytes(), "the types differ"),
+                Expected::Type(_) if reply.text() == b"none" => (false, ONLY_IN_CLUSTER),
+                Expected::Type(kind) => (kind_named(&reply) == Some(kind), "the types differ"),
                 Expected::Expiry(ours) => {
                     let theirs = self.server.expiry_in(&reply, now_ms).ok().flatten();
                     (
@@ -172,6 +207,9 @@ impl Questions<'_> {
                 Expected::LastId(id) => {
                     (reply.field("last-generated-id") == Some(&text(id.as_bytes())), "the last ids differ")
                 }
+                Expected::Groups(check @ Check::Counters(_)) => {
+                    check.judge(&groups::with_count(&mut self.server.connection, &key, reply)?)
+                }
                 Expected::Groups(check) => check.judge(&reply),
                 Expected::Reply(expected, otherwise) => (reply == expected, otherwise),
             };
@@ -183,34 +221,69 @@ impl Questions<'_> {
     }
 }
 
-impl Comparison<'_> {
-    pub fn run(&mut self, source: &mut Source) -> Result<(), String> {
-        let mut cursor = Some(0);
-        while let Some(from) = cursor {
-            let answer =
-                patiently(|| self.client.get(&format!("/scan?cursor={from}&count=1024&types=true")))?;
-            cursor = answer.cursor.filter(|next| *next != 0);
-            let entries = read_entries(&answer.done()?.into()).ok_or("the node's answer is truncated")?;
-            // A key that is about to expire may be gone on one side.
-            let soon = 1..self.target.now_ms() + SKEW_MS_MAX;
-            let mut by_server = vec![Vec::new(); source.servers.len()];
-            for entry in entries
-                .into_iter()
-                .filter(|it| glob_matches(self.pattern, &it.key) && !soon.contains(&it.expires_at_ms))
-            {
-                by_server[source.server_of(&entry.key)].push(entry);
-            }
-            source
-                .servers
-                .iter_mut()
-                .zip(by_server)
-                .try_for_each(|(server, entries)| self.compare(server, &entries))?;
+impl<'a> Comparison<'a> {
+    pub fn new(client: &'a Client, target: &'a Target, pattern: &'a [u8]) -> Comparison<'a> {
+        let (progress, findings) = (Progress::new(None), Findings::default());
+        Comparison { client, target, pattern, progress, findings }
+    }
+    /// Compares all keys. After each page it compares again those that `changed` returns.
+    pub fn run<E: From<String>>(
+        &mut self,
+        source: &mut Source,
+        mut changed: impl FnMut() -> Result<Vec<Bytes>, E>,
+    ) -> Result<(), E> {
+        source.follow_redirections(self.target)?;
+        for server in &mut source.servers {
+            server.field_expiry.refresh(&mut server.connection)?;
         }
-        source.servers.iter_mut().try_for_each(|server| self.find_missing(server))
+        for page in scan(self.client, "count=1024") {
+            let (mut entries, now_ms) = (page?, self.target.now_ms());
+            entries
+                .retain(|it| glob_matches(self.pattern, &it.key) && !is_expiring(it.expires_at_ms, now_ms));
+            self.progress.add(entries.len() as u64);
+            for (server, entries) in source.route(entries, |entry| &entry.key) {
+                self.compare(server, &entries)?;
+            }
+            self.compare_keys(source, changed()?)?;
+        }
+        for index in 0..source.servers.len() {
+            let mut scan = Scan::new(self.pattern);
+            while let Some(keys) = scan.next(&mut source.servers[index])? {
+                self.find_missing(&mut source.servers[index], keys)?;
+                self.compare_keys(source, changed()?)?;
+            }
+            let server = &mut source.servers[index];
+            let count = if scan.check_count(server)? { SAMPLE_COUNT_MIN } else { SAMPLE_COUNT_MAX };
+            let keys = server.random_keys(count)?.filter(|key| glob_matches(self.pattern, key)).collect();
+            self.find_missing(server, keys)?;
+        }
+        Ok(source.check_masters()?)
+    }
+    /// Compares these keys, which either side may lack.
+    pub fn compare_keys(&mut self, source: &mut Source, keys: Vec<Bytes>) -> Result<(), String> {
+        for (server, keys) in source.route(keys, |key| key) {
+            server.field_expiry.refresh(&mut server.connection)?;
+            let (keys, too_long) = split_by_length(keys);
+            self.note_missing(server, &too_long)?;
+            let mut rest = &keys[..];
+            while let (body, count @ 1..) = request_for(rest) {
+                let answer = patiently(|| self.client.post("/lookup", &body))?;
+                let (asked, behind) =
+                    rest.split_at(answer.cursor.map_or(count, |done| count.min(done as usize)));
+                let entries = entries_in(answer.done()?)?;
+                self.compare(server, &entries)?;
+                let found: HashSet<&Bytes> = entries.iter().map(|entry| &entry.key).collect();
+                let missing: Vec<Bytes> = asked.iter().filter(|key| !found.contains(key)).cloned().collect();
+                self.note_missing(server, &missing)?;
+                rest = behind;
+            }
+        }
+        Ok(())
     }
     fn compare(&mut self, server: &mut Server, entries: &[Entry]) -> Result<(), String> {
+        let ends = entries.iter().map(|entry| (&entry.key, entry.expires_at_ms)).collect();
         let (mut questions, mut unfinished) =
-            (Questions { server, target: self.target, asked: Vec::new() }, Vec::new());
+            (Questions { server, target: self.target, asked: Vec::new(), ends }, Vec::new());
         for entry in entries {
             let page = questions.add_key(entry)?;
             unfinished.extend(page.and_then(|page| Some((entry, page.elements.count(), Some(page.cursor?)))));
@@ -219,8 +292,10 @@ impl Comparison<'_> {
             }
         }
         questions.judge(&mut self.findings)?;
-        for (Entry { key, kind, .. }, mut offset, mut cursor) in unfinished {
-            while let Some(from) = cursor.take() {
+        for (Entry { key, kind, expires_at_ms, .. }, mut offset, mut cursor) in unfinished {
+            while let Some(from) =
+                cursor.take().filter(|_| !is_expiring(*expires_at_ms, self.target.now_ms()))
+            {
                 let answer =
                     patiently(|| self.client.post(&format!("/elements?cursor={from}&count=4096"), key))?;
                 if matches!(answer.status, 404 | 409) {
@@ -234,31 +309,27 @@ impl Comparison<'_> {
                 self.progress.add(0);
             }
         }
-        self.progress.add(entries.len() as u64);
         Ok(())
     }
-    fn find_missing(&mut self, server: &mut Server) -> Result<(), String> {
-        let mut cursor = Some(Bytes::from_static(b"0"));
-        while cursor.is_some() {
-            let (keys, mut missing): (Vec<_>, Vec<_>) = server
-                .scan(&mut cursor, self.pattern)?
-                .into_iter()
-                .partition(|key| key.len() <= KEY_BYTES_MAX as usize);
-            for some in keys.chunks(512) {
-                let mut body = Vec::new();
-                some.iter()
-                    .for_each(|key| Entry::new(key.clone(), Kind::String, Bytes::new(), 0).write(&mut body));
-                let places: Vec<usize> =
-                    patiently(|| self.client.post("/missing", &body)).and_then(Answer::read)?;
-                missing.extend(places.into_iter().filter_map(|place| some.get(place).cloned()));
+    fn find_missing(&mut self, server: &mut Server, keys: Vec<Bytes>) -> Result<(), String> {
+        let (keys, mut missing) = split_by_length(keys);
+        let mut rest = &keys[..];
+        while let (body, count @ 1..) = request_for(rest) {
+            let places: Vec<usize> =
+                patiently(|| self.client.post("/missing", &body)).and_then(Answer::read)?;
+            missing.extend(places.into_iter().filter_map(|place| rest.get(place).cloned()));
+            rest = &rest[count..];
+        }
+        self.progress.add(0);
+        self.note_missing(server, &missing)
+    }
+    /// Notes keys that the cluster lacks, unless they are gone at the source too, or are about to expire.
+    fn note_missing(&mut self, server: &mut Server, keys: &[Bytes]) -> Result<(), String> {
+        keys.iter().for_each(|key| server.connection.push([b"PTTL", &key[..]]));
+        for (key, left) in keys.iter().zip(server.connection.replies()?) {
+            if !matches!(left, Reply::Integer(ms) if ms != -1 && ms <= SKEW_MS_MAX as i64) {
+                self.findings.note(key, "missing in the cluster");
             }
-            missing.iter().for_each(|key| server.connection.push([b"PTTL", &key[..]]));
-            for (key, left) in missing.iter().zip(server.connection.replies()?) {
-                if !matches!(left, Reply::Integer(ms) if ms != -1 && ms <= SKEW_MS_MAX as i64) {
-                    self.findings.note(key, "missing in the cluster");
-                }
-            }
-            self.progress.add(0);
         }
         Ok(())
     }

@@ -1,0 +1,369 @@
+//! `--follow`: copies all keys, and then each key again that the source reports, until SIGINT. Then it catches up and verifies.
+//!
+//! Tracking begins before the scan, and a key leaves the backlog before it is read. So a change that a read has missed, or has seen in
+//! part, is reported later, and the last copy of each key is whole. Whenever reports may be lost, a new [`Session`] scans both sides.
+
+use super::address::{Address, SILENT_MAX};
+use super::backlog::KeyMap;
+use super::connection::Reply;
+use super::copy::{Copy, Seen};
+use super::lag::Lag;
+use super::progress::Progress;
+use super::server::{Scan, Server};
+use super::source::Source;
+use super::tracking::{Interruption, Mark, Tracking};
+use super::verify::{Comparison, ONLY_IN_CLUSTER};
+use super::{RedisOptions, groups, warn};
+use crate::admin::Entry;
+use crate::cli::client::Client;
+use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, scan};
+use crate::cli::{DONE, KeysOptions, PARTLY, complain};
+use bytes::Bytes;
+use kvorum_core::base::glob_matches;
+use signal_hook::consts::SIGINT;
+use signal_hook::iterator::Signals;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// Keys that are read together.
+const PAGE_COUNT: usize = 1_000;
+/// Between two rounds, so that a busy key is not copied without a break.
+const PAUSE: Duration = Duration::from_millis(100);
+/// Between two looks at the source's masters, and at the keys that could not be copied.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// After SIGINT the source is watched at least so long, to notice a writer that has not stopped.
+const QUIET_MIN: Duration = Duration::from_secs(1);
+/// Sessions in a row that may break before their scan has ended.
+const BREAK_COUNT_MAX: u32 = 5;
+
+/// What all sessions share.
+struct Follower<'a> {
+    address: &'a Address,
+    pattern: &'a [u8],
+    at: &'a KeysOptions,
+    client: Client,
+    target: Target,
+    /// When SIGINT came.
+    stopped_at: Arc<OnceLock<Instant>>,
+}
+
+/// Returns the exit status and the last message. After an error nothing has been written.
+pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
+    let (stopped_at, client, keyspace) = (watch_signals()?, Client::of_keys(at), at.keyspace);
+    let target = Target::ask(&client)?;
+    if !target.may_delete.ok_or(OLDER_NODE)? {
+        return Err("--follow deletes keys, and this user of the cluster may not run DEL".into());
+    }
+    let follower = Follower { address, pattern: options.pattern(), at, client, target, stopped_at };
+    let (source, tracking) =
+        follower.connect(&[]).map_err(|(Interruption::Broken(why) | Interruption::Fatal(why))| why)?;
+    let has_keys = has_keys(&follower.client)?;
+    if has_keys && !options.overwrite {
+        return Err(format!(
+            "keyspace {keyspace} is not empty. With --overwrite its keys are replaced, and those that the source lacks are deleted"
+        ));
+    }
+    if has_keys && source.key_count() == Some(0) {
+        return Err(format!(
+            "database {} of the source is empty, so --overwrite would only delete keys of keyspace {keyspace}. If that is meant, run \
+             FLUSHDB there first",
+            address.database
+        ));
+    }
+    source.warnings.iter().for_each(warn);
+    source.notices().for_each(complain);
+    Ok(follower.follow(source, tracking, has_keys).unwrap_or_else(|why| {
+        let advice = "keeps what was copied. If the source has the data that you want, run this again with --overwrite";
+        (PARTLY, format!("the import is INCOMPLETE: {why}\nKeyspace {keyspace} {advice}"))
+    }))
+}
+
+fn watch_signals() -> Result<Arc<OnceLock<Instant>>, String> {
+    let mut signals = Signals::new([SIGINT]).map_err(|error| format!("SIGINT cannot be caught: {error}"))?;
+    let stopped_at = Arc::new(OnceLock::new());
+    let first = stopped_at.clone();
+    std::thread::spawn(move || {
+        for _ in signals.forever() {
+            if first.set(Instant::now()).is_ok() {
+                complain("finishing; another Ctrl-C gives up");
+            // `timeout` and `sudo` can pass one signal on twice.
+            } else if first.wait().elapsed() > Duration::from_millis(200) {
+                complain("the import is INCOMPLETE: it was interrupted. Run it again with --overwrite");
+                std::process::exit(PARTLY.into());
+            }
+        }
+    });
+    Ok(stopped_at)
+}
+
+impl Follower<'_> {
+    fn connect(&self, before: &[Mark]) -> Result<(Source, Tracking), Interruption> {
+        let mut source = Source::open(self.address, &self.target)?;
+        source.check_is_other(&self.target, self.at.keyspace)?;
+        let tracking = Tracking::start(&mut source, self.pattern, before)?;
+        Ok((source, tracking))
+    }
+    fn reconnect(&self, before: &[Mark]) -> Result<(Source, Tracking), String> {
+        let began = Instant::now();
+        loop {
+            match Target::ask(&self.client).map_err(Interruption::Broken).and_then(|_| self.connect(before)) {
+                Ok(connected) => return Ok(connected),
+                Err(Interruption::Broken(_)) if began.elapsed() < SILENT_MAX => sleep(5 * PAUSE),
+                Err(Interruption::Broken(why) | Interruption::Fatal(why)) => return Err(why),
+            }
+        }
+    }
+    /// Compares both sides, and again each key that is reported meanwhile. Returns the number of keys, and those that differ.
+    fn verify(&self, source: &mut Source, tracking: &mut Tracking) -> Result<(u64, Findings), Interruption> {
+        let mut comparison = Comparison::new(&self.client, &self.target, self.pattern);
+        let mut own = Source::open(self.address, &self.target)?;
+        comparison.run(&mut own, || {
+            let has_any = tracking.backlog.lock().keys.count() > 0;
+            if has_any { tracking.changed(source) } else { Ok(Vec::new()) }
+        })?;
+        sleep(QUIET_MIN.saturating_sub(self.stopped_at.wait().elapsed()));
+        comparison.compare_keys(&mut own, tracking.changed(source)?)?;
+        Ok((comparison.progress.finish(), comparison.findings))
+    }
+    fn follow(
+        &self,
+        mut source: Source,
+        mut tracking: Tracking,
+        mut has_keys: bool,
+    ) -> Result<(u8, String), String> {
+        let mut break_count = 0;
+        loop {
+            let is_lost = AtomicBool::new(false);
+            let ended = std::thread::scope(|scope| {
+                let mut session = Session {
+                    follower: self,
+                    lag: Lag::show(tracking.backlog.clone()),
+                    source: &mut source,
+                    tracking: &mut tracking,
+                    loader: Loader::open(scope, self.at, &is_lost),
+                    failed: KeyMap::default(),
+                    streams: KeyMap::default(),
+                    round_due: Instant::now(),
+                };
+                session.copy_all()?;
+                if has_keys {
+                    session.delete_others()?;
+                }
+                // Once the writers wait, it must come to an end.
+                if self.stopped_at.get().is_none() {
+                    break_count = 0;
+                }
+                session.keep_up()?;
+                session.finish()
+            });
+            match ended {
+                Ok(verdict) => return Ok(verdict),
+                Err(Interruption::Broken(why)) if break_count < BREAK_COUNT_MAX => {
+                    warn(format!("{why}; connecting and scanning again"));
+                }
+                Err(Interruption::Broken(why) | Interruption::Fatal(why)) => return Err(why),
+            }
+            (source, tracking) = self.reconnect(&tracking.marks)?;
+            (has_keys, break_count) = (true, break_count + 1);
+        }
+    }
+}
+
+/// The work under one unbroken tracking.
+struct Session<'a> {
+    follower: &'a Follower<'a>,
+    source: &'a mut Source,
+    tracking: &'a mut Tracking,
+    loader: Loader,
+    lag: Arc<Lag>,
+    /// Keys that could not be copied. They are tried again, for the cause may pass without a report.
+    failed: KeyMap,
+    /// All streams, with their fingerprints. The source does not report changes of their groups and last ids.
+    streams: KeyMap<Option<u64>>,
+    /// A scan gives way to no round before this time, so it gets at least half of the time.
+    round_due: Instant,
+}
+
+impl Session<'_> {
+    /// Makes these keys as the source has them now.
+    fn copy(&mut self, keys: Vec<Bytes>) -> Result<(), Interruption> {
+        for key in &keys {
+            self.failed.remove(key);
+            self.streams.remove(key);
+        }
+        let (progress, mut all_gone) = (&mut Progress::silent(), Vec::new());
+        let mut copy = Copy { target: &self.follower.target, loader: &mut self.loader, progress };
+        for (server, keys) in self.source.route(keys, |key| key) {
+            let Seen { gone, streams } = copy.page(server, keys)?;
+            all_gone.extend(gone);
+            streams.into_iter().for_each(|(key, fingerprint)| self.streams.insert(key, fingerprint));
+        }
+        if !all_gone.is_empty() {
+            // A flush could be the reason.
+            self.tracking.confirm(self.source)?;
+            all_gone.into_iter().try_for_each(|key| self.loader.push(Entry::deletion(key)))?;
+        }
+        self.note_failures();
+        Ok(())
+    }
+    fn note_failures(&mut self) {
+        self.loader.findings.take_keys().into_iter().for_each(|key| self.failed.insert(key, ()));
+    }
+    /// Copies any number of keys, and waits until the cluster has them.
+    fn copy_and_flush(&mut self, mut keys: Vec<Bytes>) -> Result<(), Interruption> {
+        while !keys.is_empty() {
+            self.lag.set_taken(keys.len() + self.failed.count());
+            self.copy(keys.split_off(keys.len().saturating_sub(PAGE_COUNT)))?;
+        }
+        self.loader.flush()?;
+        self.note_failures();
+        self.lag.set_taken(self.failed.count());
+        Ok(())
+    }
+    /// Copies all that has changed up to now.
+    fn round(&mut self) -> Result<(), Interruption> {
+        let began = Instant::now();
+        let keys = self.tracking.changed(self.source)?;
+        self.copy_and_flush(keys)?;
+        self.round_due = Instant::now() + began.elapsed();
+        Ok(())
+    }
+    /// Between two pages of a scan.
+    fn round_if_due(&mut self) -> Result<(), Interruption> {
+        let rest = if self.tracking.backlog.lock().keys.is_filling() { Duration::ZERO } else { CHECK_EVERY };
+        if Instant::now() >= self.round_due + rest { self.round() } else { Ok(()) }
+    }
+    fn copy_all(&mut self) -> Result<(), Interruption> {
+        (self.loader.findings, self.failed) = (Findings::keeping_keys(), KeyMap::default());
+        let mut left = self.source.key_count().unwrap_or(0) as usize;
+        for index in 0..self.source.servers.len() {
+            let mut scan = Scan::new(self.follower.pattern);
+            while let Some(keys) = scan.next(&mut self.source.servers[index])? {
+                self.lag.set_unscanned(Some(left));
+                left = left.saturating_sub(keys.len());
+                self.copy(keys)?;
+                self.round_if_due()?;
+            }
+        }
+        self.lag.set_unscanned(Some(0));
+        self.copy_and_flush(Vec::new())
+    }
+    /// Deletes the keys of the cluster that the source lacks.
+    fn delete_others(&mut self) -> Result<(), Interruption> {
+        let Follower { client, pattern, .. } = self.follower;
+        for page in scan(client, "count=4096&names=true") {
+            let keys = page?.into_iter().map(|entry| entry.key).filter(|key| glob_matches(pattern, key));
+            self.copy_unless(keys.collect(), "EXISTS", |_, reply| *reply == Reply::Integer(1))?;
+            self.round_if_due()?;
+        }
+        Ok(())
+    }
+    /// Asks the source about each key, and copies it unless the reply shows that it needs none.
+    fn copy_unless(
+        &mut self,
+        keys: Vec<Bytes>,
+        command: &str,
+        is_fine: impl Fn(&Bytes, &Reply) -> bool,
+    ) -> Result<(), Interruption> {
+        let mut others = Vec::new();
+        for (Server { connection, .. }, keys) in self.source.route(keys, |key| key) {
+            keys.iter()
+                .for_each(|key| connection.push(command.split(' ').map(str::as_bytes).chain([&key[..]])));
+            let replies = keys.into_iter().zip(connection.replies()?);
+            others.extend(replies.filter(|(key, reply)| !is_fine(key, reply)).map(|(key, _)| key));
+        }
+        self.copy(others)
+    }
+    /// Afterwards the findings are those of this attempt.
+    fn retry_failed(&mut self) -> Result<(), Interruption> {
+        self.loader.findings = Findings::keeping_keys();
+        let keys = self.failed.take().into_keys().collect();
+        self.copy_and_flush(keys)
+    }
+    /// Until SIGINT.
+    fn keep_up(&mut self) -> Result<(), Interruption> {
+        let (mut check_due, mut failed_count) = (Instant::now(), None);
+        while self.follower.stopped_at.get().is_none() {
+            self.round()?;
+            if Instant::now() >= check_due {
+                self.source.check_masters()?;
+                self.retry_failed()?;
+                let (findings, count) = (&self.loader.findings, self.loader.findings.count());
+                if count > 0 && failed_count != Some(count) {
+                    self.lag.tell(format!("warning: {} cannot be copied now:{findings}", keys(count)));
+                }
+                if failed_count.replace(count).is_none() {
+                    self.lag.set_unscanned(None);
+                    self.lag.tell(format!(
+                        "{}. To switch over, stop the writers and press Ctrl-C",
+                        self.lag.text()
+                    ));
+                }
+                check_due = Instant::now() + CHECK_EVERY;
+            }
+            sleep(PAUSE);
+        }
+        Ok(())
+    }
+    /// Catches up with a source whose writers have stopped, and verifies.
+    fn finish(mut self) -> Result<(u8, String), Interruption> {
+        let (stopped_at, keyspace) = (*self.follower.stopped_at.wait(), self.follower.at.keyspace);
+        self.source.check_masters()?;
+        // Kvorum's answer to a ping can pass the reports of other nodes.
+        if self.source.servers[0].is_kvorum {
+            sleep(QUIET_MIN);
+        }
+        let evicted_before = count_evictions(self.source)?;
+        let (changed, mut streams) = (self.tracking.changed(self.source)?, self.streams.take());
+        changed.iter().for_each(|key| _ = streams.remove(key));
+        self.copy_and_flush(changed)?;
+        if self.streams.has_overflowed || self.failed.has_overflowed {
+            self.copy_all()?;
+        } else {
+            self.retry_failed()?;
+            let is_same = |key: &Bytes, info: &Reply| {
+                streams[key].is_some() && streams[key] == groups::fingerprint(info)
+            };
+            // A reply holds two entries, which may be large.
+            for some in streams.keys().cloned().collect::<Vec<_>>().chunks(100) {
+                self.copy_unless(some.into(), "XINFO STREAM", is_same)?;
+            }
+            self.loader.flush()?;
+        }
+        let Session { follower, source, tracking, loader: Loader { findings, .. }, lag, .. } = self;
+        drop(lag);
+        let refusal = format!("Do not start writers on keyspace {keyspace}.");
+        if findings.count() > 0 {
+            let count = keys(findings.count());
+            return Ok((PARTLY, format!("{count} not copied, or not completely:{findings}\n{refusal}")));
+        }
+        complain(format!("caught up in {:.1} s; verifying", stopped_at.elapsed().as_secs_f64()));
+        let (count, findings) = follower.verify(source, tracking)?;
+        let evicted_count = count_evictions(source)?.saturating_sub(evicted_before);
+        let go = format!("Start the writers on keyspace {keyspace}");
+        Ok(match findings.count() {
+            0 => (DONE, format!("both sides are equal: {}. {go}", keys(count))),
+            // A full cache evicts even for the buffers of readers.
+            extra if extra == findings.count_of(ONLY_IN_CLUSTER) && extra <= evicted_count => (
+                DONE,
+                format!(
+                    "both sides are equal, except {} that the source has evicted since. {go}",
+                    keys(extra)
+                ),
+            ),
+            different => {
+                let advice =
+                    "Run this again with --overwrite, and stop all writers of both sides before Ctrl-C";
+                (PARTLY, format!("the sides differ in {}:{findings}\n{refusal} {advice}", keys(different)))
+            }
+        })
+    }
+}
+
+fn count_evictions(source: &mut Source) -> Result<u64, String> {
+    let count_in =
+        |info: Reply| info.line("evicted_keys").and_then(|count| count.parse::<u64>().ok()).unwrap_or(0);
+    source.servers.iter_mut().map(|server| server.connection.ask(["INFO", "stats"]).map(count_in)).sum()
+}
