@@ -10,12 +10,13 @@ mod audit;
 mod password;
 mod proof;
 mod rule;
+mod watch;
 
 #[cfg(test)]
 mod tests;
 
 pub use audit::{Actor, Audit, Denial, Denied};
-pub use password::{Digest, random, read_password};
+pub use password::{Digest, random, read_password, warning_about};
 pub use proof::{Challenge, Proof, Verdict};
 pub use rule::{KeyUse, Rule, Secret, as_word};
 pub use user::User;
@@ -172,9 +173,22 @@ impl Access {
     }
     /// Reads the file again. Clients that are logged in stay so.
     pub fn renew(&self) -> Result<(), Unusable> {
-        let password = self.0.file.as_deref().map(read_password).transpose()?;
-        self.0.state.write().unwrap_or_else(PoisonError::into_inner).password = password;
+        let Some(file) = &self.0.file else { return Ok(()) };
+        let password = read_password(file)?;
+        if let Some(warning) = warning_about(file, &password) {
+            tracing::warn!("{warning}");
+        }
+        self.0.state.write().unwrap_or_else(PoisonError::into_inner).password = Some(password);
         Ok(())
+    }
+    /// Starts a thread that does so whenever the file changes. A pipe can be read only once, and is not watched.
+    pub fn watch(&self) -> std::io::Result<()> {
+        let Some(file) = self.0.file.clone().filter(|file| file.is_file()) else { return Ok(()) };
+        let access = self.clone();
+        std::thread::Builder::new()
+            .name("password".into())
+            .spawn(move || watch::run(&access, &file))
+            .map(drop)
     }
     /// Whether the node has a password file.
     pub fn has_file(&self) -> bool {

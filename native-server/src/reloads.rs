@@ -1,4 +1,4 @@
-//! What became of reloads: those that SIGHUP asks for, and those of certificates that have changed. A process has one such record.
+//! What became of reloads: those that SIGHUP asks for, and those of files that have changed. A process has one such record.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -17,6 +17,7 @@
 //! `impl Control` blocks that connect them. In reading order:
 //!
 //! - `config`, `io` and `snapshot` are the values that go in and out;
+//! - `first_start` says whether a node without a cluster may begin one;
 //! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
 //! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
 //! - `introductions` finds out who runs at the address of a silent member, and `conflicts` keeps those that contradict this node;
@@ -36,6 +37,7 @@ mod snapshot;
 
 mod clocks;
 mod conflicts;
+mod first_start;
 mod folder_check;
 mod gossip;
 mod introductions;
@@ -73,6 +75,7 @@ mod restored;
 pub use assignment::{Assigned, Assignment};
 pub use config::{Birth, Config, Start};
 pub use departure::{Departure, DeparturePlan, Leave, Obstacle};
+pub use first_start::FirstStart;
 pub use founding::{Founding, FoundingError};
 pub use io::{Destination, Input, Notice, Output};
 pub use keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};

@@ -59,7 +59,7 @@ pub enum Code {
     RemovalHeldUp,
     /// Members hear the node, but cannot connect to it to answer.
     Unreachable,
-    /// A file could not be read again on SIGHUP.
+    /// A file could not be read again.
     ReloadFailed,
     /// A member runs a version that is too old to work with this one.
     OlderMember,

@@ -155,7 +155,10 @@ impl fmt::Display for Remedy {
             Remedy::CheckDisk => {
                 write!(f, "check the disk; the others refill the node once all of them are up")
             }
-            Remedy::CorrectFile => write!(f, "correct the file and send SIGHUP again; a restart would fail"),
+            Remedy::CorrectFile => write!(
+                f,
+                "correct the file, and send SIGHUP again if it is that of --config; a restart would fail"
+            ),
             Remedy::RenewCertificate => write!(
                 f,
                 "replace it, for example with `kvorum cert node`; the node reads the new files by itself"

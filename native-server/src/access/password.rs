@@ -206,6 +206,13 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     Ok(bytes)
 }
 
+/// Warns of spaces after a password, which nobody sees in the file. They stay part of it, for clients may send them.
+pub fn warning_about(file: &Path, password: &[u8]) -> Option<String> {
+    matches!(password.last(), Some(b' ' | b'\t')).then(|| {
+        format!("the password in {} ends with a space or a tab, which counts as part of it", file.display())
+    })
+}
+
 /// Whether every second byte is a control character, as in UTF-16 of an alphabet. Some zeros alone prove nothing: a password
 /// may be random bytes.
 fn looks_like_utf16(bytes: &[u8]) -> bool {

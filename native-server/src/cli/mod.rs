@@ -28,7 +28,7 @@ mod restore;
 
 mod sim;
 
-use crate::access::{DEFAULT, read_password};
+use crate::access::{DEFAULT, read_password, warning_about};
 use crate::server::{
     CheckOptions, Failure, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,
 };
@@ -87,7 +87,7 @@ enum Command {
     /// Show the cluster: its nodes, which of them answer, what they hold
     Status(status::StatusOptions),
     /// Ask one node whether it is ready; exit status 1 if it is not
-    Health(AdminOptions),
+    Health(health::HealthOptions),
     /// List, drain, remove or replace members, or set their zones
     #[command(subcommand)]
     Node(node::NodeCommand),
@@ -179,7 +179,11 @@ impl std::fmt::Debug for Password {
 }
 
 fn password(file: &str) -> Result<Password, String> {
-    Ok(Password(read_password(Path::new(file))?))
+    let password = read_password(Path::new(file))?;
+    if let Some(warning) = warning_about(Path::new(file), &password) {
+        complain(format!("warning: {warning}"));
+    }
+    Ok(Password(password))
 }
 
 /// Where keys are.

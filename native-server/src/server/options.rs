@@ -71,6 +71,10 @@ pub struct ServerOptions {
     /// Create a new cluster
     #[arg(long, conflicts_with = "join")]
     pub bootstrap: bool,
+    /// Create a new cluster once the nodes at all these peer addresses have answered that they are empty; if one of them is a
+    /// member, join its cluster. Repeat it for each other node, and start those with --join
+    #[arg(long, value_name = "PEER_ADDR", value_delimiter = ',', conflicts_with_all = ["bootstrap", "join"])]
+    pub bootstrap_with: Vec<String>,
     /// Join the cluster of the node with this peer address; retries until it answers
     #[arg(long, value_name = "PEER_ADDR")]
     pub join: Option<String>,
@@ -322,7 +326,7 @@ impl ServerOptions {
         if self.data.is_file() {
             return Err(format!("--data {} is a file, not a folder", self.data.display()));
         }
-        if self.data.try_exists().is_ok_and(|exists| !exists) && self.start(0).is_none() {
+        if self.data.try_exists().is_ok_and(|exists| !exists) && !self.has_start() {
             return Err("a new data folder needs --bootstrap or --join".into());
         }
         Ok(self.secrets().map(drop)?)
@@ -393,11 +397,11 @@ impl ServerOptions {
         {
             return Err("--name must have 1 to 64 characters and no spaces".into());
         }
-        if let Some(seed) = &self.join {
+        for (flag, seed) in self.seeds() {
             let (host, port) = seed.rsplit_once(':').unwrap_or((seed, ""));
             if host.is_empty() || !port.parse::<u16>().is_ok_and(|port| port > 0) {
                 return Err(format!(
-                    "--join {seed}: give the --peer address of a node of the cluster as HOST:PORT, for example \
+                    "--{flag} {seed}: give the --peer address of a node of the cluster as HOST:PORT, for example \
                      127.0.0.1:7381"
                 ));
             }
@@ -412,9 +416,21 @@ impl ServerOptions {
         };
         self.password_file.is_some() && plain.iter().flatten().any(|address| !address.ip().is_loopback())
     }
-    /// Whether `--join` names this very node, in one sentence with what to do.
+    /// The peer addresses of other nodes, each with the flag that gives it.
+    fn seeds(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        let peers = self.bootstrap_with.iter().map(|peer| ("bootstrap-with", peer));
+        self.join.iter().map(|seed| ("join", seed)).chain(peers)
+    }
+    /// Whether a flag says how a node with an empty folder begins.
+    pub fn has_start(&self) -> bool {
+        self.bootstrap || self.seeds().next().is_some()
+    }
+    /// Whether `--join` or `--bootstrap-with` names this very node, in one sentence with what to do.
     pub fn check_seed(&self, addresses: Addresses) -> Result<(), String> {
-        let Some((host, port)) = self.join.as_deref().and_then(|seed| seed.rsplit_once(':')) else {
+        self.seeds().try_for_each(|seed| self.check_is_other(seed, addresses))
+    }
+    fn check_is_other(&self, (flag, seed): (&str, &String), addresses: Addresses) -> Result<(), String> {
+        let Some((host, port)) = seed.rsplit_once(':') else {
             return Ok(());
         };
         let own = addresses.peer;
@@ -430,7 +446,7 @@ impl ServerOptions {
             || host.trim_matches(['[', ']']).parse().is_ok_and(|ip| is_own(SocketAddr::new(ip, own.port())));
         if is_me {
             return Err(format!(
-                "--join {host}:{port} is this node's own --peer address: give that of another node, or --bootstrap to \
+                "--{flag} {host}:{port} is this node's own --peer address: give that of another node, or --bootstrap to \
                  create a cluster"
             ));
         }

@@ -2,7 +2,7 @@
 //! admin port, and at the end the logs. The data threads come early, to answer clients while the shards are read. With
 //! `--bootstrap` and an empty data folder, nothing is written before the node has listened for members of an older cluster.
 
-use super::bootstrap_guard::listen_for_members;
+use super::bootstrap_guard::{find_member, listen_for_members};
 use super::data_dir::cannot_open;
 use super::files::{self, FileShares};
 use super::memory;
@@ -101,7 +101,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     }
     if !options.data.exists() {
         // A mistake in the flags leaves no folder behind.
-        options.start(0).ok_or_else(homeless)?;
+        options.has_start().then_some(()).ok_or_else(homeless)?;
         check_seed(options, addresses)?;
     }
     let running = Arc::new(OnceLock::new());
@@ -111,6 +111,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
         options.config.as_ref().map(|_| reread),
     )?;
     certificates.watch().map_err(|error| format!("the certificates cannot be watched: {error}"))?;
+    access.watch().map_err(|error| format!("the password file cannot be watched: {error}"))?;
     let open_max = files::raise_limit();
     // Nothing is written before it is known that no older cluster takes this node for a member.
     let is_newborn = options.bootstrap && !options.data.join("node").exists();
@@ -138,6 +139,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     };
     let (shards, kept) = open_shards(&mut data, &shared, shares, options)?;
     shared.settings.store.get_or_init(|| data.store);
+    let options = &choose_start(options, &shared, &kept);
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
         heed_members(options, &shared, &sockets.peers, "no cluster was begun")?;
     }
@@ -199,6 +201,23 @@ fn open_new_data(options: &ServerOptions, shared: &Shared, peers: &TcpListener) 
         return Err(format!("another process has just made {}: start again", options.data.display()).into());
     }
     Ok(data)
+}
+
+/// Turns `--bootstrap-with` into `--bootstrap` or `--join`. A node that is no member waits for its peers' answers.
+fn choose_start(options: &ServerOptions, shared: &Shared, kept: &Kept) -> ServerOptions {
+    let Some(first) = options.bootstrap_with.first() else { return options.clone() };
+    let join = if Control::was_member(kept) {
+        Some(first)
+    } else {
+        shared.loading.send_replace(Some("waiting until all nodes of --bootstrap-with have answered"));
+        find_member(&options.bootstrap_with, &shared.settings)
+    };
+    ServerOptions {
+        bootstrap: join.is_none(),
+        join: join.cloned(),
+        bootstrap_with: Vec::new(),
+        ..options.clone()
+    }
 }
 
 /// Ends the start if an older cluster takes this node for a member. `so_far` says what has become of the data folder.

@@ -71,6 +71,7 @@ mod failed_joins;
 mod joining;
 mod leaving;
 mod new_addresses;
+mod unattended;
 mod unnamed_keys;
 mod upgrade;
 mod zones;
