@@ -1,7 +1,19 @@
 # Alert rules for Prometheus. Name the scrape job `kvorum`, and scrape at least every 30 seconds: see docs/deploy.md.
+# With several clusters, give the targets of each a label `cluster`.
 groups:
   - name: kvorum
     rules:
+      # The targets of deleted and pending pods vanish, so a cluster is remembered for a day. With no cluster left, the alert stays.
+      - alert: KvorumClusterDown
+        expr: >-
+          (group by (cluster) (last_over_time(up{job="kvorum"}[1d])) unless on (cluster) kvorum_ready == 1)
+          or on () absent(kvorum_ready)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "No node of the cluster {{ with $labels.cluster }}{{ . }} {{ end }}is known to be ready"
+          description: Check that the nodes run, and that Prometheus can scrape them. If you have removed the cluster, silence this for a day.
+
       - alert: KvorumScrapeFails
         expr: up{job="kvorum"} == 0
         for: 2m

@@ -94,6 +94,30 @@ fn case(scrape: &str, change: Option<(&str, &str)>, alerts: &[&str]) -> Value {
     })
 }
 
+/// A test for `promtool`: exactly the clusters `down` are reported. Each node has its cluster, and values of `up` and `kvorum_ready`.
+fn outage(nodes: &[(&str, [&str; 2])], down: &[&str]) -> Value {
+    let label =
+        |cluster: &str| if cluster.is_empty() { String::new() } else { format!("cluster='{cluster}'") };
+    let mut series = Vec::new();
+    for (index, (cluster, values)) in nodes.iter().enumerate() {
+        for (name, values) in ["up", "kvorum_ready"].iter().zip(values) {
+            let name = format!("{name}{{job='kvorum',instance='{index}',{}}}", label(cluster));
+            series.push(json!({ "series": name, "values": values }));
+        }
+    }
+    let firing =
+        down.iter().map(|cluster| json!({ "labels": format!("{{{}}}", label(cluster)), "value": 1 }));
+    json!({
+        "interval": "1m",
+        "input_series": series,
+        "promql_expr_test": [{
+            "expr": "count by (cluster) (ALERTS{alertstate='firing',severity='critical'})",
+            "eval_time": format!("{MINUTES}m"),
+            "exp_samples": firing.collect::<Value>(),
+        }],
+    })
+}
+
 #[test]
 fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
     let mut cluster = Cluster::start(3, &["--partitions", "64", "--disk-max", "256M"]);
@@ -123,9 +147,18 @@ fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
         assert!(manual.contains(&format!("| `{code}` |")), "{code} is not in the table of problems");
     }
     for (alert, series, values) in FAILURES {
-        cases.push(case(&healthy, Some((series, values)), &[alert]));
-        tested.insert(alert);
+        // The node is the only one that is scraped.
+        let alerts = if *series == "kvorum_ready" { vec![*alert, "KvorumClusterDown"] } else { vec![*alert] };
+        cases.push(case(&healthy, Some((series, values)), &alerts));
+        tested.extend(alerts);
     }
+    let (ready, silent, gone) = (["1x70"; 2], ["1x10 0x60", "1x10 stale"], ["1x10 stale"; 2]);
+    cases.extend([
+        outage(&[("a", ready), ("a", gone), ("a", silent)], &[]),
+        outage(&[("a", ready), ("b", gone), ("c", silent), ("", gone)], &["b", "c", ""]),
+        outage(&[("a", gone), ("a", gone)], &["a"]),
+        outage(&[], &[""]),
+    ]);
     // A move that makes progress and mistakes of clients are no reason for an alert.
     cases.push(case(&healthy, Some(("kvorum_ring_moving_partitions", "500-1")), &[]));
     cases.push(case(&healthy, Some(("kvorum_replies_refused_total{code=\"ERR\"", "0+60")), &[]));
