@@ -255,7 +255,7 @@ page-test-long: page $(SERVER) test-tools
 
 # ---- Measuring and publishing
 
-.PHONY: bench wasm-bench page-bench screenshots tarball tarball-test npm npm-check publish dist dist-check kubernetes clean
+.PHONY: bench wasm-bench page-bench screenshots tarball npm-pack tarball-test npm npm-check publish dist dist-check kubernetes clean
 bench: build ## The optimized server against peers, into docs/bench.md; ALL=1 adds special loads and the storage engine
 	$(NEED) $(if $(filter servers engines,$(ONLY)),,cc valkey kvrocks queues) redis-server redis-cli etcd $(if $(ALL)$(filter servers engines,$(ONLY)),rocksdb)
 	tests/peers/bench.sh
@@ -275,6 +275,8 @@ screenshots: web ## The pictures in docs/screenshots, from the optimized page
 NPM_OUT := target/npm
 PACK_TOOLS := $(CURDIR)/$(NPM_OUT)/bin:$(CURDIR)/.tools/cargo/bin:$(CURDIR)/.tools/wasm-pack/bin
 OPTIMIZE = wasm/npm/node_modules/.bin/wasm-opt $(shell grep '^-' wasm/wasm-opt.txt) --strip-debug
+# The repository's address, as https://HOST/OWNER/NAME. npm's trusted publishing wants the package to name the one that the workflow runs in.
+REPOSITORY := $(if $(GITHUB_REPOSITORY),$(GITHUB_SERVER_URL)/$(GITHUB_REPOSITORY))
 # It is packed from a copy, so that wasm/npm/dist stays as other steps need it.
 tarball: wasm-target npm-packages wasm-pack
 	@rm -rf $(NPM_OUT) && mkdir -p $(NPM_OUT)/bin $(NPM_OUT)/package/dist
@@ -287,6 +289,11 @@ tarball: wasm-target npm-packages wasm-pack
 	$(BUILD) '$(OPTIMIZE) $(NPM_OUT)/wasm/kvorum_wasm_bg.wasm -o $(NPM_OUT)/package/dist/kvorum.wasm && \
 		$(OPTIMIZE) $(NPM_OUT)/wasm/store/kvorum_store_bg.wasm -o $(NPM_OUT)/package/dist/store.wasm'
 	@cp -R $(filter-out %/dist %/node_modules,$(wildcard wasm/npm/*)) $(NPM_OUT)/package/
+	@$(MAKE) npm-pack
+npm-pack:
+ifneq ($(REPOSITORY),)
+	@cd $(NPM_OUT)/package && npm pkg set repository.type=git 'repository.url=git+$(REPOSITORY:.git=).git' repository.directory=wasm/npm
+endif
 	@cd $(NPM_OUT)/package && npm pack --silent --pack-destination ..
 tarball-test:
 	$(STEP) 'KVORUM_BIN="$(RELEASE_BIN)" node wasm/npm/test/package.mjs $(NPM_OUT)/kvorum-*.tgz && \
