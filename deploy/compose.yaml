@@ -19,6 +19,8 @@ x-node: &node
     KVORUM_PASSWORD_FILE: /secrets/password
     KVORUM_MEMORY: 256M
     KVORUM_MODE: ${MODE:-available}
+    # For `kvorum restore -` and `kvorum backup -`: the image has no /tmp.
+    TMPDIR: /data
 
 services:
   n1:

@@ -1,22 +1,30 @@
-# Three nodes with TLS and a password. docs/kubernetes.md says how to make the Secret and how to start them the first time.
+# Three nodes with TLS and a password. docs/kubernetes.md says how to make the Secret.
 # Rendered from deploy/helm by "make kubernetes".
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: kvorum
+  labels:
+    app.kubernetes.io/instance: "kvorum"
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/version: "0.1.0"
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }
 ---
-# The settings of each pod: one line for each replica.
+# The settings of each pod: one line for each replica. Pod 0 must name all others.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kvorum
+  labels:
+    app.kubernetes.io/instance: "kvorum"
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/version: "0.1.0"
 data:
-  kvorum-0.toml: join = "kvorum-1.kvorum-nodes:7381"
+  kvorum-0.toml: bootstrap-with = ["kvorum-1.kvorum-nodes:7381","kvorum-2.kvorum-nodes:7381"]
   kvorum-1.toml: join = "kvorum-0.kvorum-nodes:7381"
   kvorum-2.toml: join = "kvorum-0.kvorum-nodes:7381"
 ---
@@ -25,6 +33,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: kvorum-nodes
+  labels:
+    app.kubernetes.io/instance: "kvorum"
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/version: "0.1.0"
 spec:
   clusterIP: None
   # A node becomes ready only after the others have reached it.
@@ -40,6 +52,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: kvorum
+  labels:
+    app.kubernetes.io/instance: "kvorum"
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/version: "0.1.0"
 spec:
   selector: { app.kubernetes.io/name: kvorum }
   ports:
@@ -50,6 +66,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kvorum
+  labels:
+    app.kubernetes.io/instance: "kvorum"
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/version: "0.1.0"
 spec:
   serviceName: kvorum-nodes
   replicas: 3
@@ -59,17 +79,20 @@ spec:
     matchLabels: { app.kubernetes.io/name: kvorum }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: kvorum }
+      labels:
+        app.kubernetes.io/instance: "kvorum"
+        app.kubernetes.io/name: "kvorum"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -96,6 +119,8 @@ spec:
             - { name: KVORUM_MEMORY, value: "512M" }
             # For the page behind `kubectl port-forward`, and for the Service.
             - { name: KVORUM_ADMIN_NAME, value: "localhost,kvorum,kvorum.$(NAMESPACE).svc" }
+            # For `kvorum restore -` and `kvorum backup -`. A large file in an emptyDir could get the pod evicted.
+            - { name: TMPDIR, value: /data }
           ports:
             - { name: redis, containerPort: 7379 }
             - { name: admin, containerPort: 7380 }

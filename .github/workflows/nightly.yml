@@ -22,7 +22,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 20
-      # For Helm, actionlint and Redis 7.4.
+      # For Helm, Kubernetes' API server, actionlint and Redis 7.4.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -1,5 +1,10 @@
 # docs/kubernetes.md explains the steps.
 
+# NAME is the release's name, or RELEASE-kvorum for a dependency. These make it RELEASE-nameOverride, or fullnameOverride.
+# Set them before the installation: another name is another cluster, with new volumes.
+nameOverride: ""
+fullnameOverride: ""
+
 image:
   repository: registry.example/kvorum
   # By default the chart's appVersion.
@@ -8,23 +13,24 @@ image:
 
 # Drain the last node before you lower this.
 replicas: 3
-# True for the first installation only: pod 0 then begins the cluster. If it stayed true, pod 0 could begin a second, empty cluster
-# after the loss of its volume. A single replica has nobody to join, and always may.
+# Has no effect: pod 0 begins the cluster when all other pods have answered that they are empty.
 bootstrap: false
-# --mode, which counts at that installation only. `redis` makes one replicated Redis: docs/one-redis.md.
+# Lets an upgrade begin although only some members are ready.
+skipUpgradeCheck: false
+# --mode, which counts only when the cluster begins. `redis` makes one replicated Redis: docs/one-redis.md.
 mode: ""
 
-# The Secret whose key `password` is the password of the user `default`. By default it has the release's name.
+# The Secret whose key `password` is the password of the user `default`. By default NAME.
 passwordSecret: ""
 
 tls:
-  # Without cert-manager: the Secret with the nodes' certificate, and its keys. By default it has the release's name.
+  # Without cert-manager: the Secret with the nodes' certificate, and its keys. By default NAME.
   secret: ""
   certKey: node.crt
   keyKey: node.key
   caKey: ca.crt
   # A DNS name that the certificate bears, and that no client uses. By default node.kvorum, or with cert-manager
-  # peers.RELEASE-nodes.NAMESPACE.svc, so that two clusters of one issuer refuse each other's nodes.
+  # peers.NAME-nodes.NAMESPACE.svc, so that two clusters of one issuer refuse each other's nodes.
   peerName: ""
   certManager:
     enabled: false
@@ -32,7 +38,11 @@ tls:
     issuerRef: { kind: Issuer, name: "" }
     extraDnsNames: []
 
-# Each pod answers as a Redis Sentinel at RELEASE-N.RELEASE-nodes:26379: see docs/clients.md.
+# Clients may also connect without TLS, at port 6379. They still need the password.
+plain:
+  enabled: false
+
+# Each pod answers as a Redis Sentinel at NAME-N.NAME-nodes:26379: see docs/clients.md.
 sentinel:
   enabled: false
   name: mymaster
@@ -48,12 +58,36 @@ resources:
   requests: { cpu: 500m, memory: 2Gi }
   limits: { memory: 2Gi }
 storage:
+  # To raise it later, see "Enlarge the volumes" in docs/kubernetes.md.
   size: 20Gi
   className: ""
 # Further variables of the nodes, such as KVORUM_PARTITIONS.
 env: {}
+
+# For all pods.
 nodeSelector: {}
 tolerations: []
+priorityClassName: ""
+# Their user and group. `auto` leaves both to the platform, as OpenShift requires.
+userId: 65532
+# Fields that are added to their security context, or replace those of the chart.
+podSecurityContext: {}
+
+# For all objects and pods.
+commonLabels: {}
+commonAnnotations: {}
+# For the nodes' pods.
+podLabels: {}
+podAnnotations: {}
+affinity: {}
+# For the pods of the backup and of the check before an upgrade.
+jobs:
+  podLabels: {}
+  podAnnotations: {}
+# For the clients' Service.
+service:
+  labels: {}
+  annotations: {}
 
 disruptionBudget:
   enabled: true

@@ -145,6 +145,10 @@ for what in "$@"; do
     kvrocks-2) optional kvrocks-2 kvrocks 'kvrocks=2' ;;
     redis-7.4) optional redis-7.4 redis-server 'redis-server=7.4' ;;
     helm) has helm || optional helm helm kubernetes-helm ;;
+    kubernetes)
+      optional kube-apiserver kube-apiserver 'kubernetes-server=1.34'
+      optional etcd etcd etcd
+      ;;
     actionlint) has actionlint || optional actionlint actionlint actionlint ;;
     openssl) has openssl || apt openssl ;;
     php) { has php && php -r 'exit((int) !extension_loaded("redis"));'; } || apt php-cli php-redis ;;

@@ -1,8 +1,10 @@
+{{- $name := include "kvorum.fullname" . }}
 {{- if .Values.backup.enabled }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ $name }}-backup
+  {{- include "kvorum.metadata" (list . dict) | nindent 2 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -12,6 +14,8 @@ spec:
       # A job that hangs would keep all later ones from starting.
       activeDeadlineSeconds: {{ int .Values.backup.deadlineSeconds }}
       template:
+        metadata:
+          {{- include "kvorum.podMetadata" (list . (print $name "-backup") .Values.jobs) | nindent 10 }}
         spec:
           restartPolicy: Never
           {{- include "kvorum.pod" . | nindent 10 }}
@@ -23,7 +27,7 @@ spec:
               env:
                 - name: POD
                   valueFrom: { fieldRef: { fieldPath: metadata.name } }
-                - { name: KVORUM_ADMIN, value: "{{ .Release.Name }}.{{ .Release.Namespace }}.svc:7380" }
+                - { name: KVORUM_ADMIN, value: "{{ $name }}.{{ .Release.Namespace }}.svc:7380" }
                 - { name: KVORUM_TLS_CA, value: /tls/ca.crt }
                 - { name: KVORUM_USER, value: {{ quote .Values.backup.user }} }
                 - { name: KVORUM_PASSWORD_FILE, value: /secrets/password }

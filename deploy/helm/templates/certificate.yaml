@@ -1,18 +1,20 @@
+{{- $name := include "kvorum.fullname" . }}
 {{- if .Values.tls.certManager.enabled }}
 {{- $_ := required "tls.certManager.issuerRef.name must name an issuer" .Values.tls.certManager.issuerRef.name }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . dict) | nindent 2 }}
 spec:
   secretName: {{ include "kvorum.tlsSecret" . }}
   issuerRef: {{ toJson .Values.tls.certManager.issuerRef }}
   privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
   usages: [digital signature, server auth, client auth]
   dnsNames:
-    - {{ .Release.Name }}.{{ .Release.Namespace }}.svc
-    - {{ .Release.Name }}
-    - "*.{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc"
+    - {{ $name }}.{{ .Release.Namespace }}.svc
+    - {{ $name }}
+    - "*.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"
     - {{ include "kvorum.peerName" . }}
     # For `kubectl exec` and `kubectl port-forward`.
     - localhost

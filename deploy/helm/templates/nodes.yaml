@@ -1,9 +1,10 @@
-{{- $name := .Release.Name }}
+{{- $name := include "kvorum.fullname" . }}
 {{- $isManaged := .Values.tls.certManager.enabled }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  {{- include "kvorum.metadata" (list . dict) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
@@ -13,9 +14,12 @@ spec:
     matchLabels: {{ include "kvorum.selector" . }}
   template:
     metadata:
-      labels: {{ include "kvorum.selector" . }}
+      {{- include "kvorum.podMetadata" (list . $name .Values) | nindent 6 }}
     spec:
       {{- include "kvorum.pod" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       topologySpreadConstraints:
         {{- range prepend (ternary (list .Values.zones.label) list .Values.zones.enabled) "kubernetes.io/hostname" }}
         - maxSkew: 1
@@ -55,6 +59,13 @@ spec:
             - { name: KVORUM_LISTEN_SENTINEL, value: "0.0.0.0:26379" }
             - { name: KVORUM_SENTINEL_NAME, value: {{ .Values.sentinel.name | default "mymaster" | quote }} }
             {{- end }}
+            {{- if (.Values.plain).enabled }}
+            - { name: KVORUM_LISTEN_PLAIN, value: "0.0.0.0:6379" }
+            {{- end }}
+            {{- if not (.Values.env).TMPDIR }}
+            # For `kvorum restore -` and `kvorum backup -`. A large file in an emptyDir could get the pod evicted.
+            - { name: TMPDIR, value: /data }
+            {{- end }}
             {{- range $variable, $value := .Values.env }}
             - { name: {{ quote $variable }}, value: {{ include "kvorum.text" $value }} }
             {{- end }}
@@ -62,6 +73,9 @@ spec:
             - { name: redis, containerPort: 7379 }
             - { name: admin, containerPort: 7380 }
             - { name: peer, containerPort: 7381 }
+            {{- if (.Values.plain).enabled }}
+            - { name: plain, containerPort: 6379 }
+            {{- end }}
             {{- if (.Values.sentinel).enabled }}
             - { name: sentinel, containerPort: 26379 }
             {{- end }}

@@ -1,9 +1,10 @@
+{{- $name := include "kvorum.fullname" . }}
 {{- if .Values.podMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{ toJson .Values.podMonitor.labels }}
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . .Values.podMonitor) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{ include "kvorum.selector" . }}
@@ -12,7 +13,7 @@ spec:
       scheme: https
       interval: {{ .Values.podMonitor.interval }}
       tlsConfig:
-        serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc
+        serverName: {{ $name }}.{{ .Release.Namespace }}.svc
         ca:
           secret: { name: {{ include "kvorum.tlsSecret" . }}, key: {{ include "kvorum.caKey" . }} }
       basicAuth:
@@ -21,5 +22,5 @@ spec:
       # The alert rules expect this job name. The label `cluster` tells releases apart.
       relabelings:
         - { action: replace, targetLabel: job, replacement: kvorum }
-        - { action: replace, targetLabel: cluster, replacement: {{ .Release.Namespace }}/{{ .Release.Name }} }
+        - { action: replace, targetLabel: cluster, replacement: {{ .Release.Namespace }}/{{ $name }} }
 {{- end }}

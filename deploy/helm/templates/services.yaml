@@ -1,8 +1,10 @@
+{{- $name := include "kvorum.fullname" . }}
 # Gives each pod its DNS name.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ $name }}-nodes
+  {{- include "kvorum.metadata" (list . dict) | nindent 2 }}
 spec:
   clusterIP: None
   # A node becomes ready only after the others have reached it.
@@ -12,6 +14,9 @@ spec:
     - { name: redis, port: 7379 }
     - { name: admin, port: 7380 }
     - { name: peer, port: 7381 }
+    {{- if (.Values.plain).enabled }}
+    - { name: plain, port: 6379 }
+    {{- end }}
     {{- if (.Values.sentinel).enabled }}
     - { name: sentinel, port: 26379 }
     {{- end }}
@@ -20,9 +25,13 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . .Values.service) | nindent 2 }}
 spec:
   selector: {{ include "kvorum.selector" . }}
   ports:
     - { name: redis, port: 7379 }
     - { name: admin, port: 7380 }
+    {{- if (.Values.plain).enabled }}
+    - { name: plain, port: 6379 }
+    {{- end }}

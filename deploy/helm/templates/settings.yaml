@@ -1,13 +1,20 @@
-# The settings of each pod: one line for each replica.
+{{- $name := include "kvorum.fullname" . }}
+# The settings of each pod: one line for each replica. Pod 0 must name all others.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . dict) | nindent 2 }}
 data:
-  {{- range until (int .Values.replicas) }}
-  {{- if and (eq . 0) (or $.Values.bootstrap (eq (int $.Values.replicas) 1)) }}
-  {{ $.Release.Name }}-0.toml: bootstrap = true
-  {{- else }}
-  {{ $.Release.Name }}-{{ . }}.toml: join = "{{ $.Release.Name }}-{{ ternary 1 0 (eq . 0) }}.{{ $.Release.Name }}-nodes:7381"
+  {{- $peers := list }}
+  {{- range untilStep 1 (int .Values.replicas) 1 }}
+  {{- $peers = append $peers (printf "%s-%d.%s-nodes:7381" $name . $name) }}
   {{- end }}
+  {{- if $peers }}
+  {{ $name }}-0.toml: bootstrap-with = {{ toJson $peers }}
+  {{- else if eq (int .Values.replicas) 1 }}
+  {{ $name }}-0.toml: bootstrap = true
+  {{- end }}
+  {{- range untilStep 1 (int .Values.replicas) 1 }}
+  {{ $name }}-{{ . }}.toml: join = "{{ $name }}-0.{{ $name }}-nodes:7381"
   {{- end }}

@@ -1,10 +1,10 @@
-//! The files in `deploy` and the workflow, as far as they can be checked without Kubernetes, Grafana or GitHub.
+//! The files in `deploy` and the workflow, as far as they can be checked without a kubelet, Grafana or GitHub.
 
 use crate::backup::done;
 use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
-use kvorum_tests::node::{PATIENCE, kvorum};
+use kvorum_tests::node::{PATIENCE, binary, kvorum};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ fn folder_of(program: &str) -> Option<PathBuf> {
         [root().join(format!(".tools/{program}/bin"))].into_iter().chain(std::env::split_paths(&path));
     let found = folders.find(|folder| folder.join(program).exists());
     if found.is_none() {
-        say(format!("SKIPPED: `tests/tools/need.sh {program}` has not got it"));
+        say(format!("SKIPPED: `tests/tools/need.sh` has not got {program}"));
     }
     found
 }
@@ -41,7 +41,9 @@ fn the_chart_renders_the_manifest_and_sets_only_variables_that_exist() {
         "run `make kubernetes`"
     );
     let all = "bootstrap=true,mode=redis,replicas=5,zones.enabled=true,podMonitor.enabled=true,backup.enabled=true,backup.upload.image=uploader,\
-               tls.certManager.enabled=true,tls.certManager.issuerRef.name=issuer";
+               tls.certManager.enabled=true,tls.certManager.issuerRef.name=issuer,plain.enabled=true,userId=auto,\
+               priorityClassName=high,podAnnotations.pod=1,service.annotations.service=2,commonLabels.all=3,\
+               affinity.nodeAffinity.some=rule,podSecurityContext.fsGroup=7";
     run(folder.join("helm"), &["lint", "--strict", "deploy/helm"]);
     run(folder.join("helm"), &["lint", "--strict", "deploy/helm", "--set", all]);
     let rendered =
@@ -52,7 +54,16 @@ fn the_chart_renders_the_manifest_and_sets_only_variables_that_exist() {
         "kind: CronJob",
         "KVORUM_MODE, value: \"redis\"",
         "kind: PodDisruptionBudget",
-        "shop-0.toml: bootstrap = true",
+        "shop-0.toml: bootstrap-with = [\"shop-1.shop-nodes:7381\",",
+        ",\"shop-4.shop-nodes:7381\"]",
+        "selector: { app.kubernetes.io/name: shop }",
+        "KVORUM_LISTEN_PLAIN",
+        "priorityClassName: \"high\"",
+        "affinity: {\"nodeAffinity\"",
+        "fsGroup: 7",
+        "pod: \"1\"",
+        "service: \"2\"",
+        "all: \"3\"",
         "shop-4.toml: join = \"shop-0.shop-nodes:7381\"",
         "- peers.shop-nodes.data.svc",
         "KVORUM_PEER_NAME, value: peers.shop-nodes.data.svc",
@@ -61,12 +72,68 @@ fn the_chart_renders_the_manifest_and_sets_only_variables_that_exist() {
     ] {
         assert!(rendered.contains(text), "{text}: {rendered}");
     }
+    assert!(!rendered.contains("runAsUser"));
     let help = done(&["server", "--help"]) + &done(&["backup", "--help"]);
     for variable in words_of(&rendered).into_iter().filter_map(|word| word.strip_prefix("KVORUM_")) {
         assert!(help.contains(&format!("--{} <", variable.to_lowercase().replace('_', "-"))), "{variable}");
     }
     let version = env!("CARGO_PKG_VERSION");
     assert!(read("deploy/helm/Chart.yaml").contains(&format!("version: {version}\nappVersion: {version}\n")));
+}
+
+#[test]
+fn each_dependency_has_names_and_a_check_of_its_own() {
+    let Some(folder) = folder_of("helm") else { return };
+    let parent = tempfile::tempdir().unwrap();
+    let chart = parent.path().to_str().unwrap();
+    let text = "{apiVersion: v2, name: shop, version: 1.0.0, \
+                dependencies: [{name: kvorum, version: '*'}, {name: kvorum, version: '*', alias: my_Cache}]}";
+    std::fs::write(parent.path().join("Chart.yaml"), text).unwrap();
+    std::fs::create_dir(parent.path().join("charts")).unwrap();
+    run("cp", &["-R", "deploy/helm", &format!("{chart}/charts/kvorum")]);
+    let names = |release: &str, values: &str| -> BTreeSet<String> {
+        let rendered =
+            run(folder.join("helm"), &["template", release, chart, "--is-upgrade", "--set", values]);
+        assert!(!rendered.contains("app.kubernetes.io/name: shop }"), "{rendered}");
+        rendered.lines().filter_map(|line| line.strip_prefix("  name: ")).map(String::from).collect()
+    };
+    assert_eq!(
+        Vec::from_iter(names("shop", "my_Cache.skipUpgradeCheck=true")),
+        ["shop-kvorum", "shop-kvorum-check", "shop-kvorum-nodes", "shop-my-cache", "shop-my-cache-nodes"]
+    );
+    let chosen = names("shop", "kvorum.nameOverride=db,my_Cache.fullnameOverride=fast");
+    assert!(chosen.contains("shop-db") && chosen.contains("fast"), "{chosen:?}");
+    let long = names(&"x".repeat(53), "kvorum.replicas=1");
+    assert!(long.len() == 6 && long.iter().all(|name| name.len() <= 52), "{long:?}");
+}
+
+// Tier: long
+#[test]
+fn the_chart_is_installed_upgraded_and_a_dependency_on_a_real_api_server() {
+    let mut path = std::env::var("PATH").unwrap();
+    for program in ["helm", "etcd", "kube-apiserver"] {
+        let Some(folder) = folder_of(program) else { return };
+        path = format!("{path}:{}", folder.display());
+    }
+    let unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child"];
+    if !std::process::Command::new("env").args(unshare).arg("true").status().unwrap().success() {
+        return say("SKIPPED: it needs root, for namespaces and root folders");
+    }
+    let (path, binary) = (format!("PATH={path}"), binary().display().to_string());
+    run("env", &[&[path.as_str()], &unshare[..], &["tests/dist/chart.py", &binary]].concat());
+}
+
+#[test]
+fn the_npm_package_names_the_repository_that_publishes_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().display();
+    run("install", &["-D", "wasm/npm/package.json", &format!("{out}/package/package.json")]);
+    let workflow = ["MAKEFLAGS=", "GITHUB_SERVER_URL=https://git.example", "GITHUB_REPOSITORY=Owner/store"];
+    run("env", &[&workflow[..], &["make", "npm-pack", &format!("NPM_OUT={out}")]].concat());
+    let tarball = format!("{out}/kvorum-{}.tgz", env!("CARGO_PKG_VERSION"));
+    let package: Value =
+        serde_json::from_str(&run("tar", &["-xOf", &tarball, "package/package.json"])).unwrap();
+    assert_eq!(package["repository"]["url"], "git+https://git.example/Owner/store.git");
 }
 
 #[test]
@@ -91,17 +158,33 @@ fn a_node_has_every_metric_of_the_dashboard_and_the_alerts() {
         assert!(used.len() > 10, "{used:?}");
         assert_eq!(used.into_iter().filter(|name| !served.contains(name)).collect::<Vec<_>>(), [""; 0]);
     }
-    // As recording rules, so that Prometheus parses the queries.
-    let dashboard: Value = serde_json::from_str(&dashboard.replace("$__rate_interval", "1m")).unwrap();
-    let targets =
-        dashboard["panels"].as_array().unwrap().iter().flat_map(|panel| panel["targets"].as_array().unwrap());
-    let rules: Value = (0..)
-        .zip(targets)
-        .map(|(index, target)| json!({ "record": format!("panel{index}"), "expr": target["expr"] }))
-        .collect();
-    let file = cluster.root().join("panels.json");
-    std::fs::write(&file, json!({ "groups": [{ "name": "panels", "rules": rules }] }).to_string()).unwrap();
-    run(root().join(".tools/promtool"), &["check", "rules", file.to_str().unwrap()]);
+    check_panels(&dashboard, &metrics, &cluster.root().join("panels.json"));
+}
+
+/// Has Prometheus evaluate each panel on a node `n1` of the cluster `a`. Only that choice may show something.
+fn check_panels(dashboard: &str, metrics: &str, file: &std::path::Path) {
+    let series = metrics.lines().filter(|line| !line.starts_with('#')).map(|line| {
+        let series = line.rsplit_once(' ').unwrap().0;
+        let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
+        json!({ "series": format!("{name}{{cluster='a',instance='address',{labels}"), "values": "1+1x5" })
+    });
+    assert!(!dashboard.contains("{{instance}}"));
+    let dashboard: Value = serde_json::from_str(&dashboard.replace("$__rate_interval", "5m")).unwrap();
+    let mut queries = Vec::new();
+    for target in
+        dashboard["panels"].as_array().unwrap().iter().flat_map(|panel| panel["targets"].as_array().unwrap())
+    {
+        let labels = if target["legendFormat"] == "{{node}}" { "{node='n1'}" } else { "{}" };
+        let shown = json!([{ "labels": labels, "value": 1 }]);
+        for (cluster, node, samples) in [("a", "n1", shown), ("b", "n1", json!([])), ("a", "n2", json!([]))] {
+            let query = target["expr"].as_str().unwrap().replace("$cluster", cluster).replace("$node", node);
+            queries.push(json!({ "expr": format!("group by (node) ({query})"), "eval_time": "5m", "exp_samples": samples }));
+        }
+    }
+    let test =
+        json!({ "interval": "1m", "input_series": series.collect::<Value>(), "promql_expr_test": queries });
+    std::fs::write(file, json!({ "tests": [test] }).to_string()).unwrap();
+    run(root().join(".tools/promtool"), &["test", "rules", file.to_str().unwrap()]);
 }
 
 #[test]
