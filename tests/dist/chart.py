@@ -220,6 +220,8 @@ def upgrade_from(commit: str) -> None:
         return [(found["metadata"]["uid"], found["spec"]["selector"]) for found in objects]
 
     before = identities()
+    renamed = subprocess.run(["helm", "upgrade", name, CHART, "--no-hooks", "--set", "nameOverride=kv"], capture_output=True)
+    assert f"set fullnameOverride={name}".encode() in renamed.stderr, renamed
     helm(f"upgrade {name} CHART --no-hooks --reuse-values")
     assert identities() == before
     assert run_hook(name) == (0, b"all members are ready\n")
