@@ -285,6 +285,9 @@ pub struct BulkReply {
     /// Likewise: which cluster this is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<String>,
+    /// Likewise: the keyspace has the limits of a cache.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cache: bool,
 }
 
 /// One entry of a batch that is not known to be written.
@@ -370,7 +373,10 @@ pub async fn bulk(
     if places.is_empty() {
         (result.now_ms, result.no_collections) = (Some(admin.now_ms()), takes_collections.err());
         result.may_delete = Some(may_delete);
-        result.lineage = admin.shared.view().map(|view| format!("{:016x}", view.topology.lineage));
+        if let Some(view) = admin.shared.view() {
+            result.lineage = Some(format!("{:016x}", view.topology.lineage));
+            result.is_cache = view.extension.settings.limits.iter().any(|(id, _)| *id == keyspace);
+        }
     }
     for (index, place) in (0..).zip(places) {
         match failures[place].clone() {

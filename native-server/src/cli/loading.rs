@@ -32,6 +32,8 @@ pub struct Target {
     pub may_delete: Option<bool>,
     /// Which cluster it is in, unless the node is older.
     pub lineage: Option<String>,
+    /// It has limits, by which it removes keys.
+    pub is_cache: bool,
     /// The cluster's time in Unix milliseconds, and when it was told.
     time: (u64, Instant),
 }
@@ -39,10 +41,10 @@ pub struct Target {
 impl Target {
     /// Fails if the keyspace does not exist, or the user may not write to it.
     pub fn ask(client: &Client) -> Result<Target, String> {
-        let BulkReply { now_ms, no_collections, may_delete, lineage, .. } =
+        let BulkReply { now_ms, no_collections, may_delete, lineage, is_cache, .. } =
             client.post("/bulk", &[])?.read()?;
         let now_ms = now_ms.ok_or(OLDER_NODE)?;
-        Ok(Target { no_collections, may_delete, lineage, time: (now_ms, Instant::now()) })
+        Ok(Target { no_collections, may_delete, lineage, is_cache, time: (now_ms, Instant::now()) })
     }
     /// The cluster's time. It decides when keys expire, and this machine's clock may differ.
     pub fn now_ms(&self) -> u64 {

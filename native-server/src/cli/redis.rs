@@ -17,6 +17,7 @@ mod elements;
 mod field_expiry;
 mod groups;
 mod progress;
+mod questions;
 mod verify;
 
 mod backlog;
@@ -89,6 +90,18 @@ fn warn(what: impl std::fmt::Display) {
     complain(format!("warning: {what}"));
 }
 
+/// Says what the user should know before anything is copied.
+fn announce(source: &Source, target: &Target) {
+    source.warnings.iter().for_each(warn);
+    source.notices().for_each(complain);
+    if target.is_cache {
+        warn(
+            "the keyspace is a cache: it evicts keys or shortens their lives, and a verification then fails. For an exact copy, set \
+             its limits afterwards",
+        );
+    }
+}
+
 /// Runs the command, and returns its exit status.
 pub fn run(url: &Path, options: &RedisOptions, at: &KeysOptions) -> u8 {
     let address = match Address::parse(&url.to_string_lossy(), options) {
@@ -115,8 +128,7 @@ fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result
     let target = Target::ask(&client)?;
     let mut source = Source::open(address, &target)?;
     source.check_is_other(&target, at.keyspace)?;
-    source.warnings.iter().for_each(warn);
-    source.notices().for_each(complain);
+    announce(&source, &target);
     // A user that may only write cannot ask.
     if !options.overwrite && has_keys(&client) == Ok(true) {
         warn(format!(

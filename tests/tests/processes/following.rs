@@ -6,7 +6,7 @@ use crate::from_redis::{
 use crate::journals::{client, converse, shown};
 use crate::users::play;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE, binary};
+use kvorum_tests::node::{Node, PATIENCE, binary, free_address};
 use kvorum_tests::resp::Client;
 use kvorum_tests::wait::until;
 use rustix::process::{Pid, Signal, kill_process};
@@ -135,8 +135,9 @@ fn it_refuses_at_once_what_it_cannot_follow_and_deletes_only_what_matches() {
         &deletion,
     );
     assert_eq!(answer.unwrap().status, 403);
-    import(&url, node, &flags[..4], 1, &["of the source is empty"]);
+    import(&url, node, &flags[..4], 1, &["has no keys to copy"]);
     play(&mut redis.client(), "MSET a:new 1 b:theirs 1\nACL SETUSER deaf on >p ~* +@all -client");
+    import(&url, node, &[&flags[..4], &["--match", "*:old"]].concat(), 1, &["has no keys to copy"]);
     import(&url, node, &flags[..3], 1, &["nothing was imported", "--overwrite"]);
     import(&url.replace("//", "//deaf:p@"), node, &flags[..4], 1, &["cannot report changes"]);
     converse(target, "GET a:old => 1\n GET a:new => nil");
@@ -167,9 +168,12 @@ fn it_scans_again_after_a_cut_and_after_a_restart_of_the_node() {
 #[test]
 fn it_stops_and_deletes_nothing_when_the_source_loses_its_data() {
     let (mut redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let demotion = format!("REPLICAOF 127.0.0.1 {}\nREPLICAOF NO ONE", free_address().port());
     for (is_cut, loss, text) in [
         (false, "FLUSHDB", "was flushed"),
         (true, "FLUSHALL", "was flushed"),
+        (true, "FLUSHALL\nCONFIG RESETSTAT", "has reset its statistics"),
+        (false, &demotion, "has changed its role or its master"),
         (false, "SWAPDB 0 1", "has swapped databases"),
         (false, "", "has restarted"),
     ] {
@@ -195,9 +199,13 @@ fn it_stops_and_deletes_nothing_when_the_source_loses_its_data() {
 #[test]
 fn a_writer_that_goes_on_fails_it_unless_it_writes_to_another_database() {
     let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
-    play(&mut redis.client(), "MSET quiet 1 count 0\nRPUSH list a");
+    play(
+        &mut redis.client(),
+        "MSET quiet 1 count 0\nRPUSH list a\nXADD s 1-1 f v\nXGROUP CREATE s g 0\nXREADGROUP GROUP g ann STREAMS s >",
+    );
     for (writes, status, text) in [
-        ("SELECT 1\nINCR count\nRPUSH list b\nSET other 1\nFLUSHDB", 0, "equal: 3 keys"),
+        ("SELECT 1\nINCR count\nRPUSH list b\nSET other 1\nFLUSHDB", 0, "equal: 4 keys"),
+        ("XCLAIM s g ann 0 1-1", 3, "the pending entries differ"),
         ("INCR count", 3, "the values differ: \"count\""),
     ] {
         let mut follower = Follower::start(&redis.url(), &cluster[0], &["--overwrite"]);
@@ -237,6 +245,24 @@ fn a_strong_keyspace_of_kvorum_is_followed() {
     play(source, "FLUSHDB");
     follower.ends(3, "was flushed");
     converse(&mut client(&new[0], "1"), "LRANGE b 0 -1 => [1 2]");
+}
+
+// Tier: long
+#[test]
+fn fields_that_expire_during_the_verification_are_no_differences() {
+    let Some(program) = optional_program("redis-7.4", "redis-server") else { return };
+    let (redis, cluster) =
+        (Redis::start_program(&program, &["--enable-debug-command", "yes"]), Cluster::start(1, &FLAGS));
+    let (source, target) = (&mut redis.client(), &mut client(&cluster[0], "1"));
+    // Redis then counts expired fields until they are read.
+    play(source, "DEBUG SET-ACTIVE-EXPIRE 0\nHSET some stays 1 ends 1\nHSET all ends 1\nSET text 1");
+    let follower = Follower::start(&redis.url(), &cluster[0], &[]);
+    play(source, "HEXPIRE some 1 FIELDS 1 ends\nHEXPIRE all 1 FIELDS 1 ends");
+    arrives(target, "DBSIZE", "2");
+    follower.finish(0, "both sides are equal");
+    // What expires on one side only is one.
+    play(target, "PEXPIRE text 1900\nHPEXPIRE some 1900 FIELDS 1 stays");
+    import(&redis.url(), &cluster[0], &["--keyspace", "1", "--verify"], 1, &["\"text\"", "\"some\""]);
 }
 
 // Tier: long

@@ -88,6 +88,18 @@ fn keys_that_a_scan_hides_get_a_warning_and_fail_the_verification() {
 }
 
 #[test]
+fn a_cache_with_a_little_room_evicts_nothing_for_an_import() {
+    let (redis, cluster) = (Redis::start(&["--maxmemory-policy", "allkeys-lru"]), Cluster::start(1, &FLAGS));
+    redis.client().set_keys(200, &"v".repeat(100_000)).unwrap();
+    let info = redis.text("INFO memory");
+    let used: u64 = info.lines().find_map(|line| line.strip_prefix("used_memory:")).unwrap().parse().unwrap();
+    play(&mut redis.client(), &format!("CONFIG SET maxmemory {}", used + (4 << 20)));
+    import(&redis.url(), &cluster[0], &[], 0, &["200 keys copied"]);
+    import(&redis.url(), &cluster[0], &["--verify"], 0, &["equal: 200 keys"]);
+    converse(&mut redis.client(), "DBSIZE => 200");
+}
+
+#[test]
 fn a_sentinel_leads_to_its_master() {
     let (master, other, cluster) =
         (Redis::start(&["--requirepass", "p"]), Redis::start(&[]), Cluster::start(1, &FLAGS));

@@ -37,6 +37,9 @@ impl<T> KeyMap<T> {
         self.bytes = 0;
         std::mem::take(&mut self.map)
     }
+    pub fn all(&self) -> &HashMap<Bytes, T> {
+        &self.map
+    }
     pub fn count(&self) -> usize {
         self.map.len()
     }

@@ -1,7 +1,7 @@
 //! Asks the source when the fields of a hash expire.
 
 use super::connection::{Connection, Reply};
-use super::server::SKEW_MS_MAX;
+use super::server::{SKEW_MS_MAX, is_expiring};
 
 /// How a source is asked.
 #[derive(Debug, Clone, Copy)]
@@ -9,7 +9,7 @@ pub struct FieldExpiry {
     /// False if the source lacks the commands, or says that no field has an expiry.
     pub is_used: bool,
     /// The source has the commands.
-    is_known: bool,
+    pub is_known: bool,
     /// It tells Unix times by the cluster's clock. Otherwise it tells what time is left.
     is_absolute: bool,
 }
@@ -55,7 +55,10 @@ impl FieldExpiry {
     }
     /// Whether its reply has about these ends.
     pub fn agrees(self, reply: &Reply, ours: &[u64], now_ms: u64) -> bool {
-        let is_near = |(theirs, ours): (&u64, &u64)| theirs.abs_diff(*ours) <= SKEW_MS_MAX;
+        let is_near = |(theirs, ours): (&u64, &u64)| {
+            (theirs.abs_diff(*ours) <= SKEW_MS_MAX && (*theirs == 0) == (*ours == 0))
+                || (is_expiring(*theirs, now_ms) && is_expiring(*ours, now_ms))
+        };
         self.ends_in(reply, ours.len(), now_ms).is_ok_and(|theirs| theirs.iter().zip(ours).all(is_near))
     }
 }

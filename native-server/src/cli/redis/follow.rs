@@ -9,11 +9,12 @@ use super::connection::Reply;
 use super::copy::{Copy, Seen};
 use super::lag::Lag;
 use super::progress::Progress;
-use super::server::{Scan, Server};
+use super::questions::ONLY_IN_CLUSTER;
+use super::server::Scan;
 use super::source::Source;
 use super::tracking::{Interruption, Mark, Tracking};
-use super::verify::{Comparison, ONLY_IN_CLUSTER};
-use super::{RedisOptions, groups, warn};
+use super::verify::Comparison;
+use super::{RedisOptions, announce, groups, warn};
 use crate::admin::Entry;
 use crate::cli::client::Client;
 use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, scan};
@@ -57,7 +58,7 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
         return Err("--follow deletes keys, and this user of the cluster may not run DEL".into());
     }
     let follower = Follower { address, pattern: options.pattern(), at, client, target, stopped_at };
-    let (source, tracking) =
+    let (mut source, tracking) =
         follower.connect(&[]).map_err(|(Interruption::Broken(why) | Interruption::Fatal(why))| why)?;
     let has_keys = has_keys(&follower.client)?;
     if has_keys && !options.overwrite {
@@ -65,15 +66,17 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
             "keyspace {keyspace} is not empty. With --overwrite its keys are replaced, and those that the source lacks are deleted"
         ));
     }
-    if has_keys && source.key_count() == Some(0) {
+    if has_keys
+        && !source.has_keys(follower.pattern)?
+        && follower.own_keys().any(|page| page != Ok(Vec::new()))
+    {
         return Err(format!(
-            "database {} of the source is empty, so --overwrite would only delete keys of keyspace {keyspace}. If that is meant, run \
-             FLUSHDB there first",
+            "database {} of the source has no keys to copy, so --overwrite would only delete. If that is meant, delete the keys of \
+             Kvorum's keyspace {keyspace} first",
             address.database
         ));
     }
-    source.warnings.iter().for_each(warn);
-    source.notices().for_each(complain);
+    announce(&source, &follower.target);
     Ok(follower.follow(source, tracking, has_keys).unwrap_or_else(|why| {
         let advice = "keeps what was copied. If the source has the data that you want, run this again with --overwrite";
         (PARTLY, format!("the import is INCOMPLETE: {why}\nKeyspace {keyspace} {advice}"))
@@ -115,17 +118,15 @@ impl Follower<'_> {
             }
         }
     }
-    /// Compares both sides, and again each key that is reported meanwhile. Returns the number of keys, and those that differ.
-    fn verify(&self, source: &mut Source, tracking: &mut Tracking) -> Result<(u64, Findings), Interruption> {
-        let mut comparison = Comparison::new(&self.client, &self.target, self.pattern);
-        let mut own = Source::open(self.address, &self.target)?;
-        comparison.run(&mut own, || {
-            let has_any = tracking.backlog.lock().keys.count() > 0;
-            if has_any { tracking.changed(source) } else { Ok(Vec::new()) }
-        })?;
-        sleep(QUIET_MIN.saturating_sub(self.stopped_at.wait().elapsed()));
-        comparison.compare_keys(&mut own, tracking.changed(source)?)?;
-        Ok((comparison.progress.finish(), comparison.findings))
+    /// The keys of the cluster that match, page by page.
+    fn own_keys(&self) -> impl Iterator<Item = Result<Vec<Bytes>, String>> {
+        scan(&self.client, "count=4096&names=true").map(|page| {
+            Ok(page?
+                .into_iter()
+                .map(|entry| entry.key)
+                .filter(|key| glob_matches(self.pattern, key))
+                .collect())
+        })
     }
     fn follow(
         &self,
@@ -206,6 +207,7 @@ impl Session<'_> {
             all_gone.into_iter().try_for_each(|key| self.loader.push(Entry::deletion(key)))?;
         }
         self.note_failures();
+        self.lag.note_progress();
         Ok(())
     }
     fn note_failures(&mut self) {
@@ -220,6 +222,7 @@ impl Session<'_> {
         self.loader.flush()?;
         self.note_failures();
         self.lag.set_taken(self.failed.count());
+        self.lag.note_progress();
         Ok(())
     }
     /// Copies all that has changed up to now.
@@ -252,29 +255,31 @@ impl Session<'_> {
     }
     /// Deletes the keys of the cluster that the source lacks.
     fn delete_others(&mut self) -> Result<(), Interruption> {
-        let Follower { client, pattern, .. } = self.follower;
-        for page in scan(client, "count=4096&names=true") {
-            let keys = page?.into_iter().map(|entry| entry.key).filter(|key| glob_matches(pattern, key));
-            self.copy_unless(keys.collect(), "EXISTS", |_, reply| *reply == Reply::Integer(1))?;
+        let mut count = 0;
+        for page in self.follower.own_keys() {
+            let others = self.source.filter(page?, "EXISTS", |_, reply| *reply != Reply::Integer(1))?;
+            count += others.len() as u64;
+            self.copy(others)?;
             self.round_if_due()?;
+        }
+        if count > 0 {
+            self.lag.tell(format!("deleted {} that the source lacks", keys(count)));
         }
         Ok(())
     }
-    /// Asks the source about each key, and copies it unless the reply shows that it needs none.
-    fn copy_unless(
-        &mut self,
-        keys: Vec<Bytes>,
-        command: &str,
-        is_fine: impl Fn(&Bytes, &Reply) -> bool,
-    ) -> Result<(), Interruption> {
-        let mut others = Vec::new();
-        for (Server { connection, .. }, keys) in self.source.route(keys, |key| key) {
-            keys.iter()
-                .for_each(|key| connection.push(command.split(' ').map(str::as_bytes).chain([&key[..]])));
-            let replies = keys.into_iter().zip(connection.replies()?);
-            others.extend(replies.filter(|(key, reply)| !is_fine(key, reply)).map(|(key, _)| key));
+    /// The keys that are reported, and the streams that may have changed without a report.
+    fn possibly_changed(&mut self) -> Result<Vec<Bytes>, Interruption> {
+        let (streams, mut keys) = (self.streams.all(), Vec::new());
+        let may_differ =
+            |key: &Bytes, info: &Reply| streams[key].is_none() || streams[key] != groups::fingerprint(info);
+        // A reply holds two entries, which may be large.
+        for some in streams.keys().cloned().collect::<Vec<_>>().chunks(PAGE_COUNT / 10) {
+            keys.extend(self.source.filter(some.into(), "XINFO STREAM", may_differ)?);
         }
-        self.copy(others)
+        keys.extend(self.tracking.changed(self.source)?);
+        keys.sort_unstable();
+        keys.dedup();
+        Ok(keys)
     }
     /// Afterwards the findings are those of this attempt.
     fn retry_failed(&mut self) -> Result<(), Interruption> {
@@ -307,6 +312,19 @@ impl Session<'_> {
         }
         Ok(())
     }
+    /// Compares both sides, and again each key that changes meanwhile. Returns the number of keys, and those that differ.
+    fn verify(&mut self) -> Result<(u64, Findings), Interruption> {
+        let Follower { address, client, target, pattern, stopped_at, .. } = self.follower;
+        let (mut comparison, mut own) =
+            (Comparison::new(client, target, pattern), Source::open(address, target)?);
+        comparison.run(&mut own, || {
+            let is_due = self.tracking.backlog.lock().keys.is_filling();
+            if is_due { self.tracking.changed(self.source) } else { Ok(Vec::new()) }
+        })?;
+        sleep(QUIET_MIN.saturating_sub(stopped_at.wait().elapsed()));
+        comparison.compare_keys(&mut own, self.possibly_changed()?)?;
+        Ok((comparison.progress.finish(), comparison.findings))
+    }
     /// Catches up with a source whose writers have stopped, and verifies.
     fn finish(mut self) -> Result<(u8, String), Interruption> {
         let (stopped_at, keyspace) = (*self.follower.stopped_at.wait(), self.follower.at.keyspace);
@@ -315,33 +333,23 @@ impl Session<'_> {
         if self.source.servers[0].is_kvorum {
             sleep(QUIET_MIN);
         }
-        let evicted_before = count_evictions(self.source)?;
-        let (changed, mut streams) = (self.tracking.changed(self.source)?, self.streams.take());
-        changed.iter().for_each(|key| _ = streams.remove(key));
+        let (evicted_before, changed) = (self.source.count_evictions()?, self.possibly_changed()?);
         self.copy_and_flush(changed)?;
         if self.streams.has_overflowed || self.failed.has_overflowed {
             self.copy_all()?;
         } else {
             self.retry_failed()?;
-            let is_same = |key: &Bytes, info: &Reply| {
-                streams[key].is_some() && streams[key] == groups::fingerprint(info)
-            };
-            // A reply holds two entries, which may be large.
-            for some in streams.keys().cloned().collect::<Vec<_>>().chunks(100) {
-                self.copy_unless(some.into(), "XINFO STREAM", is_same)?;
-            }
-            self.loader.flush()?;
         }
-        let Session { follower, source, tracking, loader: Loader { findings, .. }, lag, .. } = self;
-        drop(lag);
+        self.lag.hide();
+        let findings = &self.loader.findings;
         let refusal = format!("Do not start writers on keyspace {keyspace}.");
         if findings.count() > 0 {
             let count = keys(findings.count());
             return Ok((PARTLY, format!("{count} not copied, or not completely:{findings}\n{refusal}")));
         }
         complain(format!("caught up in {:.1} s; verifying", stopped_at.elapsed().as_secs_f64()));
-        let (count, findings) = follower.verify(source, tracking)?;
-        let evicted_count = count_evictions(source)?.saturating_sub(evicted_before);
+        let (count, findings) = self.verify()?;
+        let evicted_count = self.source.count_evictions()?.saturating_sub(evicted_before);
         let go = format!("Start the writers on keyspace {keyspace}");
         Ok(match findings.count() {
             0 => (DONE, format!("both sides are equal: {}. {go}", keys(count))),
@@ -354,16 +362,9 @@ impl Session<'_> {
                 ),
             ),
             different => {
-                let advice =
-                    "Run this again with --overwrite, and stop all writers of both sides before Ctrl-C";
+                let advice = "Run this again with --overwrite. After Ctrl-C, neither side may take writes or evict keys";
                 (PARTLY, format!("the sides differ in {}:{findings}\n{refusal} {advice}", keys(different)))
             }
         })
     }
-}
-
-fn count_evictions(source: &mut Source) -> Result<u64, String> {
-    let count_in =
-        |info: Reply| info.line("evicted_keys").and_then(|count| count.parse::<u64>().ok()).unwrap_or(0);
-    source.servers.iter_mut().map(|server| server.connection.ask(["INFO", "stats"]).map(count_in)).sum()
 }

@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 const DRAW_EVERY: Duration = Duration::from_millis(250);
+/// After so long without progress, the line says so.
+const STALLED: Duration = Duration::from_secs(10);
 
 /// The line. It goes when this is dropped.
 pub struct Lag {
@@ -19,6 +21,7 @@ pub struct Lag {
     taken_count: AtomicUsize,
     unscanned_count: AtomicUsize,
     is_scanning: AtomicBool,
+    has_progressed: AtomicBool,
 }
 
 impl Lag {
@@ -30,20 +33,34 @@ impl Lag {
             taken_count: 0.into(),
             unscanned_count: 0.into(),
             is_scanning: true.into(),
+            has_progressed: false.into(),
         });
-        let (shown, mut told_at) = (Arc::downgrade(&lag), Instant::now());
+        let (shown, mut told_at, mut progressed_at) = (Arc::downgrade(&lag), Instant::now(), Instant::now());
         std::thread::spawn(move || {
-            while let Some(lag) = shown.upgrade() {
-                lag.bar.set_message(lag.text());
+            while let Some(lag) = shown.upgrade().filter(|lag| !lag.bar.is_finished()) {
+                let mut text = lag.text();
+                if lag.has_progressed.swap(false, Relaxed) {
+                    progressed_at = Instant::now();
+                } else if progressed_at.elapsed() >= STALLED {
+                    let seconds = progressed_at.elapsed().as_secs();
+                    text += &format!("; waiting for {seconds} s for the cluster, the source or a large key");
+                }
+                lag.bar.set_message(text.clone());
                 if lag.bar.is_hidden() && told_at.elapsed() >= TELL_EVERY {
                     told_at = Instant::now();
-                    complain(lag.text());
+                    complain(text);
                 }
                 drop(lag);
                 std::thread::sleep(DRAW_EVERY);
             }
         });
         lag
+    }
+    pub fn hide(&self) {
+        self.bar.finish_and_clear();
+    }
+    pub fn note_progress(&self) {
+        self.has_progressed.store(true, Relaxed);
     }
     /// Keys that have left the backlog, and are not written yet.
     pub fn set_taken(&self, count: usize) {

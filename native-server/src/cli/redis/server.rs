@@ -94,6 +94,11 @@ impl Server {
     }
 }
 
+/// A key or a field that is about to expire may be gone on one side.
+pub fn is_expiring(end_ms: u64, now_ms: u64) -> bool {
+    (1..now_ms + SKEW_MS_MAX).contains(&end_ms)
+}
+
 /// Reads a reply to `TYPE`. Kvrocks has a type of its own for the strings of `SETBIT`.
 pub fn kind_named(reply: &Reply) -> Option<Kind> {
     if reply.text() == b"bitmap" { Some(Kind::String) } else { Kind::named(reply.text()) }

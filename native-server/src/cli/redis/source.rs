@@ -3,7 +3,7 @@
 use super::address::{Address, Endpoint};
 use super::connection::{Connection, Reply};
 use super::masters::{self, Masters, Redirection, SLOT_COUNT, redirections};
-use super::server::Server;
+use super::server::{Scan, Server};
 use super::warn;
 use crate::cli::loading::Target;
 use bytes::Bytes;
@@ -96,6 +96,41 @@ impl Source {
             shares[self.routes[usize::from(slot_of(key_of(&item)).0)]].push(item);
         }
         self.servers.iter_mut().zip(shares).filter(|(_, share)| !share.is_empty())
+    }
+    /// Sends a command for each key, and returns those whose replies are wanted.
+    pub fn filter(
+        &mut self,
+        keys: Vec<Bytes>,
+        command: &str,
+        is_wanted: impl Fn(&Bytes, &Reply) -> bool,
+    ) -> Result<Vec<Bytes>, String> {
+        let mut wanted = Vec::new();
+        for (Server { connection, .. }, keys) in self.route(keys, |key| key) {
+            keys.iter()
+                .for_each(|key| connection.push(command.split(' ').map(str::as_bytes).chain([&key[..]])));
+            let replies = keys.into_iter().zip(connection.replies()?);
+            wanted.extend(replies.filter(|(key, reply)| is_wanted(key, reply)).map(|(key, _)| key));
+        }
+        Ok(wanted)
+    }
+    /// Whether any of its keys match.
+    pub fn has_keys(&mut self, pattern: &[u8]) -> Result<bool, String> {
+        for server in &mut self.servers {
+            let mut scan = Scan::new(pattern);
+            while let Some(keys) = scan.next(server)? {
+                if !keys.is_empty() {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+    /// How many keys it has evicted, on servers that have no other database to evict from.
+    pub fn count_evictions(&mut self) -> Result<u64, String> {
+        let count_in =
+            |info: Reply| info.line("evicted_keys").and_then(|count| count.parse().ok()).unwrap_or(0u64);
+        let alone = self.servers.iter_mut().filter(|server| server.databases == [self.address.database]);
+        alone.map(|server| server.connection.ask(["INFO", "stats"]).map(count_in)).sum()
     }
     /// Fails if keys may have gone to another master since [`Source::open`]: a scan may have missed them.
     pub fn check_masters(&mut self) -> Result<(), String> {

@@ -32,52 +32,57 @@ impl From<String> for Interruption {
 }
 
 /// What tells whether a server still has the data that it had.
-#[derive(Clone)]
 pub struct Mark {
-    address: String,
+    address: Address,
     run_id: Option<String>,
-    /// Calls of `FLUSHDB`, `FLUSHALL` and `SWAPDB`, if it counts them.
-    calls: Option<[u64; 3]>,
-    has_keys: bool,
+    /// Sections of its `INFO`.
+    info: Vec<Reply>,
 }
 
 impl Mark {
     fn of(Server { connection, .. }: &mut Server) -> Result<Mark, String> {
-        connection.push(["INFO", "commandstats"]);
-        connection.push(["INFO", "keyspace"]);
-        let replies = connection.replies()?;
-        let calls = |name| replies[0].line(name)?.strip_prefix("calls=")?.split(',').next()?.parse().ok();
-        let calls =
-            ["cmdstat_flushdb", "cmdstat_flushall", "cmdstat_swapdb"].map(|name| calls(name).unwrap_or(0));
-        Ok(Mark {
-            address: connection.address.to_string(),
-            run_id: connection.run_id().map(Into::into),
-            calls: (!replies[0].text().is_empty()).then_some(calls),
-            has_keys: replies[1].line(&format!("db{}", connection.address.database)).is_some(),
-        })
+        ["commandstats", "keyspace", "replication"]
+            .into_iter()
+            .for_each(|section| connection.push(["INFO", section]));
+        let info = connection.replies()?;
+        Ok(Mark { address: connection.address.clone(), run_id: connection.run_id().map(Into::into), info })
     }
-    /// Fails if one of those commands has run since `before`. With `hears_flushes`, the reports of flushes are judged instead.
-    fn check_calls(&self, before: &Mark, hears_flushes: bool) -> Result<(), Interruption> {
-        let (now, before) = (self.calls.unwrap_or_default(), before.calls.unwrap_or_default());
-        // `CONFIG RESETSTAT` makes a count 0.
-        match [0, 1, 2].map(|index| now[index] != before[index] && now[index] > 0) {
-            [_, _, true] => Err(self.fatal("has swapped databases")),
-            [true, _, _] | [_, true, _] if !hears_flushes => Err(self.fatal("was flushed")),
-            _ => Ok(()),
+    fn line(&self, name: &str) -> Option<&str> {
+        self.info.iter().find_map(|section| section.line(name))
+    }
+    fn calls(&self, command: &str) -> Option<u64> {
+        let stats = self.line(&format!("cmdstat_{command}"))?;
+        stats.strip_prefix("calls=")?.split(',').next()?.parse().ok().filter(|count| *count > 0)
+    }
+    /// Fails if its data may have been replaced since `before`. With `hears_flushes`, the reports of flushes are judged instead.
+    fn check_since(&self, before: &Mark, hears_flushes: bool) -> Result<(), Interruption> {
+        // `CONFIG RESETSTAT` removes a count.
+        let has_run = |command| self.calls(command).is_some() && self.calls(command) != before.calls(command);
+        let has_changed = |name| self.line(name) != before.line(name);
+        // A master also takes a new id for its first replica.
+        let was_replica = self.line("role") == Some("slave") || has_run("replicaof") || has_run("slaveof");
+        if has_changed("role") || (was_replica && has_changed("master_replid")) {
+            Err(self.fatal("has changed its role or its master"))
+        } else if has_run("swapdb") {
+            Err(self.fatal("has swapped databases"))
+        } else if !hears_flushes && (has_run("flushdb") || has_run("flushall")) {
+            Err(self.fatal("was flushed"))
+        } else {
+            Ok(())
         }
     }
     /// Fails unless this server is among those of `now`, and has kept its data while it was not tracked.
     fn check_continues(&self, now: &[Mark]) -> Result<(), Interruption> {
-        match now.iter().find(|mark| mark.address == self.address) {
+        let database = format!("db{}", self.address.database);
+        match now.iter().find(|mark| mark.address.endpoint() == self.address.endpoint()) {
             None => Err(self.fatal("has been replaced by another master")),
             Some(now) if now.run_id != self.run_id => Err(self.fatal("has restarted")),
-            Some(now) if now.run_id.is_none() || now.calls.is_none() => {
-                Err(self.fatal("may have restarted or been flushed meanwhile, and its INFO does not tell"))
-            }
-            Some(now) if self.has_keys && !now.has_keys => {
+            Some(now) if now.run_id.is_none() || now.calls("info") <= self.calls("info") => Err(self
+                .fatal("may have restarted or been flushed: it refuses INFO, or has reset its statistics")),
+            Some(now) if self.line(&database).is_some() && now.line(&database).is_none() => {
                 Err(self.fatal("was flushed, or has lost all its keys"))
             }
-            Some(now) => now.check_calls(self, false),
+            Some(now) => now.check_since(self, false),
         }
     }
     fn fatal(&self, what: &str) -> Interruption {
@@ -125,7 +130,7 @@ impl Tracking {
         self.read_all()?;
         for (index, server) in source.servers.iter_mut().enumerate() {
             // Kvorum reports a flush key by key.
-            marks[index].check_calls(&self.marks[index], !server.is_kvorum)?;
+            marks[index].check_since(&self.marks[index], !server.is_kvorum)?;
             let has_flushed = self.backlog.lock().flushed.remove(&index);
             if has_flushed && !self.has_older_key(server)? {
                 return Err(marks[index].fatal("was flushed"));

@@ -4,40 +4,29 @@
 //! It does not rely on the copy's way of finding keys: redirections lead it to the masters, and it also draws random keys.
 
 use super::connection::Reply;
-use super::field_expiry::end_of;
-use super::groups::{self, Check};
+use super::elements::Pages;
 use super::progress::Progress;
-use super::server::{SKEW_MS_MAX, Scan, Server, kind_named};
+use super::questions::{OTHER_LENGTH, Questions};
+use super::server::{SKEW_MS_MAX, Scan, Server, is_expiring};
 use super::source::Source;
 use crate::admin::{Entry, Page};
 use crate::cli::client::{Answer, Client, patiently};
 use crate::cli::loading::{Findings, Target, entries_in, scan};
 use crate::server::KEY_BYTES_MAX;
 use bytes::Bytes;
-use kvorum_core::base::glob_matches;
+use kvorum_core::base::{checksum, glob_matches};
 use kvorum_core::value::Kind;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
-const OTHER_ELEMENTS: &str = "the elements differ";
-pub const ONLY_IN_CLUSTER: &str = "only in the cluster";
 /// Random keys that are drawn from a server: always, and if its scan has listed fewer keys than it has.
 const SAMPLE_COUNT_MIN: usize = 32;
 const SAMPLE_COUNT_MAX: usize = 4_096;
 /// Keys, and bytes of keys, in a request to the cluster.
 const REQUEST_KEY_COUNT: usize = 512;
 const REQUEST_BYTES: usize = 1 << 20;
-
-/// What the source should reply to a command.
-enum Expected {
-    Type(Kind),
-    Expiry(u64),
-    FieldEnds(Vec<u64>),
-    Score(f64),
-    LastId(String),
-    Groups(Check),
-    /// With what is said otherwise.
-    Reply(Reply, &'static str),
-}
+/// Commands, and bytes of values, that the source gets at once. A full cache evicts keys to make room for its replies.
+const QUESTION_COUNT: usize = 10_000;
+const QUESTION_BYTES: usize = 512 << 10;
 
 /// A comparison under way.
 pub struct Comparison<'a> {
@@ -46,24 +35,6 @@ pub struct Comparison<'a> {
     pattern: &'a [u8],
     pub progress: Progress,
     pub findings: Findings,
-}
-
-/// The commands that are pushed to a server: for each, its key and what is expected.
-struct Questions<'a> {
-    server: &'a mut Server,
-    target: &'a Target,
-    asked: Vec<(Bytes, Expected)>,
-    /// When the keys expire in the cluster; 0 for never.
-    ends: HashMap<&'a Bytes, u64>,
-}
-
-fn text(bytes: &[u8]) -> Reply {
-    Reply::Text(Bytes::copy_from_slice(bytes))
-}
-
-/// A key or a field that is about to expire may be gone on one side.
-fn is_expiring(end_ms: u64, now_ms: u64) -> bool {
-    (1..now_ms + SKEW_MS_MAX).contains(&end_ms)
 }
 
 /// The body of a request about the first keys, and how many those are.
@@ -79,146 +50,6 @@ fn request_for(keys: &[Bytes]) -> (Vec<u8>, usize) {
 /// Those that the cluster can have, and those that are too long.
 fn split_by_length(keys: Vec<Bytes>) -> (Vec<Bytes>, Vec<Bytes>) {
     keys.into_iter().partition(|key| key.len() <= KEY_BYTES_MAX as usize)
-}
-
-fn score_in(text: &[u8]) -> Option<f64> {
-    std::str::from_utf8(text).ok()?.parse().ok()
-}
-
-impl Questions<'_> {
-    fn add(&mut self, command: &str, key: &Bytes, rest: &[&[u8]], expected: Expected) {
-        let words = command.split(' ').map(str::as_bytes).chain([&key[..]]).chain(rest.iter().copied());
-        self.server.connection.push(words);
-        self.asked.push((key.clone(), expected));
-    }
-    /// About a key. Returns the first page of a collection.
-    fn add_key(
-        &mut self,
-        Entry { key, kind, value, expires_at_ms, .. }: &Entry,
-    ) -> Result<Option<Page>, String> {
-        self.add("TYPE", key, &[], Expected::Type(*kind));
-        self.add(
-            &String::from_utf8_lossy(self.server.expiry_command()),
-            key,
-            &[],
-            Expected::Expiry(*expires_at_ms),
-        );
-        if *kind == Kind::String {
-            self.add("GET", key, &[], Expected::Reply(Reply::Text(value.clone()), "the values differ"));
-            return Ok(None);
-        }
-        let page: Page = serde_json::from_slice(value)
-            .map_err(|error| format!("the node's answer cannot be read: {error}"))?;
-        let command = ["STRLEN", "LLEN", "SCARD", "ZCARD", "HLEN", "XLEN"][*kind as usize];
-        self.add(
-            command,
-            key,
-            &[],
-            Expected::Reply(Reply::Integer(page.length as i64), "the numbers of elements differ"),
-        );
-        if let Some(last_id) = &page.last_id {
-            self.add("XINFO STREAM", key, &[], Expected::LastId(last_id.clone()));
-        }
-        self.add_page(key, *kind, &page, 0);
-        Ok(Some(page))
-    }
-    /// About the elements of a page, before which there are `offset` others.
-    fn add_page(&mut self, key: &Bytes, kind: Kind, page: &Page, offset: usize) {
-        if kind == Kind::Stream {
-            for (command, rest, check) in Check::all_of(page) {
-                self.add(
-                    command,
-                    key,
-                    &rest.iter().map(Vec::as_slice).collect::<Vec<_>>(),
-                    Expected::Groups(check),
-                );
-            }
-        }
-        let elements: Vec<Vec<&[u8]>> = page.elements.iter().map(Iterator::collect).collect();
-        let same = |reply| Expected::Reply(reply, OTHER_ELEMENTS);
-        let (Some(&[first, ..]), Some(&[last, ..])) =
-            (elements.first().map(Vec::as_slice), elements.last().map(Vec::as_slice))
-        else {
-            return;
-        };
-        let all = |item: fn(&Vec<&[u8]>) -> Reply| same(Reply::Array(elements.iter().map(item).collect()));
-        let [from, to, count] =
-            [offset, offset + elements.len() - 1, elements.len()].map(|it| it.to_string().into_bytes());
-        match kind {
-            Kind::List | Kind::String | Kind::Chunked => {
-                self.add("LRANGE", key, &[&from, &to], all(|words| text(words[0])))
-            }
-            Kind::Stream => {
-                let entry = |words: &Vec<&[u8]>| {
-                    Reply::Array(vec![
-                        text(words[0]),
-                        Reply::Array(words[1..].iter().copied().map(text).collect()),
-                    ])
-                };
-                self.add("XRANGE", key, &[first, last, b"COUNT", &count], all(entry));
-            }
-            Kind::Hash => self.add_fields(key, elements),
-            _ => elements.iter().for_each(|words| match (kind, &words[..]) {
-                (Kind::SortedSet, [score, member]) => {
-                    self.add("ZSCORE", key, &[member], Expected::Score(score_in(score).unwrap_or(f64::NAN)));
-                }
-                _ => self.add("SISMEMBER", key, words, same(Reply::Integer(1))),
-            }),
-        }
-    }
-    fn add_fields(&mut self, key: &Bytes, mut elements: Vec<Vec<&[u8]>>) {
-        let now_ms = self.target.now_ms();
-        elements.retain(|words| !is_expiring(end_of(words), now_ms));
-        for words in &elements {
-            self.add("HGET", key, &words[..1], Expected::Reply(text(words[1]), OTHER_ELEMENTS));
-        }
-        let ends: Vec<u64> = elements.iter().map(|words| end_of(words)).collect();
-        if ends.iter().any(|end| *end > 0 || self.server.field_expiry.is_used) {
-            self.server.field_expiry.request(&mut self.server.connection, key, &elements);
-            self.asked.push((key.clone(), Expected::FieldEnds(ends)));
-        }
-    }
-    /// Sends them, and notes what differs.
-    fn judge(&mut self, findings: &mut Findings) -> Result<(), String> {
-        let (replies, now_ms) = (self.server.connection.replies()?, self.target.now_ms());
-        for ((key, expected), reply) in self.asked.drain(..).zip(replies) {
-            if self.ends.get(&key).is_some_and(|end| is_expiring(*end, now_ms)) {
-                continue;
-            }
-            if matches!(reply, Reply::Error(_)) {
-                findings.note(&key, &reply.refusal());
-                continue;
-            }
-            let (is_equal, otherwise) = match expected {
-                Expected::Type(_) if reply.text() == b"none" => (false, ONLY_IN_CLUSTER),
-                Expected::Type(kind) => (kind_named(&reply) == Some(kind), "the types differ"),
-                Expected::Expiry(ours) => {
-                    let theirs = self.server.expiry_in(&reply, now_ms).ok().flatten();
-                    (
-                        theirs.is_some_and(|theirs| theirs.abs_diff(ours) <= SKEW_MS_MAX),
-                        "the expiry times differ",
-                    )
-                }
-                Expected::FieldEnds(ours) => (
-                    self.server.field_expiry.agrees(&reply, &ours, now_ms),
-                    "the expiry times of fields differ",
-                ),
-                Expected::Score(score) => (score_in(reply.text()) == Some(score), OTHER_ELEMENTS),
-                Expected::LastId(id) => {
-                    (reply.field("last-generated-id") == Some(&text(id.as_bytes())), "the last ids differ")
-                }
-                Expected::Groups(check @ Check::Counters(_)) => {
-                    check.judge(&groups::with_count(&mut self.server.connection, &key, reply)?)
-                }
-                Expected::Groups(check) => check.judge(&reply),
-                Expected::Reply(expected, otherwise) => (reply == expected, otherwise),
-            };
-            if !is_equal {
-                findings.note(&key, otherwise);
-            }
-        }
-        Ok(())
-    }
 }
 
 impl<'a> Comparison<'a> {
@@ -237,9 +68,8 @@ impl<'a> Comparison<'a> {
             server.field_expiry.refresh(&mut server.connection)?;
         }
         for page in scan(self.client, "count=1024") {
-            let (mut entries, now_ms) = (page?, self.target.now_ms());
-            entries
-                .retain(|it| glob_matches(self.pattern, &it.key) && !is_expiring(it.expires_at_ms, now_ms));
+            let mut entries = page?;
+            entries.retain(|entry| glob_matches(self.pattern, &entry.key));
             self.progress.add(entries.len() as u64);
             for (server, entries) in source.route(entries, |entry| &entry.key) {
                 self.compare(server, &entries)?;
@@ -281,35 +111,66 @@ impl<'a> Comparison<'a> {
         Ok(())
     }
     fn compare(&mut self, server: &mut Server, entries: &[Entry]) -> Result<(), String> {
-        let ends = entries.iter().map(|entry| (&entry.key, entry.expires_at_ms)).collect();
-        let (mut questions, mut unfinished) =
-            (Questions { server, target: self.target, asked: Vec::new(), ends }, Vec::new());
+        let (mut questions, mut unfinished, mut bytes) = (Questions::new(server, self.target), Vec::new(), 0);
         for entry in entries {
             let page = questions.add_key(entry)?;
             unfinished.extend(page.and_then(|page| Some((entry, page.elements.count(), Some(page.cursor?)))));
-            if questions.asked.len() > 10_000 {
+            bytes += entry.value.len();
+            if questions.count() > QUESTION_COUNT || bytes > QUESTION_BYTES {
                 questions.judge(&mut self.findings)?;
+                bytes = 0;
             }
         }
         questions.judge(&mut self.findings)?;
-        for (Entry { key, kind, expires_at_ms, .. }, mut offset, mut cursor) in unfinished {
-            while let Some(from) =
-                cursor.take().filter(|_| !is_expiring(*expires_at_ms, self.target.now_ms()))
-            {
-                let answer =
-                    patiently(|| self.client.post(&format!("/elements?cursor={from}&count=4096"), key))?;
-                if matches!(answer.status, 404 | 409) {
-                    self.findings.note(key, "it changed in the cluster while it was compared");
+        for (Entry { key, kind, .. }, mut offset, mut cursor) in unfinished {
+            while let Some(from) = cursor {
+                let Some(page) = self.page(key, &from)? else {
+                    if !questions.is_expiring(key) {
+                        self.findings.note(key, "it changed in the cluster while it was compared");
+                    }
                     break;
-                }
-                let page: Page = answer.read()?;
+                };
                 questions.add_page(key, *kind, &page, offset);
                 questions.judge(&mut self.findings)?;
                 (offset, cursor) = (offset + page.elements.count(), page.cursor);
                 self.progress.add(0);
             }
         }
+        for key in questions.uneven {
+            if !self.has_all_fields(server, &key)? {
+                self.findings.note(&key, OTHER_LENGTH);
+            }
+        }
         Ok(())
+    }
+    /// `None` if the key is no collection in the cluster.
+    fn page(&self, key: &[u8], cursor: &str) -> Result<Option<Page>, String> {
+        let answer = patiently(|| self.client.post(&format!("/elements?cursor={cursor}&count=4096"), key))?;
+        if matches!(answer.status, 404 | 409) { Ok(None) } else { answer.read().map(Some) }
+    }
+    /// Whether the key is a hash at the source, and the cluster has each of its fields that is not about to expire.
+    fn has_all_fields(&self, server: &mut Server, key: &Bytes) -> Result<bool, String> {
+        let (mut ours, mut cursor) = (HashSet::new(), Some(String::new()));
+        while let Some(page) = cursor.map(|from| self.page(key, &from)).transpose()?.flatten() {
+            ours.extend(page.elements.iter().filter_map(|mut words| words.next().map(checksum)));
+            cursor = page.cursor;
+        }
+        let (Server { connection, field_expiry, .. }, mut pages) =
+            (server, Pages::new(key.clone(), Kind::Hash, 0, false));
+        while pages.request(connection) {
+            let replies = connection.replies()?;
+            let Ok(mut others) = pages.elements_in(&replies[0]) else { return Ok(false) };
+            others.retain(|words| !ours.contains(&checksum(words[0])));
+            if !others.is_empty() {
+                field_expiry.request(connection, key, &others);
+                let (replies, now_ms) = (connection.replies()?, self.target.now_ms());
+                let ends = field_expiry.ends_in(&replies[0], others.len(), now_ms);
+                if !ends.is_ok_and(|ends| ends.iter().all(|end| is_expiring(*end, now_ms))) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
     }
     fn find_missing(&mut self, server: &mut Server, keys: Vec<Bytes>) -> Result<(), String> {
         let (keys, mut missing) = split_by_length(keys);
@@ -327,7 +188,13 @@ impl<'a> Comparison<'a> {
     fn note_missing(&mut self, server: &mut Server, keys: &[Bytes]) -> Result<(), String> {
         keys.iter().for_each(|key| server.connection.push([b"PTTL", &key[..]]));
         for (key, left) in keys.iter().zip(server.connection.replies()?) {
-            if !matches!(left, Reply::Integer(ms) if ms != -1 && ms <= SKEW_MS_MAX as i64) {
+            let is_ending = matches!(left, Reply::Integer(ms) if ms != -1 && ms <= SKEW_MS_MAX as i64);
+            // A hash also ends with its last field. That takes requests for each key, so it is asked only while the verdict is open.
+            let may_be_ending = server.field_expiry.is_used
+                && self.target.no_collections.is_none()
+                && self.findings.count() == 0
+                && key.len() <= KEY_BYTES_MAX as usize;
+            if !(is_ending || (may_be_ending && self.has_all_fields(server, key)?)) {
                 self.findings.note(key, "missing in the cluster");
             }
         }
