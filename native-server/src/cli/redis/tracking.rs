@@ -54,6 +54,12 @@ impl Mark {
         let stats = self.line(&format!("cmdstat_{command}"))?;
         stats.strip_prefix("calls=")?.split(',').next()?.parse().ok().filter(|count| *count > 0)
     }
+    /// Whether it counts fewer calls of any command than `before`.
+    fn was_reset(&self, before: &Mark) -> bool {
+        let stats = before.info[0].string();
+        let mut commands = stats.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split(':').next());
+        commands.any(|command| self.calls(command) < before.calls(command))
+    }
     /// Fails if its data may have been replaced since `before`. With `hears_flushes`, the reports of flushes are judged instead.
     fn check_since(&self, before: &Mark, hears_flushes: bool) -> Result<(), Interruption> {
         // `CONFIG RESETSTAT` removes a count.
@@ -77,8 +83,11 @@ impl Mark {
         match now.iter().find(|mark| mark.address.endpoint() == self.address.endpoint()) {
             None => Err(self.fatal("has been replaced by another master")),
             Some(now) if now.run_id != self.run_id => Err(self.fatal("has restarted")),
-            Some(now) if now.run_id.is_none() || now.calls("info") <= self.calls("info") => Err(self
-                .fatal("may have restarted or been flushed: it refuses INFO, or has reset its statistics")),
+            Some(now) if now.run_id.is_none() || now.calls("info").is_none() || now.was_reset(self) => {
+                Err(self.fatal(
+                    "may have restarted or been flushed: it refuses INFO, or has reset its statistics",
+                ))
+            }
             Some(now) if self.line(&database).is_some() && now.line(&database).is_none() => {
                 Err(self.fatal("was flushed, or has lost all its keys"))
             }
