@@ -349,7 +349,11 @@ impl Session<'_> {
         }
         complain(format!("caught up in {:.1} s; verifying", stopped_at.elapsed().as_secs_f64()));
         let (count, findings) = self.verify()?;
-        let evicted_count = self.source.count_evictions()?.saturating_sub(evicted_before);
+        let evicted_count = self
+            .source
+            .count_evictions()?
+            .zip(evicted_before)
+            .map_or(0, |(now, before)| now.saturating_sub(before));
         let go = format!("Start the writers on keyspace {keyspace}");
         Ok(match findings.count() {
             0 => (DONE, format!("both sides are equal: {}. {go}", keys(count))),

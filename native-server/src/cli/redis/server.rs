@@ -60,17 +60,24 @@ impl Server {
             ("", None) => !connection.ask(["CLUSTER", "SLOTS"])?.items().is_empty(),
             (mode, is_enabled) => mode == "cluster" || is_enabled == Some("1"),
         };
-        let number_in = |line: &str| line.strip_prefix("db")?.split_once(':')?.0.parse().ok();
         Ok(Server {
             is_in_cluster: says_cluster && !is_kvorum,
             is_kvorum,
             is_replica: hello("role") == "replica" || replication.line("role") == Some("slave"),
             field_expiry: FieldExpiry::of(&mut connection, is_same_time)?,
             key_count: count_keys(&mut connection)?,
-            databases: keyspace.string().lines().filter_map(number_in).collect(),
+            databases: databases_in(keyspace),
             has_cluster_time: has_pexpiretime && is_same_time,
             connection,
         })
+    }
+    /// How many keys it has evicted; `None` if they may be of another database.
+    pub fn count_evictions(&mut self) -> Result<Option<u64>, String> {
+        let is_alone = databases_in(&self.connection.ask(["INFO", "keyspace"])?)
+            .iter()
+            .all(|number| *number == self.connection.address.database);
+        let stats = self.connection.ask(["INFO", "stats"])?;
+        Ok(stats.line("evicted_keys").and_then(|count| count.parse().ok()).filter(|_| is_alone))
     }
     /// Up to so many keys, some of them twice.
     pub fn random_keys(&mut self, count: usize) -> Result<impl Iterator<Item = Bytes>, String> {
@@ -102,6 +109,12 @@ pub fn is_expiring(end_ms: u64, now_ms: u64) -> bool {
 /// Reads a reply to `TYPE`. Kvrocks has a type of its own for the strings of `SETBIT`.
 pub fn kind_named(reply: &Reply) -> Option<Kind> {
     if reply.text() == b"bitmap" { Some(Kind::String) } else { Kind::named(reply.text()) }
+}
+
+/// Reads a reply to `INFO keyspace`.
+fn databases_in(info: &Reply) -> Vec<u32> {
+    let number_in = |line: &str| line.strip_prefix("db")?.split_once(':')?.0.parse().ok();
+    info.string().lines().filter_map(number_in).collect()
 }
 
 fn key_in(reply: &Reply) -> Option<Bytes> {

@@ -125,12 +125,9 @@ impl Source {
         }
         Ok(false)
     }
-    /// How many keys it has evicted, on servers that have no other database to evict from.
-    pub fn count_evictions(&mut self) -> Result<u64, String> {
-        let count_in =
-            |info: Reply| info.line("evicted_keys").and_then(|count| count.parse().ok()).unwrap_or(0u64);
-        let alone = self.servers.iter_mut().filter(|server| server.databases == [self.address.database]);
-        alone.map(|server| server.connection.ask(["INFO", "stats"]).map(count_in)).sum()
+    /// How many keys it has evicted, if that is known.
+    pub fn count_evictions(&mut self) -> Result<Option<u64>, String> {
+        self.servers.iter_mut().map(Server::count_evictions).sum()
     }
     /// Fails if keys may have gone to another master since [`Source::open`]: a scan may have missed them.
     pub fn check_masters(&mut self) -> Result<(), String> {
