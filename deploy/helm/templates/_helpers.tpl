@@ -47,12 +47,12 @@ if a dependency's pods were named `kvorum`, a release `kvorum` beside them would
 {{- define "kvorum.marks" -}}
 labels:
   {{- range $key, $value := merge (index . 1) ((first .).Values.commonLabels | default dict) }}
-  {{ $key }}: {{ quote $value }}
+  {{ $key }}: {{ include "kvorum.text" $value }}
   {{- end }}
 {{- with merge dict (last . | default dict) ((first .).Values.commonAnnotations | default dict) }}
 annotations:
   {{- range $key, $value := . }}
-  {{ $key }}: {{ quote $value }}
+  {{ $key }}: {{ include "kvorum.text" $value }}
   {{- end }}
 {{- end }}
 {{- end }}
@@ -76,7 +76,7 @@ annotations:
 
 {{/* Helm reads every number as a float, and would print 10000000000 as 1e+10. */}}
 {{- define "kvorum.text" -}}
-{{ kindIs "float64" . | ternary (int64 .) . | quote }}
+{{ kindIs "float64" . | ternary (toJson .) . | quote }}
 {{- end }}
 
 {{- define "kvorum.pod" -}}

@@ -1,14 +1,15 @@
 {{- $name := include "kvorum.fullname" . }}
 {{- $namespace := .Release.Namespace }}
+{{- $isSkipped := eq (toString .Values.skipUpgradeCheck) "true" }}
 {{- /* An upgrade that adds this chart as a dependency has no nodes to ask, and perhaps no Secrets yet. Offline, both lookups are empty. */}}
 {{- $isNew := or .Release.IsInstall (and (not (lookup "v1" "Service" $namespace (print $name "-nodes"))) (lookup "v1" "Service" $namespace "")) }}
 {{- /* A cluster that runs under the bare name of this release would be replaced by an empty one. */}}
-{{- if and $isNew .Release.IsUpgrade (not .Values.skipUpgradeCheck) }}
+{{- if and $isNew .Release.IsUpgrade (not $isSkipped) }}
 {{- if contains "KVORUM_ADVERTISE" (toJson (lookup "apps/v1" "StatefulSet" $namespace .Release.Name).spec) }}
 {{- fail (printf "Kvorum runs as %s, and %s would be a new, empty cluster: set fullnameOverride=%[1]s to keep it, or skipUpgradeCheck=true" .Release.Name $name) }}
 {{- end }}
 {{- end }}
-{{- if not (or $isNew .Values.skipUpgradeCheck) }}
+{{- if not (or $isNew $isSkipped) }}
 {{- /* The upgrade may name other Secrets than those of the nodes that run. */}}
 {{- $secrets := dict "tls" (include "kvorum.tlsSecret" .) "secrets" (.Values.passwordSecret | default $name) }}
 {{- $caKey := include "kvorum.caKey" . }}

@@ -49,6 +49,7 @@ spec:
             - { name: KVORUM_PEER_NAME, value: {{ include "kvorum.peerName" . }} }
             - { name: KVORUM_PASSWORD_FILE, value: /secrets/password }
             {{- with .Values.mode }}
+            {{- if not (has . (list "available" "strong" "redis")) }}{{ fail "mode must be available, strong or redis" }}{{ end }}
             - { name: KVORUM_MODE, value: {{ quote . }} }
             {{- end }}
             - { name: KVORUM_LOG_FORMAT, value: json }

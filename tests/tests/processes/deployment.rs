@@ -107,6 +107,17 @@ fn each_dependency_has_names_and_a_check_of_its_own() {
     assert!(long.len() == 6 && long.iter().all(|name| name.len() <= 52), "{long:?}");
 }
 
+#[test]
+fn the_chart_takes_numbers_and_quoted_booleans_as_they_are_meant() {
+    let Some(folder) = folder_of("helm") else { return };
+    let values = r#"podAnnotations={"build":20261231,"share":0.5},skipUpgradeCheck="false""#;
+    let rendered =
+        run(folder.join("helm"), &["template", "shop", "deploy/helm", "--is-upgrade", "--set-json", values]);
+    for text in [r#"build: "20261231""#, r#"share: "0.5""#, "name: shop-check"] {
+        assert!(rendered.contains(text), "{text}: {rendered}");
+    }
+}
+
 // Tier: long
 #[test]
 fn the_chart_is_installed_upgraded_and_a_dependency_on_a_real_api_server() {
