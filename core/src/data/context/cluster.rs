@@ -5,12 +5,15 @@
 use super::Context;
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, ShardIndex};
 use crate::data::client::Refusal;
-use crate::data::store::{JournalId, Until, key};
+use crate::data::store::{JournalId, Until, key, partitions_of};
 use crate::quorum::{Plan, Purpose};
 use crate::ring::{ClusterView, Durability, Folder, Keyspace, Mode, PartitionState};
 use crate::version::{Hlc, Resolve, SKEW_MS_MAX};
-use alloc::sync::Arc;
+use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
+
+/// In a cluster up to this size all groups are compared with the same member, for each has its turn within seconds.
+const SMALL_COUNT_MAX: usize = 8;
 
 const PUT_BACK: Refusal = Refusal::TryAgain(
     "the data folder of this node is an old copy: ask another node, and see `kvorum status`",
@@ -139,6 +142,19 @@ impl Context {
     #[inline]
     pub fn is_only_member(&self) -> bool {
         self.view().topology.members.len() == 1 && self.store.hints().count() == 0
+    }
+    /// Which of `others`, who are sorted, a group is compared with at a turn. Most members of a large cluster own none of this
+    /// node's partitions in the group, and get no turn.
+    pub fn peer_in_turn(&self, others: &[MemberId], group: u8, turn: u64) -> Option<MemberId> {
+        let topology = &self.view().topology;
+        let mut has_turn = alloc::vec![topology.members.len() <= SMALL_COUNT_MAX; others.len()];
+        for (_, state) in partitions_of(topology, group).filter(|(partition, _)| self.owns(*partition)) {
+            let owners = state.owners.iter().chain(&state.next);
+            owners.filter_map(|id| others.binary_search(id).ok()).for_each(|at| has_turn[at] = true);
+        }
+        let peers: Vec<MemberId> =
+            others.iter().zip(has_turn).filter_map(|(id, has_turn)| has_turn.then_some(*id)).collect();
+        turn.checked_rem(peers.len() as u64).map(|at| peers[at as usize])
     }
     pub fn is_refilling(&self) -> bool {
         self.view().topology.member(self.me).is_some_and(|member| member.refilling)

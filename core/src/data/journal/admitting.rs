@@ -4,6 +4,7 @@
 
 use super::line::wait_max;
 use super::loading::LOAD_COUNT_MAX;
+use super::making::REQUESTS_MAX;
 use super::proposing::{NUDGED_FOR, Phase, can_propose};
 use super::{AfterRead, Asker, Journals, proposers, say};
 use crate::base::{Bug, MemberId, Micros};
@@ -18,8 +19,6 @@ use bytes::Bytes;
 
 /// How much later than its time is over a request is still taken. This node may not know yet how its clock differs from the stamp's.
 const LATE_MS_MAX: u64 = 4_000;
-/// Most nodes whose last attempt is remembered.
-const SEEN_COUNT_MAX: usize = 128;
 /// A request is kept for at least so long after its node was last heard.
 const PATIENCE_MIN: Micros = Micros::from_millis(500);
 /// A proposer that has been behind for so long lets another owner try.
@@ -96,7 +95,7 @@ impl Journals {
             Some(seen) => *seen = (actor, stamp, attempt),
             None => {
                 proposer.seen.insert(0, (actor, stamp, attempt));
-                proposer.seen.truncate(SEEN_COUNT_MAX);
+                proposer.seen.truncate(REQUESTS_MAX);
             }
         }
         if !ask.passed_over.is_empty() {

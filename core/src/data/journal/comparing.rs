@@ -81,8 +81,8 @@ impl Journals {
         let others: Vec<MemberId> =
             members.filter(|id| *id != cx.me() && cx.view().liveness_of(*id) == Liveness::Up).collect();
         self.turn += 1;
-        let Some(&peer) = others.get(self.turn % others.len().max(1)) else { return };
         for group in cx.groups() {
+            let Some(peer) = cx.peer_in_turn(&others, group, self.turn) else { continue };
             let own = positions(cx, peer, group);
             if let Some(&(partition, keyspace, _)) = own.first() {
                 send(cx, JournalId { partition, keyspace }, peer, 0, Word::Compare(digest(&own)));

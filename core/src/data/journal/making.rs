@@ -30,8 +30,8 @@ pub const IN_PLACE_TIME: Micros = Micros::from_millis(5);
 const IN_JOB_TIME: Micros = Micros::from_millis(50);
 /// No step begins in a turn that has taken so long for them.
 const TURN_TIME: Micros = Micros::from_millis(10);
-/// Most requests that are remembered, one for each node.
-const REQUESTS_MAX: usize = 64;
+/// Most requests that are remembered, one for each node. A node that has started again counts twice for a while.
+pub(super) const REQUESTS_MAX: usize = 256;
 /// With so many bytes of changes or answers a step takes no further transaction.
 const FULL_BYTES: u64 = 4 << 20;
 /// A step may store so many bytes of answers beyond what it frees, and still count as adding nothing.

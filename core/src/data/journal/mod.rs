@@ -183,7 +183,7 @@ pub struct Journals {
     /// No slice of an index is asked for before then.
     indexes_at: Micros,
     /// Picks the next peer to compare with.
-    turn: usize,
+    turn: u64,
     /// Of the last repair round, by group.
     targets: VecMap<u8, comparing::Targets>,
     /// In the ballots and requests of this start.

@@ -105,8 +105,8 @@ impl AntiEntropy {
         if cx.has_bug(Bug::ProcessDependentOrder) {
             self.turn += crate::base::sabotage::process_count();
         }
-        let peer = others[(self.turn % others.len() as u64) as usize];
         for group in cx.groups() {
+            let Some(peer) = cx.peer_in_turn(&others, group, self.turn) else { continue };
             let is_running = self.descents.values().any(|it| it.group == group && it.round.is_none());
             if !is_running && shared(cx, peer, group).next().is_some() {
                 self.begin(cx, group, None, &[peer]);

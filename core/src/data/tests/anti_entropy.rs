@@ -51,3 +51,14 @@ fn owners_that_agree_send_no_sums() {
     };
     world.run(A_WHILE);
 }
+
+#[test]
+fn an_owner_among_a_hundred_members_is_repaired_as_soon_as_among_three() {
+    let mut world = World::new(100, 3);
+    let key = world.key_owned_by(60);
+    world.holds_back = |sent| sent.to == MemberId(62) && is_of_client(sent);
+    assert!(is_done(&world.put(60, 0, &key)));
+    assert_eq!(world.held(62, &key), None);
+    world.run(A_WHILE);
+    assert!(world.held(62, &key).is_some());
+}

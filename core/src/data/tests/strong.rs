@@ -441,3 +441,32 @@ fn a_batch_shares_a_step_although_reading_ahead_has_used_up_the_turn() {
     assert_eq!(world.context(owner).counters.steps, 1);
     assert_eq!(run(&mut world, owner, call("incr", &[b"n"])), Response::Integer(101));
 }
+
+#[test]
+fn an_owner_among_a_hundred_members_soon_fetches_the_steps_that_it_has_missed() {
+    let mut world = World::strong(100, 3);
+    let key = world.key_owned_by(60);
+    let id = JournalId { partition: world.place(&key).0, keyspace: KeyspaceId(0) };
+    let applied = |world: &mut World, member| world.context(member).store.journal(id).applied();
+    world.holds_back = |sent| sent.to.0 == 62;
+    assert_eq!(run(&mut world, 60, call("set", &[key.as_bytes(), b"milk"])), Response::Ok);
+    world.run(2_000);
+    assert_ne!(applied(&mut world, 62), applied(&mut world, 60));
+    world.holds_back = |_| false;
+    world.run(2_000);
+    assert_eq!(applied(&mut world, 62), applied(&mut world, 60));
+}
+
+#[test]
+fn a_hundred_nodes_that_ask_one_journal_get_their_lost_answers_again() {
+    let mut world = World::strong(100, 3);
+    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(message) if matches!(message.word, Word::Answer { .. }));
+    let requests: Vec<u64> = (0..100).map(|at| world.ask(at, 0, call("incr", &[b"count"]))).collect();
+    world.run(20);
+    assert!(world.held_back.len() >= 99, "{}", world.held_back.len());
+    world.holds_back = |_| false;
+    world.run(PATIENCE.as_millis());
+    let answers: Vec<_> =
+        requests.iter().map(|request| world.reply(*request).and_then(Reply::response)).collect();
+    assert!((1..=100).all(|count| answers.contains(&Some(&Response::Integer(count)))), "{answers:?}");
+}

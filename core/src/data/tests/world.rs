@@ -310,6 +310,10 @@ impl World {
         self.drain(MemberId(at));
         id.0
     }
+    /// A key whose first owner is that member.
+    pub fn key_owned_by(&self, member: u16) -> String {
+        (0..10_000).map(|number| format!("k{number}")).find(|key| self.place(key).1[0] == member).unwrap()
+    }
     /// What a client was told.
     pub fn reply(&self, request: u64) -> Option<&Reply> {
         self.replies.get(&request)
