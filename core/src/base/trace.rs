@@ -114,7 +114,7 @@ kinds! {
     // --- control ---
     /// target, reporter, incarnation (2).
     Suspected = 90,
-    /// target, reporters as a bit set by member number below 64 (2), incarnation (2).
+    /// target, reporters as a bit set by member number below 64 (2), incarnation (2), then the numbers of the other reporters.
     WentDown = 91,
     /// target, incarnation (2).
     CameUp = 92,

@@ -19,7 +19,7 @@ pub(super) struct Arrivals {
     /// An epoch that the others still have time to adopt, and since when it is in force here.
     awaited: Option<(Epoch, Micros)>,
     /// The newest epoch for which their time is over.
-    overdue: Epoch,
+    pub overdue: Epoch,
 }
 
 impl Control {

@@ -19,9 +19,7 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{
-    Ancestry, ConflictKind, Extension, Folder, Liveness, Member, PartitionState, Report, Topology,
-};
+use crate::ring::{Ancestry, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -592,13 +590,12 @@ impl Control {
     }
     pub(super) fn fetch(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
-        let live: Vec<MemberId> =
-            self.ledger.members().filter(|id| self.ledger.liveness_of(now, *id) != Liveness::Down).collect();
+        let live = || self.ledger.members().filter(|id| !self.ledger.is_down(*id)).collect::<Vec<_>>();
         let have = self.newest_epoch(current);
         let random = &mut self.random;
-        if let Some(source) = self.fetcher.due(now, have, || random.pick(&live).copied()) {
+        if let Some(source) = self.fetcher.due(now, have, || random.pick(&live()).copied()) {
             let is_known = current.topology.member(source).is_some();
-            let source = if is_known { Some(source) } else { random.pick(&live).copied() };
+            let source = if is_known { Some(source) } else { random.pick(&live()).copied() };
             if let Some(source) = source {
                 self.out.say(source, Word::Fetch { have });
             }

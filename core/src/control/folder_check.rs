@@ -127,7 +127,7 @@ impl FolderCheck {
     pub fn awaits(&self, member: MemberId) -> bool {
         self.peers.get(&member).is_some_and(|peer| peer.is_awaited)
     }
-    fn awaited(&self) -> impl Iterator<Item = MemberId> + '_ {
+    pub fn awaited(&self) -> impl Iterator<Item = MemberId> + '_ {
         self.peers.iter().filter(|(_, peer)| peer.is_awaited).map(|(id, _)| *id)
     }
     /// Whether this node may vote on what `member` proposes, as far as that member's knowledge goes.

@@ -208,6 +208,9 @@ impl Control {
     /// Runs the probes and judges the ledger.
     pub(super) fn watch(&mut self, now: Micros) {
         let Some(me) = self.current.as_ref().map(|current| current.me) else { return };
+        for member in self.clocks.due(Now { mono: now, wall: self.wall }) {
+            self.prober.start(now, member, &self.ledger, &mut self.out);
+        }
         let failed = self.prober.tick(now, &self.ledger, &mut self.out);
         for (target, incarnation) in &failed {
             let [low, high] = split(*incarnation);
@@ -228,7 +231,9 @@ impl Control {
             Some(Change::WentDown { target, incarnation, reporters }) => {
                 let bits = reporters.iter().filter(|id| id.0 < 64).fold(0u64, |bits, id| bits | 1 << id.0);
                 let ([b0, b1], [i0, i1]) = (split(bits), split(incarnation));
-                self.event(now, Kind::WentDown, &[u32::from(target.0), b0, b1, i0, i1]);
+                let mut payload = alloc::vec![u32::from(target.0), b0, b1, i0, i1];
+                payload.extend(reporters.iter().filter(|id| id.0 >= 64).map(|id| u32::from(id.0)));
+                self.event(now, Kind::WentDown, &payload);
                 self.out.notice(Notice::WentDown(target, reporters));
                 self.schedule.look_again(now);
             }

@@ -27,7 +27,8 @@ impl Control {
     }
     /// When to introduce itself next.
     pub(super) fn introductions_due(&self) -> Option<Micros> {
-        self.ledger.members().any(|id| self.is_unanswering(id)).then_some(self.introduce_at)
+        let mut silent = self.folder.awaited().chain(self.ledger.doubted(self.now).map(|(id, _)| id));
+        (!self.broken.is_empty() || silent.next().is_some()).then_some(self.introduce_at)
     }
     pub(super) fn introduce_if_due(&mut self, now: Micros) {
         self.conflicts.tick(now);

@@ -7,7 +7,7 @@
 //! greater incarnation of the target removes all reports about it, and only the target itself names a greater one.
 
 use crate::base::VecMap;
-use crate::base::{Bug, Epoch, MemberId, Micros, Sabotage};
+use crate::base::{Bug, Epoch, MemberId, Micros, Order, Sabotage};
 use crate::message::{News, SUSPICION_COUNT_MAX, Suspicion};
 use crate::ring::{Liveness, Topology};
 use alloc::vec::Vec;
@@ -25,6 +25,8 @@ pub(super) struct Ledger {
     entries: VecMap<MemberId, Entry>,
     /// Where the next turn of [`Ledger::news`] begins.
     cursor: MemberId,
+    /// The same for [`Ledger::suspicions`].
+    suspicion_cursor: MemberId,
 }
 
 #[derive(Debug, Clone)]
@@ -69,7 +71,13 @@ pub struct Suspected {
 
 impl Ledger {
     pub fn new(sabotage: Sabotage) -> Ledger {
-        Ledger { sabotage, me: MemberId(u16::MAX), entries: VecMap::new(), cursor: MemberId(0) }
+        Ledger {
+            sabotage,
+            me: MemberId(u16::MAX),
+            entries: VecMap::new(),
+            cursor: MemberId(0),
+            suspicion_cursor: MemberId(0),
+        }
     }
     /// Follows the topology: members come and go, and one with another store is a blank sheet, but for its numbers,
     /// which only grow.
@@ -113,11 +121,16 @@ impl Ledger {
             .is_some_and(|entry| entry.reports.get(&reporter).is_some_and(|report| report.is_fresh(now)))
     }
     pub fn liveness_of(&self, now: Micros, id: MemberId) -> Liveness {
-        match self.entries.get(&id) {
-            Some(entry) if entry.is_down() => Liveness::Down,
-            Some(entry) if entry.reports.values().any(|report| report.is_fresh(now)) => Liveness::Suspect,
-            _ => Liveness::Up,
-        }
+        self.entries.get(&id).map_or(Liveness::Up, |entry| entry.liveness(now))
+    }
+    /// The members that are suspected or Down.
+    pub fn doubted(&self, now: Micros) -> impl Iterator<Item = (MemberId, Liveness)> + '_ {
+        let all = self.entries.iter().map(move |(id, entry)| (*id, entry.liveness(now)));
+        all.filter(|(_, liveness)| *liveness != Liveness::Up)
+    }
+    /// The members that are not known to have adopted an epoch.
+    pub fn before(&self, epoch: Epoch) -> Vec<MemberId> {
+        self.entries.iter().filter(|(_, entry)| entry.epoch < epoch).map(|(id, _)| *id).collect()
     }
     /// A member answered this node just now.
     pub fn on_heard(&mut self, now: Micros, id: MemberId) {
@@ -162,7 +175,7 @@ impl Ledger {
         // All members but the target; this node has no entry of its own.
         let needed = REPORTERS_NEEDED.min(self.entries.len());
         let mut changes = Vec::new();
-        for (target, entry) in &mut self.entries {
+        for (target, entry) in self.entries.iter_mut().filter(|(_, entry)| !entry.reports.is_empty()) {
             entry.reports.retain(|_, report| report.is_fresh(now));
             if entry.is_down() || needed == 0 {
                 continue;
@@ -197,22 +210,39 @@ impl Ledger {
         news
     }
     /// What to tell others about suspicions: those of `first` before all, for the accused is always told.
-    pub fn suspicions(&self, now: Micros, first: MemberId) -> Vec<Suspicion> {
-        let about = |target: MemberId| {
-            let entry = self.entries.get(&target);
-            entry.into_iter().flat_map(move |entry| {
-                entry.reports.iter().filter(move |(_, report)| report.is_fresh(now)).map(
-                    move |(reporter, report)| Suspicion {
-                        target,
-                        incarnation: entry.incarnation,
-                        reporter: *reporter,
-                        age_ms: u32::try_from(now.since(report.at).as_millis()).unwrap_or(u32::MAX),
-                    },
-                )
-            })
-        };
-        let others = self.entries.keys().copied().filter(|id| *id != first);
-        about(first).chain(others.flat_map(about)).take(SUSPICION_COUNT_MAX).collect()
+    ///
+    /// If not all fit, the suspected members take turns, each with just enough reports to go Down. Otherwise the many reports about
+    /// a few dead members would keep out those about all others.
+    pub fn suspicions(&mut self, now: Micros, first: MemberId) -> Vec<Suspicion> {
+        let count: usize = self.entries.values().map(|entry| entry.reports.len()).sum();
+        let is_crowded = count > SUSPICION_COUNT_MAX;
+        let from = if is_crowded { self.suspicion_cursor } else { MemberId(0) };
+        let others = self.entries.range(from..).chain(self.entries.range(..from));
+        let others = others.filter(|(id, entry)| **id != first && !entry.reports.is_empty());
+        let mut told = Vec::new();
+        for (&target, entry) in
+            self.entries.get(&first).map(|entry| (&first, entry)).into_iter().chain(others)
+        {
+            let fresh = entry.reports.iter().filter(|(_, report)| report.is_fresh(now));
+            let mut about: Vec<Suspicion> = fresh
+                .map(|(&reporter, report)| Suspicion {
+                    target,
+                    incarnation: entry.incarnation,
+                    reporter,
+                    age_ms: u32::try_from(now.since(report.at).as_millis()).unwrap_or(u32::MAX),
+                })
+                .collect();
+            if is_crowded {
+                about.order_by_key(|suspicion| (self.is_down(suspicion.reporter), suspicion.age_ms));
+                about.truncate(REPORTERS_NEEDED);
+            }
+            if told.len() + about.len() > SUSPICION_COUNT_MAX {
+                self.suspicion_cursor = target;
+                break;
+            }
+            told.append(&mut about);
+        }
+        told
     }
     /// Whose reports took a member Down; empty while it is not.
     pub fn down_by(&self, id: MemberId) -> &[MemberId] {
@@ -256,6 +286,15 @@ impl Entry {
         self.reports.clear();
         self.down_since.take().is_some()
     }
+    #[inline]
+    fn liveness(&self, now: Micros) -> Liveness {
+        match self.down_since {
+            Some(_) => Liveness::Down,
+            None if self.reports.values().any(|report| report.is_fresh(now)) => Liveness::Suspect,
+            None => Liveness::Up,
+        }
+    }
+    #[inline]
     fn is_down(&self) -> bool {
         self.down_since.is_some()
     }

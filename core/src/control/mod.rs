@@ -635,15 +635,11 @@ impl Control {
     /// Makes a new view if anything in it has changed.
     fn publish(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
-        let liveness: Vec<(MemberId, Liveness)> = self
-            .ledger
-            .members()
-            .map(|id| (id, self.ledger.liveness_of(now, id)))
-            .filter(|(_, liveness)| *liveness != Liveness::Up)
-            .collect();
-        let members = current.topology.members.iter();
-        let unchecked = members.filter(|it| self.folder.awaits(it.id) || self.conflicts.is_forked(it.store));
-        let unchecked: Vec<MemberId> = unchecked.map(|member| member.id).collect();
+        let liveness: Vec<(MemberId, Liveness)> = self.ledger.doubted(now).collect();
+        let forked = current.topology.members.iter().filter(|it| self.conflicts.is_forked(it.store));
+        let mut unchecked: Vec<MemberId> = self.folder.awaited().chain(forked.map(|it| it.id)).collect();
+        unchecked.order();
+        unchecked.dedup();
         let mut put_back: Vec<MemberId> =
             self.put_back.requested(now).into_iter().map(|(member, _)| member).collect();
         put_back.retain(|member| *member != current.me);
@@ -680,7 +676,7 @@ impl Control {
             misled,
             emptied: self.admission.emptied(now, &current.topology),
             unreached: self.admission.unreached(now),
-            behind: self.ledger.members().filter(|id| self.is_member_behind(*id)).collect(),
+            behind: self.ledger.before(self.arrivals.overdue),
             comparison: self.away.comparison(),
         };
         let now = Now { mono: now, wall: self.wall };

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 /// A request that is not repeated for so long is over.
 const FORGOTTEN: Micros = Micros::from_millis(3_000);
-/// Most requests at a time.
-const REQUEST_COUNT_MAX: usize = 64;
+/// Most requests at a time. Each member may make one, as when all folders were put back.
+const REQUEST_COUNT_MAX: usize = super::evolution::MEMBER_COUNT_MAX;
 
 /// Requests of one kind, and when each was last repeated.
 #[derive(Debug, Clone)]
@@ -34,5 +34,17 @@ impl<T: Clone> Repeated<T> {
     /// Drops all but those that are still to be decided.
     pub fn keep(&mut self, is_open: impl Fn(&T) -> bool) {
         self.0.retain(|(request, _)| is_open(request));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_of_a_hundred_members_is_heard() {
+        let mut repeated = Repeated::default();
+        (0..100).for_each(|member| repeated.note(Micros(0), member, u16::eq));
+        assert_eq!(repeated.requested(Micros(0)).len(), 100);
     }
 }

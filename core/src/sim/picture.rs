@@ -60,9 +60,9 @@ impl World {
         for (host, summary) in self.hosts.iter().zip(&mut picture.nodes) {
             self.fill_in(host, summary);
             // Members count their own reports; the first to count enough is the one that events tell of.
-            let bits = summary.member.and_then(|member| self.control_checker.last_reporters(member));
-            if let Some(bits) = bits.filter(|_| summary.state == "down") {
-                let ids = (0..64).filter(|bit| bits >> bit & 1 == 1).map(MemberId);
+            let reporters = summary.member.and_then(|member| self.control_checker.last_reporters(member));
+            if let Some(reporters) = reporters.filter(|_| summary.state == "down") {
+                let ids = reporters.iter().map(|id| MemberId(*id as u16));
                 summary.reporters = ids.filter_map(|id| places.at(id)).collect();
             }
         }

@@ -127,3 +127,17 @@ fn a_snapshot_says_who_suspects_whom() {
     let other = snapshot.members.iter().find(|member| member.name == "n1").unwrap();
     assert!(other.heard_ms_ago.is_some_and(|age| age < 3_000) && other.suspected_by.is_empty());
 }
+
+#[test]
+fn a_third_of_a_hundred_nodes_falls_silent_and_is_down_everywhere_within_seconds() {
+    let mut world = World::formed(1, 100);
+    (10..43).for_each(|node| world.pause(node));
+    let unnoticed = |world: &World| {
+        let pairs = (0..10).chain(43..100).flat_map(|node| (10..43).map(move |dead| (node, dead)));
+        pairs.filter(|(node, dead)| world.opinion(*node, *dead) != Liveness::Down).count()
+    };
+    world.run(6_000);
+    assert_eq!(unnoticed(&world), 0);
+    // C8 has to see the reporters with high numbers too.
+    world.expect_no_violation();
+}

@@ -23,7 +23,7 @@ pub struct ControlChecker {
     promised: BTreeMap<(NodeIndex, u64), Ballot>,
     violations: Vec<Violation>,
     /// (target, incarnation) that anybody took for Down, and whose reports the first to do so had counted.
-    downs: BTreeMap<(u32, u64), u64>,
+    downs: BTreeMap<(u32, u64), Vec<u32>>,
 }
 
 fn long(words: &[u32], index: usize) -> u64 {
@@ -36,9 +36,9 @@ impl ControlChecker {
     pub fn downs(&self) -> u32 {
         self.downs.len() as u32
     }
-    /// Whose reports took a member for Down last, as bits by member number.
-    pub fn last_reporters(&self, target: u32) -> Option<u64> {
-        self.downs.range((target, 0)..=(target, u64::MAX)).next_back().map(|(_, reporters)| *reporters)
+    /// Whose reports took a member for Down last, by member number.
+    pub fn last_reporters(&self, target: u32) -> Option<&[u32]> {
+        self.downs.range((target, 0)..=(target, u64::MAX)).next_back().map(|(_, reporters)| &reporters[..])
     }
     /// Looks at one record. `members` is how many members the recording node knows of.
     pub fn feed(&mut self, record: &Record<'_>, members: u32) {
@@ -48,7 +48,14 @@ impl ControlChecker {
                 self.suspected.insert((*target, long(record.payload, 2), *reporter));
             }
             (Kind::WentDown, [target, ..]) => {
-                self.on_down(record, *target, long(record.payload, 1), long(record.payload, 3), members);
+                let mut reporters: Vec<u32> =
+                    (0..64).filter(|bit| long(record.payload, 1) >> bit & 1 == 1).collect();
+                for reporter in record.payload.iter().skip(5) {
+                    if !reporters.contains(reporter) {
+                        reporters.push(*reporter);
+                    }
+                }
+                self.on_down(record, *target, reporters, long(record.payload, 3), members);
             }
             (Kind::TopologyAdopted, _) => {
                 self.on_topology(record, long(record.payload, 0), long(record.payload, 2));
@@ -56,18 +63,25 @@ impl ControlChecker {
             _ => {}
         }
     }
-    fn on_down(&mut self, record: &Record<'_>, target: u32, reporters: u64, incarnation: u64, members: u32) {
-        self.downs.entry((target, incarnation)).or_insert(reporters);
+    fn on_down(
+        &mut self,
+        record: &Record<'_>,
+        target: u32,
+        reporters: Vec<u32>,
+        incarnation: u64,
+        members: u32,
+    ) {
+        self.downs.entry((target, incarnation)).or_insert(reporters.clone());
         let needed = 2.min(members.saturating_sub(1));
-        if reporters.count_ones() < needed {
-            let count = reporters.count_ones();
+        let count = reporters.len() as u32;
+        if count < needed {
             let text = format!(
-                "n{} took n{target} for Down on the word of {count} of {needed} reporters (bits {reporters:b})",
+                "n{} took n{target} for Down on the word of {count} of {needed} reporters",
                 record.node
             );
             self.report(Checker::C8, record.time, text);
         }
-        for reporter in (0..64).filter(|bit| reporters >> bit & 1 == 1) {
+        for reporter in reporters {
             if !self.suspected.contains(&(target, incarnation, reporter)) {
                 let text = format!(
                     "n{} took n{target} (incarnation {incarnation}) for Down, but n{reporter} never suspected it",

@@ -7,7 +7,7 @@ use crate::base::{BTreeMap, VecMap};
 use crate::base::{KeyspaceId, MemberId, Micros, Order, PartitionId};
 use crate::data::Audit;
 use crate::message::{DataMessage, PeerMessage, Reason, Write, WriteAnswer};
-use crate::sim::script::{NODE_COUNT_MAX, NodeIndex};
+use crate::sim::script::NodeIndex;
 use crate::sim::verdict::{Checker, Violation};
 use crate::value::RECORD_MARK;
 use crate::version::{Cell, Hlc, Resolve};
@@ -132,7 +132,8 @@ fn holds(audit: &Audit, sent: &Sent, resolve: Resolve) -> bool {
     let cell = audit.cells.get(&(sent.partition, sent.keyspace, sent.key.clone()));
     // Whoever owns the partition keeps among its cells what was sent to it as a hint.
     // An answer does not name its copy: it may have been to an earlier one, which was for another owner.
-    let targets = (0..u16::from(NODE_COUNT_MAX)).map(MemberId).filter(|_| sent.target.is_some());
+    let last = audit.hints.last_key_value().map_or(0, |((target, ..), _)| target.0);
+    let targets = (0..=last).map(MemberId).filter(|_| sent.target.is_some());
     let hint = |target| audit.hints.get(&(target, sent.partition, sent.keyspace, sent.key.clone()));
     let mut held = cell.into_iter().chain(targets.filter_map(hint));
     match audit.through(sent.partition) {
@@ -171,4 +172,19 @@ fn joined(known: &Bytes, cell: &Bytes) -> Bytes {
 fn covers(new: &Bytes, old: &Bytes) -> bool {
     let (Ok(new), Ok(old)) = (Cell::decode(new), Cell::decode(old)) else { return false };
     new.context().covers_all(old.context())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hint_is_found_whatever_the_number_of_its_member() {
+        let (partition, keyspace, target) = (PartitionId(1), KeyspaceId(0), MemberId(130));
+        let sent = Sent { partition, keyspace, key: "k".into(), cell: "v".into(), target: Some(target) };
+        let mut audit = Audit::default();
+        assert!(!holds(&audit, &sent, Resolve::Lww));
+        audit.hints.insert((target, partition, keyspace, sent.key.clone()), sent.cell.clone());
+        assert!(holds(&audit, &sent, Resolve::Lww));
+    }
 }
