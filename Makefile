@@ -214,9 +214,10 @@ soak-quick: process-build
 	$(STEP) 'target/debug/soak seeds 0..32 --all'
 soak-ci: process-build
 	$(STEP) 'target/debug/soak seeds 32..135 --all && target/debug/soak seeds 10..20'
-soak-long: optimized-library ## 1,600 new runs of all profiles, optimized; FIRST_SEED=N repeats them
+soak-long: optimized-library ## 1,600 new runs of all profiles, and 6 with 100 nodes, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
-		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1600)) --all --twice 20'
+		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1600)) --all --twice 20 && \
+		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 6)) --all --nodes 100 && target/release/soak traffic'
 soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profile, or --all
 	$(STEP) '$(CARGO) build --quiet $(NATIVE) --bin soak && target/debug/soak seeds $(SEEDS) $(KIND)'
 

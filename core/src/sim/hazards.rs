@@ -5,7 +5,7 @@
 
 use super::checkers::bounds::HEALED_GRACE;
 use super::joins::JOIN_KIND_COUNT;
-use super::nemesis::{FAULTS_AT, usual_script};
+use super::nemesis::{FAULTS_AT, LOAD_AT, usual_script};
 use super::network::LATE_MAX;
 use super::script::{Action, NetworkRates, NodeIndex, Script};
 use super::slow::SCENE_COUNT;
@@ -137,6 +137,12 @@ impl Hazard {
         let mut nodes: Vec<NodeIndex> = (0..options.nodes).map(NodeIndex).collect();
         random.shuffle(&mut nodes);
         let mut draft = Draft { random, nodes, script: usual_script(options), options };
+        if options.is_large() && matches!(self, Hazard::Away | Hazard::OldFolders | Hazard::LostDisks) {
+            // Nodes that are drawn by chance would seldom share a partition.
+            let mut forming = draft.script.clone();
+            forming.lines.retain(|line| line.at < LOAD_AT);
+            draft.nodes = super::slow::form(options, &forming, |world| world.history.key_name(1)).1;
+        }
         match self {
             Hazard::Clocks if has_wrong_start(options.seed) => draft.wrong_start(),
             Hazard::Clocks => draft.clocks(),
@@ -174,7 +180,7 @@ impl Options {
 
 struct Draft<'a> {
     random: Random,
-    /// In random order.
+    /// In random order, or the owners of one key first.
     nodes: Vec<NodeIndex>,
     script: Script,
     options: &'a Options,
@@ -184,7 +190,7 @@ impl Draft<'_> {
     /// One node's clock at a time, or two of five and more.
     fn clocks(&mut self) {
         let is_alone = self.nodes.len() == 1;
-        for first in 0..self.nodes.len().div_ceil(4) {
+        for first in 0..self.nodes.len().div_ceil(4).min(2) {
             let own: Vec<NodeIndex> = self.nodes.iter().copied().skip(first).step_by(2).collect();
             let mut at = FAULTS_AT + self.span(0, 2_000);
             while at < self.healed_at() {
@@ -238,6 +244,8 @@ impl Draft<'_> {
         let count = match self.options.seed % 8 {
             0..5 => 1,
             5 | 6 => 2,
+            // All owners of a key. A node tells each state of its folder to 16 members only, so one newer copy cannot expose all others.
+            _ if self.options.is_large() => 3,
             _ => self.nodes.len(),
         };
         let fails = FAULTS_AT + SNAPSHOTS_TAKE + self.span(1_500, 4_000);

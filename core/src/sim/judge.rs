@@ -29,6 +29,13 @@ impl World {
     pub(super) fn judge(&mut self) {
         while !self.judge_on() {}
     }
+    /// Goes on until the cluster is at rest, or has had the time for that.
+    pub(super) fn settle(&mut self) {
+        let until = self.now + SETTLE_MAX;
+        while self.now < until && self.unsettled().is_some() {
+            self.run_until(self.now + Micros::from_millis(100));
+        }
+    }
     /// Goes on with the judgement a little; `true` when it is done.
     pub fn judge_on(&mut self) -> bool {
         if self.is_judged {

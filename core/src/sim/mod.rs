@@ -9,6 +9,7 @@
 //!   and `rescue` judges what is left then;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
 //!   adds the faults that destroy data, `slow` those that last (with the lines of `strain`), and `profile` names the kinds of runs;
+//! - `size` fits a run to a chosen number of nodes, and `traffic` counts the messages of such a cluster;
 //! - `joins` draws and judges joins that cannot finish, and `folders` starts on any data folder;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress.
@@ -33,6 +34,7 @@ mod joins;
 mod nemesis;
 mod profile;
 mod script;
+mod size;
 mod slow;
 mod strain;
 mod swarm;
@@ -56,6 +58,7 @@ mod checkers;
 mod judge;
 mod rest;
 mod run;
+mod traffic;
 mod verdict;
 
 mod picture;
@@ -82,5 +85,6 @@ pub use script::{
 };
 pub use strain::Strain;
 pub use swarm::{FaultLevels, Level, Options};
+pub use traffic::Traffic;
 pub use verdict::{Checker, Verdict, Violation, ViolationPicture, checker_of};
 pub use world::World;

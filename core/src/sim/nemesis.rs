@@ -4,6 +4,7 @@
 use super::checkers::bounds::HEALED_GRACE;
 use super::hazards::Hazard;
 use super::script::{Action, DiskMood, NetworkRates, NodeIndex, Script};
+use super::size::DRAWN_COUNT_MAX;
 use super::swarm::{Level, Options};
 use crate::base::{Bug, Micros, Random};
 use crate::ring::Mode;
@@ -12,7 +13,7 @@ use crate::ring::Mode;
 /// about half a second.
 const START_EVERY: Micros = Micros::from_millis(50);
 /// When clients begin: while the cluster is still forming, on purpose.
-const LOAD_AT: Micros = Micros::from_millis(800);
+pub(super) const LOAD_AT: Micros = Micros::from_millis(800);
 /// When faults begin.
 pub(super) const FAULTS_AT: Micros = Micros::from_millis(2_500);
 /// How long clients go on after healing: these operations must succeed (C12).
@@ -67,6 +68,13 @@ pub fn calm_script(options: &Options) -> Script {
     script
 }
 
+/// The same for a run that a seed draws. Any number of nodes start before the clients do.
+pub(super) fn starts(options: &Options) -> Script {
+    let (mut script, scale) = (calm_script(options), u64::from(options.nodes.div_ceil(DRAWN_COUNT_MAX)));
+    script.lines.iter_mut().for_each(|line| line.at.0 /= scale);
+    script
+}
+
 struct Nemesis<'a> {
     random: Random,
     options: &'a Options,
@@ -76,7 +84,7 @@ struct Nemesis<'a> {
 
 impl Nemesis<'_> {
     fn form(&mut self) {
-        self.script = calm_script(self.options);
+        self.script = starts(self.options);
         if self.options.upgrades && self.options.mode == Mode::Strong {
             // The switch to journals and the import meet faults, and some members come after both.
             for line in &mut self.script.lines {
@@ -155,7 +163,8 @@ impl Nemesis<'_> {
     }
     fn cuts(&mut self) {
         let faults = self.options.faults;
-        for at in self.times(faults.cuts, 4_000, 1_500) {
+        // These keep their rate in a large cluster, for each takes up to four lines for every node.
+        for at in self.times(faults.cuts, 4_000 * self.pace(), 1_500 * self.pace()) {
             let lonely = self.node();
             let end = at + self.span(100, 3_000);
             for other in (0..self.options.node_count()).map(NodeIndex).filter(|other| *other != lonely) {
@@ -278,9 +287,13 @@ impl Nemesis<'_> {
         self.script.push(heal, Action::Heal);
         self.script.push(heal + HEALED_GRACE + HEALED_LOAD, Action::Load(0));
     }
+    /// Faults come so many times as often as in a small cluster, so that owners of one key still fail together.
+    fn pace(&self) -> u64 {
+        u64::from(self.options.nodes / 40) + 1
+    }
     /// Times within the safety phase, at random distances up to `low_ms` or `high_ms`.
     fn times(&mut self, level: Level, low_ms: u64, high_ms: u64) -> alloc::vec::Vec<Micros> {
-        let distance_ms = level.pick(0, low_ms, high_ms);
+        let distance_ms = level.pick(0, low_ms, high_ms) / self.pace();
         let mut times = alloc::vec::Vec::new();
         if distance_ms == 0 {
             return times;

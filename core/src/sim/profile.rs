@@ -2,8 +2,10 @@
 
 use super::hazards::Hazard;
 use super::nemesis::default_script;
-use super::script::Script;
+use super::script::{NODE_COUNT_MAX, Script};
+use super::size::wait_for_forming;
 use super::swarm::Options;
+use alloc::{format, string::String};
 
 /// A kind of run.
 #[derive(Debug, Clone, Copy)]
@@ -86,14 +88,54 @@ impl Profile {
     }
     /// The options and the script of a seed.
     pub fn draw(&self, seed: u64) -> (Options, Script) {
-        let (options, hazard) = match self.source {
+        let (options, hazard) = self.options(seed);
+        let script = script_of(&options, hazard);
+        (options, script)
+    }
+    /// Says why its runs cannot have so many nodes, if they cannot.
+    pub fn check_size(&self, nodes: u8) -> Result<(), String> {
+        let count_min = match self.source {
+            Source::Hazard(Hazard::Folders) => {
+                return Err(
+                    "the profile folders adds and removes its nodes itself, so their number cannot be chosen"
+                        .into(),
+                );
+            }
+            // Three owners, and two nodes that only ask.
+            Source::Hazard(Hazard::Slow) => 5,
+            _ => 3,
+        };
+        match (count_min..=NODE_COUNT_MAX).contains(&nodes) {
+            true => Ok(()),
+            false => {
+                Err(format!("the profile {} runs with {count_min} to {NODE_COUNT_MAX} nodes", self.name))
+            }
+        }
+    }
+    /// As [`Profile::draw`], with a chosen number of nodes if there is one.
+    pub fn draw_sized(&self, seed: u64, nodes: Option<u8>) -> Result<(Options, Script), String> {
+        let Some(nodes) = nodes else { return Ok(self.draw(seed)) };
+        self.check_size(nodes)?;
+        let (options, hazard) = self.options(seed);
+        let options = options.resized(nodes);
+        let mut script = script_of(&options, hazard);
+        // That profile waits by itself.
+        if hazard != Some(Hazard::Slow) {
+            wait_for_forming(&options, &mut script);
+        }
+        Ok((options, script))
+    }
+    fn options(&self, seed: u64) -> (Options, Option<Hazard>) {
+        match self.source {
             Source::Options(options) => (options(seed), None),
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
-        };
-        let script = hazard.map_or_else(|| default_script(&options), |hazard| hazard.script(&options));
-        (options, script)
+        }
     }
+}
+
+fn script_of(options: &Options, hazard: Option<Hazard>) -> Script {
+    hazard.map_or_else(|| default_script(options), |hazard| hazard.script(options))
 }
 
 #[cfg(test)]

@@ -289,7 +289,7 @@ impl ScriptProblem {
     pub fn most(self) -> Option<u32> {
         match self {
             ScriptProblem::TooLong => Some(SCRIPT_LINES_MAX as u32),
-            ScriptProblem::NoNode => Some(u32::from(NODE_COUNT_MAX) - 1),
+            ScriptProblem::NoNode => Some(u32::from(PARSED_COUNT_MAX) - 1),
             ScriptProblem::TooLarge(most) => Some(most),
             _ => None,
         }
@@ -306,7 +306,7 @@ impl fmt::Display for ScriptError {
             ScriptProblem::NoTime => write!(f, "`{found}` is no time; write seconds as `3s` or `3.25s`"),
             ScriptProblem::NoAction => write!(f, "`{found}` is no action"),
             ScriptProblem::NoNode => {
-                write!(f, "`{found}` is no node; nodes are n0 to n{}", NODE_COUNT_MAX - 1)
+                write!(f, "`{found}` is no node; nodes are n0 to n{}", PARSED_COUNT_MAX - 1)
             }
             ScriptProblem::NoNumber => write!(f, "`{found}` is no number of the range wanted here"),
             ScriptProblem::TooLarge(most) => write!(f, "`{found}`: at most {most}"),
@@ -319,10 +319,26 @@ impl fmt::Display for ScriptError {
 }
 impl core::error::Error for ScriptError {}
 
+impl ScriptError {
+    /// Its sentence for a run that can have so many nodes.
+    pub(super) fn among(&self, node_count: u8) -> String {
+        let (ScriptError { line, kind, found }, last) = (self, NodeIndex(node_count - 1));
+        match kind {
+            ScriptProblem::NoNode => format!(
+                "line {line} of the script: `{found}` is no node of this run, which can have n0 to {last}; \
+                 --nodes chooses up to {NODE_COUNT_MAX}"
+            ),
+            _ => format!("{self}"),
+        }
+    }
+}
+
 /// Most lines of a script: far beyond any run, so that a wrong file is refused before it fills memory.
 pub const SCRIPT_LINES_MAX: usize = 10_000;
 /// Most nodes of a world.
-pub const NODE_COUNT_MAX: u8 = 50;
+pub const NODE_COUNT_MAX: u8 = 128;
+/// Most nodes for [`Script::parse`]: those that the page and the npm package can have.
+const PARSED_COUNT_MAX: u8 = 50;
 
 impl Script {
     /// Whether it breaks something and does not heal it afterwards. Told from the script alone, so that a replay is judged
@@ -374,6 +390,10 @@ impl Script {
     }
     /// Reads a script; `#` starts a comment. Lines may come in any order.
     pub fn parse(text: &str) -> Result<Script, ScriptError> {
+        Script::parse_among(text, PARSED_COUNT_MAX)
+    }
+    /// The same for a world of so many nodes.
+    pub(super) fn parse_among(text: &str, node_count: u8) -> Result<Script, ScriptError> {
         let mut script = Script::default();
         for (index, raw) in text.lines().enumerate() {
             let error = |Wrong(kind, found)| ScriptError { line: index as u32 + 1, kind, found };
@@ -385,7 +405,7 @@ impl Script {
             if script.lines.len() == SCRIPT_LINES_MAX {
                 return Err(error(Wrong(ScriptProblem::TooLong, String::new())));
             }
-            script.lines.push(parse_line(&words).map_err(error)?);
+            script.lines.push(parse_line(&words, node_count).map_err(error)?);
         }
         script.sort();
         Ok(script)
@@ -399,7 +419,8 @@ fn wrong(kind: ScriptProblem, found: &str) -> Wrong {
     Wrong(kind, found.into())
 }
 
-fn parse_line(words: &[&str]) -> Result<Line, Wrong> {
+fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
+    let parse_node = |text| parse_node(text, node_count);
     let ["at", time, verb, arguments @ ..] = words else {
         return Err(Wrong(ScriptProblem::NoLine, words.join(" ")));
     };
@@ -449,7 +470,7 @@ fn parse_line(words: &[&str]) -> Result<Line, Wrong> {
         ("mount", [node, copy]) => Action::Mount(parse_node(node)?, Some(parse_number(copy)?)),
         ("bootstrap", [node]) => Action::Bootstrap(parse_node(node)?),
         ("operator", []) => Action::Operator,
-        _ => match Strain::parse(verb, arguments)? {
+        _ => match Strain::parse(verb, arguments, node_count)? {
             Some(strain) => Action::Strain(strain),
             None => return Err(Wrong(ScriptProblem::NoAction, words[2..].join(" "))),
         },
@@ -503,10 +524,10 @@ fn parse_options(words: &[&str], known: &[&str]) -> Result<AskOptions, Wrong> {
     Ok(options)
 }
 
-pub(super) fn parse_node(text: &str) -> Result<NodeIndex, Wrong> {
+pub(super) fn parse_node(text: &str, node_count: u8) -> Result<NodeIndex, Wrong> {
     let index = text.strip_prefix('n').and_then(|index| index.parse().ok());
     match index {
-        Some(index) if index < NODE_COUNT_MAX => Ok(NodeIndex(index)),
+        Some(index) if index < node_count => Ok(NodeIndex(index)),
         _ => Err(wrong(ScriptProblem::NoNode, text)),
     }
 }

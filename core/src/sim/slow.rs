@@ -4,7 +4,7 @@
 //! they are.
 
 use super::checkers::bounds::HEALED_GRACE;
-use super::nemesis::calm_script;
+use super::nemesis::starts;
 use super::script::{Action, NodeIndex, Script};
 use super::steady::key_of;
 use super::strain::Strain;
@@ -13,6 +13,7 @@ use super::world::World;
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::ring::Mode;
 use alloc::vec::Vec;
+use bytes::Bytes;
 
 /// Requests that begin so soon after the faults are not judged.
 const ONSET: Micros = Micros::from_millis(300);
@@ -20,8 +21,6 @@ const ONSET: Micros = Micros::from_millis(300);
 const JUDGED_MS: u32 = 3_000;
 /// How long a request may take where nothing is slow.
 const PATIENCE_MS: u32 = 1_500;
-/// A cluster that has not formed by then gets its faults all the same.
-const FORMED_BY: Micros = Micros::from_secs(20);
 
 /// A lasting condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,12 +118,12 @@ pub(super) fn options(seed: u64) -> Options {
 
 /// The script for those options.
 pub(super) fn script(options: &Options) -> Script {
-    let (mut random, mut script) = (Random::named(options.seed, "slow"), calm_script(options));
+    let (mut random, mut script) = (Random::named(options.seed, "slow"), starts(options));
     let scene = scene_of(options.seed);
     if random.chance(1, 3) {
         script.lines.insert(0, super::script::Line { at: Micros(0), action: Action::Strain(Strain::Single) });
     }
-    let (formed, nodes) = form(options, &script);
+    let (formed, nodes) = form(options, &script, |_| key_of(0, ""));
     let journals = if scene == [Part::Burst] { 64 } else { [1, 1, 12][random.below(3) as usize] };
     script.push(formed, Action::Strain(Strain::Journals(journals)));
     script.push(formed, Action::Load(options.load));
@@ -144,14 +143,12 @@ pub(super) fn script(options: &Options) -> Script {
     script
 }
 
-/// When the cluster has formed, and its nodes: first the owners of the busiest journal, in their order.
-fn form(options: &Options, script: &Script) -> (Micros, Vec<NodeIndex>) {
+/// When the cluster has formed, and its nodes: first the owners of a key, in their order.
+pub(super) fn form(options: &Options, script: &Script, key: fn(&World) -> Bytes) -> (Micros, Vec<NodeIndex>) {
     let mut world = World::new(Options { keep_trace: false, ..options.clone() }, script.clone());
     world.run_until(script.end());
-    while world.now < FORMED_BY && world.unsettled().is_some() {
-        world.run_until(world.now + Micros::from_millis(100));
-    }
-    let mut nodes = world.owners_of(KeyspaceId(0), &key_of(0, ""));
+    world.settle();
+    let mut nodes = world.owners_of(KeyspaceId(0), &key(&world));
     let others: Vec<NodeIndex> = (0..options.nodes).map(NodeIndex).filter(|it| !nodes.contains(it)).collect();
     nodes.extend(others);
     (world.now, nodes)

@@ -50,7 +50,8 @@ pub enum Strain {
 
 impl Strain {
     /// `None` if the words are those of no strain.
-    pub(super) fn parse(verb: &str, arguments: &[&str]) -> Result<Option<Strain>, Wrong> {
+    pub(super) fn parse(verb: &str, arguments: &[&str], node_count: u8) -> Result<Option<Strain>, Wrong> {
+        let parse_node = |text| parse_node(text, node_count);
         Ok(Some(match (verb, arguments) {
             ("sync", [node, ms]) => Strain::Sync(parse_node(node)?, parse_bounded(ms, SLOW_MS_MAX)?),
             ("hang", [node, "log"]) => Strain::HungLog(parse_node(node)?),

@@ -145,7 +145,7 @@ pub struct World {
     pub(super) history: History,
     /// Every value ever read: key, who wrote it, when read.
     pub(super) reads: Vec<(u16, OpNumber, Micros)>,
-    next_message: u64,
+    pub(super) next_message: u64,
     pub(super) control_checker: ControlChecker,
     pub(super) held_checker: HeldChecker,
     pub(super) quorum_checker: QuorumChecker,

@@ -4,7 +4,7 @@ use super::{DONE, NOT_DONE, complain};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use kvorum_core::base::checksum_seeded;
-use kvorum_core::sim::{Profile, RunReport, Script, run};
+use kvorum_core::sim::{NODE_COUNT_MAX, Options, Profile, RunReport, Script, run};
 use serde_json::json;
 use std::io::Write;
 use std::path::PathBuf;
@@ -20,6 +20,7 @@ byte for byte, and the same trace hash:
   kvorum sim --seed 7
   kvorum sim --seeds 0..100 --json
   kvorum sim --seeds 0..100 --profile all
+  kvorum sim --seed 7 --nodes 100
   kvorum sim --seed 7 --print-script > seven.script   (then edit it, and)
   kvorum sim --seed 7 --script seven.script
 
@@ -35,6 +36,9 @@ pub struct SimOptions {
     /// The kind of run
     #[arg(long, value_name = "NAME", default_value = Profile::ALL[0].name, value_parser = profile_names())]
     profile: String,
+    /// Begin with so many nodes, 3 to 128, instead of those that the seed chooses
+    #[arg(long, value_name = "N", value_parser = parse_nodes)]
+    nodes: Option<u8>,
     /// Take the faults from this file instead of from the seed
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     script: Option<PathBuf>,
@@ -62,20 +66,37 @@ fn parse_range(text: &str) -> Result<Range, String> {
     if range.is_empty() { Err(wrong()) } else { Ok(Range(range)) }
 }
 
+fn parse_nodes(text: &str) -> Result<u8, String> {
+    let nodes = text.parse().ok().filter(|nodes| Profile::ALL[0].check_size(*nodes).is_ok());
+    nodes.ok_or_else(|| format!("the simulator runs 3 to {NODE_COUNT_MAX} nodes"))
+}
+
 /// Runs the simulator and says what it found.
 pub fn run_sim(options: &SimOptions) -> u8 {
     let profile = Profile::named(&options.profile);
-    let profiles = profile.map_or(Profile::ALL.to_vec(), |profile| vec![profile]);
-    match (options.seed, &options.seeds, profile) {
+    let profiles = profile.map_or_else(|| profiles_for(options.nodes), |profile| vec![profile]);
+    let status = match (options.seed, &options.seeds, profile) {
         (Some(seed), _, Some(profile)) => one(options, profile, seed),
         (Some(_), _, None) if options.script.is_some() || options.print_script => {
-            complain("a script belongs to one profile: name it with --profile");
-            USAGE
+            Err("a script belongs to one profile: name it with --profile".into())
         }
         (Some(seed), _, None) => many(options, &profiles, seed..seed.saturating_add(1)),
         (None, Some(range), _) => many(options, &profiles, range.0.clone()),
-        (None, None, _) => USAGE, // The parser lets nobody come here.
-    }
+        (None, None, _) => Ok(USAGE), // The parser lets nobody come here.
+    };
+    status.unwrap_or_else(|problem| {
+        complain(problem);
+        USAGE
+    })
+}
+
+/// The profiles that can have so many nodes. Says which are left out.
+fn profiles_for(nodes: Option<u8>) -> Vec<Profile> {
+    let fits = |profile: &Profile| {
+        let checked = nodes.map_or(Ok(()), |nodes| profile.check_size(nodes));
+        checked.inspect_err(|why| complain(format!("left out: {why}"))).is_ok()
+    };
+    Profile::ALL.iter().copied().filter(fits).collect()
 }
 
 fn say(line: impl std::fmt::Display) {
@@ -83,29 +104,23 @@ fn say(line: impl std::fmt::Display) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-fn script_of(options: &SimOptions, drawn: Script) -> Result<Script, String> {
-    let Some(file) = &options.script else { return Ok(drawn) };
+fn script_of(options: &SimOptions, drawn: &mut Options, script: Script) -> Result<Script, String> {
+    let Some(file) = &options.script else { return Ok(script) };
     let name = file.display();
     let text = std::fs::read_to_string(file).map_err(|error| format!("cannot read {name}: {error}"))?;
-    Script::parse(&text).map_err(|error| format!("{name}: {error}"))
+    drawn.read_script(&text, options.nodes.is_some()).map_err(|error| format!("{name}: {error}"))
 }
 
-fn one(options: &SimOptions, profile: Profile, seed: u64) -> u8 {
-    let (drawn, script) = profile.draw(seed);
-    let script = match script_of(options, script) {
-        Ok(script) => script,
-        Err(problem) => {
-            complain(problem);
-            return USAGE;
-        }
-    };
+fn one(options: &SimOptions, profile: Profile, seed: u64) -> Result<u8, String> {
+    let (mut drawn, script) = profile.draw_sized(seed, options.nodes)?;
+    let script = script_of(options, &mut drawn, script)?;
     if options.print_script {
         say(script);
-        return DONE;
+        return Ok(DONE);
     }
     let report = run(drawn, script);
     if !options.json {
-        describe(&report, profile, seed);
+        describe(&report, profile, seed, options.nodes);
     }
     say(json!({
         "seed": seed,
@@ -116,10 +131,10 @@ fn one(options: &SimOptions, profile: Profile, seed: u64) -> u8 {
         "events": report.events,
         "virtual_ms": report.virtual_time.as_millis(),
     }));
-    if report.violations.is_empty() { DONE } else { NOT_DONE }
+    Ok(if report.violations.is_empty() { DONE } else { NOT_DONE })
 }
 
-fn describe(report: &RunReport, profile: Profile, seed: u64) {
+fn describe(report: &RunReport, profile: Profile, seed: u64, nodes: Option<u8>) {
     let (operations, events, millis) = (report.operations, report.events, report.virtual_time.as_millis());
     say(format_args!("{operations} operations and {events} events in {millis} virtual ms"));
     for violation in &report.violations {
@@ -131,22 +146,23 @@ fn describe(report: &RunReport, profile: Profile, seed: u64) {
         } else {
             format!(" --profile {}", profile.name)
         };
+        let size = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
         let version = env!("CARGO_PKG_VERSION");
-        say(format_args!("repeat with: kvorum sim --seed {seed}{flag} (kvorum {version})"));
+        say(format_args!("repeat with: kvorum sim --seed {seed}{flag}{size} (kvorum {version})"));
     }
 }
 
-fn many(options: &SimOptions, profiles: &[Profile], range: std::ops::Range<u64>) -> u8 {
+fn many(options: &SimOptions, profiles: &[Profile], range: std::ops::Range<u64>) -> Result<u8, String> {
     let mut hashes = Vec::new();
     let mut first_failing = None;
     for (seed, profile) in range.clone().flat_map(|seed| profiles.iter().map(move |profile| (seed, *profile)))
     {
-        let (drawn, script) = profile.draw(seed);
+        let (drawn, script) = profile.draw_sized(seed, options.nodes)?;
         let report = run(drawn, script);
         hashes.extend_from_slice(&report.trace_hash.to_le_bytes());
         if !report.violations.is_empty() {
             if !options.json {
-                describe(&report, profile, seed);
+                describe(&report, profile, seed, options.nodes);
             }
             first_failing.get_or_insert((report, profile));
         }
@@ -160,5 +176,5 @@ fn many(options: &SimOptions, profiles: &[Profile], range: std::ops::Range<u64>)
         "trace_hash": format!("{high:016x}{low:016x}"),
         "violations": first_failing.as_ref().map(|(report, _)| report.violations.clone()).unwrap_or_default(),
     }));
-    if first_failing.is_none() { DONE } else { NOT_DONE }
+    Ok(if first_failing.is_none() { DONE } else { NOT_DONE })
 }

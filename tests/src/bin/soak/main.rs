@@ -10,10 +10,11 @@
 //! soak recorded FILE [--more N]        each bug at its recorded seed, and N seeds without it
 //! soak record FILE [--within N]        a new seed of 0..N into FILE for each bug that its recorded seed does not show
 //! soak away [DAYS] [--running N]        one node of five is down for so many days, 2 if not said; the others run for N of them
+//! soak traffic                         the messages of a node among 10 and among 100, idle and at a join
 //! ```
 //!
 //! KIND is a profile behind two dashes, such as `--strong`; `kvorum sim --help` lists them. With `--all` they take
-//! turns: 0..1000 is the first seeds of each, 1000 in all.
+//! turns: 0..1000 is the first seeds of each, 1000 in all. `--nodes N` behind it chooses the size of the cluster.
 //!
 //! Exit code 0 only if every promise was kept and every bug caught by the checker named for it.
 #![allow(clippy::print_stdout)] // Its output is its purpose.
@@ -21,10 +22,12 @@
 mod away;
 mod sabotage;
 mod timeline;
+mod traffic;
 
 use kvorum_core::base::Bug;
 use kvorum_core::sim::{
-    Checker, OpNumber, Options, Profile, RunReport, default_script, run, run_script_twice, trace_of_script,
+    Checker, OpNumber, Options, Profile, RunReport, Script, default_script, run, run_script_twice,
+    trace_of_script,
 };
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -41,15 +44,16 @@ fn main() -> ExitCode {
         match words.as_slice() {
             ["seeds", range, rest @ ..] => {
                 let judged_by = rest.contains(&"--only-progress").then_some(Checker::Progress);
-                parse_range(range).map(|range| soak(range, profiles(rest), option(rest, "--twice", 50), judged_by))
+                parse_range(range).and_then(|range| soak(range, rest, judged_by))
             }
-            ["seed", seed, rest @ ..] => one(seed, rest.first().copied()),
+            ["seed", seed, rest @ ..] => one(seed, rest),
             ["story", seed, key, rest @ ..] => {
-                story(seed, key, profiles(rest)[0])
+                draw(seed, rest).and_then(|run| story(run, key))
             }
             ["timeline", seed, rest @ ..] => {
-                seed.parse().map(|seed| timeline::print(seed, profiles(rest)[0])).map_err(|_| format!("`{seed}` is no seed"))
+                draw(seed, rest).map(timeline::print)
             }
+            ["traffic"] => traffic::print(),
             ["sabotage", rest @ ..] => sabotage::search(rest),
             ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
             ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", sabotage::WITHIN)),
@@ -78,13 +82,27 @@ fn profiles(words: &[&str]) -> &'static [Profile] {
     if words.contains(&"--all") { Profile::ALL } else { &Profile::ALL[index..=index] }
 }
 
-fn one(seed: &str, word: Option<&str>) -> Result<bool, String> {
-    let seed = seed.parse().map_err(|_| format!("`{seed}` is no seed"))?;
-    let (options, script) = match word.filter(|word| !word.starts_with("--")) {
-        None => profiles(word.as_slice())[0].draw(seed),
+/// The number behind `--nodes`.
+fn nodes(words: &[&str]) -> Result<Option<u8>, String> {
+    let count = || u8::try_from(option(words, "--nodes", 0)).map_err(|_| "too many nodes".to_string());
+    words.contains(&"--nodes").then(count).transpose()
+}
+
+fn parse_seed(seed: &str) -> Result<u64, String> {
+    seed.parse().map_err(|_| format!("`{seed}` is no seed"))
+}
+
+/// The run of a seed, of the kind and the size that the words name.
+fn draw(seed: &str, words: &[&str]) -> Result<(Options, Script), String> {
+    profiles(words)[0].draw_sized(parse_seed(seed)?, nodes(words)?)
+}
+
+fn one(seed: &str, words: &[&str]) -> Result<bool, String> {
+    let (options, script) = match words.first().filter(|word| !word.starts_with("--")) {
+        None => draw(seed, words)?,
         Some(name) => {
             let bug = Bug::named(name).ok_or_else(|| format!("there is no bug `{name}`"))?;
-            let options = Options::sabotaged(seed, bug).ok_or("this build cannot break")?;
+            let options = Options::sabotaged(parse_seed(seed)?, bug).ok_or("this build cannot break")?;
             (options.clone(), default_script(&options))
         }
     };
@@ -104,10 +122,8 @@ fn one(seed: &str, word: Option<&str>) -> Result<bool, String> {
 }
 
 /// Prints what befell one key, by all members, in the order of the world's time.
-fn story(seed: &str, key: &str, profile: Profile) -> Result<bool, String> {
+fn story((options, script): (Options, Script), key: &str) -> Result<bool, String> {
     use kvorum_core::base::trace::{Kind, records};
-    let seed = seed.parse().map_err(|_| format!("`{seed}` is no seed"))?;
-    let (options, script) = profile.draw(seed);
     let (trace, history) = trace_of_script(options, script);
     let index: Option<u32> = key.strip_prefix('k').and_then(|digits| digits.parse().ok());
     let is_name = |payload: &[u32]| {
@@ -203,12 +219,14 @@ fn on_all_cores(range: std::ops::Range<u64>, each: impl Fn(u64) -> bool + Sync) 
     });
 }
 
-fn soak(
-    range: std::ops::Range<u64>,
-    profiles: &[Profile],
-    twice_every: u64,
-    judged_by: Option<Checker>,
-) -> bool {
+fn soak(range: std::ops::Range<u64>, words: &[&str], judged_by: Option<Checker>) -> Result<bool, String> {
+    let (mut profiles, nodes, twice_every) =
+        (profiles(words).to_vec(), nodes(words)?, option(words, "--twice", 50));
+    if let Some(nodes) = nodes {
+        profiles[0].check_size(nodes)?;
+        profiles.retain(|profile| profile.check_size(nodes).is_ok());
+    }
+    let size = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
     let begun = Instant::now();
     let failed: Mutex<Vec<RunReport>> = Mutex::new(Vec::new());
     let (events, operations, micros) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
@@ -216,7 +234,7 @@ fn soak(
     on_all_cores(range, |seed| {
         let count = profiles.len() as u64;
         let (profile, seed) = (profiles[(seed % count) as usize], seed / count);
-        let (options, script) = profile.draw(seed);
+        let (options, script) = profile.draw_sized(seed, nodes).expect("the size was checked");
         let options = Options { judged_by, ..options };
         let report =
             if seed % twice_every == 0 { run_script_twice(options, script) } else { run(options, script) };
@@ -225,7 +243,7 @@ fn soak(
         micros.fetch_add(report.virtual_time.0, Ordering::Relaxed);
         if let Some(violation) = report.violations.first() {
             println!(
-                "seed {seed}: {violation}\n  repeat with: kvorum sim --seed {seed} --profile {}",
+                "seed {seed}: {violation}\n  repeat with: kvorum sim --seed {seed} --profile {}{size}",
                 profile.name
             );
             if let Ok(mut failed) = failed.lock() {
@@ -242,5 +260,5 @@ fn soak(
         operations.into_inner(),
         events.into_inner(),
     );
-    failed == 0
+    Ok(failed == 0)
 }

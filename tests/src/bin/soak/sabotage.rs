@@ -114,7 +114,7 @@ pub fn recorded(file: &str, more: u64) -> Result<bool, String> {
     if let Some(name) = seeds.keys().find(|name| Bug::named(name).is_none()) {
         return Err(format!("{file}: there is no bug `{name}`"));
     }
-    let is_clean = soak(0..more, super::profiles(&[]), u64::MAX, None);
+    let is_clean = soak(0..more, &[], None)?;
     prepare()?;
     let mut missed = 0;
     for &bug in Bug::ALL {

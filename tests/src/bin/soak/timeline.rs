@@ -2,11 +2,10 @@
 
 use kvorum_core::base::Micros;
 use kvorum_core::ring::{ClusterView, Member};
-use kvorum_core::sim::{LAST_ANSWERS, NodeIndex, Profile, World};
+use kvorum_core::sim::{LAST_ANSWERS, NodeIndex, Options, Script, World};
 
 /// Prints the script's lines and the changes in the order of time. Returns whether the run kept its promises.
-pub fn print(seed: u64, profile: Profile) -> bool {
-    let (options, script) = profile.draw(seed);
+pub fn print((options, script): (Options, Script)) -> bool {
     println!("N={}, {} shards", options.n, options.shards);
     let (mut shown, mut lines) =
         (vec![String::new(); usize::from(options.node_count())], script.lines.iter().peekable());
