@@ -20,10 +20,6 @@ const WALL_MS_MAX: u64 = 1 << 48;
 const TRIP_MAX: Micros = Micros::from_millis(400);
 /// A reading replaces the one that the shards have only if it differs by more: each change makes a new view.
 const STEP_MS: u64 = 400;
-/// A clock that is apart is read again so often.
-const READ_EVERY: Micros = Micros::from_secs(4);
-/// The probes come round that soon to so many members.
-const PROBED_COUNT_MAX: usize = 10;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Clocks {
@@ -35,8 +31,6 @@ pub(super) struct Clocks {
     own_offset_ms: Option<i64>,
     /// Of whom the operator was told.
     told: VecSet<MemberId>,
-    /// When those that are apart are read again.
-    read_at: Micros,
 }
 
 impl Clocks {
@@ -64,13 +58,8 @@ impl Clocks {
         let offset_ms = wall_offset_ms(now);
         self.own_offset_ms.replace(offset_ms).is_some_and(|known| known.abs_diff(offset_ms) > SKEW_MS_MAX / 2)
     }
-    /// The members whose clocks are apart and due to be read again. In a large cluster the probes would take a minute to show that
-    /// such a clock was corrected.
-    pub fn due(&mut self, now: Now) -> Vec<MemberId> {
-        if now.mono < self.read_at || self.offsets_ms.len() <= PROBED_COUNT_MAX {
-            return Vec::new();
-        }
-        self.read_at = now.mono + READ_EVERY;
+    /// The members whose clocks were apart from this one when they were last read.
+    pub fn apart(&self, now: Now) -> Vec<MemberId> {
         let is_apart = |(member, offset_ms): &(MemberId, i64)| {
             self.told.contains(member) || offset_ms.abs_diff(wall_offset_ms(now)) >= APART_MS
         };

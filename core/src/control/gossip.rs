@@ -208,8 +208,11 @@ impl Control {
     /// Runs the probes and judges the ledger.
     pub(super) fn watch(&mut self, now: Micros) {
         let Some(me) = self.current.as_ref().map(|current| current.me) else { return };
-        for member in self.clocks.due(Now { mono: now, wall: self.wall }) {
-            self.prober.start(now, member, &self.ledger, &mut self.out);
+        if self.prober.take_review(now, &self.ledger) {
+            let apart = self.clocks.apart(Now { mono: now, wall: self.wall });
+            for &member in self.broken.keys().chain(&apart).filter(|id| !self.ledger.is_down(**id)) {
+                self.prober.start(now, member, &self.ledger, &mut self.out);
+            }
         }
         let failed = self.prober.tick(now, &self.ledger, &mut self.out);
         for (target, incarnation) in &failed {

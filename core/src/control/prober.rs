@@ -12,6 +12,10 @@ use alloc::vec::Vec;
 
 /// Between the starts of two rounds; each probes one member.
 const ROUND: Micros = Micros::from_millis(400);
+/// Between two reviews.
+const REVIEW_EVERY: Micros = Micros::from_secs(2);
+/// With up to so many other members the rounds reach each one within seconds, and there are no reviews.
+const UNREVIEWED_COUNT_MAX: usize = 10;
 /// How long a direct probe waits, and then the indirect ones, when this node is healthy.
 const STAGE: Micros = Micros::from_millis(300);
 /// How long a helper waits before it says that its probe failed too: within the asker's patience.
@@ -30,6 +34,7 @@ pub(super) struct Prober {
     /// The members still to be probed in this cycle.
     order: Vec<MemberId>,
     next_round: Micros,
+    next_review: Micros,
     probes: VecMap<MemberId, Probe>,
     errands: Vec<Errand>,
     /// 0 is well. Grows when this node stands still, is suspected, or gets no word from its helpers either.
@@ -68,6 +73,7 @@ impl Prober {
             random,
             order: Vec::new(),
             next_round,
+            next_review: now,
             probes: VecMap::new(),
             errands: Vec::new(),
             health: 0,
@@ -93,6 +99,15 @@ impl Prober {
             probe.resend_at = Some(now);
             probe.deadline = now + wait;
         }
+    }
+    /// True once when it is time for a review: members with a broken link or a wrong clock are probed out of turn. In a large
+    /// cluster the rounds would take a minute to show that they are well again.
+    pub fn take_review(&mut self, now: Micros, ledger: &Ledger) -> bool {
+        if now < self.next_review {
+            return false;
+        }
+        self.next_review = now + REVIEW_EVERY;
+        ledger.members().count() > UNREVIEWED_COUNT_MAX
     }
     /// Begins to probe `target`, unless that is under way.
     pub fn start(&mut self, now: Micros, target: MemberId, ledger: &Ledger, out: &mut Outbox) {

@@ -112,4 +112,19 @@ mod tests {
         world.run_until(Micros::from_secs(9));
         assert_eq!(world.unsettled(), None);
     }
+
+    #[test]
+    fn a_large_cluster_soon_reaches_a_node_that_came_back_behind_a_cut() {
+        let (options, node, at) = (Options::calm(1, 30), NodeIndex(29), Micros::from_secs);
+        let mut script = starts(&options);
+        script.push(at(3), Action::Kill(node));
+        (0..29).for_each(|other| script.push(at(5), Action::Cut(node, NodeIndex(other))));
+        script.push(at(5), Action::Start(node));
+        script.push(at(6), Action::Heal);
+        let mut world = World::new(options, script);
+        world.run_until(at(10));
+        for other in (0..29).map(NodeIndex) {
+            assert_eq!(world.node(other).unwrap().view().unwrap().unreachable, [], "{other}");
+        }
+    }
 }
