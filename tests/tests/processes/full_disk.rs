@@ -351,6 +351,9 @@ fn a_full_folder_of_format_1_says_what_must_be_freed_and_stays_as_it_is() {
     ballast.set_len(ballast.metadata().unwrap().len() - (mib.expect(&said) << 20)).unwrap();
     node.spawn(&[]);
     node.wait_ready();
+    // The start sweeps the folder's expired keys. A deletion that comes just behind it frees nothing, and so is refused.
+    let first = node.client().ask(&["FLUSHALL"]).unwrap();
+    assert_eq!(node.client().ask(&["DBSIZE"]).unwrap(), Reply::Integer(0), "{first:?}");
     assert_eq!(node.client().ask(&["FLUSHALL"]).unwrap(), Reply::ok());
 }
 
