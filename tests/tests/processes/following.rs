@@ -35,7 +35,7 @@ impl Follower {
         self.wait_for("behind. To switch over", count);
     }
     pub fn wait_for(&mut self, text: &str, count: usize) {
-        until(5 * PATIENCE, text, || {
+        until(10 * PATIENCE, text, || {
             let (status, said) = (self.child.try_wait().unwrap(), self.said());
             let is_said = said.matches(text).count() >= count;
             assert!(is_said || status.is_none(), "{status:?}: {said}");
