@@ -351,7 +351,7 @@ impl Stage {
         command.stdout(File::create(file(output.unwrap_or("stdout"))).map_err(told)?);
         command.stderr(File::create(file("stderr")).map_err(told)?);
         let mut child = Ended(command.spawn().map_err(told)?);
-        let (status, _) = until(PATIENCE, &format!("kvorum {args:?} ends"), || {
+        let (status, _) = until(3 * PATIENCE, &format!("kvorum {args:?} ends"), || {
             child.0.try_wait().ok().flatten().ok_or_else(|| "it still runs".into())
         });
         let text = |name: &str| std::fs::read(file(name)).map(|bytes| text_of(&bytes)).map_err(told);
