@@ -276,6 +276,8 @@ export interface ClusterOptions extends LoadOptions {
    * without a majority nothing is read or written. Then `r`, `w` and `resolve` are left out.
    */
   mode?: Mode;
+  /** With `mode: "strong"`: all keys have the same owners, so a command may name any keys, as with `--mode redis` (default false). */
+  single?: boolean;
   /** Q, a power of two from 64 to 16,384 (default 64). */
   partitions?: number;
   /** Bytes of a memtable: small ones make flushes and compactions happen soon (default 64 KiB). */
@@ -334,9 +336,33 @@ export interface DelOptions extends AskOptions {
   w?: number;
 }
 
-/** Asks one node; the cluster runs until the answer has come. */
+/** A word of a command. A number is sent as its decimal text. */
+export type Argument = BytesLike | number | bigint;
+/** A reply in RESP2. Only an integer that no `number` holds exactly is a `bigint`. An error is a part of the reply to `EXEC`. */
+export type Reply = string | number | bigint | null | KvorumError | Reply[];
+/** The same with bulk strings as bytes. A `string` is a status, such as "OK". */
+export type BytesReply = Bytes | string | number | bigint | null | KvorumError | BytesReply[];
+
+/** A command that `call` runs. */
+export interface CommandInfo {
+  /** In lower case; a subcommand as "xgroup|create". */
+  name: string;
+  /** Its words, the name among them; negative for a minimum. */
+  arity: number;
+}
+
+/** One connection to one node; the cluster runs until the answer has come. */
 export interface ClusterClient {
   readonly node: string;
+  /**
+   * Runs a Redis command. Bulk strings are decoded as UTF-8. An error reply rejects with its first word as `refusal`, its whole
+   * line as `message`, and the code IN_DOUBT if the command may have taken effect.
+   */
+  call(command: string, ...args: Argument[]): Promise<Reply>;
+  /** The same for binary values, and for a caller that runs the cluster itself. */
+  callBytes(words: readonly Argument[], options?: AskOptions): Promise<BytesReply>;
+  /** Closes the connection, which ends a blocking command, a `MULTI` and a `WATCH`. The next call connects again. */
+  disconnect(): void;
   put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<WriteResult>;
   get(key: BytesLike, options?: GetOptions): Promise<ReadResult>;
   del(key: BytesLike, options?: DelOptions): Promise<WriteResult>;
@@ -373,6 +399,8 @@ export class Cluster {
   private constructor();
   static create(options: ClusterOptions): Promise<Cluster>;
   client(node: NodeRef): ClusterClient;
+  /** The commands that a client's `call` runs. */
+  commands(): CommandInfo[];
   readonly fault: Faults;
   /** Virtual microseconds. */
   readonly now: number;
@@ -395,7 +423,7 @@ export class Cluster {
   /** The whole cluster, one node, one key. */
   inspect(): ClusterPicture;
   inspect(what: { node: NodeRef; key?: BytesLike }): NodePicture;
-  inspect(what: { key: BytesLike }): KeyPicture;
+  inspect(what: { key: BytesLike; database?: number }): KeyPicture;
   /** Messages under way, packed: `FLIGHT_FIELDS` numbers for each, which say what they are. */
   flights(): Float64Array;
   /** Calls back with the events of each step or run, after it. Returns what ends it. */
