@@ -130,7 +130,7 @@ async function live(browser, shots) {
   }
 }
 
-const CONSOLE = [
+const OVERVIEW = [
   { name: "overview-light", theme: "light", width: 1280, height: 720 },
   { name: "keys-dark", theme: "dark", width: 1280, height: 720, hash: "#keys" },
 ];
@@ -217,7 +217,7 @@ try {
     console.log(name);
   }
   if (chosen(LIVE).length > 0) await live(browser, chosen(LIVE));
-  if (chosen(CONSOLE).length > 0) await overview(browser, chosen(CONSOLE));
+  if (chosen(OVERVIEW).length > 0) await overview(browser, chosen(OVERVIEW));
 } finally {
   await browser.close();
   await site.close();

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { english, korean } from "../../src/messages/console.ts";
+import { english, korean } from "../../src/messages/overview.ts";
 import { en as first } from "../../src/messages/en.ts";
 import { holesIn } from "../../src/messages/holes.ts";
 import { ko as firstKo } from "../../src/messages/ko.ts";

@@ -1,6 +1,6 @@
 <!-- Lines over time, from zero to their peak. The latest step is at the right, and a step without a value is a gap. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
+  import { t } from "../../messages/overview.ts";
   import type { Role } from "../glyphs.ts";
 
   interface Line {

@@ -1,7 +1,7 @@
 <!-- A bar for the partitions that move, and one for each member that leaves. Each shows what is left, and is empty when it is over. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
-  import type { ClusterStatus } from "../../model/console/overview.svelte.ts";
+  import { t } from "../../messages/overview.ts";
+  import type { ClusterStatus } from "../../model/overview/overview.svelte.ts";
 
   let { cluster }: { cluster: ClusterStatus } = $props();
   const { partition_count: total = 0, moving = 0, nodes } = $derived(cluster);

@@ -1,7 +1,7 @@
 <!-- One key: its type and expiry, a page of its value, and what each owner holds. -->
 <script lang="ts">
-  import { t, tn } from "../../messages/console.ts";
-  import type { OpenKey, Version } from "../../model/console/keys.svelte.ts";
+  import { t, tn } from "../../messages/overview.ts";
+  import type { OpenKey, Version } from "../../model/overview/keys.svelte.ts";
   import Failed from "./Failed.svelte";
   import { moment, relative } from "./formats.ts";
   import StreamGroups from "./StreamGroups.svelte";
@@ -29,7 +29,7 @@
 <section data-key>
   <h2><span class="grow name"><Text word={key} canExpand /></span><button type="button" class="ul end" onclick={() => onturn([""])}>{t("keys.again")}</button></h2>
   {#if answer === null}
-    <p class="m">{t("console.loading")}</p>
+    <p class="m">{t("overview.loading")}</p>
   {:else if !answer.ok}
     <Failed failure={answer.failure} />
   {:else}

@@ -1,9 +1,9 @@
 <!-- Keys of one database: a search on one side, the open key and the hottest ones on the other. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import { lookUp, t, tn } from "../../messages/console.ts";
-  import type { Keys } from "../../model/console/keys.svelte.ts";
-  import type { ClusterStatus, Word } from "../../model/console/overview.svelte.ts";
+  import { lookUp, t, tn } from "../../messages/overview.ts";
+  import type { Keys } from "../../model/overview/keys.svelte.ts";
+  import type { ClusterStatus, Word } from "../../model/overview/overview.svelte.ts";
   import Failed from "./Failed.svelte";
   import { rounded } from "./formats.ts";
   import KeyValue from "./KeyValue.svelte";
@@ -33,7 +33,7 @@
   <button type="button" class="key" class:b={key === open?.key} onclick={() => show(key)}><Text word={key} /></button>
 {/snippet}
 
-<h1 class="hidden-text">{t("console.keys")}</h1>
+<h1 class="hidden-text">{t("overview.keys")}</h1>
 <form onsubmit={submit}>
   <label>
     <span class="m">{t("keys.database")}</span>

@@ -1,7 +1,7 @@
 <!-- A key or a value, always as text. A long one is cut; with `canExpand` the reader can ask for the rest. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
-  import type { Word } from "../../model/console/overview.svelte.ts";
+  import { t } from "../../messages/overview.ts";
+  import type { Word } from "../../model/overview/overview.svelte.ts";
 
   let { word, lengthMax = 200, canExpand = false }: { word: Word; lengthMax?: number; canExpand?: boolean } = $props();
   let expanded = $state.raw<Word | null>(null);

@@ -1,9 +1,9 @@
 <!-- The frame of the Overview and the Keys view. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
+  import { t } from "../../messages/overview.ts";
   import { languages, shown } from "../../messages/index.svelte.ts";
-  import type { Keys } from "../../model/console/keys.svelte.ts";
-  import type { Overview } from "../../model/console/overview.svelte.ts";
+  import type { Keys } from "../../model/overview/keys.svelte.ts";
+  import type { Overview } from "../../model/overview/overview.svelte.ts";
   import Logo from "../parts/Logo.svelte";
   import { ui } from "../ui.svelte.ts";
   import KeysView from "./KeysView.svelte";
@@ -27,13 +27,13 @@
 
 <svelte:window onhashchange={() => (hash = location.hash)} />
 
-<div class="console">
+<div class="overview">
   <header>
     <span class="brand"><Logo /><b class="b t15" lang="en">{t("app.name")}</b></span>
     <nav aria-label={t("nav.views")}>
       <a href="#overview" class:on={!isKeys} aria-current={isKeys ? undefined : "page"}>{t("nav.overview")}</a>
-      <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("console.keys")}</a>
-      <a href="./?live={location.hostname}:{port}">{t("console.ring")}</a>
+      <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("overview.keys")}</a>
+      <a href="./?live={location.hostname}:{port}">{t("overview.ring")}</a>
       <a href="./#lesson=server">{t("nav.lessons")}</a>
     </nav>
     <span class="grow"></span>

@@ -1,7 +1,7 @@
 <!-- The slow logs of all members as one, the latest command first. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
-  import type { Answer, SlowLog } from "../../model/console/overview.svelte.ts";
+  import { t } from "../../messages/overview.ts";
+  import type { Answer, SlowLog } from "../../model/overview/overview.svelte.ts";
   import Failed from "./Failed.svelte";
   import { duration, relative } from "./formats.ts";
   import Silent from "./Silent.svelte";

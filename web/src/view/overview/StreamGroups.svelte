@@ -1,7 +1,7 @@
 <!-- The consumer groups of a stream. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
-  import type { Word } from "../../model/console/overview.svelte.ts";
+  import { t } from "../../messages/overview.ts";
+  import type { Word } from "../../model/overview/overview.svelte.ts";
   import Text from "./Text.svelte";
 
   let { groups }: { groups: readonly (readonly Word[])[] } = $props();

@@ -4,15 +4,15 @@ import { wordsOf } from "./index.svelte.ts";
 import { later } from "./later.ts";
 
 export const english = {
-  "console.keys": "Keys",
-  "console.ring": "Ring",
-  "console.seenBy": "as seen by {node}",
-  "console.loading": "Asking the node…",
-  "console.silent": "The node does not answer.",
-  "console.forbidden": "Your user lacks a right:",
-  "console.refused": "The node refuses:",
-  "console.others": "Other members have the same page:",
-  "console.without": "Without {names}, from which there is no answer.",
+  "overview.keys": "Keys",
+  "overview.ring": "Ring",
+  "overview.seenBy": "as seen by {node}",
+  "overview.loading": "Asking the node…",
+  "overview.silent": "The node does not answer.",
+  "overview.forbidden": "Your user lacks a right:",
+  "overview.refused": "The node refuses:",
+  "overview.others": "Other members have the same page:",
+  "overview.without": "Without {names}, from which there is no answer.",
 
   "overview.noProblems": "No member reports a problem.",
   "overview.reportedBy": "Reported by {names}.",
@@ -107,15 +107,15 @@ export const english = {
 } as const;
 
 export const korean: Readonly<Record<keyof typeof english, string>> = {
-  "console.keys": "키",
-  "console.ring": "링",
-  "console.seenBy": "{node} 노드 기준",
-  "console.loading": "노드에 묻는 중…",
-  "console.silent": "노드가 응답하지 않아요.",
-  "console.forbidden": "이 사용자에게 권한이 없어요:",
-  "console.refused": "노드가 거부했어요:",
-  "console.others": "다른 멤버에도 같은 페이지가 있어요:",
-  "console.without": "응답이 없는 멤버는 빠졌어요: {names}",
+  "overview.keys": "키",
+  "overview.ring": "링",
+  "overview.seenBy": "{node} 노드 기준",
+  "overview.loading": "노드에 묻는 중…",
+  "overview.silent": "노드가 응답하지 않아요.",
+  "overview.forbidden": "이 사용자에게 권한이 없어요:",
+  "overview.refused": "노드가 거부했어요:",
+  "overview.others": "다른 멤버에도 같은 페이지가 있어요:",
+  "overview.without": "응답이 없는 멤버는 빠졌어요: {names}",
 
   "overview.noProblems": "문제를 보고한 멤버가 없어요.",
   "overview.reportedBy": "보고: {names}",

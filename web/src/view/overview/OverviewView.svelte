@@ -1,8 +1,8 @@
 <!-- The cluster at a glance: its health and problems first. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
+  import { t } from "../../messages/overview.ts";
   import { list } from "../../messages/index.svelte.ts";
-  import type { Overview } from "../../model/console/overview.svelte.ts";
+  import type { Overview } from "../../model/overview/overview.svelte.ts";
   import { HEALTH_MARKS } from "../live/health.ts";
   import Icon from "../parts/Icon.svelte";
   import Failed from "./Failed.svelte";
@@ -19,10 +19,10 @@
 </script>
 
 <div class="head" role="status">
-  <h1 class="chk c-{mark.role}" data-health={health}><Icon name={mark.icon} role={mark.role} size={20} />{status === null ? t("console.loading") : t(`health.${health}`)}</h1>
+  <h1 class="chk c-{mark.role}" data-health={health}><Icon name={mark.icon} role={mark.role} size={20} />{status === null ? t("overview.loading") : t(`health.${health}`)}</h1>
   {#if cluster !== null}
     <span>{t("health.up", { up: cluster.nodes.filter(({ state }) => state === "up").length, total: cluster.nodes.length })}</span>
-    <span class="m words">{t("console.seenBy", { node: cluster.node })}</span>
+    <span class="m words">{t("overview.seenBy", { node: cluster.node })}</span>
   {/if}
 </div>
 
@@ -31,7 +31,7 @@
     <Failed failure={status.failure} />
     {#if status.failure.kind !== "forbidden" && overview.others.length > 0}
       <p class="others">
-        {t("console.others")}
+        {t("overview.others")}
         {#each overview.others as { name, admin } (name)}<a href="//{admin}/overview.html">{name}</a>{/each}
       </p>
     {/if}

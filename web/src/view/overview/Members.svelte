@@ -1,8 +1,8 @@
 <!-- A row for each member. What a member has not said is a dash, never a zero. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
+  import { t } from "../../messages/overview.ts";
   import { number } from "../../messages/index.svelte.ts";
-  import type { Member } from "../../model/console/overview.svelte.ts";
+  import type { Member } from "../../model/overview/overview.svelte.ts";
   import { size } from "../names.ts";
 
   let { members }: { members: readonly Member[] } = $props();

@@ -1,7 +1,7 @@
 <!-- Requests, errors and response times of the last 15 minutes. A time is the upper bound of its histogram bucket. -->
 <script lang="ts">
-  import { t } from "../../messages/console.ts";
-  import type { Answer, History } from "../../model/console/overview.svelte.ts";
+  import { t } from "../../messages/overview.ts";
+  import type { Answer, History } from "../../model/overview/overview.svelte.ts";
   import Chart from "./Chart.svelte";
   import Failed from "./Failed.svelte";
   import { duration, rounded } from "./formats.ts";

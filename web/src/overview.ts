@@ -1,0 +1,12 @@
+/** Mounts the Overview and the Keys view on the node that served them. */
+import { mount } from "svelte";
+import { Keys } from "./model/overview/keys.svelte.ts";
+import { Overview } from "./model/overview/overview.svelte.ts";
+import "./styles/font.css";
+import "./styles/tokens.css";
+import "./styles/base.css";
+import "./styles/overview.css";
+import OverviewPage from "./view/overview/OverviewPage.svelte";
+
+const target = document.getElementById("app");
+if (target !== null) mount(OverviewPage, { target, props: { overview: new Overview(), keys: new Keys() } });
