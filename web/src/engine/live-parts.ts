@@ -1,5 +1,4 @@
 /** What looking at a live cluster needs of the world outside, and which node served this page. */
-import { isRecord } from "./json.ts";
 
 /** An event stream that can be ended. */
 export interface Socket {
@@ -49,20 +48,7 @@ export function browserLiveParts(): LiveParts {
   };
 }
 
-/** A node that answers later is taken for a static host. A new TLS connection on a busy machine can take over a second. */
-const SERVING_MS_MAX = 3_000;
-
-/** The address of the node that served this page, if one did. */
-export async function servingNode(page: { protocol: string; host: string; href: string }): Promise<string | null> {
-  if (!page.protocol.startsWith("http")) return null;
-  try {
-    const response = await fetch(new URL("./status?local=1&brief=1", page.href), { signal: AbortSignal.timeout(SERVING_MS_MAX), cache: "no-store" });
-    const value: unknown = await response.json();
-    if (!isRecord(value)) return null;
-    // A user without `+info` hears that from a node, too.
-    return value["code"] === "NOPERM" || (typeof value["name"] === "string" && typeof value["epoch"] === "number") ? page.host : null;
-  } catch {
-    // A static host answers with a page of its own, or not at all.
-    return null;
-  }
+/** The address of the node that served this page, if one did. A node adds this mark to the page that it sends. */
+export function servingNode(): string | null {
+  return document.querySelector('meta[name="kvorum-node"]') === null ? null : location.host;
 }

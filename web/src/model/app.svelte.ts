@@ -69,7 +69,7 @@ function browserAppParts(): AppParts {
     trail,
     language: () => (document.documentElement.lang === "ko" ? "ko" : "en"),
     copy: (text) => navigator.clipboard.writeText(text),
-    servingNode: () => servingNode(location),
+    servingNode: () => Promise.resolve(servingNode()),
     lessons: browserLessonMemory(),
     toEssay: () => location.replace(navigator.language.startsWith("ko") ? "./essay-ko.html" : "./essay.html"),
     toOverview: () => location.replace(`./overview.html${location.search}`),

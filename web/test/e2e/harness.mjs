@@ -177,7 +177,7 @@ export async function tabOf(browser, options = {}) {
   const complaints = [];
   page.on("pageerror", (error) => complaints.push(`error: ${error.stack ?? error.message}`));
   page.on("console", (message) => {
-    // A static host has no /status: that question is how a page finds out.
+    // A node that is down or refuses the user fails /status, and the page says so.
     if (message.type() === "error" && !message.location().url.includes("/status")) complaints.push(message.text());
   });
   await options.before?.(page);
@@ -263,7 +263,8 @@ export async function withDist(page, origin) {
   await page.route(isPart, async (route) => {
     const file = new URL(route.request().url()).pathname.slice(1) || "index.html";
     const headers = { "content-type": TYPES[extname(file)] ?? "text/plain", "content-security-policy": POLICY };
-    await route.fulfill({ headers, body: await readFile(join(DIST, file)) });
+    const body = await readFile(join(DIST, file));
+    await route.fulfill({ headers, body: file === "index.html" ? String(body).replace("<head>", '<head><meta name="kvorum-node">') : body });
   });
 }
 
