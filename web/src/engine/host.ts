@@ -35,7 +35,7 @@ const UNDRAWN_COUNT_MAX = 2;
 const SILENT_STEP_COUNT_MAX = 10_000;
 
 /** Whoever does one of these goes a way of their own. */
-const ENDS_SCORE: ReadonlySet<Command["kind"]> = new Set(["ask", "merge", "fault", "step", "back", "run"]);
+const ENDS_SCORE: ReadonlySet<Command["kind"]> = new Set(["ask", "merge", "fault", "step", "back", "run", "score"]);
 
 /** What the host needs of the world outside. */
 export interface Shell {
@@ -134,6 +134,9 @@ export class Host {
         this.#score = new Score(command.id, command.notes, cluster.now);
         this.#traces.forgetAfter(cluster.eventCount);
         return this.#perform(cluster, { kind: "play" });
+      case "hurry":
+        if (this.#score !== null) this.#score.isHurried = true;
+        return this.#score === null ? undefined : this.#perform(cluster, { kind: "play" });
       case "step":
         return this.#step(cluster);
       case "back":
@@ -194,6 +197,7 @@ export class Host {
       case "step":
       case "back":
       case "halt":
+      case "hurry":
       case "fault":
         // Nothing waits for these, and there is nothing yet that they could be done to.
         return;
@@ -258,7 +262,7 @@ export class Host {
   #goOn(): void {
     if (this.#isTurning || !this.#isWanted()) return;
     this.#isTurning = true;
-    this.#shell.later(this.#runs.length > 0 ? 0 : FRAME_MS, () => {
+    this.#shell.later(this.#runs.length > 0 || this.#score?.isHurried === true ? 0 : FRAME_MS, () => {
       this.#isTurning = false;
       this.#turn();
       this.#goOn();
@@ -391,7 +395,7 @@ export class Host {
     const wall = this.#shell.wallMs();
     const passed = this.#turnAt === null ? FRAME_MS : Math.min(CATCH_UP_MS, wall - this.#turnAt);
     this.#turnAt = wall;
-    const isFollowed = this.#isSlow && this.#asks.size > 0;
+    const isFollowed = this.#isSlow && this.#score?.isHurried !== true && this.#asks.size > 0;
     const paced = this.#speed * (this.#score?.pace ?? 1);
     for (let left = passed; left > 0; ) {
       const ms = isFollowed ? Math.min(SLICE_MS, left) : left;

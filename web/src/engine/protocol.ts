@@ -172,6 +172,8 @@ export type Command =
   | { kind: "slowMotion"; isOn: boolean }
   /** Plays, and does things at exact moments; stands still after the last. Whoever does anything else ends it. */
   | { kind: "score"; id: number; notes: Note[] }
+  /** Plays the rest of the current score as fast as possible. */
+  | { kind: "hurry" }
   /** The next thing that leaves a trace. */
   | { kind: "step" }
   /** To before the last thing that left a trace: the world is made again up to there. */

@@ -4,8 +4,12 @@
  */
 import type { Note } from "./protocol.ts";
 
+/** One frame then covers any pause between two notes. */
+const HURRIED_PACE = 10_000;
+
 export class Score {
   readonly id: number;
+  isHurried = false;
   readonly #notes: Note[];
   /** When the next note is played. */
   #dueUs: number;
@@ -22,6 +26,7 @@ export class Score {
 
   /** Virtual time to real time, until the next note. */
   get pace(): number {
+    if (this.isHurried) return HURRIED_PACE;
     const note = this.#notes[0];
     return note?.showMs === undefined ? 1 : note.afterUs / 1_000 / note.showMs;
   }

@@ -375,6 +375,11 @@ export class Simulated implements Session {
     return isQuick ? this.#performQuickly(notes) : this.#engine.perform(notes);
   }
 
+  /** Skips to the end of what is being performed. The result is the same. */
+  hurry(): void {
+    this.#engine.send({ kind: "hurry" });
+  }
+
   async #performQuickly(notes: Note[]): Promise<boolean> {
     this.#engine.send({ kind: "slowMotion", isOn: false });
     const isWhole = await this.#engine.perform(notes);
