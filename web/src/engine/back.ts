@@ -4,7 +4,7 @@
  */
 import type { ClusterOptions, EventBatch } from "kvorum";
 import type { Cluster } from "./cluster.ts";
-import type { Frame, Opened, Owners, PicturesPost, Post } from "./protocol.ts";
+import type { Frame, Opened, Owners, PicturesPost, Post, Selected } from "./protocol.ts";
 import { type Traces, optionsOf, tracedBefore, worldAt } from "./replay.ts";
 import { frameOf, picturesOf } from "./snapshots.ts";
 
@@ -18,7 +18,7 @@ export interface Desk {
   create(options: ClusterOptions): Promise<Cluster>;
   post(post: Post, transfer: ArrayBuffer[]): void;
   wallMs(): number;
-  selected(): { key: string | null; node: number | null };
+  selected(): Selected;
   speed(): number;
   /** Lets commands in, and waits for a page that has not drawn what it has. `false`: not wanted any more. */
   breathe(): Promise<boolean>;

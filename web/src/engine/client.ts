@@ -3,7 +3,8 @@
  *
  * A panicked module cannot be used again, so every new world after one gets a new worker.
  */
-import type { Command, Goal, LookedUp, Note, Post, Reproduction, Trouble } from "./protocol.ts";
+import type { Call, Command, Goal, LookedUp, Note, Post, Reproduction, Trouble } from "./protocol.ts";
+import { type CallResult, NOT_SENT, NO_REPLY } from "./reply.ts";
 import workerUrl from "./worker.ts?worker&url";
 
 type OpenCommand = Extract<Command, { kind: "open" }>;
@@ -60,6 +61,8 @@ export class Engine {
   #leaving = 0;
   readonly #runs = new Map<number, (reached: boolean) => void>();
   readonly #links = new Map<number, (reproduction: Reproduction | null) => void>();
+  readonly #calls = new Map<number, (result: CallResult) => void>();
+  readonly #commands = new Map<number, (names: string[] | null) => void>();
   readonly #lookUps = new Map<number, (found: LookedUp | null) => void>();
 
   constructor(listener: Listener, parts: EngineParts = browserParts()) {
@@ -89,7 +92,7 @@ export class Engine {
     this.#worker.postMessage({ kind: "open", ...world });
   }
 
-  send(command: Exclude<Command, { kind: "open" | "run" | "score" | "link" | "lookUp" | "drawn" }>): void {
+  send(command: Exclude<Command, { kind: "open" | "run" | "score" | "link" | "lookUp" | "call" | "commands" | "drawn" }>): void {
     if (!this.#isStopped) this.#worker?.postMessage(command);
   }
 
@@ -111,6 +114,16 @@ export class Engine {
   /** How a node would read keys; `null` if the world has stopped. */
   lookUp(node: number, keys: string[]): Promise<LookedUp | null> {
     return this.#answer(this.#lookUps, null, (id) => ({ kind: "lookUp", id, node, keys }));
+  }
+
+  /** Sends a Redis command. */
+  call(call: Omit<Call, "kind" | "id">): Promise<CallResult> {
+    return this.#answer(this.#calls, NOT_SENT, (id) => ({ kind: "call", id, ...call }));
+  }
+
+  /** The names of the commands that `call` runs; `null` if there is no world. */
+  commands(): Promise<string[] | null> {
+    return this.#answer(this.#commands, null, (id) => ({ kind: "commands", id }));
   }
 
   /** Posts a command under a new number, and waits for what comes back under it; `missed` if the world has stopped. */
@@ -162,6 +175,14 @@ export class Engine {
         this.#lookUps.get(post.id)?.(post.found);
         this.#lookUps.delete(post.id);
         return;
+      case "replied":
+        this.#calls.get(post.id)?.(post.result);
+        this.#calls.delete(post.id);
+        return this.#listener(post);
+      case "commands":
+        this.#commands.get(post.id)?.(post.names);
+        this.#commands.delete(post.id);
+        return;
       case "stopped":
         this.#isStopped = true;
         this.#settle();
@@ -202,6 +223,10 @@ export class Engine {
     for (const resolve of this.#runs.values()) resolve(false);
     for (const resolve of this.#links.values()) resolve(null);
     for (const resolve of this.#lookUps.values()) resolve(null);
+    for (const resolve of this.#calls.values()) resolve(NO_REPLY);
+    for (const resolve of this.#commands.values()) resolve(null);
+    this.#calls.clear();
+    this.#commands.clear();
     this.#lookUps.clear();
     this.#runs.clear();
     this.#links.clear();

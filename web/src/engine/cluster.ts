@@ -12,6 +12,7 @@ const JUDGEMENT_US = 1_500_000;
 export type Cluster = Pick<
   RealCluster,
   | "client"
+  | "commands"
   | "fault"
   | "now"
   | "eventCount"
@@ -28,9 +29,9 @@ export type Cluster = Pick<
 >;
 
 /** A picture of one key or node that cannot be taken now (the node is stopped) is no trouble of the whole. */
-export function keyPictureOf(cluster: Cluster, key: string): KeyPicture | null {
-  const picture = unlessRefused(() => cluster.inspect({ key }));
-  return picture === null || cluster.options().mode !== "strong" ? picture : withoutStandIns(picture);
+export function keyPictureOf(cluster: Cluster, key: string, database = 0): KeyPicture | null {
+  const picture = unlessRefused(() => cluster.inspect(database === 0 ? { key } : { key, database }));
+  return picture === null || (database === 0 && cluster.options().mode !== "strong") ? picture : withoutStandIns(picture);
 }
 
 export function nodePictureOf(cluster: Cluster, node: number, key: string | null): NodePicture | null {

@@ -7,11 +7,13 @@
 import type { ClusterOptions, EventBatch, ReadResult } from "kvorum";
 import { BACK_EVENTS_MAX, backFrom } from "./back.ts";
 import { type Cluster, breakIt, lookUp, partOf, reproductionOf } from "./cluster.ts";
+import { Connections } from "./connections.ts";
 import { errorOf, isAnswer, isRefusal, refusalReason, troubleOf } from "./errors.ts";
 import { SPEED_MAX, SPEED_MIN, within } from "./limits.ts";
 import { ownersUp } from "./merge.ts";
-import type { Command, Goal, Post, Reproduction, Running, Trouble } from "./protocol.ts";
+import type { Command, Goal, Post, Reproduction, Running, Selected, Trouble } from "./protocol.ts";
 import { Traces } from "./replay.ts";
+import { NOT_SENT } from "./reply.ts";
 import { receivedOf } from "./received.ts";
 import { Score } from "./score.ts";
 import { SlowMotion } from "./slow-motion.ts";
@@ -34,8 +36,10 @@ const UNDRAWN_COUNT_MAX = 2;
 /** Steps that leave no trace (a timer that found nothing to do) are passed over, so many at most. */
 const SILENT_STEP_COUNT_MAX = 10_000;
 
+/** These add a line to the script. */
+const SCRIPTED: ReadonlySet<Command["kind"]> = new Set(["ask", "call", "disconnect", "merge", "fault"]);
 /** Whoever does one of these goes a way of their own. */
-const ENDS_SCORE: ReadonlySet<Command["kind"]> = new Set(["ask", "merge", "fault", "step", "back", "run", "score"]);
+const ENDS_SCORE: ReadonlySet<Command["kind"]> = new Set(["ask", "call", "merge", "fault", "step", "back", "run", "score"]);
 
 /** What the host needs of the world outside. */
 export interface Shell {
@@ -74,7 +78,7 @@ export class Host {
   #picturedAt = -Infinity;
   /** What the last pictures took. */
   #pictureMs = 0;
-  #selected: { key: string | null; node: number | null } = { key: null, node: null };
+  #selected: Selected = { key: null, node: null };
   #runs: Run[] = [];
   #isTurning = false;
   #last: Reproduction | null = null;
@@ -87,6 +91,7 @@ export class Host {
   #owners: Uint8Array | null = null;
   /** Requests whose client waits. */
   readonly #asks = new Set<number>();
+  readonly #connections = new Connections((post) => this.#shell.post(post, []));
   #isSlow = false;
   readonly #slowMotion = new SlowMotion();
   #score: Score | null = null;
@@ -104,8 +109,8 @@ export class Host {
     const cluster = this.#cluster;
     if (cluster === null) return this.#performNowhere(command);
     // Whatever else is wanted goes on from what is shown; what is selected meanwhile is not.
-    if (command.kind !== "select" && command.kind !== "link" && command.kind !== "lookUp" && command.kind !== "speed") this.#replays += 1;
-    if (command.kind === "ask" || command.kind === "merge" || command.kind === "fault") this.#traces.forgetAfter(cluster.eventCount);
+    if (!["select", "link", "lookUp", "commands", "speed"].includes(command.kind)) this.#replays += 1;
+    if (SCRIPTED.has(command.kind)) this.#traces.forgetAfter(cluster.eventCount);
     if (ENDS_SCORE.has(command.kind)) this.#endScore(false);
     const life = this.#life;
     try {
@@ -148,13 +153,24 @@ export class Host {
         return this.#goOn();
       case "ask":
         return this.#ask(cluster, command);
+      case "call": {
+        this.#slowMotion.begin(cluster.now);
+        const replied = this.#connections.call(cluster, command);
+        this.#remember(cluster);
+        return replied;
+      }
+      case "disconnect":
+        this.#connections.disconnect(command.connection);
+        return this.#remember(cluster);
+      case "commands":
+        return this.#shell.post({ ...command, names: cluster.commands().map(({ name }) => name) }, []);
       case "merge":
         return this.#merge(cluster, command);
       case "fault":
         breakIt(cluster, command.fault);
         return this.#remember(cluster);
       case "select":
-        this.#selected = { key: command.key, node: command.node };
+        this.#selected = command;
         return this.#show(cluster);
       case "link":
         return this.#shell.post({ kind: "link", id: command.id, reproduction: reproductionOf(cluster) }, []);
@@ -174,7 +190,7 @@ export class Host {
         this.#speed = within(command.speed, SPEED_MIN, SPEED_MAX);
         return;
       case "select":
-        this.#selected = { key: command.key, node: command.node };
+        this.#selected = command;
         return;
       case "slowMotion":
         this.#isSlow = command.isOn;
@@ -194,6 +210,11 @@ export class Host {
         this.#shell.post({ kind: "asked", ask, verb, key, value: put, entry, needed: null, atUs: 0 }, []);
         return this.#shell.post({ kind: "answered", ask, outcome: "notDone", why: "loading", siblings: 0, received: null, atUs: 0 }, []);
       }
+      case "call":
+        return this.#shell.post({ kind: "replied", id: command.id, startedUs: 0, result: NOT_SENT }, []);
+      case "commands":
+        return this.#shell.post({ ...command, names: null }, []);
+      case "disconnect":
       case "step":
       case "back":
       case "halt":
@@ -207,6 +228,7 @@ export class Host {
   // --- worlds ---
 
   async #open(command: Extract<Command, { kind: "open" }>): Promise<void> {
+    this.#connections.abandon();
     if (this.#life > 0) this.#shell.post({ kind: "left" }, []);
     const life = ++this.#life;
     this.#cluster?.close();
@@ -224,7 +246,7 @@ export class Host {
     this.#isPlaying = command.isPlaying;
     this.#speed = command.speed;
     this.#isSlow = command.isSlowMotion ?? this.#isSlow;
-    this.#selected = { key: command.key, node: command.node };
+    this.#selected = command;
     try {
       const script = command.script === null ? {} : { script: command.script };
       const cluster = await this.#shell.create({ ...command.world, ...script });
@@ -318,6 +340,7 @@ export class Host {
     this.#shell.post({ kind: "playing", isPlaying: false, speed: this.#speed }, []);
     this.#show(cluster);
     try {
+      this.#connections.disconnectBlocked();
       const back = await backFrom(cluster, this.#traces, {
         create: (options) => this.#shell.create(options),
         post: (post, transfer) => {
@@ -346,6 +369,7 @@ export class Host {
   #turnBack(shown: Cluster, made: Cluster, script: string): void {
     // Whoever still waits for an answer in the other world has it told by events in this one.
     this.#life += 1;
+    this.#connections.abandon();
     this.#asks.clear();
     for (const run of this.#runs.splice(0)) this.#shell.post({ kind: "ran", id: run.id, reached: false }, []);
     shown.close();
@@ -395,7 +419,7 @@ export class Host {
     const wall = this.#shell.wallMs();
     const passed = this.#turnAt === null ? FRAME_MS : Math.min(CATCH_UP_MS, wall - this.#turnAt);
     this.#turnAt = wall;
-    const isFollowed = this.#isSlow && this.#score?.isHurried !== true && this.#asks.size > 0;
+    const isFollowed = this.#isSlow && this.#score?.isHurried !== true && (this.#asks.size > 0 || this.#connections.isFollowed(cluster.now));
     const paced = this.#speed * (this.#score?.pace ?? 1);
     for (let left = passed; left > 0; ) {
       const ms = isFollowed ? Math.min(SLICE_MS, left) : left;
@@ -551,6 +575,7 @@ export class Host {
 
   /** A broken promise ended the world, and with it whatever was under way. */
   #giveUp(cluster: Cluster): void {
+    this.#connections.abandon();
     for (const ask of this.#asks) {
       this.#shell.post({ kind: "answered", ask, outcome: "unknown", why: null, siblings: 0, received: null, atUs: cluster.now }, []);
     }

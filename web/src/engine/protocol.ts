@@ -5,6 +5,8 @@
  * value; bulk crosses as arrays of numbers. Those of a frame (events, flights) are transferred, packed lists are copied.
  */
 import type { ClusterPicture, FLIGHT_FIELDS, KeyPicture, Mode, NodePicture, Resolve, ResolvedOptions, Verdict } from "kvorum";
+import type { CallResult } from "./reply.ts";
+import type { Sent } from "./script.ts";
 
 export type Verb = "put" | "get" | "del";
 
@@ -144,12 +146,29 @@ export interface Ask {
   w: number | null;
 }
 
+/** One Redis command. The first with a new `connection` opens it, to the node `through`. */
+export interface Call {
+  kind: "call";
+  /** 0 if nobody waits for the reply. */
+  id: number;
+  connection: number;
+  through: number;
+  words: readonly Uint8Array[];
+}
+
+/** What is looked at. The key is in database 0 unless another is named. */
+export interface Selected {
+  key: string | null;
+  node: number | null;
+  database?: number | undefined;
+}
+
 /** Something that is done so long after what was done before it; `null`: nothing, time goes by. */
 export interface Note {
   afterUs: number;
   /** Real time that this pause takes at speed 1; without it, as long as it lasts in the cluster. */
   showMs?: number | undefined;
-  act: Ask | { kind: "fault"; fault: Fault } | null;
+  act: Ask | Call | { kind: "fault"; fault: Fault } | null;
 }
 
 export type Command =
@@ -164,6 +183,7 @@ export type Command =
       isSlowMotion?: boolean;
       key: string | null;
       node: number | null;
+      database?: number;
     }
   | { kind: "play" }
   | { kind: "pause" }
@@ -182,10 +202,14 @@ export type Command =
   | { kind: "halt" }
   | { kind: "run"; id: number; goal: Goal }
   | Ask
+  | Call
+  | { kind: "disconnect"; connection: number }
+  /** Asks for the names of the commands that a call can run. */
+  | { kind: "commands"; id: number }
   /** A read of all owners that are up, or of `r`, then a put with what it has seen. */
   | { kind: "merge"; ask: number; key: string; value: string; through: number; r: number; w: number | null }
   | { kind: "fault"; fault: Fault }
-  | { kind: "select"; key: string | null; node: number | null }
+  | ({ kind: "select" } & Selected)
   | { kind: "link"; id: number }
   /** How a node would read keys, without a client that asks. */
   | { kind: "lookUp"; id: number; node: number; keys: string[] }
@@ -281,6 +305,9 @@ export type Post =
       received: Received | null;
       atUs: number;
     }
+  | ({ kind: "called" } & Sent)
+  | { kind: "replied"; id: number; startedUs: number; result: CallResult }
+  | { kind: "commands"; id: number; names: string[] | null }
   /** 0: what a world was opened to come to. */
   | { kind: "ran"; id: number; reached: boolean }
   /** `null`: there is no world yet. */

@@ -1,5 +1,5 @@
 /**
- * What the page reads of a script, which is core's own notation: why one was refused, and what its lines put.
+ * What the page reads of a script, which is core's own notation: why one was refused, and what its lines put and call.
  *
  * Knows no more of the grammar than that; whether a text is a script is for core to say.
  */
@@ -63,6 +63,34 @@ export function putsOf(script: string): Put[] {
     if (key !== null && value !== null && key !== undefined && value !== undefined) puts.push({ atUs, node: Number(node), key, value });
   }
   return puts;
+}
+
+/** What a client sends at one moment. */
+export interface Sent {
+  atUs: number;
+  node: number;
+  /** "c1" in a script, a number for the page's own; `null` for a put, get or del, which need none. */
+  connection: string | null;
+  /** Of a Redis command; none if the connection is closed. */
+  words: readonly Uint8Array[];
+}
+
+/** All that the clients of a script send, in its order. */
+export function sentOf(script: string): Sent[] {
+  return script.split("\n").flatMap((line): Sent[] => {
+    const atUs = timeOf(line);
+    const [, , action = "", target = "", connection = "", ...words] = line.trim().split(/\s+/);
+    const node = Number(target.slice(1));
+    if (atUs === null) return [];
+    if (action === "call") return [{ atUs, node, connection, words: words.map(bytesOf) }];
+    if (action === "disconnect") return [{ atUs, node: -1, connection: target, words: [] }];
+    return ["put", "get", "del", "expire"].includes(action) ? [{ atUs, node, connection: null, words: [] }] : [];
+  });
+}
+
+function bytesOf(word: string): Uint8Array {
+  const parts = word === "''" ? [] : word.split(/%([0-9a-f]{2})/i);
+  return Uint8Array.from(parts.flatMap((part, index) => (index % 2 === 1 ? parseInt(part, 16) : [...new TextEncoder().encode(part)])));
 }
 
 /** Seconds with up to six decimals, as text: no floating point, so that it is the very microsecond. */

@@ -1,7 +1,7 @@
 /** What is told of a cluster as it is now: frames of what moves, and pictures of what is read. */
 import { type Cluster, keyPictureOf, nodePictureOf } from "./cluster.ts";
 import { packLists, packRepair } from "./lists.ts";
-import type { Frame, PicturesPost } from "./protocol.ts";
+import type { Frame, PicturesPost, Selected } from "./protocol.ts";
 
 /** What happened since the last one, and what is under way. */
 export function frameOf(cluster: Cluster, batches: readonly Uint32Array[]): Frame & { words: Uint32Array<ArrayBuffer>; flights: Float64Array<ArrayBuffer> } {
@@ -9,13 +9,14 @@ export function frameOf(cluster: Cluster, batches: readonly Uint32Array[]): Fram
 }
 
 /** The whole, and the inside of what is selected. */
-export function picturesOf(cluster: Cluster, { key, node }: { key: string | null; node: number | null }): { owners: Uint8Array; pictures: PicturesPost } {
+export function picturesOf(cluster: Cluster, { key, node, database = 0 }: Selected): { owners: Uint8Array; pictures: PicturesPost } {
   const { owners, ...picture } = cluster.inspect();
-  const inside = node === null || node >= picture.nodes.length ? null : nodePictureOf(cluster, node, key);
+  // A node shows the read path only for keys of database 0.
+  const inside = node === null || node >= picture.nodes.length ? null : nodePictureOf(cluster, node, database === 0 ? key : null);
   const pictures: PicturesPost = {
     kind: "pictures",
     cluster: picture,
-    key: key === null ? null : keyPictureOf(cluster, key),
+    key: key === null ? null : keyPictureOf(cluster, key, database),
     askedKey: key,
     node: inside === null ? null : { ...inside, repair: packRepair(inside.repair) },
     verdict: cluster.verdicts(),

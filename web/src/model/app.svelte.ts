@@ -322,8 +322,8 @@ class PageApp implements App {
     if (found === null || generation !== this.#generation) return null;
     const code = await linkCode();
     if (code === null) return "part";
-    const { selectedKey: key, selectedNode: node } = shown;
-    const link = await code.encodeLink(found, { key, node, quorum, language: this.#parts.language(), view: this.#view });
+    const { selectedKey: key, selectedNode: node, selectedDatabase: database } = shown;
+    const link = await code.encodeLink(found, { key, node, ...(database === 0 ? {} : { database }), quorum, language: this.#parts.language(), view: this.#view });
     return generation === this.#generation ? link : null;
   }
 
@@ -538,11 +538,13 @@ class PageApp implements App {
       get fieldTrouble() { return app.#fieldTrouble; },
       get picture() { return app.#session.shown.picture; },
       get selectedKey() { return app.#session.shown.selectedKey; },
+      get selectedDatabase() { return app.#session.shown.selectedDatabase; },
       get keyPicture() { return app.#session.shown.keyPicture; },
       get selectedNode() { return app.#session.shown.selectedNode; },
       get nodePicture() { return app.#session.shown.nodePicture; },
       get followed() { return app.#session.shown.followed; },
       get requests() { return app.#session.shown.requests; },
+      get calls() { return app.#session.shown.calls; },
       get flights() { return app.#session.shown.flights; },
       get marks() { return app.#session.shown.marks; },
       get verdict() { return app.#session.shown.verdict; },

@@ -19,7 +19,7 @@ const SCRIPT_BYTES_MAX = 512 << 10;
 /** The fragment that leads to the same state, from any page of this build. What could not be read back is not made. */
 export async function encodeLink(
   reproduction: Reproduction,
-  shown: Pick<Link, "key" | "node" | "quorum" | "language" | "view">,
+  shown: Pick<Link, "key" | "database" | "node" | "quorum" | "language" | "view">,
 ): Promise<Parsed<string>> {
   const { options, script, events, digest } = reproduction;
   const { seed, drawn, ...rest } = options;
@@ -68,6 +68,8 @@ function parseLink(value: unknown): Parsed<Link> {
   if (!digest.ok) return digest;
   const key = optional(value, "key", text(KEY_BYTES_MAX));
   if (!key.ok) return key;
+  const database = optional(value, "database", whole(0, 1));
+  if (!database.ok) return database;
   const node = optional(value, "node", whole(0, NODE_COUNT_MAX - 1));
   if (!node.ok) return node;
   const quorum = optional(value, "quorum", parseQuorum);
@@ -87,6 +89,7 @@ function parseLink(value: unknown): Parsed<Link> {
     events: events.value,
     digest: digest.value,
     key: key.value,
+    ...withoutNull({ database: database.value }),
     node: node.value,
     // A majority decides, whatever a link says.
     quorum: options.value.mode === "strong" ? null : quorum.value,

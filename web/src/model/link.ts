@@ -14,6 +14,8 @@ export interface Link {
   /** What must come out, if the same build reads it. */
   digest: string | null;
   key: string | null;
+  /** That of the key, if it is not 0. */
+  database?: number;
   node: number | null;
   /** Quorums that the page asks for, where they are not the keyspace's own. */
   quorum: { r: number; w: number } | null;

@@ -7,20 +7,19 @@
  *
  * Knows no cluster: who owns what and which quorum holds is asked from a `Surroundings`.
  */
+import { Calls } from "./calls.ts";
 import { MESSAGE, isAnswer } from "./message-kinds.ts";
 import { MessageNames } from "./message-names.ts";
 import type { Put } from "../engine/script.ts";
 import type { Leg, RequestModel, Verb } from "./scene.ts";
 import { Syncs } from "./syncs.ts";
-import { NODE_UNKNOWN, type Strings, type TraceEvent, textOf } from "./trace.ts";
+import { NODE_UNKNOWN, type Strings, type TraceEvent, tracedKey } from "./trace.ts";
 import { trim } from "./trim.ts";
 
 /** Older ones are forgotten: a day of looking at a busy cluster must not fill the tab. */
 const REQUEST_COUNT_MAX = 2_000;
 /** Those that were handed over within the seconds that one node may be heard later than another. */
 const EARLY_COUNT_MAX = 200;
-/** Bytes of a key that an event carries. */
-const KEY_BYTES_TRACED = 64;
 
 /** What the events themselves do not say. */
 export interface Surroundings {
@@ -104,6 +103,7 @@ const QUESTIONS: ReadonlySet<number> = new Set([MESSAGE.write, MESSAGE.read, MES
 const ANSWERS: ReadonlySet<number> = new Set([MESSAGE.writeAnswer, MESSAGE.readAnswer, MESSAGE.voted, MESSAGE.seen]);
 
 export class Requests {
+  readonly calls = new Calls();
   readonly #strings: Strings;
   readonly #around: Surroundings;
   readonly #countMax: number;
@@ -265,6 +265,7 @@ export class Requests {
         needed: this.#around.quorum(verb),
       });
     if (verb === "put") tracked.model.value ??= this.#puts.get(putName(event.us, event.node, key)) ?? null;
+    if (tracked.ask === null) Object.assign(tracked.model, this.calls.causeOf(event.node, key, event.us));
     tracked.isOp = true;
     this.#onClients(tracked, clientOf(event.node, BigInt(event.op)));
     tracked.model.startedUs = event.us;
@@ -687,12 +688,4 @@ function clientOf(entry: number, client: bigint): string {
 /** What a node calls a request. */
 function nameOf(place: number, request: bigint): string {
   return `${place}/${request}`;
-}
-
-const UTF8 = new TextEncoder();
-
-/** A key as an event carries it: its first bytes. */
-export function tracedKey(key: string): string {
-  const bytes = UTF8.encode(key);
-  return bytes.length <= KEY_BYTES_TRACED ? key : textOf(bytes.subarray(0, KEY_BYTES_TRACED));
 }

@@ -5,6 +5,7 @@
  * the same scene; what a live one cannot say is `null` and then not drawn.
  */
 import type { ClusterPicture, KeyPicture, NodePicture, Resolve, Verdict } from "kvorum";
+import type { CallModel } from "./calls.ts";
 import type { LessonName } from "./lesson-names.ts";
 import type { Caption } from "./lessons/captions.ts";
 import type { Part } from "./lessons/step.ts";
@@ -12,7 +13,7 @@ import type { Status } from "../engine/pictures.ts";
 import type { Rate } from "./request-rate.ts";
 import type { Fault, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
 
-export type { LessonName };
+export type { CallModel, LessonName };
 export type { Reason, Received, Running, Trouble, Verb };
 export { SLOT_COUNT, SPEED_MAX, SPEED_MIN } from "../engine/limits.ts";
 
@@ -74,6 +75,8 @@ export interface RequestModel {
   verb: Verb;
   key: string;
   value: string | null;
+  /** The Redis command that it is part of. Its reply is in `Scene.calls`. */
+  call?: Pick<CallModel, "words" | "database" | "startedUs">;
   /** The node that the client asked. */
   entry: number;
   /** The node that coordinates; another than `entry` when that owns nothing of the key's partition. */
@@ -189,12 +192,16 @@ export interface Scene {
   fieldTrouble: { field: "key" | "value"; trouble: Trouble } | null;
   picture: ClusterPicture | null;
   selectedKey: string | null;
+  /** That of the selected key. */
+  selectedDatabase: number;
   keyPicture: KeyPicture | null;
   selectedNode: number | null;
   nodePicture: NodePicture | null;
   /** The request that is followed, and all of them, oldest first. */
   followed: number | null;
   requests: RequestModel[];
+  /** Redis commands to a simulated cluster, oldest first. Each makes any number of requests. */
+  calls: readonly CallModel[];
   flights: Flight[];
   marks: TimelineMark[];
   verdict: Verdict | null;

@@ -7,11 +7,13 @@ export class Shown implements SessionScene {
   trouble = $state.raw<Scene["trouble"]>(null);
   picture = $state.raw<Scene["picture"]>(null);
   selectedKey = $state.raw<Scene["selectedKey"]>(null);
+  selectedDatabase = $state.raw(0);
   keyPicture = $state.raw<Scene["keyPicture"]>(null);
   selectedNode = $state.raw<Scene["selectedNode"]>(null);
   nodePicture = $state.raw<Scene["nodePicture"]>(null);
   followed = $state.raw<Scene["followed"]>(null);
   requests = $state.raw<Scene["requests"]>([]);
+  calls = $state.raw<Scene["calls"]>([]);
   flights = $state.raw<Scene["flights"]>([]);
   marks = $state.raw<Scene["marks"]>([]);
   verdict = $state.raw<Scene["verdict"]>(null);

@@ -6,9 +6,11 @@
  */
 import { Engine, type EngineParts } from "../engine/client.ts";
 import { NODE_COUNT_MAX, SLOW_MS_MAX, SPEED_MAX, SPEED_MIN, within } from "../engine/limits.ts";
-import type { Ask, Fault, Goal, LookedUp, Note, Post, Reproduction, WorldOptions } from "../engine/protocol.ts";
+import type { Call, Fault, Goal, LookedUp, Note, Post, Reproduction, WorldOptions } from "../engine/protocol.ts";
+import type { CallResult } from "../engine/reply.ts";
 import { lastPuts } from "./kept.ts";
 import type { Link } from "./link.ts";
+import { type Move, noteOf } from "./moves.ts";
 import { isPassing } from "./passing.ts";
 import { quorumTrouble, ruleOf, wished, type KeyspaceWish } from "./quorum.ts";
 import type { Scene, Trouble } from "./scene.ts";
@@ -32,15 +34,7 @@ const FILLER = "much the same ".repeat(64);
 
 type Draft = Scene["draft"];
 
-/** What is done so many milliseconds after what was done before it; nothing, if time is only to pass. */
-export interface Move {
-  ms: number;
-  /** See `Note`. */
-  showMs?: number;
-  /** Of the key that all is about, if it names none. */
-  ask?: Pick<Ask, "verb" | "value" | "through" | "r" | "w"> & { key?: string };
-  fault?: Fault;
-}
+export type { Move };
 
 /** How a world begins, if not as its link says. */
 export interface Beginning {
@@ -52,7 +46,7 @@ export class Simulated implements Session {
   readonly shown = new Shown();
   readonly #engine: Engine;
   readonly #tell: Tell;
-  #world = new WorldModel();
+  #world = $state.raw(new WorldModel());
   /** The world as it is made again for a step back; it is shown when it is there. */
   #again: WorldModel | null = null;
   /** Counts worlds: a question that was asked for an earlier one is answered too late. */
@@ -87,6 +81,11 @@ export class Simulated implements Session {
   /** Whether there is a world, or was one. */
   get hasBegun(): boolean {
     return this.#hasBegun;
+  }
+
+  /** Another object whenever the cluster is replaced, which ends its connections. */
+  get identity(): object {
+    return this.#world;
   }
 
   /** Quorums that a link keeps, where they are not the keyspace's own. */
@@ -138,6 +137,7 @@ export class Simulated implements Session {
     this.shown.seed = world.seed;
     if (link !== null) {
       this.shown.selectedKey = link.key;
+      this.shown.selectedDatabase = link.database ?? 0;
       this.shown.selectedNode = link.node;
     }
     const events = link?.events ?? null;
@@ -152,6 +152,7 @@ export class Simulated implements Session {
       speed: this.shown.speed,
       isSlowMotion: this.shown.isSlowMotion,
       key: this.shown.selectedKey,
+      database: this.shown.selectedDatabase,
       node: this.shown.selectedNode,
     });
   }
@@ -224,6 +225,11 @@ export class Simulated implements Session {
       default:
         break;
     }
+    const called = this.#world.takeCalled();
+    if (called !== null && this.#followsLatest) {
+      this.shown.followed = called.number;
+      this.select(called.key, this.shown.selectedNode, called.call?.database);
+    }
     this.#tell(this.#world.takeNews());
     this.#show();
     shownFirst();
@@ -258,6 +264,7 @@ export class Simulated implements Session {
   #show(): void {
     const world = this.#world;
     this.shown.requests = world.requests();
+    this.shown.calls = world.calls();
     this.shown.marks = world.marks();
     this.shown.flights = world.flights;
     this.shown.nowUs = world.nowUs;
@@ -285,12 +292,13 @@ export class Simulated implements Session {
 
   // --- what is looked at ---
 
-  select(key: string | null, node: number | null): void {
+  select(key: string | null, node: number | null, database = key === this.shown.selectedKey ? this.shown.selectedDatabase : 0): void {
     if (key !== this.shown.selectedKey) this.shown.keyPicture = null;
+    this.shown.selectedDatabase = database;
     this.shown.selectedKey = key;
     this.shown.selectedNode = node;
     if (this.shown.nodePicture?.name !== (node === null ? null : this.shown.picture?.nodes[node]?.name)) this.shown.nodePicture = null;
-    this.#engine.send({ kind: "select", key, node });
+    this.#engine.send({ kind: "select", key, node, database });
   }
 
   follow(request: number | null): void {
@@ -367,11 +375,7 @@ export class Simulated implements Session {
   perform(key: string, moves: readonly Move[], isQuick = false): Promise<boolean> {
     this.#forgive();
     this.#followsLatest = true;
-    const notes = moves.map(({ ms, showMs, ask, fault }): Note => ({
-      showMs,
-      afterUs: ms * 1_000,
-      act: ask !== undefined ? { kind: "ask", ask: ++this.#ask, key, ...ask } : fault !== undefined ? { kind: "fault", fault } : null,
-    }));
+    const notes = moves.map((move) => noteOf(move, key, ++this.#ask));
     return isQuick ? this.#performQuickly(notes) : this.#engine.perform(notes);
   }
 
@@ -401,11 +405,29 @@ export class Simulated implements Session {
     this.shown.trouble = quorumTrouble(verb === "get" ? { r } : { w }, n);
     if (this.shown.trouble !== null) return false;
     this.#followsLatest = true;
-    this.select(key, this.shown.selectedNode);
+    this.select(key, this.shown.selectedNode, 0);
     this.#engine.send({ kind: "ask", ask: ++this.#ask, verb, key, value, through, r, w });
     // The first ones are shown so that they can be followed; who knows them wants to go on.
     if (this.#slowLeft > 0 && --this.#slowLeft === 0) this.#slowEnds = this.#ask;
     return true;
+  }
+
+  /** Sends a Redis command, and follows its requests. */
+  async call(call: Omit<Call, "kind" | "id">): Promise<CallResult> {
+    this.#forgive();
+    this.#followsLatest = true;
+    const before = this.#world.latest;
+    const result = await this.#engine.call(call);
+    if (this.#world.latest !== before && this.#slowLeft > 0 && --this.#slowLeft === 0) this.#slowDown(false);
+    return result;
+  }
+
+  disconnect(connection: number): void {
+    this.#engine.send({ kind: "disconnect", connection });
+  }
+
+  commands(): Promise<string[] | null> {
+    return this.#engine.commands();
   }
 
   /** A put whose context covers all siblings of a key that can be read. */
@@ -445,8 +467,8 @@ export class Simulated implements Session {
     if (found === null || node >= NODE_COUNT_MAX) return;
     const { seed, n, r, w, resolve, mode = "available", partitions, memtableBytes } = found.options;
     const world = { seed, nodes: node + 1, n, r, w, resolve, mode, partitions, memtableBytes };
-    const { selectedKey: key, nowUs } = this.shown;
-    const link: Link = { world, script: found.script, events: null, digest: null, key, node, quorum: this.#quorum, language: null, view: null };
+    const { selectedKey: key, selectedDatabase: database, nowUs } = this.shown;
+    const link: Link = { world, script: found.script, events: null, digest: null, key, database, node, quorum: this.#quorum, language: null, view: null };
     if (await this.begin(world, link, { goal: { until: nowUs }, isPlaying: true })) this.fault({ kind: "restart", node });
   }
 

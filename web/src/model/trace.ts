@@ -161,6 +161,14 @@ export function textOf(bytes: Uint8Array): string {
 }
 
 const UTF8 = new TextEncoder();
+/** Bytes of a key that an event carries. */
+const KEY_BYTES_TRACED = 64;
+
+/** A key as an event carries it: its first bytes. */
+export function tracedKey(key: string): string {
+  const bytes = UTF8.encode(key);
+  return bytes.length <= KEY_BYTES_TRACED ? key : textOf(bytes.subarray(0, KEY_BYTES_TRACED));
+}
 
 /** Reads records from words that may be anything; ends at the first that is none. */
 export function* events(words: Uint32Array): Generator<TraceEvent> {

@@ -40,9 +40,9 @@ export class Twin {
   /** `true` when it is where the first one is. */
   begin({ options, script, events, digest }: Reproduction): Promise<boolean> {
     const { seed, drawn, ...rest } = options;
-    const { selectedKey: key, selectedNode: node, isPlaying, speed } = this.#first.shown;
+    const { selectedKey: key, selectedDatabase: database, selectedNode: node, isPlaying, speed } = this.#first.shown;
     const world = drawn ? { seed } : { seed, ...rest };
-    const link: Link = { world, script, events, digest, key, node, quorum: this.#first.quorum, language: null, view: null };
+    const link: Link = { world, script, events, digest, key, database, node, quorum: this.#first.quorum, language: null, view: null };
     this.#own.setSpeed(speed);
     this.#own.setSlowMotion(false);
     return this.#own.begin(world, link, { isPlaying });

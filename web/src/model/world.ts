@@ -2,11 +2,11 @@
 import type { ClusterPicture, KeyPicture, NodePicture, ResolvedOptions, Verdict } from "kvorum";
 import { unpackLists, unpackRepair } from "../engine/lists.ts";
 import { FLIGHT_WIDTH, type PicturesPost, type Post } from "../engine/protocol.ts";
-import { putsOf } from "../engine/script.ts";
+import { putsOf, sentOf } from "../engine/script.ts";
 import { flightOf } from "./flights.ts";
 import { History } from "./history.ts";
 import type { News } from "./news.ts";
-import type { Flight, RequestModel, TimelineMark } from "./scene.ts";
+import type { CallModel, Flight, RequestModel, TimelineMark } from "./scene.ts";
 
 /** More than anybody could tell apart; the rest is not drawn. */
 const FLIGHT_COUNT_MAX = 5_000;
@@ -36,11 +36,25 @@ export class WorldModel {
   #owners: number[][] = [];
   #packed: Uint32Array = new Uint32Array();
   readonly #byAsk = new Map<number, number>();
+  /** When those of the page's commands began that have no reply yet. */
+  readonly #calledUs = new Set<number>();
   #lost: Flight[] = [];
   #wayUs = WAY_US;
 
   requests(): RequestModel[] {
     return this.#history.requests.models();
+  }
+
+  calls(): readonly CallModel[] {
+    return this.#history.requests.calls.models;
+  }
+
+  /** The newest request of a Redis command that the page has sent, if there is one since the last time. It becomes `latest`. */
+  takeCalled(): RequestModel | null {
+    if (this.#calledUs.size === 0) return null;
+    const request = this.requests().findLast(({ number, call }) => number > (this.latest ?? 0) && call !== undefined && this.#calledUs.has(call.startedUs));
+    this.latest = request?.number ?? this.latest;
+    return request ?? null;
   }
 
   /** What an earlier model of the same run knew, and events do not tell. */
@@ -61,6 +75,7 @@ export class WorldModel {
       case "opened":
         this.options = post.options;
         if (post.script !== null) this.#history.requests.scripted(putsOf(post.script));
+        this.#history.requests.calls.add(sentOf(post.script ?? ""));
         this.isPlaying = post.isPlaying;
         this.speed = post.speed;
         return;
@@ -89,6 +104,12 @@ export class WorldModel {
         return this.#onAsked(post);
       case "answered":
         return this.#onAnswered(post);
+      case "called":
+        this.#calledUs.add(post.atUs);
+        return this.#history.requests.calls.add([post]);
+      case "replied":
+        this.#calledUs.delete(post.startedUs);
+        return this.#history.requests.calls.replied(post.startedUs, post.result);
       case "stopped":
         this.isPlaying = false;
         return;

@@ -110,10 +110,17 @@ export class FakeCluster implements Cluster {
     };
     return {
       node: String(node),
+      call: (command) => answer("call", command, null, null),
+      callBytes: (words, options) => answer("call", words, options, null),
+      disconnect: () => undefined,
       put: (key, _value, options) => answer("put", key, options, write),
       get: (key, options) => answer("get", key, options, read),
       del: (key, options) => answer("del", key, options, write),
     };
+  }
+
+  commands(): [] {
+    return [];
   }
 
   step(until = Infinity): boolean {

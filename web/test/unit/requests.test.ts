@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { MESSAGE } from "../../src/model/message-kinds.ts";
-import { Requests, tracedKey } from "../../src/model/requests.ts";
+import { Requests } from "../../src/model/requests.ts";
 import type { RequestModel } from "../../src/model/scene.ts";
-import { Strings, events } from "../../src/model/trace.ts";
+import { Strings, events, tracedKey } from "../../src/model/trace.ts";
 import { Words } from "./words.ts";
 
 const KEY = 0xcafe;

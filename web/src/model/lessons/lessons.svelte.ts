@@ -25,7 +25,7 @@ const FORMED_US = 2_000_000;
 
 /** The cluster on which lessons are played. */
 export interface World {
-  readonly shown: Pick<Scene, "picture" | "keyPicture" | "nodePicture" | "requests" | "marks" | "verdict" | "events" | "nowUs" | "digest" | "isPlaying">;
+  readonly shown: Pick<Scene, "picture" | "keyPicture" | "nodePicture" | "requests" | "calls" | "marks" | "verdict" | "events" | "nowUs" | "digest" | "isPlaying">;
   begin(world: Link["world"], link: Link | null, how: Beginning): Promise<boolean>;
   perform(key: string, moves: readonly Move[], isQuick?: boolean): Promise<boolean>;
   lookUp(node: number, keys: string[]): Promise<LookedUp | null>;
@@ -222,6 +222,7 @@ export class Lessons {
       inside,
       lookedUp,
       requests: requests.filter(({ number }) => number > lastBefore),
+      calls: this.#world.shown.calls.filter(({ startedUs }) => startedUs > sinceUs),
       violations: (verdict?.violations ?? []).map(({ checker }) => checker),
       sinceUs,
       downs: marks.flatMap((mark) => (mark.kind === "down" && mark.atUs >= sinceUs ? [mark] : [])),

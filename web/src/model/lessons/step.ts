@@ -5,7 +5,7 @@
  */
 import type { ClusterPicture, KeyPicture, NodePicture } from "kvorum";
 import type { LookedUp, WorldOptions } from "../../engine/protocol.ts";
-import type { LessonResult, RequestModel } from "../scene.ts";
+import type { CallModel, LessonResult, RequestModel } from "../scene.ts";
 import type { Move as Played } from "../simulated.svelte.ts";
 import type { SmallFilter, TokenRing } from "./textbook.ts";
 
@@ -24,6 +24,8 @@ export interface Seen {
   lookedUp: LookedUp | null;
   /** Those of the demonstration, in order. */
   requests: readonly RequestModel[];
+  /** Its Redis commands, one for each move with a `call`. */
+  calls: readonly CallModel[];
   /** Checkers that say a promise is broken. */
   violations: readonly string[];
   /** The cluster at each look of `watch`. */
