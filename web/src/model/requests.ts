@@ -320,7 +320,9 @@ export class Requests {
       tracked.courses = this.#earlyOf(node, event)?.courses ?? tracked.courses;
       model.needed = event.needed;
     } else {
-      const course = { coordinator: node, needed: event.needed, ballot: null, decidedUs: null, votes: [], legs: [] };
+      // A write may first read what it replaces. The R of that read is not its W.
+      const needed = event.verb === "read" && model.verb !== "get" ? model.needed : event.needed;
+      const course = { coordinator: node, needed, ballot: null, decidedUs: null, votes: [], legs: [] };
       this.#begin(tracked, event, course);
       // An owner that begins after the end changes nothing of what led to it.
       if (event.handedBy === null || tracked.course === null || model.endedUs === null) this.#showCourse(tracked, course);

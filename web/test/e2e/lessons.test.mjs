@@ -18,7 +18,7 @@ async function hurry(page) {
 /** What the last picture of a step must say, in English: the subject of its closing sentence. */
 const LAST_PICTURES = {
   server: [/Memtable.*cart:42 = “milk”.*Commit log.*put cart:42 “milk” synced.*stored/, /replayed from the log.*refused.*“milk”/],
-  ring: [/17% moved Consistent hashing 83% moved Hash modulo n.*cart:42.*f 32/, /17% moved.*b 0/],
+  ring: [/17% moved Consistent hashing 50% moved Hash modulo n.*cart:42.*f 32/, /17% moved.*b 0/],
   clockwise: [/cart:42 . → . → ./, /cart:42 . → . → ./, /partition 61: a, b, d.*fallback c/],
   copies: [/coordinator “milk”/, /a owner stopped b owner stopped.*stood in.*“milk”$/],
   quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],

@@ -1,5 +1,6 @@
 /** The first lessons: a server, a ring of them, copies, quorums. */
 import { A, B, C, F, FIVE, KEY, type Lesson, crash, drain, get, isDone, msOf, put, quorumOf, show, slow, start, valueOf, wait } from "./step.ts";
+import { movedByModulo, movedCopies, percentOf } from "./moved.ts";
 import { type TokenRing, tokenRing } from "./textbook.ts";
 
 const ONE = { seed: "7", nodes: 1, n: 1, r: 1, w: 1, resolve: "siblings" } as const;
@@ -31,16 +32,9 @@ const FIVE_OF_SIX = [0, 1, 2, 3, 4].map((node) => `at ${(node * 0.05).toFixed(2)
 
 /** Places of copies, and those that another node has now. */
 function movedOf(before: readonly (readonly number[])[], after: readonly (readonly number[])[]): { all: number; moved: number; toNew: number } {
-  const places = after.flatMap((owners, partition) => owners.map((node) => ({ node, isNew: before[partition]?.includes(node) !== true })));
-  const moved = places.filter(({ isNew }) => isNew);
-  return { all: places.length, moved: moved.length, toNew: moved.filter(({ node }) => node === F).length };
-}
-
-/** What would move if a key's node were its hash modulo the number of nodes. */
-function moduloPercent(slots: number): number {
-  let moved = 0;
-  for (let slot = 0; slot < slots; slot++) if (slot % 5 !== slot % 6) moved += 1;
-  return Math.round((100 * moved) / slots);
+  const isMoved = movedCopies(before, after).flat();
+  const receivers = after.flat().filter((_, copy) => isMoved[copy]);
+  return { all: isMoved.length, moved: receivers.length, toNew: receivers.filter((node) => node === F).length };
 }
 
 export const ring: Lesson = [
@@ -53,8 +47,8 @@ export const ring: Lesson = [
     look: ({ before, after }) => {
       const { all, moved, toNew } = movedOf(before.owners, after.owners);
       if (moved === 0 || toNew !== moved || after.moving.length > 0) return null;
-      const percent = Math.round((100 * moved) / all);
-      return { truth: percent < 34 ? 0 : percent < 67 ? 1 : 2, facts: { percent, moved, all, modulo: moduloPercent(16_384) } };
+      const percent = percentOf(movedCopies(before.owners, after.owners));
+      return { truth: percent < 34 ? 0 : percent < 67 ? 1 : 2, facts: { percent, moved, all, modulo: percentOf(movedByModulo(before, after)) } };
     },
   },
   {

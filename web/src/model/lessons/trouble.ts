@@ -47,7 +47,7 @@ export const cap: Lesson = [
     parts: show("nodes", "requests"),
     world: { options: FIVE },
     says: 0,
-    moves: [setup(put(0, A, "milk", 3)), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, D, "milk, cheese", 2), wait(300)],
+    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, D, "milk, cheese", 2), wait(300)],
     look: (seen) => {
       const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
       const carts = seen.key?.siblings.length ?? 0;
@@ -74,7 +74,7 @@ export const cap: Lesson = [
 ];
 
 /** Both sides of a cut write, and the cable is mended. */
-const TWO_CARTS = [setup(put(0, A, "milk", 3)), cut(200, SMALL, LARGE), put(2_500, A, "milk, bread"), put(100, D, "milk, cheese"), heal(300), get(3_000, C, 3), wait(300)];
+const TWO_CARTS = [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(2_500, A, "milk, bread"), put(100, D, "milk, cheese"), heal(300), get(3_000, C, 3), wait(300)];
 
 function cartsOf({ requests }: Seen): Result | null {
   const read = requests.at(-1);
@@ -96,10 +96,10 @@ export const failure: Lesson = [
     node: B,
     says: 1,
     moves: [cut(0, [A], [B]), wait(6_000)],
-    look: ({ after, downs }) => {
+    look: ({ after, downs, sinceUs }) => {
       const isDown = after.nodes[B]?.state === "down" || downs.length > 0;
       const nodes = reachersOf(after, B);
-      return nodes.length === 0 ? null : { truth: isDown ? 0 : 1, facts: { seconds: 6, nodes: { nodes } } };
+      return nodes.length === 0 ? null : { truth: isDown ? 0 : 1, facts: { seconds: Math.round((after.nowUs - sinceUs) / 1e6), nodes: { nodes } } };
     },
   },
   {

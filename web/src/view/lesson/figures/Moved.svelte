@@ -1,6 +1,7 @@
 <!-- The copies of all partitions as a ring, with those marked that have moved. Beside it, what hash modulo n would move. -->
 <script lang="ts">
   import type { ClusterPicture } from "kvorum";
+  import { movedByModulo, movedCopies, percentOf } from "../../../model/lessons/moved.ts";
   import { useView } from "../../context.ts";
   import { namesIn } from "../../names.ts";
   import { w } from "../text.svelte.ts";
@@ -10,15 +11,10 @@
   let { picture, before, withModulo }: { picture: ClusterPicture; before: ClusterPicture; withModulo: boolean } = $props();
   const { scene } = useView();
   const key = $derived(scene.keyPicture);
-  const holders = ({ nodes }: ClusterPicture): number => nodes.filter(({ partitions }) => partitions > 0).length;
-  /** For each place on the ring, whether each of its copies has moved. */
-  const rings = $derived.by(() => {
-    const real = picture.owners.map((owners, partition) => owners.map((node) => before.owners[partition]?.includes(node) !== true));
-    const [from, to] = [holders(before), holders(picture)];
-    // The pattern repeats after `from * to` hashes.
-    const modulo = Array.from({ length: 2 * from * to }, (_, hash) => [hash % from !== hash % to]);
-    return [{ name: "ringMoved", cells: real } as const, ...(withModulo ? [{ name: "moduloMoved", cells: modulo } as const] : [])];
-  });
+  const rings = $derived([
+    { name: "ringMoved", cells: movedCopies(before.owners, picture.owners) } as const,
+    ...(withModulo ? [{ name: "moduloMoved", cells: movedByModulo(before, picture) } as const] : []),
+  ]);
 </script>
 
 <Area name="moved">
@@ -27,7 +23,6 @@
     {@const [outer, band] = [size / 2 - 0.8 * em, size * 0.15]}
     <div class="rings">
       {#each rings as { name, cells } (name)}
-        {@const all = cells.flat()}
         <div class="ring">
           <svg width={size} height={size} viewBox="{-size / 2} {-size / 2} {size} {size}" aria-hidden="true">
             {#each [false, true] as isMoved (isMoved)}
@@ -40,7 +35,7 @@
               <circle cx={x} cy={y} r={0.3 * em} />
             {/if}
           </svg>
-          <div class="middle" style:top="{size / 2}px"><b>{Math.round((100 * all.filter(Boolean).length) / Math.max(1, all.length))}%</b>{w("moved")}</div>
+          <div class="middle" style:top="{size / 2}px"><b>{percentOf(cells)}%</b>{w("moved")}</div>
           <div class="b">{w(name)}</div>
         </div>
       {/each}
