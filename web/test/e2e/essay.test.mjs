@@ -14,7 +14,7 @@ describe("the essay", { timeout: HANG_MS }, () => {
     await page.goto(stand.site.page, { waitUntil: "commit", timeout: HANG_MS });
     await page.waitForURL(address("essay.html"), { timeout: HANG_MS });
     const read = () => page.locator("main > section").evaluateAll((all) => all.map((one) => [one.id, one.querySelector("figure")?.dataset.lessonFigure, one.querySelectorAll("p").length]));
-    assert.match(await page.locator("main").innerText(), /^How a distributed key-value store works[^]*server’s own code[^]*cargo install[^]*R \+ W > N/);
+    assert.match(await page.locator("main").innerText(), /^How a distributed key-value store works[^]*server’s own code[^]*R \+ W > N[^]*Try to break it[^]*cargo install/);
     const sections = await read();
     assert(sections.length > 10);
     await page.goto(address("essay-ko.html"), { timeout: HANG_MS });
@@ -35,7 +35,7 @@ describe("the essay", { timeout: HANG_MS }, () => {
     assert.deepEqual(await violations(page), []);
     assert.deepEqual(await page.evaluate(() => [location.hash, localStorage.getItem("kvorum.lesson")]), ["", null]);
     await figure.getByRole("link", { name: "Open the full lesson" }).click();
-    await page.getByRole("heading", { name: "Write path: commit log and memtable" }).waitFor();
+    await page.getByRole("heading", { name: "One server: commit log and memtable" }).waitFor();
     await close();
   });
 
@@ -67,7 +67,7 @@ describe("an embedded lesson", { timeout: HANG_MS }, () => {
     assert.equal(await frame.locator("header").count(), 0);
     assert.equal(await frame.getByRole("link").getAttribute("href"), "./?lang=ko#lesson=server");
     await page.setContent(frameOf("none"));
-    await frame.getByRole("alert").filter({ hasText: "server, ring" }).waitFor();
+    await frame.getByRole("alert").filter({ hasText: "server, clockwise" }).waitFor();
     await close();
   });
 });

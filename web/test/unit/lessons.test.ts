@@ -3,9 +3,10 @@ import { beforeAll, describe, expect, it } from "vitest";
 import { cellsOf } from "../../../wasm/npm/test/matrix.mjs";
 import { words as en } from "../../src/messages/lessons/en.ts";
 import { words as ko } from "../../src/messages/lessons/ko.ts";
-import { holesIn } from "../../src/messages/holes.ts";
+import { fill, holesIn } from "../../src/messages/holes.ts";
 import type { App } from "../../src/model/app.svelte.ts";
 import { LESSON_NAMES, type LessonName } from "../../src/model/lesson-names.ts";
+import { essayTexts, unexplained } from "../terms.mjs";
 import { PATIENCE_MS, realPage, until } from "./real-page.ts";
 
 async function lesson(hash: string): Promise<{ app: App; phase: (phase: string) => Promise<void>; shown: string[] }> {
@@ -76,6 +77,15 @@ describe("the words of lessons", () => {
       const shape = (words: typeof en): unknown => words.lessons[name]?.steps.map(({ close, choices, ask, during, more }) => [holesIn(close), choices?.length, ask !== undefined, during !== undefined, more !== undefined]);
       expect(shape(ko), name).toEqual(shape(en));
     }
+  });
+
+  // The labels of figures are checked in the browser.
+  it.each([["en", en], ["ko", ko]] as const)("explain each term at its first use, in their own order and in the essay's: %s", (language, { lessons }) => {
+    const textsOf = (name: string): string[] =>
+      (lessons[name]?.steps ?? []).flatMap(({ say, ask = "", choices = [], during = "", close, more = "" }) => [say, ask, ...choices, during, close, more].map((text) => fill(text, () => "")));
+    expect(unexplained(LESSON_NAMES.flatMap(textsOf), language)).toEqual([]);
+    expect(unexplained(essayTexts(language, (name) => textsOf(name).join(" ")), language)).toEqual([]);
+    expect(unexplained(LESSON_NAMES.toReversed().flatMap(textsOf), language)).not.toEqual([]);
   });
 
   it("put no particle behind a hole in Korean, and speak politely", () => {

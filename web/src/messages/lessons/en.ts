@@ -76,7 +76,11 @@ export const frame = {
   log: "Commit log",
   inMemory: "in memory",
   onDisk: "on the disk",
-  noKeys: "no keys yet",
+  notYet: "no {key} yet",
+  percentFull: "{percent}% full",
+  flushed: "{key} was flushed",
+  logDropped: "no longer needed",
+  holdsKey: "holds {key}",
   memoryLost: "lost with the process",
   replayed: "replayed from the log",
   synced: "synced",
@@ -116,10 +120,10 @@ export const words: LessonWords = {
   frame,
   lessons: {
     server: {
-      title: "Write path: commit log and memtable",
+      title: "One server: commit log and memtable",
       steps: [
         {
-          say: "Kvorum is a key-value store, and this page runs the server’s own code. A shop puts “milk” under the key cart:42. The node appends the write to its commit log on the disk, and keeps it in the memtable, a sorted table in memory.",
+          say: "This page runs the code of a real server, called a node. A shop puts “milk” under the key cart:42. The node appends it to its commit log, a file, and syncs that: it waits until the disk has it. It also keeps it in the memtable, a sorted table in memory.",
           close: "After {ms} ms the client was told “stored”, and not before the log was synced to the disk.",
         },
         {
@@ -131,29 +135,11 @@ export const words: LessonWords = {
         },
       ],
     },
-    ring: {
-      title: "Consistent hashing",
-      steps: [
-        {
-          say: "Five servers, called nodes, share the data. A key’s hash picks one of 64 partitions on a ring, and three nodes keep a copy of each partition. Now a sixth node, f, joins.",
-          ask: "How much of the data has to move?",
-          choices: ["About a sixth", "About half", "Nearly all"],
-          close: "{percent}% moved ({moved} of {all} copies), all of it to f. Placing keys by hash modulo the number of nodes would have moved {modulo}%.",
-          more: "Each cell of the ring is one copy of one partition.",
-        },
-        {
-          say: "Now b leaves for good.",
-          ask: "How much has to move this time?",
-          choices: ["Only what b held", "About half", "Nearly all"],
-          close: "{moved} of {all} copies moved: those that b held, and no others. Placing keys so that little moves is called consistent hashing.",
-        },
-      ],
-    },
     clockwise: {
-      title: "Virtual nodes and the clockwise rule",
+      title: "Consistent hashing and virtual nodes",
       steps: [
         {
-          say: "In the textbook, nodes and keys are hashed onto one ring. A key belongs to the first node clockwise from it, and its copies to the next two.",
+          say: "Five nodes share the keys. A hash turns each name into a number, a place on a ring. A key belongs to the first node clockwise from it, and its copies to the next two. This is the textbook’s consistent hashing.",
           ask: "Does each of five nodes get about a fifth?",
           choices: ["Yes", "No"],
           during: "The key walks clockwise.",
@@ -167,8 +153,26 @@ export const words: LessonWords = {
           close: "Each node owns between {least}% and {most}%. More virtual nodes spread the keys more evenly.",
         },
         {
-          say: "Kvorum, like Dynamo, goes one step further. Its virtual nodes are equal partitions, and a table deals them out. This is the real store.",
-          close: "Each node holds {least} or {most} copies. The table names {owners} for this key, which need not be neighbours. The clockwise walk finds the fallback for an owner that is away: {fallback}.",
+          say: "Now the real store. Kvorum cuts the ring into 64 equal slices, called partitions. A table names the three nodes that keep each one: its owners. If an owner is away, the next other node clockwise stands in, as a fallback.",
+          close: "Each node holds {least} or {most} copies, as even as can be. The table names {owners} for this key, which need not be neighbours. Its fallback is {fallback}.",
+        },
+      ],
+    },
+    ring: {
+      title: "Rebalancing: nodes join and leave",
+      steps: [
+        {
+          say: "Five nodes hold 64 partitions, with three copies of each. Now a sixth node, f, joins and gets its share.",
+          ask: "How much of the data has to move?",
+          choices: ["About a sixth", "About half", "Nearly all"],
+          close: "{percent}% moved ({moved} of {all} copies), all of it to f. Placing the same three copies by hash modulo n, the number of nodes, would have moved {modulo}%.",
+          more: "Each cell of the ring is one copy of one partition.",
+        },
+        {
+          say: "Now b leaves for good.",
+          ask: "How much has to move this time?",
+          choices: ["Only what b held", "About half", "Nearly all"],
+          close: "{moved} of {all} copies moved: those that b held, and no others. Moving so little is the point of consistent hashing.",
         },
       ],
     },
@@ -176,14 +180,14 @@ export const words: LessonWords = {
       title: "Replication and the coordinator",
       steps: [
         {
-          say: "Each key is replicated on N nodes, its owners. Here N is 3. A client may ask any node. It asks c, which is no owner, so c hands the write to an owner. That one is the coordinator: it sends the write to the others.",
-          close: "{coordinator} was the coordinator. Now {nodes} each have a copy.",
+          say: "Each key has N owners, here 3. One node, the coordinator, sends a request to them and counts their answers. In the textbook it is the node that the client asks. Here a client asks c, which is no owner, to write.",
+          close: "{nodes} each have a copy. The coordinator was {coordinator}, not c: Kvorum, like Dynamo, hands a write to an owner, which numbers the key’s writes. A read is coordinated by the node that was asked.",
         },
         {
           say: "Now two of the three owners die, first b, then a.",
           ask: "Can “milk” still be read?",
           choices: ["Yes", "No"],
-          close: "{gone} of 3 copies are out of reach, and the client still received “{value}”. A read needs two answers here, so another node stood in for a dead owner.",
+          close: "{gone} of 3 copies are out of reach, and the client still received “{value}”. A read needs two answers here, so a fallback stood in for a dead owner.",
           more: "Try it with all controls: select the third owner, d, and crash it. Then choose get and press Send.",
         },
       ],
@@ -210,7 +214,7 @@ export const words: LessonWords = {
       title: "Eventual and strong consistency",
       steps: [
         {
-          say: "The cart says “old”. Owner b is slow. A client writes “new” with W 1, so one copy is enough. Another client reads through b with R 1: the first answer counts.",
+          say: "A read waits for R answers. The cart says “old”, and owner b is slow. A client writes “new” with W 1, so one copy is enough. Another reads through b with R 1.",
           ask: "Can that client still receive “old”?",
           choices: ["No", "Yes, and it stays so", "Yes, for a while"],
           close: "First the client received “{first}”: under weak consistency a read may miss a write. A moment later it received “{last}”. All copies become equal in the end: that is eventual consistency.",
@@ -223,69 +227,11 @@ export const words: LessonWords = {
         },
       ],
     },
-    cap: {
-      title: "CAP theorem",
-      steps: [
-        {
-          say: "A network partition will leave a and b on one side, and c, d and e on the other. Both sides go on working. A client on each side writes to the same cart, with W 2.",
-          ask: "Who can write?",
-          choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
-          close: "Both were served, and now there are {carts} different carts. The store stayed available and gave up consistency: AP.",
-        },
-        {
-          say: "The same cut in a strong cluster: a majority of a key’s owners must agree to each read and write. The cart’s owners are a, b and d.",
-          ask: "Who can write now?",
-          choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
-          close: "{served} are a majority of this key’s owners, so their side goes on with “{value}”. {refused} refuse to write and to read it. The store stayed consistent and gave up availability: CP.",
-        },
-      ],
-    },
-    strong: {
-      title: "Consensus: a strong key",
-      steps: [
-        {
-          say: "In a strong cluster one owner, the proposer, puts the writes of a key in order. A write counts when a majority of the owners has stored it. The cart says “milk”. Owner b dies, and a client writes “bread”.",
-          ask: "Does the write succeed?",
-          choices: ["No", "Yes"],
-          close: "{proposer} proposed it, and {nodes} stored it: two of three. No other node stands in for b, because only owners may vote.",
-        },
-        {
-          say: "Now the proposer dies, and b comes back. It has missed “bread”. A client reads through b.",
-          ask: "What does it receive?",
-          choices: ["Milk", "Bread", "An error"],
-          close: "It received “{value}”. Before it answered, b asked a majority for their last write, and caught up. Any two majorities share an owner, here d, so no acknowledged write is missed.",
-        },
-        {
-          say: "Now d dies too. Only b is left, and it has the newest value.",
-          ask: "Does b answer a read?",
-          choices: ["Yes", "No"],
-          close: "b refuses. It cannot tell dead owners from a broken network, behind which a and d could have agreed on a newer value.",
-          more: "Try it with all controls: start a again, and read.",
-        },
-      ],
-    },
-    conflict: {
-      title: "Conflicts and version vectors",
-      steps: [
-        {
-          say: "The network breaks in two. One client adds bread to the cart, another one, on the other side, adds cheese. Then the cable is mended.",
-          ask: "What is in the cart?",
-          choices: ["Bread", "Cheese", "Both, side by side"],
-          close: "The reader received {count} versions, “{first}” and “{second}”. A version vector counts the writes that a version has seen, by node. Each is ahead of the other in one place, so the store keeps both until a client merges them.",
-        },
-        {
-          say: "The same in a cluster with the rule “last write wins”.",
-          ask: "What is in the cart?",
-          choices: ["Bread", "Cheese", "Both, side by side"],
-          close: "Only “{first}”. The bread was acknowledged, and it is gone. That is the price of this rule.",
-        },
-      ],
-    },
     failure: {
       title: "Failure detection",
       steps: [
         {
-          say: "Nodes probe each other all the time, as a heartbeat. Now only the link between a and b breaks. All others still reach both.",
+          say: "Nodes probe each other all the time: they send a small message and expect an answer. Now only the link between a and b breaks. All others still reach both.",
           ask: "Is b declared dead?",
           choices: ["Yes", "No"],
           close: "After {seconds} seconds b still counts as up. When its own probe fails, a asks others to try, and {nodes} still reach b.",
@@ -300,10 +246,10 @@ export const words: LessonWords = {
       title: "Gossip protocol",
       steps: [
         {
-          say: "Twenty nodes on a slow network, and no central monitor. Each node probes one other node at a time, and adds what it suspects to its messages. Now b loses power.",
+          say: "Twenty nodes on a slow network. Each probes one other node at a time, and adds what it suspects to its messages: that is gossip. Now b loses power.",
           ask: "How do most nodes learn that b is silent?",
           choices: ["They never do", "By their own probe", "From other nodes"],
-          close: "{seconds} s after the first failed probe, all knew. {heard} nodes had only heard of it from others: that is gossip. Nodes that hear it check for themselves, and two reports declare b down.",
+          close: "{seconds} s after the first failed probe, all knew, with no central monitor. {heard} nodes had only heard of it from others. Nodes that hear it check for themselves, and two reports declare b down.",
         },
       ],
     },
@@ -311,10 +257,10 @@ export const words: LessonWords = {
       title: "Sloppy quorum and hinted handoff",
       steps: [
         {
-          say: "Owner b dies. A client writes with W 3, so three nodes have to store the value.",
+          say: "Owner b dies. A fallback can keep a write for it, with a note of whom it is for: a hint. A client writes with W 3, but only two owners are left.",
           ask: "Does the write succeed?",
           choices: ["No", "Yes"],
-          close: "{nodes} took b’s place: that is a sloppy quorum. It keeps the write for b, as a hint.",
+          close: "{nodes} keeps a hint for b, and its answer counted towards W. A quorum in which fallbacks count is a sloppy quorum.",
         },
         {
           say: "Now b comes back.",
@@ -342,12 +288,83 @@ export const words: LessonWords = {
         },
       ],
     },
-    power: {
-      title: "Durability: a power cut",
+    cap: {
+      title: "CAP theorem",
       steps: [
         {
-          say: "A client hears “stored”. Then the power fails, and all five nodes stop at once. Everything in memory is gone.",
-          ask: "Is the value still there when they start again?",
+          say: "A cut between nodes is a network partition. CAP names three goals. Consistency: reads see the latest write. Availability: every running node serves. Partition tolerance: this holds in a cut too. Now a and b are cut off, and both sides write.",
+          ask: "Who can write?",
+          choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
+          close: "Both were served, and now there are {carts} different carts. The store stayed available and gave up consistency: AP.",
+        },
+        {
+          say: "The same cut in a strong cluster: a majority of a key’s owners must agree to each read and write. The cart’s owners are a, b and d.",
+          ask: "Who can write now?",
+          choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
+          close: "{served} are a majority of this key’s owners, so their side goes on with “{value}”. {refused} refuse to write and to read it. The store stayed consistent and gave up availability: CP.",
+        },
+        {
+          say: "Why not keep C and A, and give up P? That needs a network without cuts. So the cut heals, and a client reads through d again.",
+          ask: "What does it receive?",
+          choices: ["The old cart", "The latest cart", "An error"],
+          close: "“{value}”: without a cut, the store has both C and A. But nobody can rule cuts out, and in the next one d must again refuse or risk an old answer. So no distributed store is CA.",
+        },
+      ],
+    },
+    conflict: {
+      title: "Conflicts and version vectors",
+      steps: [
+        {
+          say: "Back in the AP cluster. Each value has a version vector, which counts the writes that it has seen, by coordinator. In a cut, one side adds bread to the cart and the other cheese. Then the cut heals.",
+          ask: "What is in the cart?",
+          choices: ["Bread", "Cheese", "Both, side by side"],
+          close: "The reader received {count} versions, “{first}” and “{second}”. Each vector is ahead in one place, so neither write saw the other. The store keeps both, as siblings, until a client merges them.",
+        },
+        {
+          say: "The same under the rule “last write wins”: only the value with the latest timestamp is kept.",
+          ask: "What is in the cart?",
+          choices: ["Bread", "Cheese", "Both, side by side"],
+          close: "Only “{first}”. The bread was acknowledged, and it is gone. That is the price of this rule.",
+        },
+      ],
+    },
+    strong: {
+      title: "Consensus: a strong key",
+      steps: [
+        {
+          say: "In a strong cluster one owner, the proposer, puts the writes of a key in order. A write counts when a majority of the owners has stored it. The cart says “milk”. Owner b dies, and a client writes “bread”.",
+          ask: "Does the write succeed?",
+          choices: ["No", "Yes"],
+          close: "{proposer} proposed it, and {nodes} stored it: two of three. No other node stands in for b, because only owners may vote.",
+        },
+        {
+          say: "Now the proposer dies, and b comes back. It has missed “bread”. A client reads through b.",
+          ask: "What does it receive?",
+          choices: ["Milk", "Bread", "An error"],
+          close: "It received “{value}”. Before it answered, b asked a majority for their last write, and caught up. Any two majorities share an owner, here d, so no acknowledged write is missed.",
+        },
+        {
+          say: "Now d dies too. Only b is left, and it has the newest value.",
+          ask: "Does b answer a read?",
+          choices: ["Yes", "No"],
+          close: "b refuses. It cannot tell dead owners from a broken network, behind which a and d could have agreed on a newer value.",
+          more: "Try it with all controls: start a again, and read.",
+        },
+      ],
+    },
+    power: {
+      title: "Write path: a flush and a power cut",
+      steps: [
+        {
+          say: "Memory is limited. So a full memtable is flushed: it is written to an SSTable, a sorted file that never changes. Here the memtable is tiny. A client writes cart:42, and then many more carts.",
+          ask: "Where is cart:42 in the end?",
+          choices: ["In the memtable", "In an SSTable", "Nowhere"],
+          during: "A client writes one cart after another.",
+          close: "The memtable filled up, and its {entries} entries became an SSTable, cart:42 among them. Their part of the log is no longer needed. A new memtable takes the next writes.",
+        },
+        {
+          say: "A client changes the cart to “bread”, which is in no SSTable yet. Then the power fails at all five nodes at once.",
+          ask: "Is “bread” there when they start again?",
           choices: ["No", "Yes"],
           close: "The client received “{value}”. Each owner filled its memtable again from its commit log, as a did here.",
         },
@@ -357,12 +374,12 @@ export const words: LessonWords = {
       title: "Read path: SSTables and Bloom filters",
       steps: [
         {
-          say: "One server with a very small memtable. 120 customers are stored in it. Whenever the memtable is full, it is flushed to a sorted file on the disk, an SSTable.",
+          say: "One server stores 120 customers, and flushes several times. Reading a file takes time, so each SSTable has a Bloom filter in memory: a row of bits that tells whether a key may be in that file.",
           during: "A client writes 120 keys.",
           close: "There are {tables} SSTables now. A read looks in the memtable first, and then in the SSTables, from the newest to the oldest.",
         },
         {
-          say: "Reading a file takes time, so each SSTable has a Bloom filter in memory. It is a row of bits. Each stored key sets the bits that its hashes pick. A read checks the bits of its key first.",
+          say: "How does a filter know? Each stored key sets the bits that its hashes pick. A read checks the bits of its key first, and gets “maybe” or “no”.",
           ask: "Which answer of the filter can be wrong?",
           choices: ["“Maybe”", "“No”", "Both"],
           during: "Two keys that were never stored are checked.",

@@ -40,7 +40,7 @@ export type Result = LessonResult;
 /** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
 export type Part =
   | { kind: "nodes" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" }
-  | { kind: "engine" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
+  | { kind: "engine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
   | { kind: "tokens"; before: TokenRing | null; after: TokenRing }
   | { kind: "filter"; filter: SmallFilter };
 

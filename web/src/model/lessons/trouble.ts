@@ -1,7 +1,7 @@
 /** The lessons about trouble: what is read while copies differ, cuts, conflicts, failures, and what heals them. */
 import type { ClusterPicture } from "kvorum";
 import {
-  A, B, C, D, E, FIVE, type Lesson, type Result, STRONG, type Seen,
+  A, B, C, D, E, FIVE, type Lesson, type Move, type Result, STRONG, type Seen,
   crash, cut, get, heal, isDone, put, quorumOf, reachersOf, setup, show, slow, start, valueOf, wait, wipe,
 } from "./step.ts";
 
@@ -69,6 +69,15 @@ export const cap: Lesson = [
       const isConsistent = seen.key?.siblings.length === 1 && value === small?.value && large?.outcome === "notDone" && refused?.outcome === "notDone";
       if (truth === null || value === null || !isConsistent || 2 * majority.length <= owners.length) return null;
       return { truth, facts: { served: { nodes: majority }, refused: { nodes: LARGE }, value } };
+    },
+  },
+  {
+    parts: show("nodes", "requests"),
+    says: 1,
+    moves: [heal(0), get(3_000, D), wait(300)],
+    look: ({ requests: [read] }) => {
+      const value = valueOf(read);
+      return { truth: value === null ? 2 : value === "milk, bread" ? 1 : 0, facts: { value: value ?? "" } };
     },
   },
 ];
@@ -200,17 +209,38 @@ export const repair: Lesson = [
 
 const ALL = [A, B, C, D, E];
 
+/** Enough to fill a memtable of 4 KiB once. */
+const MORE_CARTS = Array.from({ length: 24 }, (_, at): Move => ({
+  ms: 10,
+  showMs: at === 0 ? 1_200 : 200,
+  ask: { verb: "put", key: `cart:${String(43 + at)}`, value: "tea, ".repeat(32), through: A, r: null, w: null },
+}));
+
 export const power: Lesson = [
   {
-    parts: show("engine", "requests"),
-    world: { options: FIVE },
+    parts: show("flush"),
+    world: { options: { ...FIVE, memtableBytes: 4_096 } },
     node: A,
     says: 1,
-    moves: [put(0, A, "milk"), ...ALL.map((node) => crash(node === A ? 50 : 0, node, true)), ...ALL.map((node) => start(node === A ? 1_000 : 0, node)), get(4_000, E), wait(1_200)],
+    moves: [put(0, A, "milk"), ...MORE_CARTS, wait(200)],
+    isQuick: true,
+    look: ({ requests, inside }) => {
+      const shard = inside?.shards[0];
+      const found = shard?.read.find(({ answer }) => answer === "found");
+      const table = shard?.levels.flat(2).find(({ number }) => number === found?.table);
+      if (!requests.every(isDone)) return null;
+      return { truth: found === undefined ? 2 : table === undefined ? 0 : 1, facts: { entries: table?.entries ?? 0 } };
+    },
+  },
+  {
+    parts: show("flush", "requests"),
+    node: A,
+    says: 1,
+    moves: [put(0, A, "bread"), ...ALL.map((node) => crash(node === A ? 50 : 0, node, true)), ...ALL.map((node) => start(node === A ? 1_000 : 0, node)), get(4_000, E), wait(1_200)],
     look: ({ requests: [stored, read] }) => {
       if (!isDone(stored) || read === undefined || read.outcome === "running") return null;
       const value = valueOf(read);
-      return { truth: value === null ? 0 : 1, facts: { value: value ?? "" } };
+      return { truth: value === "bread" ? 1 : 0, facts: { value: value ?? "" } };
     },
   },
 ];

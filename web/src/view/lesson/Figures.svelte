@@ -44,8 +44,8 @@
       <p class="verdict b {violation === undefined ? 'c-owner' : 'c-down'}" data-figure="verdict">
         {#if lesson.result !== null}{violation === undefined ? w("nothingLost") : brokenPromise(violation.checker)}{/if}
       </p>
-    {:else if part.kind === "engine"}
-      <Engine />
+    {:else if part.kind === "engine" || part.kind === "flush"}
+      <Engine withTables={part.kind === "flush"} />
     {:else if part.kind === "tables"}
       <Tables isRead={lesson.result !== null} />
     {:else if part.kind === "filter"}

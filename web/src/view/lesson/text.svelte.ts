@@ -2,6 +2,7 @@
 import { fill } from "../../messages/holes.ts";
 import { list, number, shown } from "../../messages/index.svelte.ts";
 import { type LessonWords, type StepWords, lessonWords } from "../../messages/lessons/words.ts";
+import { LESSON_NAMES } from "../../model/lesson-names.ts";
 import type { Caption } from "../../model/lessons/captions.ts";
 import type { LessonResult, LessonScene, Scene } from "../../model/scene.ts";
 import { nameIn, namesIn } from "../names.ts";
@@ -47,10 +48,11 @@ export function closingOf(scene: Scene, close: string, { facts }: LessonResult):
   });
 }
 
-/** "W 2" or "R 1"; nothing where there is no choice. */
+/** "W 2" or "R 1"; nothing where there is no choice, or before the lesson that explains them. */
 export function quorumName(scene: Scene, verb: string, needed: number | null): string {
   const space = scene.picture?.keyspace;
   if (space === undefined || space.n === 1 || space.mode === "strong") return "";
+  if (scene.lesson !== null && LESSON_NAMES.indexOf(scene.lesson.name) < LESSON_NAMES.indexOf("quorum")) return "";
   return verb === "get" ? `R\u00a0${String(needed ?? space.r)}` : `W\u00a0${String(needed ?? space.w)}`;
 }
 

@@ -1,40 +1,67 @@
-<!-- The write path of one node: its memtable in memory, and its commit log on the disk. -->
+<!-- The way of the selected key through one node: its memtable in memory, and its commit log and SSTables on the disk. -->
 <script lang="ts">
+  import type { ShardPicture } from "kvorum";
   import { useView } from "../../context.ts";
   import { nameIn } from "../../names.ts";
   import { w } from "../text.svelte.ts";
 
+  let { withTables }: { withTables: boolean } = $props();
   const { scene } = useView();
   const node = $derived(scene.selectedNode ?? 0);
+  const key = $derived(scene.selectedKey ?? "");
   const isRunning = $derived(scene.picture?.nodes[node]?.isRunning === true);
-  const held = $derived(scene.nodePicture?.shards.flatMap(({ memtable }) => memtable.neighbours).find(({ isKey }) => isKey));
-  const records = $derived(
-    scene.requests.flatMap(({ verb, number, key, value, legs }) => {
-      const leg = legs.find((one) => one.node === node && one.reachedUs !== null);
-      return verb === "put" && leg !== undefined ? [{ number, key, value, isSynced: leg.syncedUs !== null }] : [];
-    }),
+  const shard = $derived(isRunning ? scene.nodePicture?.shards[0] : undefined);
+  let lastShard: ShardPicture | undefined;
+  /** A stopped node gives no picture, but its files stay as they were. */
+  const disk = $derived.by(() => (lastShard = shard ?? lastShard));
+  const found = $derived(disk?.read.find(({ answer }) => answer === "found"));
+  const isFlushed = $derived(found?.place === "table");
+  const percent = $derived(shard === undefined ? 0 : Math.min(100, Math.round((100 * shard.memtable.bytes) / shard.memtable.bytesMax)));
+  const record = $derived(
+    scene.requests.flatMap((request) => {
+      const leg = request.legs.find((one) => one.node === node && one.reachedUs !== null);
+      return request.verb === "put" && request.key === key && leg !== undefined ? [{ ...leg, value: request.value }] : [];
+    }).at(-1),
   );
-  const wasStopped = $derived(scene.marks.some((mark) => mark.kind === "crash" && mark.node === node));
+  const isReplayed = $derived(record !== undefined && scene.marks.some((mark) => mark.kind === "crash" && mark.node === node && mark.fromUs > record.askedUs));
 </script>
 
 <div class="engine" class:stopped={!isRunning} data-figure="engine">
   <div class="name"><b class="b">{w("node", { node: nameIn(scene, node) })}</b> {#if !isRunning}<b class="b c-down">{w("stopped")}</b>{/if}</div>
   <div class="place" data-place="memtable">
-    <div><b class="b">{w("memtable")}</b> <span class="m">{w("inMemory")}</span></div>
-    {#if isRunning && held !== undefined}
-      <div class="entry"><span>{held.key} = “{scene.keyPicture?.siblings[0]?.value}”</span><span class="c-owner">{wasStopped ? w("replayed") : ""}</span></div>
+    <div class="head">
+      <b class="b">{w("memtable")}</b> <span class="m">{w("inMemory")}</span>
+      {#if withTables}<span class="gauge"><span style:width="{percent}%"></span></span> <span class="percent">{w("percentFull", { percent })}</span>{/if}
+    </div>
+    {#if shard === undefined}
+      <div class="none c-down">{w("memoryLost")}</div>
+    {:else if found !== undefined && !isFlushed}
+      <div class="entry"><span>{key} = “{scene.keyPicture?.siblings[0]?.value}”</span><span class="c-owner">{isReplayed ? w("replayed") : ""}</span></div>
     {:else}
-      <div class="none {isRunning ? 'm' : 'c-down'}">{w(isRunning ? "noKeys" : "memoryLost")}</div>
+      <div class="none m">{w(isFlushed ? "flushed" : "notYet", { key })}</div>
     {/if}
   </div>
   <div class="place" data-place="log">
-    <div><b class="b">{w("log")}</b> <span class="m">{w("onDisk")}</span></div>
-    {#each records as { number, key, value, isSynced } (number)}
-      <div class="entry"><span>put {key} “{value}”</span><span class={isSynced ? "c-owner" : "c-flight"}>{w(isSynced ? "synced" : "syncing")}</span></div>
+    <div class="head"><b class="b">{w("log")}</b> <span class="m">{w("onDisk")}</span></div>
+    {#if record === undefined}
+      <div class="none m">{w("notYet", { key })}</div>
+    {:else if isFlushed}
+      <div class="none m"><s>put {key} “{record.value}”</s><span>{w("logDropped")}</span></div>
     {:else}
-      <div class="none m">{w("noKeys")}</div>
-    {/each}
+      {@const isSynced = record.syncedUs !== null}
+      <div class="entry"><span>put {key} “{record.value}”</span><span class={isSynced ? "c-owner" : "c-flight"}>{w(isSynced ? "synced" : "syncing")}</span></div>
+    {/if}
   </div>
+  {#if withTables}
+    <div class="place" data-place="tables">
+      <div class="head"><b class="b">SSTable</b> <span class="m">{w("onDisk")}</span></div>
+      {#each disk?.levels.flat(2) ?? [] as { number, entries } (number)}
+        <div class="entry"><span>{w("entries", { count: entries })}</span><b class="b c-owner">{found?.table === number ? w("holdsKey", { key }) : ""}</b></div>
+      {:else}
+        <div class="none m">{w("noTables")}</div>
+      {/each}
+    </div>
+  {/if}
 </div>
 
 <style>
@@ -55,6 +82,25 @@
     padding: 0.4em 0.7em 0.6em;
     background: var(--band);
     border-radius: 0.3em;
+  }
+  .head {
+    display: flex;
+    align-items: center;
+    gap: 0.4em;
+    white-space: nowrap;
+  }
+  .gauge {
+    flex: 1;
+    display: flex;
+    height: 0.7em;
+    border: 1px solid var(--edge);
+  }
+  .gauge span {
+    background: var(--flight);
+  }
+  .percent {
+    min-width: 4.4em;
+    text-align: right;
   }
   .entry,
   .none {
