@@ -124,6 +124,10 @@ impl Certificates {
     pub fn is_on(&self) -> bool {
         self.0.is_some()
     }
+    /// Whether Redis clients have to show a certificate.
+    pub fn checks_clients(&self) -> bool {
+        self.0.as_ref().is_some_and(|in_force| in_force.setup.checks_clients)
+    }
     /// Seconds until the first certificate of the node's chains expires, negative after that; `None` if it has none.
     pub fn seconds_left(&self) -> Option<i64> {
         Some(self.0.as_ref()?.configs().expires_at - UnixTime::now().as_secs() as i64)

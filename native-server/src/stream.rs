@@ -21,7 +21,7 @@ use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{Shutdown, SocketAddr};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -54,6 +54,12 @@ impl Stream {
     /// A connection that stands.
     pub fn new(tcp: TcpStream, tls: Option<Box<Tls>>) -> Stream {
         Stream { tcp, tls, is_readable: true }
+    }
+    /// A connection within this process, with its other end for the present runtime. A Unix socket takes the same reads, writes and polls
+    /// as TCP. Asking for its addresses and setting options of TCP return errors.
+    pub fn pair() -> io::Result<(Stream, tokio::net::UnixStream)> {
+        let (own, other) = tokio::net::UnixStream::pair()?;
+        Ok((Stream::new(TcpStream::from_std(OwnedFd::from(own.into_std()?).into()), None), other))
     }
     /// Whether the connection stands; `false` while it is being made.
     pub fn is_connected(&mut self) -> io::Result<bool> {
@@ -218,6 +224,10 @@ impl AsyncStream {
     /// A connection that somebody has made to this node.
     pub fn accepted(tcp: tokio::net::TcpStream, tls: Option<Box<Tls>>) -> AsyncStream {
         AsyncStream { tcp, tls }
+    }
+    /// The address of this side.
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.tcp.local_addr()
     }
     /// The stream, for another runtime or a data thread.
     pub fn into_inner(self) -> io::Result<Stream> {

@@ -79,7 +79,7 @@ pub enum Message {
     Other(u8),
 }
 
-/// A WebSocket that only listens.
+/// The client's side of a WebSocket.
 pub struct WebSocket {
     stream: TcpStream,
     buffer: Vec<u8>,
@@ -88,10 +88,17 @@ pub struct WebSocket {
 impl WebSocket {
     /// Upgrades a connection; `Err` carries the answer's head if it was refused.
     pub fn open(address: SocketAddr, path: &str, origin: Option<&str>) -> Result<WebSocket> {
+        let host = address.to_string();
+        let headers = [("Host", host.as_str())].into_iter().chain(origin.map(|origin| ("Origin", origin)));
+        WebSocket::open_with(address, path, &Vec::from_iter(headers))
+    }
+    /// The same with these headers beside those of the upgrade.
+    pub fn open_with(address: SocketAddr, path: &str, headers: &[(&str, &str)]) -> Result<WebSocket> {
         let mut stream = connect(address)?;
-        let origin = origin.map_or_else(String::new, |origin| format!("Origin: {origin}\r\n"));
+        let headers =
+            String::from_iter(headers.iter().flat_map(|&(name, value)| [name, ": ", value, "\r\n"]));
         let head = format!(
-            "GET {path} HTTP/1.1\r\nHost: {address}\r\n{origin}Connection: Upgrade\r\nUpgrade: websocket\r\n\
+            "GET {path} HTTP/1.1\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
         );
         stream.write_all(head.as_bytes())?;
@@ -123,6 +130,19 @@ impl WebSocket {
             self.fill()?;
         }
         Ok(self.buffer.drain(..count).collect())
+    }
+    /// The address of this side.
+    pub fn local_addr(&self) -> Result<SocketAddr> {
+        self.stream.local_addr()
+    }
+    /// Sends a binary message, with a mask of zeros.
+    pub fn send(&mut self, bytes: &[u8]) -> Result<()> {
+        let length = match bytes.len() {
+            short @ ..126 => vec![0x80 | short as u8],
+            medium @ 126..65_536 => [&[0xfe][..], &(medium as u16).to_be_bytes()].concat(),
+            long => [&[0xff][..], &(long as u64).to_be_bytes()].concat(),
+        };
+        self.stream.write_all(&[&[0x82][..], &length, &[0; 4], bytes].concat())
     }
     /// Sends a Close frame (RFC 6455, 5.5.1).
     pub fn close(&mut self) -> Result<()> {

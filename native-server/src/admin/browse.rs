@@ -3,22 +3,23 @@
 
 use super::budget::Room;
 use super::elements::{Found, Page, found_in, page_op};
+use super::key_details::{Row, add_details};
 use super::keyspaces::Within;
-use super::kv::{bad, read, refused};
+use super::kv::{bad, read_one, refused};
 use super::login::permit_elements;
-use super::words::{Elements, OwnedWord};
-use super::{Admin, percent_decode};
+use super::words::OwnedWord;
+use super::{Admin, percent_decode, stream_page};
 use crate::access::{KeyUse, Login};
 use crate::command::rights::permit_named;
 use crate::command::{ScanWalk, cursor_of, place_of, refusal_message};
-use crate::reactor::NOT_BEGUN;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::Response;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, from_hex, glob_matches, to_hex};
-use kvorum_core::data::{Op, ReadReply, Refusal, Reply};
+use kvorum_core::data::{Op, PageEntry, ReadReply, Refusal, Reply};
+use kvorum_core::ring::ClusterView;
 use kvorum_core::value::{Kind, groups_cursor};
 use serde_json::{Value, json};
 
@@ -33,6 +34,7 @@ const PATTERN_BYTES_MAX: usize = 256;
 /// A page of a value.
 const ELEMENT_COUNT: u32 = 100;
 const VALUE_BYTES: usize = 16 << 10;
+const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// The first parameter of that name, empty if there is none. `None` if it is not percent-encoded.
 pub fn parameter(uri: &Uri, name: &str) -> Option<Vec<u8>> {
@@ -41,7 +43,12 @@ pub fn parameter(uri: &Uri, name: &str) -> Option<Vec<u8>> {
     percent_decode(&value.replace('+', " "))
 }
 
-fn number<T: std::str::FromStr + Default>(digits: &[u8]) -> Option<T> {
+fn is_set(uri: &Uri, name: &str) -> bool {
+    parameter(uri, name).is_some_and(|value| !matches!(&value[..], b"" | b"0" | b"false"))
+}
+
+/// No digits mean 0.
+pub fn number<T: std::str::FromStr + Default>(digits: &[u8]) -> Option<T> {
     if digits.is_empty() { Some(T::default()) } else { str::from_utf8(digits).ok()?.parse().ok() }
 }
 
@@ -56,7 +63,7 @@ async fn send(mut room: Room, answer: Value) -> Response {
     response
 }
 
-/// `GET /keys?pattern=P&cursor=C`.
+/// `GET /keys?prefix=P&pattern=G&type=T&details=1&cursor=C`.
 pub async fn keys(
     State(admin): State<Admin>,
     Within(keyspace): Within,
@@ -72,13 +79,21 @@ pub async fn keys(
             "the pattern must be percent-encoded, and at most {PATTERN_BYTES_MAX} bytes long"
         ));
     };
+    let Some(prefix) = parameter(&uri, "prefix") else { return bad("the prefix is not percent-encoded") };
+    let Some(kind) = parameter(&uri, "type").filter(|name| name.is_empty() || Kind::named(name).is_some())
+    else {
+        return bad("the type must be string, list, set, zset, hash or stream");
+    };
     let partition_count = view.topology.partition_count();
     let cursor = parameter(&uri, "cursor").and_then(|digits| number::<u64>(&digits));
     let Some(mut at) = cursor.and_then(|cursor| place_of(cursor, partition_count)) else {
         return bad("invalid cursor");
     };
-    let is_wanted = |key: &[u8]| {
-        (pattern.is_empty() || glob_matches(&pattern, key)) && login.user.may_use(key, KeyUse::READ)
+    let is_wanted = |PageEntry { key, kind: held, .. }: &PageEntry| {
+        key.starts_with(&prefix)
+            && (kind.is_empty() || kind.eq_ignore_ascii_case(held.name().as_bytes()))
+            && (pattern.is_empty() || glob_matches(&pattern, key))
+            && login.user.may_use(key, KeyUse::READ)
     };
     let (mut found, mut bytes, mut pairs, mut cursor) = (Vec::new(), 0, 0, 0);
     'walks: for _ in 0..WALK_COUNT_MAX {
@@ -96,9 +111,9 @@ pub async fn keys(
                     break 'walks;
                 }
                 pairs += pattern.len() * alike[0].key.len();
-                for entry in alike.iter().filter(|entry| is_wanted(&entry.key)) {
+                for entry in alike.iter().filter(|entry| is_wanted(entry)) {
                     bytes += entry.key.len();
-                    found.push(json!({ "key": OwnedWord(entry.key.to_vec()), "type": entry.kind.name() }));
+                    found.push(Row::new(&entry.key, entry.kind));
                 }
             }
         }
@@ -108,11 +123,27 @@ pub async fn keys(
             None => break,
         }
     }
-    let cursor = (cursor != 0).then(|| cursor.to_string());
-    send(Room::new(&admin), json!({ "keys": found, "cursor": cursor })).await
+    if is_set(&uri, "details") {
+        add_details(&admin, &login, keyspace, &mut found).await;
+    }
+    let (progress, cursor) = (progress(&view, keyspace, cursor), (cursor != 0).then(|| cursor.to_string()));
+    let answer = json!({ "keys": found, "cursor": cursor, "progress": progress, "now_ms": admin.now_ms() });
+    send(Room::new(&admin), answer).await
 }
 
-/// `GET /key?key=K&cursor=C`.
+/// The share of a keyspace that lies before the cursor of an answer.
+fn progress(view: &ClusterView, keyspace: KeyspaceId, cursor: u64) -> f64 {
+    let count = view.topology.partition_count();
+    let Some((partition, hash)) = place_of(cursor, count).filter(|_| cursor != 0) else { return 1.0 };
+    let passed = f64::from(partition.0) + f64::from(hash) / f64::from(u32::MAX);
+    if view.extension.is_single(keyspace) {
+        (passed - f64::from(view.partition_of(keyspace, b"").0)).clamp(0.0, 1.0)
+    } else {
+        passed / f64::from(count)
+    }
+}
+
+/// `GET /key?key=K&reverse=1&bytes=N&cursor=C`.
 pub async fn key(
     State(admin): State<Admin>,
     Within(keyspace): Within,
@@ -122,29 +153,33 @@ pub async fn key(
     let (Some(key), Some(cursor)) = (parameter(&uri, "key"), parameter(&uri, "cursor")) else {
         return bad("the key or the cursor is not percent-encoded");
     };
+    let page_bytes = match parameter(&uri, "bytes").and_then(|digits| number::<usize>(&digits)) {
+        Some(bytes) => bytes.clamp(VALUE_BYTES, VALUE_BYTES_MAX),
+        None => return bad("`bytes` must be a number"),
+    };
     let (key, mut room) = (Bytes::from(key), Room::new(&admin));
     // Before the read, which repairs owners that differ.
     let owners = owners(&admin, &login, keyspace, &key).await;
-    let reply = read(&admin, keyspace, &[Op::Get { key: key.clone(), r: None }], &mut room, 0).await.pop();
-    let held = match reply.unwrap_or(Reply::Refused(NOT_BEGUN)) {
+    let held = match read_one(&admin, keyspace, Op::Get { key: key.clone(), r: None }, &mut room).await {
         Reply::Read(read) if read.kind == Kind::String || read.winner(admin.now_ms()).is_none() => {
             let Some(offset) = number(&cursor) else { return bad("invalid cursor") };
-            Ok(string(&read, offset, admin.now_ms()))
+            Ok(string(&read, offset, page_bytes, admin.now_ms()))
         }
-        Reply::Read(_) => {
-            let Some(cursor) = from_hex(&cursor) else { return bad("invalid cursor") };
-            let page = [page_op(&key, &cursor, ELEMENT_COUNT)];
-            let reply = read(&admin, keyspace, &page, &mut room, 0).await.pop();
-            match found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))) {
+        Reply::Read(read) => {
+            let before = (read.kind == Kind::Stream && is_set(&uri, "reverse")).then_some(&cursor[..]);
+            let page = match before {
+                Some(id) => stream_page::is_cursor(id).then(|| page_op(&key, &[], 1)),
+                None => from_hex(&cursor).map(|cursor| page_op(&key, &cursor, ELEMENT_COUNT)),
+            };
+            let Some(page) = page else { return bad("invalid cursor") };
+            match found_in(read_one(&admin, keyspace, page, &mut room).await) {
                 Ok(Found::Collection(page)) => {
                     let kind = Kind::named(page.kind.as_bytes()).unwrap_or_default();
                     if let Err(refusal) = permit_elements(&login, kind, KeyUse::READ) {
                         return *refusal;
                     }
                     if kind == Kind::Stream {
-                        let groups = [page_op(&key, &groups_cursor(), ELEMENT_COUNT)];
-                        let reply = read(&admin, keyspace, &groups, &mut room, 0).await.pop();
-                        found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))).map(|found| stream(page, found))
+                        stream(&admin, keyspace, &key, page, before, &mut room).await
                     } else {
                         Ok(json!(page))
                     }
@@ -165,18 +200,21 @@ pub async fn key(
     send(room, answer).await
 }
 
-/// A page of entries with the stream's first groups: for each its name, its last id, and its numbers of consumers and pending entries.
-fn stream(page: Page, first_groups: Found) -> Value {
-    let mut groups = Elements::default();
-    if let Found::Collection(rows) = first_groups {
-        for row in rows.groups.iter() {
-            if let [b"group", name, last_id, _, consumers, pending] = row.collect::<Vec<_>>()[..] {
-                [name, last_id, consumers, pending].into_iter().for_each(|word| groups.push_word(word));
-                groups.end_element();
-            }
-        }
-    }
-    json!(Page { groups, cursor: page.cursor.filter(|next| *next < to_hex(&groups_cursor())), ..page })
+/// A page of entries with the stream's first groups. With `before`, the newest entries before that cursor.
+async fn stream(
+    admin: &Admin,
+    keyspace: KeyspaceId,
+    key: &[u8],
+    page: Page,
+    before: Option<&[u8]>,
+    room: &mut Room,
+) -> Result<Value, Refusal> {
+    let page = match before {
+        Some(cursor) => stream_page::newest_first(admin, keyspace, key, page, cursor, room).await?,
+        None => Page { cursor: page.cursor.filter(|next| *next < to_hex(&groups_cursor())), ..page },
+    };
+    let groups = stream_page::groups(admin, keyspace, key, room).await?;
+    Ok(json!(Page { groups, ..page }))
 }
 
 /// As `KV.EXPLAIN` has them; null for a user without that command.
@@ -189,12 +227,12 @@ async fn owners(admin: &Admin, login: &Login, keyspace: KeyspaceId, key: &Bytes)
 }
 
 /// A page of a string, in the shape of a collection's: its one element is the bytes from `offset` on.
-fn string(read: &ReadReply, offset: usize, now_ms: u64) -> Value {
+fn string(read: &ReadReply, offset: usize, page_bytes: usize, now_ms: u64) -> Value {
     let Some((winner, value)) = read.winner(now_ms).and_then(|winner| Some((winner, winner.value()?))) else {
         return Value::Null;
     };
     let rest = value.get(offset..).unwrap_or_default();
-    let part = &rest[..page_end(rest)];
+    let part = &rest[..page_end(rest, page_bytes)];
     json!({
         "type": Kind::String.name(),
         "length": value.len(),
@@ -206,9 +244,9 @@ fn string(read: &ReadReply, offset: usize, now_ms: u64) -> Value {
 }
 
 /// Not within a character, or two pages of a text would be none.
-fn page_end(bytes: &[u8]) -> usize {
+fn page_end(bytes: &[u8], page_bytes: usize) -> usize {
     let begins_character = |at: &usize| bytes.get(*at).is_none_or(|byte| byte & 0xc0 != 0x80);
-    let end = bytes.len().min(VALUE_BYTES);
+    let end = bytes.len().min(page_bytes);
     (end.saturating_sub(3)..=end).rev().find(begins_character).unwrap_or(end)
 }
 
@@ -218,6 +256,7 @@ mod tests {
 
     #[test]
     fn a_page_ends_between_characters_and_always_advances() {
+        let page_end = |bytes: &[u8]| page_end(bytes, VALUE_BYTES);
         assert_eq!(page_end("서".repeat(6_000).as_bytes()), VALUE_BYTES - VALUE_BYTES % 3);
         assert_eq!(page_end(&[0x80; 2 * VALUE_BYTES]), VALUE_BYTES);
         assert_eq!([page_end(b""), page_end(&[0x80, 0x80])], [0, 2]);

@@ -9,6 +9,7 @@ use kvorum_core::base::KeyspaceId;
 use kvorum_core::control::Snapshot as ControlSnapshot;
 use kvorum_core::data::{Copies, HintCount, Op, Reply, Shard, ShardPicture, Snapshot};
 use kvorum_core::lsm::{Error as EngineError, Stats as EngineStats};
+use kvorum_core::ring::Mode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -125,6 +126,10 @@ impl Admin {
         });
         self.shared.mailboxes[0].send(Mail::ControlSnapshot(take));
         tokio::time::timeout(ANSWER_MAX, receiver).await.ok()?.ok()
+    }
+    /// Whether there is such a keyspace, and it is strong.
+    pub fn is_strong(&self, keyspace: KeyspaceId) -> bool {
+        self.shared.view().and_then(|view| Some(view.topology.keyspace(keyspace)?.mode)) == Some(Mode::Strong)
     }
     /// The wall clock in milliseconds, or the majority's if this node's is wrong.
     pub fn now_ms(&self) -> u64 {

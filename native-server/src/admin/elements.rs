@@ -3,12 +3,11 @@
 
 use super::budget::Room;
 use super::keyspaces::Within;
-use super::kv::{Entry, bad, no_such_key, read, refused};
+use super::kv::{Entry, bad, no_such_key, read_one, refused};
 use super::login::permit_elements;
 use super::words::Elements;
 use super::{Admin, percent_decode, problem};
 use crate::access::{KeyUse, Login};
-use crate::reactor::NOT_BEGUN;
 use crate::resp::double_text;
 use axum::Extension;
 use axum::extract::rejection::QueryRejection;
@@ -222,8 +221,8 @@ async fn answer(admin: &Admin, login: &Login, keyspace: KeyspaceId, key: &[u8], 
     }
     let count = if query.count == 0 { COUNT_DEFAULT } else { query.count.min(COUNT_MAX) };
     let mut room = Room::new(admin);
-    let reply = read(admin, keyspace, &[page_op(key, &cursor, count)], &mut room, 0).await.pop();
-    let body = match found_in(reply.unwrap_or(Reply::Refused(NOT_BEGUN))) {
+    let reply = read_one(admin, keyspace, page_op(key, &cursor, count), &mut room).await;
+    let body = match found_in(reply) {
         Ok(Found::Collection(page)) => {
             match permit_elements(login, Kind::named(page.kind.as_bytes()).unwrap_or_default(), KeyUse::READ)
             {

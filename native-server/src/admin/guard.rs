@@ -1,7 +1,7 @@
 //! Protects the admin port from web pages of strangers, which could otherwise make a browser send requests to it.
 //! Programs and pages of the cluster itself are let through.
 
-use super::Admin;
+use super::{Admin, problem};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
@@ -18,6 +18,31 @@ pub async fn guard(State(admin): State<Admin>, request: Request, next: Next) -> 
         Ok(()) => next.run(request).await,
         Err(why) => (StatusCode::FORBIDDEN, why).into_response(),
     }
+}
+
+/// Further rules for the console and for the changes of the Keys view, behind [`guard`]. Only this node's own page may send them. They
+/// are off where Redis clients need a certificate, because the admin port asks for none.
+pub async fn commands(State(admin): State<Admin>, request: Request, next: Next) -> Response {
+    let settings = &admin.shared.settings;
+    if settings.certificates.checks_clients() {
+        let why = "the page cannot send commands to a node with --require-client-certs: use a Redis client with a certificate";
+        return problem(StatusCode::FORBIDDEN, "NOCERT", why.into());
+    }
+    let headers = request.headers();
+    let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+    let (origin, host) = (text(header::ORIGIN), text(header::HOST).unwrap_or_default());
+    if let Some(origin) = origin {
+        let (scheme, address) = origin.split_once("://").unwrap_or_default();
+        // A proxy may rewrite `Host`. But a page on another port of `localhost` may be anybody's.
+        let is_proxy = !is_loopback(split(address).0)
+            && settings.admin_names.iter().any(|name| is_page_of(origin, name, &settings.admin));
+        let is_downgrade = settings.certificates.is_on() && scheme != "https";
+        if is_downgrade || !(is_proxy || address.eq_ignore_ascii_case(host)) {
+            return (StatusCode::FORBIDDEN, "only the page of this node may send commands to it\n")
+                .into_response();
+        }
+    }
+    next.run(request).await
 }
 
 /// Lets the pages of members read an answer: their origins are others, if only by the port. Only for what changes nothing;

@@ -158,12 +158,12 @@ const OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may
 
 /// Whether a request that is read now may have waited. Who had asked while the node stood still may have given up and written
 /// something newer elsewhere.
-fn may_be_old(admin: &Admin) -> bool {
+pub(super) fn may_be_old(admin: &Admin) -> bool {
     admin.shared.watch.look(admin.shared.clock.now())
 }
 
 /// Writes one key.
-async fn write(admin: &Admin, keyspace: KeyspaceId, op: Op) -> Response {
+pub(super) async fn write(admin: &Admin, keyspace: KeyspaceId, op: Op) -> Response {
     if may_be_old(admin) {
         return refused(admin, &OLD);
     }
@@ -195,12 +195,16 @@ pub(super) async fn read(
     }
 }
 
+/// The same for one read of a request that holds nothing else.
+pub(super) async fn read_one(admin: &Admin, keyspace: KeyspaceId, op: Op, room: &mut Room) -> Reply {
+    read(admin, keyspace, &[op], room, 0).await.pop().unwrap_or(Reply::Refused(NOT_BEGUN))
+}
+
 /// `GET /kv/{key}`.
 pub async fn get(State(admin): State<Admin>, Within(keyspace): Within, uri: axum::http::Uri) -> Response {
     let Some(key) = key(&uri) else { return bad("the key is not percent-encoded") };
     let mut room = Room::new(&admin);
-    let reply = read(&admin, keyspace, &[Op::Get { key, r: None }], &mut room, 0).await.pop();
-    match reply.unwrap_or(Reply::Refused(NOT_BEGUN)) {
+    match read_one(&admin, keyspace, Op::Get { key, r: None }, &mut room).await {
         Reply::Read(read) => {
             let winner = read.winner(admin.now_ms());
             match winner.and_then(Sibling::value) {

@@ -24,6 +24,8 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 /// What a request needs.
 #[derive(Debug, PartialEq, Eq)]
 enum Need {
+    /// Only a login: a data thread checks each command.
+    Console,
     /// Figures about the cluster, without keys.
     Figures,
     /// Pictures and events, which show any key.
@@ -47,10 +49,15 @@ impl Need {
         let (route, rest) = path.split_once('/').unwrap_or((path, ""));
         // The handler refuses a key that is not percent-encoded.
         let key = || percent_decode(rest).unwrap_or_default();
+        let queried = || parameter(uri, "key").unwrap_or_default();
         match route {
+            "console" => Need::Console,
             "status" | "metrics" | "history" | "slowlog" => Need::Figures,
             "keys" | "hot" => Need::Names,
-            "key" => Need::Key("get", KeyUse::READ, parameter(uri, "key").unwrap_or_default()),
+            "key" if method == Method::DELETE => Need::Key("del", KeyUse::WRITE, queried()),
+            "key" => Need::Key("get", KeyUse::READ, queried()),
+            "expiry" if method == Method::DELETE => Need::Key("persist", KeyUse::WRITE, queried()),
+            "expiry" => Need::Key("pexpire", KeyUse::WRITE, queried()),
             "picture" | "events" | "copies" => Need::Inside,
             "members" if matches!(rest.split_once('/'), Some((_, "picture" | "events"))) => Need::Inside,
             "kv" if method == Method::PUT => Need::Key("set", KeyUse::WRITE, key()),
@@ -67,6 +74,7 @@ impl Need {
     }
     fn check(&self, user: &User) -> Result<(), CommandError> {
         let (commands, has_keys): (&[&str], bool) = match self {
+            Need::Console => return Ok(()),
             Need::Figures => (&["info"], true),
             Need::Names => (&["scan"], true),
             Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
@@ -97,18 +105,23 @@ pub fn permit_elements(login: &Login, kind: Kind, wanted: KeyUse) -> Result<(), 
 
 /// Where a connection comes from, for the log.
 #[derive(Debug, Clone, Copy)]
-pub struct Remote(SocketAddr);
+pub struct Remote {
+    pub address: SocketAddr,
+    /// The address of this node that it has reached.
+    pub local: SocketAddr,
+}
 
 impl Connected<IncomingStream<'_, Queue>> for Remote {
     fn connect_info(stream: IncomingStream<'_, Queue>) -> Remote {
-        Remote(*stream.remote_addr())
+        let address = *stream.remote_addr();
+        Remote { address, local: stream.io().local_addr().unwrap_or(address) }
     }
 }
 
 /// Finds out which user sends a request, or refuses it.
 pub async fn identify(
     State(admin): State<Admin>,
-    ConnectInfo(Remote(address)): ConnectInfo<Remote>,
+    ConnectInfo(Remote { address, .. }): ConnectInfo<Remote>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -143,7 +156,7 @@ pub async fn identify(
 /// Refuses a request for which its user lacks the right.
 pub async fn permit(
     State(admin): State<Admin>,
-    ConnectInfo(Remote(address)): ConnectInfo<Remote>,
+    ConnectInfo(Remote { address, .. }): ConnectInfo<Remote>,
     Extension(login): Extension<Login>,
     mut request: Request,
     next: Next,

@@ -19,15 +19,19 @@ mod refill;
 mod slow_log;
 mod status;
 mod subscribers;
+mod usage;
 mod zone;
 
 mod backup;
 mod browse;
 mod budget;
 mod elements;
+mod key_changes;
+mod key_details;
 mod kv;
 mod last_backup;
 mod scan;
+mod stream_page;
 mod words;
 
 mod copies;
@@ -39,6 +43,7 @@ mod events;
 mod relay;
 mod sampling;
 
+mod console;
 mod page;
 
 mod client_calls;
@@ -63,7 +68,7 @@ use crate::stream::Stream;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use departure::{DepartureQuery, ZoneQuery};
 use kvorum_core::ring::Liveness;
@@ -72,7 +77,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 /// How long answers may take to be written at the end.
 const END_TIME: Duration = Duration::from_secs(1);
@@ -96,6 +101,9 @@ pub struct Admin {
     pool: members::Pool,
     last_backup: last_backup::LastBackup,
     history: history::History,
+    cpu_before: watch::Receiver<usage::CpuSample>,
+    /// Each open console holds a permit.
+    consoles: Arc<Semaphore>,
 }
 
 /// The admin thread at work.
@@ -143,6 +151,8 @@ pub fn start(
                 pool: Default::default(),
                 last_backup: last_backup::LastBackup::read(&shared.settings.data_dir),
                 history: Default::default(),
+                cpu_before: usage::sample_cpu(),
+                consoles: Arc::new(Semaphore::new(console::CONSOLE_COUNT_MAX)),
             };
             tokio::spawn(admin.history.clone().record(shared.clone()));
             tokio::spawn(admin.pool.clone().prune());
@@ -190,7 +200,9 @@ fn router(admin: Admin) -> Router {
         .route("/picture", get(picture::picture))
         .route("/events", get(events::events))
         .route_layer(axum::middleware::from_fn(guard::share));
+    let commands = axum::middleware::from_fn_with_state(admin.clone(), guard::commands);
     Router::new()
+        .route("/console", get(console::console).route_layer(commands))
         .route("/metrics", get(metrics::metrics))
         .route("/history", get(history::history))
         .route("/slowlog", get(slow_log::slow_log))
@@ -228,7 +240,12 @@ fn router(admin: Admin) -> Router {
 
 /// What reads and writes keys.
 fn keys(admin: &Admin) -> Router<Admin> {
+    let changes = Router::new()
+        .route("/key", delete(key_changes::delete))
+        .route("/expiry", put(key_changes::expire).delete(key_changes::persist))
+        .route_layer(axum::middleware::from_fn_with_state(admin.clone(), guard::commands));
     Router::new()
+        .merge(changes)
         .route("/kv/{key}", get(kv::get).put(kv::put).delete(kv::delete))
         // The empty key: no segment of a path, and a key like any other.
         .route("/kv/", get(kv::get).put(kv::put).delete(kv::delete))

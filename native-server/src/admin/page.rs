@@ -2,7 +2,7 @@
 //! and let the page speak to the members of its cluster only.
 
 use super::{Admin, guard, percent_decode};
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -16,11 +16,15 @@ pub type PageFiles = &'static [(&'static str, &'static [u8])];
 /// The binary holds the files, not this library, so that a new page does not compile the library again.
 static FILES: OnceLock<PageFiles> = OnceLock::new();
 
-/// What names each file's content.
-static TAGS: LazyLock<Vec<String>> = LazyLock::new(|| {
-    let tag = |(_, bytes): &(&str, &[u8])| format!("\"{:032x}\"", hash128(bytes));
-    files().iter().map(tag).collect()
+/// Each file as it is sent, with its ETag.
+static SERVED: LazyLock<Vec<(Bytes, String)>> = LazyLock::new(|| {
+    let bodies = files().iter().map(|(name, bytes)| marked(name, bytes));
+    bodies.map(|body| (body.clone(), format!("\"{:032x}\"", hash128(&body)))).collect()
 });
+
+/// Tells the page that a node has served it, and no static host. It is in the body, because proxies drop headers.
+const MARK: &[u8] = br#"<meta name="kvorum-node" content="1">"#;
+const HEAD: &[u8] = b"<head>";
 
 /// Served at `/`.
 const INDEX: &str = "index.html";
@@ -62,14 +66,24 @@ pub async fn file(State(admin): State<Admin>, method: Method, uri: Uri, headers:
 }
 
 fn serve(place: usize, headers: &HeaderMap) -> Response {
-    let ((name, bytes), tag) = (files()[place], &TAGS[place]);
+    let ((name, _), (bytes, tag)) = (files()[place], &SERVED[place]);
     let keep = if is_named_by_content(name) { FOR_EVER } else { ASK_AGAIN };
     let head = [(header::CACHE_CONTROL, keep), (header::ETAG, tag.as_str())];
     let known = headers.get(header::IF_NONE_MATCH).and_then(|known| known.to_str().ok());
     if known.is_some_and(|known| known.split(',').any(|one| one.trim().trim_start_matches("W/") == tag)) {
         return (StatusCode::NOT_MODIFIED, head).into_response();
     }
-    (head, [(header::CONTENT_TYPE, content_type(name))], Body::from(bytes)).into_response()
+    (head, [(header::CONTENT_TYPE, content_type(name))], Body::from(bytes.clone())).into_response()
+}
+
+fn marked(name: &str, bytes: &'static [u8]) -> Bytes {
+    if name.ends_with(".html")
+        && let Some(at) = memchr::memmem::find(bytes, HEAD)
+    {
+        let (before, behind) = bytes.split_at(at + HEAD.len());
+        return [before, MARK, behind].concat().into();
+    }
+    Bytes::from_static(bytes)
 }
 
 fn no_page(admin: &Admin) -> String {

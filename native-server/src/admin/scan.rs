@@ -87,7 +87,7 @@ pub async fn lookup(
 }
 
 /// How many values to read at once after these.
-fn next_read_count(read_count: usize, replies: &[Reply]) -> usize {
+pub fn next_read_count(read_count: usize, replies: &[Reply]) -> usize {
     let largest = replies.iter().map(reply_bytes).max().unwrap_or(0);
     (SCAN_BYTES_MAX / 4 / largest.max(1)).clamp(1, SCAN_READS_MAX.min(4 * read_count))
 }

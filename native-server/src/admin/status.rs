@@ -3,6 +3,7 @@
 
 use super::Admin;
 use super::problems::{self, Reported};
+use super::usage::Usage;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::Method;
@@ -51,6 +52,8 @@ pub struct Local {
     /// Of its build; older builds do not say it.
     #[serde(default)]
     version: Option<String>,
+    #[serde(default)]
+    usage: Usage,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -114,6 +117,8 @@ struct Node {
     bytes: Option<u64>,
     /// What is free on its disk, within `--disk-max`.
     free_bytes: Option<u64>,
+    #[serde(flatten)]
+    usage: Usage,
     /// Milliseconds by which its clock is ahead of that of the node that was asked.
     clock_ahead_ms: Option<i64>,
     primaries: usize,
@@ -186,6 +191,7 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
         free_bytes: None,
         version: Some(env!("CARGO_PKG_VERSION").into()),
+        usage: Usage::of(admin),
         roots: BTreeMap::new(),
     };
     for snapshot in snapshots {
@@ -248,6 +254,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             keys: answer.map(|local| local.keys),
             bytes: answer.and_then(|local| local.bytes),
             free_bytes: answer.and_then(|local| local.free_bytes),
+            usage: answer.map(|local| local.usage).unwrap_or_default(),
             clock_ahead_ms: clocks.get(&member.id).copied().flatten(),
             primaries: topology.partitions.iter().filter(|p| p.owners.first() == Some(&member.id)).count(),
             replicas: topology.partitions.iter().filter(|p| p.owners.contains(&member.id)).count(),

@@ -123,12 +123,13 @@ impl Clients {
         }
     }
 
-    /// Returns the session of the new client, unless that is refused.
+    /// Returns the session of the new client, unless that is refused. `local` replaces the stream's own address.
     pub fn add(
         &mut self,
         cx: &Context<'_>,
         mut stream: Stream,
         address: SocketAddr,
+        local: Option<SocketAddr>,
         paused: Option<PausedSince>,
     ) -> Option<&mut Session> {
         let (shared, thread, place) = (cx.shared, cx.thread, self.connections.vacant_key());
@@ -143,7 +144,7 @@ impl Clients {
         let info = Arc::new(ClientInfo::new(
             Address { thread, place: place as u32, id },
             address,
-            stream.local_addr().unwrap_or(address),
+            local.or_else(|| stream.local_addr().ok()).unwrap_or(address),
         ));
         let token = Source::Client(place as u32).token();
         if let Err(error) =

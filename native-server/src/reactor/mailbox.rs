@@ -3,6 +3,7 @@
 use super::pause::PausedSince;
 use super::transit::LargeReply;
 use super::unanswered::NOT_BEGUN;
+use crate::access::Login;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
 use crate::pubsub::Address;
 use crate::stream::Stream;
@@ -64,6 +65,17 @@ pub enum Mail {
     Client(Stream, SocketAddr, Option<PausedSince>),
     /// A new connection to the Sentinel port.
     SentinelClient(Stream, SocketAddr),
+    /// A console of the admin port, which has logged in there.
+    ConsoleClient {
+        /// Leads to the admin thread.
+        stream: Stream,
+        /// The browser's address.
+        address: SocketAddr,
+        /// The address that the browser has reached.
+        local: SocketAddr,
+        /// Its user.
+        login: Login,
+    },
     /// A peer has come.
     Peer(Stream, SocketAddr),
     /// Close the connection of this client.

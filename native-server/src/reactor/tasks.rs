@@ -274,7 +274,11 @@ impl Tasks {
                 entry.running.on_reply(entry.requests.finish(index), Reply::Refused(GONE), moment);
             }
             Ok(reply) if kept == 0 || entry.make_room(&mut client, kept) => {
-                cx.count_reply(&reply);
+                // The admin port then asks for less, and its client sees no error.
+                let is_too_large = matches!(reply, Reply::Refused(Refusal::AnswerTooLarge(_)));
+                if !is_too_large || entry.running.task().is_some() {
+                    cx.count_reply(&reply);
+                }
                 entry.running.on_reply(entry.requests.finish(index), reply, moment);
             }
             _ => entry.requests.defer(index, kept),

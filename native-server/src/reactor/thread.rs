@@ -258,11 +258,17 @@ impl<'a> DataThread<'a> {
             Mail::LargeReply(mut large) => self.on_reply(large.id, large.reply.take().ok_or(large.bytes)),
             Mail::Room(place) => self.clients.on_room(cx, place),
             Mail::Client(stream, address, paused) => {
-                self.clients.add(cx, stream, address, paused);
+                self.clients.add(cx, stream, address, None, paused);
             }
             Mail::SentinelClient(stream, address) => {
-                if let Some(session) = self.clients.add(cx, stream, address, None) {
+                if let Some(session) = self.clients.add(cx, stream, address, None, None) {
                     session.confine_to_sentinel();
+                }
+            }
+            Mail::ConsoleClient { stream, address, local, login } => {
+                if let Some(session) = self.clients.add(cx, stream, address, Some(local), None) {
+                    // The user may have changed while the mail was on its way.
+                    session.set_login(cx.shared.settings.access.refresh(&login));
                 }
             }
             Mail::Peer(stream, address) => self.peers.add_inbound(cx, stream, address),

@@ -50,6 +50,7 @@ mod admission;
 mod audit;
 mod caches;
 mod certificates;
+mod console;
 mod info;
 mod metrics;
 mod overview;

@@ -103,6 +103,7 @@ fn the_page_is_served_with_a_policy_that_names_the_members() {
     match header(&front, "content-type").unwrap() {
         "text/html; charset=utf-8" => {
             assert!(front.text().contains("<script"), "{}", front.text());
+            assert!(front.text().contains(r#"<head><meta name="kvorum-node""#), "{}", front.text());
             let tag = header(&front, "etag").unwrap();
             assert_eq!(ask("GET", "/", &[("If-None-Match", tag)]).status, 304);
             assert_eq!(header(&front, "cache-control"), Some("no-cache"));
