@@ -15,14 +15,14 @@
 //! - [`version`]: dotted version vectors, siblings and their merge;
 //! - [`sim::run`]: a simulated cluster with faults and checkers, determined by one seed.
 //!
-//! The modules `value`, `message`, `register`, `control`, `data` and `node` are internal. They are public only because
+//! The modules `value`, `message`, `register`, `control`, `data`, `command` and `node` are internal. They are public only because
 //! Kvorum's own server and WebAssembly module drive them, and any release may change them. The same holds for the rest
 //! of [`sim`].
 //!
 //! # Reading the source
 //!
 //! Layers, bottom up; imports point downward only: `base`, `storage`, `lsm`, `version`, `value`, `ring`, `quorum`,
-//! `message`, `register`, `control` and `data`, `node`, `sim`.
+//! `message`, `register`, `control` and `data`, `command` and `node`, `sim`.
 //!
 //! To read the core for the first time, begin with the head of one centre and follow the files that it names:
 //! `data/shard.rs` for a request, `control/mod.rs` for membership, `lsm/db.rs` for the storage engine, `sim/world.rs`
@@ -42,6 +42,8 @@ pub mod storage;
 pub mod version;
 
 // Internal: the wiring between the core and its own hosts.
+#[doc(hidden)]
+pub mod command;
 #[doc(hidden)]
 pub mod control;
 #[doc(hidden)]

@@ -22,7 +22,6 @@ pub mod access;
 pub mod budget;
 pub mod certificates;
 pub mod feed;
-mod matching;
 pub mod pubsub;
 mod reloads;
 pub mod tracking;

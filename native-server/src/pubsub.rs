@@ -7,10 +7,10 @@
 //! `pubsub` knows no sockets and no other nodes.
 
 use crate::feed::{Demand, FeedState};
-use crate::matching::{Matching, TooCostly};
 use crate::tracking::Trackers;
 use bytes::Bytes;
-use kvorum_core::base::{DecodeError, Reader, Writer};
+pub use kvorum_core::command::Publication;
+use kvorum_core::command::matching::{Matching, TooCostly};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
@@ -18,8 +18,6 @@ use std::time::{Duration, Instant};
 
 /// Longest name of a channel or a pattern.
 pub const NAME_BYTES_MAX: usize = 64 << 10;
-/// Memory of a message beside its bytes.
-const ENTRY_BYTES: usize = 128;
 /// Memory of a subscription beside its name, if it is the only one of that name: a place in the table of names (up to 280 bytes,
 /// while that grows), a table of subscribers (96), a place among its connection's names (70), and the name's own header (48).
 const SUBSCRIPTION_BYTES: usize = 512;
@@ -49,34 +47,6 @@ impl Topic {
             Topic::Pattern if b"__key".starts_with(before_wildcard()?) => Some(Demand::WithEvents),
             _ => None,
         }
-    }
-}
-
-/// A message.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Publication {
-    /// It is one of `SPUBLISH`.
-    pub is_sharded: bool,
-    /// To which channel.
-    pub channel: Bytes,
-    /// What it says.
-    pub payload: Bytes,
-}
-
-impl Publication {
-    /// The memory that it takes.
-    pub fn byte_count(&self) -> usize {
-        self.channel.len() + self.payload.len() + ENTRY_BYTES
-    }
-    /// Appends its bytes. On the wire: add, never change.
-    pub fn encode(&self, w: &mut Writer<'_>) {
-        w.u8(u8::from(self.is_sharded));
-        w.bytes(&self.channel);
-        w.bytes(&self.payload);
-    }
-    /// Reads what [`Publication::encode`] wrote.
-    pub fn decode(r: &mut Reader<'_>) -> Result<Publication, DecodeError> {
-        Ok(Publication { is_sharded: r.u8()? != 0, channel: r.owned()?, payload: r.owned()? })
     }
 }
 

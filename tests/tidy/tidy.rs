@@ -43,6 +43,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("register", 4),
     ("control", 5),
     ("data", 5),
+    ("command", 6),
     ("node", 6),
     ("sim", 7),
 ];
@@ -263,10 +264,18 @@ fn core_uses_nothing_that_would_make_it_undecided() {
     for file in core_files() {
         let text = read(&file);
         // What is drawn decides nothing, and scores, places and estimates are what Redis says that they are.
-        let has_floats =
-            ["picture.rs", "score.rs", "geo.rs", "geo/earth.rs", "geo/search.rs", "hyperloglog/estimate.rs"]
-                .iter()
-                .any(|name| file.ends_with(name));
+        let has_floats = [
+            "picture.rs",
+            "score.rs",
+            "geo.rs",
+            "geo/earth.rs",
+            "geo/search.rs",
+            "hyperloglog/estimate.rs",
+            "command/reply.rs",
+            "command/answer.rs",
+        ]
+        .iter()
+        .any(|name| file.ends_with(name));
         for (number, line) in code_lines(&text) {
             for (word, instead) in banned {
                 if line.contains(word) && !(has_floats && word == "f64") {

@@ -12,7 +12,7 @@ mod remedy;
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
-    actors, dot_text, key_picture, key_picture_in, node_picture, suspicions,
+    actors, dot_text, key_picture, node_picture, suspicions,
 };
 pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
 pub use remedy::Remedy;

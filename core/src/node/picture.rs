@@ -5,10 +5,10 @@
 //! hints) comes from that node: a simulated world asks all of them, a live page asks each.
 
 use crate::base::VecSet;
-use crate::base::{MemberId, Micros, PartitionId};
+use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::control;
 use crate::data::{Copies, HintCount, ShardPicture, readable};
-use crate::ring::{Liveness, Mode, View, partition_of_key, slot_of};
+use crate::ring::{ClusterView, Liveness, Mode, View, slot_of};
 use crate::version::{Actor, Cell, Dot, Resolve};
 use alloc::format;
 use alloc::string::String;
@@ -410,20 +410,14 @@ pub fn node_picture(
 }
 
 /// One key, of the copies that nodes (by their places) said they hold.
-pub fn key_picture(view: &View, places: &Places, key: &[u8], held: &[(u32, Copies)]) -> KeyPicture {
-    key_picture_in(partition_of_key(key, view.topology.partition_count()), view, places, key, held)
-}
-
-/// The same for a key of that partition. In a keyspace with one journal it does not follow from the key.
-#[inline]
-pub fn key_picture_in(
-    partition: PartitionId,
-    view: &View,
+pub fn key_picture(
+    view: &ClusterView,
     places: &Places,
-    key: &[u8],
+    (keyspace, key): (KeyspaceId, &[u8]),
     held: &[(u32, Copies)],
 ) -> KeyPicture {
-    let resolve = view.topology.keyspaces.first().map_or(Resolve::Lww, |keyspace| keyspace.resolve);
+    let partition = view.partition_of(keyspace, key);
+    let resolve = view.topology.keyspace(keyspace).map_or(Resolve::Lww, |keyspace| keyspace.resolve);
     let mut copies: Vec<(u32, Option<u32>, bool, &Cell)> = Vec::new();
     for (node, found) in held {
         copies.extend(found.own.iter().map(|cell| (*node, None, found.is_synced, cell)));

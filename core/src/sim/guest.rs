@@ -61,19 +61,27 @@ impl World {
         if self.script_room() == 0 {
             return Err(SubmitError("the script is full: start again"));
         }
-        let at = self.now + Micros(1);
-        let rest = &self.script.lines[self.next_line..];
-        let behind = rest.partition_point(|line| line.at <= at);
-        let number = matches!(action, Action::Ask(..)).then(|| {
-            let before = rest[..behind].iter().filter(|line| matches!(line.action, Action::Ask(..))).count();
+        if let Action::Call(node, connection, words) = action {
+            return self.submit_call(node, connection, words).map(|_| None);
+        }
+        let is_ask = |line: &&Line| matches!(line.action, Action::Ask(..));
+        let index = self.insert_line(action);
+        Ok(is_ask(&&self.script.lines[index]).then(|| {
+            let before = self.script.lines[self.next_line..index].iter().filter(is_ask).count();
             GuestNumber((self.guests.len() + before) as u32)
-        });
-        self.script.lines.insert(self.next_line + behind, Line { at, action });
-        Ok(number)
+        }))
+    }
+    /// Returns the index of its line.
+    pub(super) fn insert_line(&mut self, action: Action) -> usize {
+        let at = self.now + Micros(1);
+        let index =
+            self.next_line + self.script.lines[self.next_line..].partition_point(|line| line.at <= at);
+        self.script.lines.insert(index, Line { at, action });
+        index
     }
     /// How many more things can be done to it.
     pub fn script_room(&self) -> usize {
-        SCRIPT_LINES_MAX - self.script.lines.len().min(SCRIPT_LINES_MAX)
+        SCRIPT_LINES_MAX.saturating_sub(self.script.lines.len() - self.calls.line_count())
     }
     /// What was done to this world, and what still will be.
     pub fn script(&self) -> &super::Script {
@@ -107,8 +115,7 @@ impl World {
             GuestAsk::Put { w, .. } | GuestAsk::Delete { w, .. } => (None, *w),
             GuestAsk::Get { r, .. } => (*r, None),
         };
-        let least = &mut self.needed_least;
-        *least = (least.0.min(r.unwrap_or(least.0)), least.1.min(w.unwrap_or(least.1)));
+        self.note_quorum(r, w);
         let seen = match &ask {
             GuestAsk::Put { seen, .. } | GuestAsk::Delete { seen, .. } => *seen,
             GuestAsk::Get { .. } => None,
@@ -145,6 +152,11 @@ impl World {
         let request = Request { keyspace: KeyspaceId(0), deadline: self.now + PATIENCE, since: None, op };
         self.ask(Requester::Guest(number), op_number, node, (verb, key), request);
         Ok(())
+    }
+    /// A request asks for these quorums instead of those of its keyspace.
+    pub(super) fn note_quorum(&mut self, r: Option<u8>, w: Option<u8>) {
+        let least = &mut self.needed_least;
+        *least = (least.0.min(r.unwrap_or(least.0)), least.1.min(w.unwrap_or(least.1)));
     }
     pub(super) fn remember_guest(&mut self, number: GuestNumber, lineage: u64, key: u16, read: &ReadReply) {
         let name = self.history.key_name(key);

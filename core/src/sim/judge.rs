@@ -81,10 +81,11 @@ impl World {
             at_us: violation.at.0,
             text: violation.text.clone(),
         };
+        let (asked, acknowledged) = self.request_counts();
         Verdict {
             violations: self.violations.iter().map(violation).collect(),
-            acknowledged: self.history.done_count(),
-            asked: self.history.len(),
+            acknowledged,
+            asked,
             downs: self.control_checker.downs(),
             epochs: self.best_view().map_or(0, |(_, view)| view.topology.epoch.0),
             hints_waiting: shards().map(|shard| shard.gauged().hints_pending).sum(),
@@ -254,7 +255,7 @@ impl World {
             }
         }
         let mut finals = Vec::new();
-        for key in 0..self.history.key_count() {
+        for key in (0..self.history.key_count()).filter(|key| self.knows_writes_of(*key)) {
             let (whole, disagreement) = self.final_key(key, &audits);
             found.extend(disagreement);
             finals.push(whole);
@@ -346,7 +347,7 @@ impl World {
     pub(super) fn judge_order(&mut self) {
         for key in 0..self.history.key_count() {
             // An order knows no time: of what has ended by itself it can say nothing.
-            if self.history.has_ends(key) {
+            if self.history.has_ends(key) || !self.knows_writes_of(key) {
                 continue;
             }
             let (numbers, calls) = self.history.calls(key);
@@ -373,7 +374,9 @@ impl World {
         }
         self.judge_salvage(finals);
         let (resolve, now, voters) = (self.options.resolve, self.now(), self.quorum_checker.voters());
-        let mut found = inventions(&self.history, &self.reads);
+        let reads: Vec<_> =
+            self.reads.iter().copied().filter(|(key, ..)| self.knows_writes_of(*key)).collect();
+        let mut found = inventions(&self.history, &reads);
         if self.promises_acks() {
             let rules = (resolve, self.options.collect_after.is_some());
             found.extend(lost_acks(&self.history, voters, finals, rules, self.power_cut_at, now));

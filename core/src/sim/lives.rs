@@ -180,6 +180,7 @@ impl World {
         }
         let was_paused = host.is_paused;
         host.crash(is_power_cut);
+        self.calls.on_crash(node, self.now);
         self.forget_told(node);
         self.progress.iter_mut().for_each(|progress| progress.on_crash(node));
         self.emit(node, Kind::Crashed, &[u32::from(is_power_cut)]);

@@ -4,7 +4,7 @@
 //! Everything is drawn from one seed: the same seed and script give the same trace, natively and in WASM. `sim` knows a
 //! node only through its four verbs, its snapshot and its disk, and judges by what clients were told. In reading order:
 //!
-//! - `world` is the loop; `host` is a computer, `network` the links between them, `queue` the events to come, `lives` starts
+//! - `world` is the loop; `host` is a computer, `network` the links between them, `queue` has each `event` to come, `lives` starts
 //!   and ends the hosts, and `operator` lets nodes leave and says where they stand, `remedies` follows the list of problems,
 //!   and `rescue` judges what is left then;
 //! - `swarm` draws the options of a run and `nemesis` its faults, as a `script` (with bytes written by `word`). `hazards`
@@ -12,6 +12,7 @@
 //! - `size` fits a run to a chosen number of nodes, and `traffic` counts the messages of such a cluster;
 //! - `joins` draws and judges joins that cannot finish, and `folders` starts on any data folder;
 //! - `client` and `guest` are those who ask, `requests` leads what they ask to an end, and `history` records them.
+//!   `calls` runs the Redis commands of guests.
 //!   `bank` has clients with transactions, `workers` those of job queues, and `steady` those that measure progress.
 //!   `caches` has those of a cache, `listeners` those that follow changes,
 //!   `sessions` those of a node alone whose clock jumps, and `clocks` notes when clocks were wrong;
@@ -19,6 +20,7 @@
 //!   `rest` and `run` lead a world to its judgement;
 //! - `picture` shows a world to the page.
 
+mod event;
 mod host;
 mod lives;
 mod network;
@@ -43,6 +45,7 @@ mod word;
 
 mod bank;
 mod caches;
+mod calls;
 mod client;
 mod clocks;
 mod filling;
@@ -66,6 +69,7 @@ mod tree_picture;
 
 #[cfg(test)]
 pub(crate) use bank::Teller;
+pub use calls::{CallEnd, CallNumber, commands};
 pub use checkers::{
     Act, Call, ControlChecker, FinalKey, HeldChecker, Needed, Order, QuorumChecker, inventions, lost_acks,
     order_of, zombies,
@@ -80,8 +84,8 @@ pub use run::{
     LAST_ANSWERS, RunReport, run, run_options, run_script_twice, run_twice, trace_of, trace_of_script,
 };
 pub use script::{
-    Action, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex, SCRIPT_LINES_MAX,
-    SLOW_MS_MAX, Script, ScriptError, ScriptProblem,
+    Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex,
+    SCRIPT_LINES_MAX, SLOW_MS_MAX, Script, ScriptError, ScriptProblem,
 };
 pub use strain::Strain;
 pub use swarm::{FaultLevels, Level, Options};

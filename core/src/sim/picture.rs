@@ -3,7 +3,7 @@
 use super::host::{Arrival, Host};
 use super::script::NodeIndex;
 use super::world::{Event, World};
-use crate::base::{MemberId, Micros, PartitionId, trace::join};
+use crate::base::{KeyspaceId, MemberId, Micros, PartitionId, trace::join};
 use crate::base::{Order, VecMap, VecSet};
 use crate::data::Copies;
 use crate::node::{
@@ -66,8 +66,8 @@ impl World {
                 summary.reporters = ids.filter_map(|id| places.at(id)).collect();
             }
         }
-        let (asked, done) = (u64::from(self.history.len()), u64::from(self.history.done_count()));
-        picture.requests = RequestCounts { asked, done };
+        let (asked, done) = self.request_counts();
+        picture.requests = RequestCounts { asked: asked.into(), done: done.into() };
         picture
     }
     fn fill_in(&self, host: &Host, summary: &mut NodeSummary) {
@@ -116,7 +116,7 @@ impl World {
         let mut hints = Vec::new();
         for (index, shard) in running.shards().iter().enumerate() {
             // The key's way leads through one of them.
-            let key = key.filter(|key| shard.serves_key(key));
+            let key = key.filter(|key| shard.serves_key(KeyspaceId(0), key));
             shards.push(shard.picture(key, &host.disks[index], &mut caches[index]));
             hints.extend(shard.hint_counts());
         }
@@ -126,20 +126,25 @@ impl World {
     }
     /// One key: where it lives, and all that is held of it anywhere. `None` before the cluster was born.
     pub fn key_picture(&self, key: &[u8]) -> Option<KeyPicture> {
+        self.key_picture_in(KeyspaceId(0), key)
+    }
+    /// The same in any keyspace.
+    pub fn key_picture_in(&self, keyspace: KeyspaceId, key: &[u8]) -> Option<KeyPicture> {
         let (_, view) = self.best_view()?;
         let places = Places::named(view, &self.names());
         let mut held: Vec<(u32, Copies)> = Vec::new();
         for host in &self.hosts {
             let Some(node) = &host.node else { continue };
-            for (index, shard) in node.shards().iter().enumerate().filter(|(_, shard)| shard.serves_key(key))
+            for (index, shard) in
+                node.shards().iter().enumerate().filter(|(_, shard)| shard.serves_key(keyspace, key))
             {
                 let mut cache = host.caches[index].clone();
-                if let Ok(copies) = shard.copies(key, &host.disks[index], &mut cache) {
+                if let Ok(copies) = shard.copies(keyspace, key, &host.disks[index], &mut cache) {
                     held.push((u32::from(host.index.0), copies));
                 }
             }
         }
-        Some(key_picture(view, &places, key, &held))
+        Some(key_picture(view, &places, (keyspace, key), &held))
     }
     /// All messages under way, in order of their arrival.
     pub fn flights(&self) -> Vec<Flight> {

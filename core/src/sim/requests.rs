@@ -23,11 +23,11 @@ use alloc::vec::Vec;
 /// How much later than its deadline an answer may come.
 const ANSWER_SLACK: Micros = Micros::from_millis(250);
 /// The time of a request for a strong key counts silence only, so it may last this long while owners work on it.
-const RENEWED_MAX: Micros = Micros::from_secs(30);
+pub(super) const RENEWED_MAX: Micros = Micros::from_secs(30);
 /// So long after the last trouble all nodes know that all are there.
 const QUIET: Micros = Micros::from_millis(1_000);
 /// How long a request is on its way to its node.
-const WAY_TO_NODE: Micros = Micros(50);
+pub(super) const WAY_TO_NODE: Micros = Micros(50);
 
 /// Who asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -145,7 +145,7 @@ impl World {
                 self.history.get(number).is_some_and(|record| matches!(record.asked, Asked::Put { .. }));
             let told = told_by(&reply, self.true_ms(), open.key, &self.history).filter(|_| !is_put);
             self.history.note_told(number, told);
-        } else {
+        } else if self.knows_writes_of(open.key) {
             self.watch_reads(number, &reply);
         }
         let mut value_hash = 0;
@@ -169,12 +169,7 @@ impl World {
             }
         }
         let [low, high] = split(value_hash);
-        let code = match outcome {
-            Outcome::Done { .. } => 0,
-            Outcome::NotDone => 1,
-            Outcome::Unknown => 2,
-        };
-        self.emit(open.node, Kind::OpEnded, &[number.0, 0, code, low, high]);
+        self.emit(open.node, Kind::OpEnded, &[number.0, 0, outcome_code(outcome), low, high]);
         // A guest may ask for more than can be had, and a node that leaves sends clients away in the end.
         let is_sent_away = matches!(reply, Reply::Refused(Refusal::TryAgain(_)))
             && self.hosts[usize::from(open.node.0)].leaving.is_some();
@@ -306,6 +301,15 @@ impl World {
             Requester::Client(_) => {}
             Requester::Guest(guest) => self.end_guest(guest, reply),
         }
+    }
+}
+
+/// As `Kind::OpEnded` has it.
+pub(super) fn outcome_code(outcome: Outcome) -> u32 {
+    match outcome {
+        Outcome::Done { .. } => 0,
+        Outcome::NotDone => 1,
+        Outcome::Unknown => 2,
     }
 }
 

@@ -30,6 +30,8 @@
 //! at TIME put NODE KEY VALUE [seen=G] [w=N] [ttl=MS]   a guest asks that node; `seen` is the number of an earlier
 //! at TIME del NODE KEY [seen=G] [w=N]                  get whose context goes along; guests' requests are counted
 //! at TIME get NODE KEY [r=N]                           from 0. Bytes that are no printable ASCII are %41
+//! at TIME call NODE CONNECTION WORD…     a guest sends a Redis command on a connection, such as c0
+//! at TIME disconnect CONNECTION          it closes that connection
 //! at TIME power                          all nodes lose power at once
 //! at TIME heal                           every fault ends, every stopped node starts
 //! at TIME operator                       from now on an operator runs the commands that the lists of problems name. It says
@@ -93,6 +95,10 @@ pub struct NetworkRates {
 /// The number of a guest's request, counted from 0 in the order in which they are asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GuestNumber(pub u32);
+
+/// A guest's connection; its name is `c` and the number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ConnectionNumber(pub u32);
 
 /// What a guest asks: somebody from outside, who chose key and value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -196,6 +202,10 @@ pub enum Action {
     Bootstrap(NodeIndex),
     /// A lasting condition begins, or a demand.
     Strain(Strain),
+    /// A guest sends the words of a Redis command to a node.
+    Call(NodeIndex, ConnectionNumber, Vec<Bytes>),
+    /// It closes its connection.
+    Disconnect(ConnectionNumber),
 }
 
 impl Action {
@@ -335,6 +345,8 @@ impl ScriptError {
 
 /// Most lines of a script: far beyond any run, so that a wrong file is refused before it fills memory.
 pub const SCRIPT_LINES_MAX: usize = 10_000;
+/// Most calls of a script. They do not count toward [`SCRIPT_LINES_MAX`].
+pub(super) const CALL_LINES_MAX: usize = 200_000;
 /// Most nodes of a world.
 pub const NODE_COUNT_MAX: u8 = 128;
 /// Most nodes for [`Script::parse`]: those that the page and the npm package can have.
@@ -370,6 +382,8 @@ impl Script {
             | Action::Replace(..)
             | Action::Zone(..)
             | Action::Ask(..)
+            | Action::Call(..)
+            | Action::Disconnect(_)
             | Action::Snapshot(_)
             | Action::Bootstrap(_)
             | Action::Operator
@@ -394,7 +408,7 @@ impl Script {
     }
     /// The same for a world of so many nodes.
     pub(super) fn parse_among(text: &str, node_count: u8) -> Result<Script, ScriptError> {
-        let mut script = Script::default();
+        let (mut script, mut call_count) = (Script::default(), 0);
         for (index, raw) in text.lines().enumerate() {
             let error = |Wrong(kind, found)| ScriptError { line: index as u32 + 1, kind, found };
             let line = raw.split('#').next().unwrap_or_default();
@@ -402,7 +416,12 @@ impl Script {
             if words.is_empty() {
                 continue;
             }
-            if script.lines.len() == SCRIPT_LINES_MAX {
+            if words.get(2) == Some(&"call") {
+                call_count += 1;
+                if call_count > CALL_LINES_MAX {
+                    return Err(error(wrong(ScriptProblem::TooLarge(CALL_LINES_MAX as u32), "call")));
+                }
+            } else if script.lines.len() - call_count == SCRIPT_LINES_MAX {
                 return Err(error(Wrong(ScriptProblem::TooLong, String::new())));
             }
             script.lines.push(parse_line(&words, node_count).map_err(error)?);
@@ -462,6 +481,11 @@ fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
             let found = parse_options(options, &["r"])?;
             Action::Ask(parse_node(node)?, GuestAsk::Get { key: parse_word(key)?, r: found.r })
         }
+        ("call", [node, connection, words @ ..]) if !words.is_empty() => {
+            let words = words.iter().map(|word| parse_word(word)).collect::<Result<_, _>>()?;
+            Action::Call(parse_node(node)?, parse_connection(connection)?, words)
+        }
+        ("disconnect", [connection]) => Action::Disconnect(parse_connection(connection)?),
         ("power", []) => Action::PowerAll,
         ("heal", []) => Action::Heal,
         ("snapshot", [node]) => Action::Snapshot(parse_node(node)?),
@@ -480,6 +504,11 @@ fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
 
 fn parse_number<T: core::str::FromStr>(text: &str) -> Result<T, Wrong> {
     text.parse().map_err(|_| wrong(ScriptProblem::NoNumber, text))
+}
+
+fn parse_connection(text: &str) -> Result<ConnectionNumber, Wrong> {
+    let number = text.strip_prefix('c').and_then(|number| number.parse().ok());
+    number.map(ConnectionNumber).ok_or_else(|| wrong(ScriptProblem::NoNumber, text))
 }
 
 /// All of a thousand messages.
@@ -606,6 +635,11 @@ impl fmt::Display for Line {
             Action::Zone(node, zone) => write!(f, "zone {node} {zone}"),
             Action::Load(ops) => write!(f, "load {ops}"),
             Action::Ask(node, ask) => write_ask(f, *node, ask),
+            Action::Call(node, connection, words) => {
+                write!(f, "call {node} c{}", connection.0)?;
+                words.iter().try_for_each(|word| write!(f, " {}", word_of(word)))
+            }
+            Action::Disconnect(connection) => write!(f, "disconnect c{}", connection.0),
             Action::PowerAll => f.write_str("power"),
             Action::Heal => f.write_str("heal"),
             Action::Strain(strain) => strain.fmt(f),
@@ -696,6 +730,8 @@ at 4.5s journals 12
 at 4.5s burst 480
 at 4.5s work 400
 at 4.5s single
+at 4.5s call n1 c7 LPUSH jobs a%20b ''
+at 4.5s disconnect c7
 at 5s power
 at 6s heal
 ";

@@ -15,6 +15,7 @@
 
 use super::bank::Banks;
 use super::caches::Caches;
+use super::calls::Calls;
 use super::checkers::bounds;
 use super::checkers::{
     AbandonedChecker, AbsentChecker, ControlChecker, HeldChecker, Needed, Progress, QuorumChecker,
@@ -22,6 +23,7 @@ use super::checkers::{
 };
 use super::client::{Client, Habits};
 use super::clocks::ClocksAhead;
+pub(super) use super::event::Event;
 use super::folders::Folders;
 use super::guest::Guest;
 use super::history::{History, OpNumber};
@@ -30,7 +32,7 @@ use super::listeners::Listeners;
 use super::network::{Fate, Network};
 use super::operator::{Leaving, Way};
 use super::queue::Queue;
-use super::requests::{OpenRequest, Requester};
+use super::requests::OpenRequest;
 use super::rescue::Rescue;
 use super::script::{Action, DiskMood, Line, NodeIndex, Script};
 use super::sessions::Sessions;
@@ -59,61 +61,8 @@ const FRAME_BYTES: u64 = 20;
 /// Words of events that are gathered before they are folded into the hash.
 const FOLD_WORDS: usize = 1 << 14;
 
-/// What happens at a time.
-#[derive(Debug, Clone)]
-pub(super) enum Event {
-    /// Something reaches a host, if it still lives the life that it was meant for.
-    Arrives { at: NodeIndex, life: u32, what: Arrival },
-    /// A node wants to be woken.
-    Wake { node: NodeIndex, life: u32 },
-    /// A node that found no space to start with is started again.
-    StartsAgain(NodeIndex),
-    /// An operator asks once more that a node leaves.
-    OperatorAsks(NodeIndex),
-    /// An operator looks at the lists of problems.
-    OperatorLooks,
-    /// Servers look who is down.
-    Watch,
-    /// A client begins its next operation.
-    ClientBegins(u16),
-    /// A client of a bank asks.
-    BankAsked,
-    /// The clients of the job queues take a turn.
-    WorkersAct,
-    /// The steady clients do.
-    SteadyActs,
-    /// The client of a run that mounts folders does.
-    KeyWritten,
-    /// Those with sessions do.
-    SessionsAct,
-    /// Those of a cache do.
-    CachesAct,
-    /// Those that follow changes do.
-    ListenersAct,
-    /// A client has no more patience, though its node may still answer.
-    ClientHangsUp { client: u16, op: OpNumber },
-    /// The time of a request is over, and its answer had time to come.
-    ClientGivesUp { requester: Requester, op: OpNumber },
-}
-
-impl Event {
-    /// What it is, for whoever wonders why there are so many.
-    fn name(&self) -> String {
-        match self {
-            Event::Arrives { what: Arrival::Message { message, .. }, .. } => {
-                let [kind, ..] = message.traced();
-                format!("messages of kind {kind}")
-            }
-            Event::Arrives { what: Arrival::Disk(_), .. } => String::from("disk calls"),
-            Event::Arrives { .. } => String::from("arrivals"),
-            Event::Wake { .. } => String::from("wakes"),
-            _ => String::from("clients"),
-        }
-    }
-}
-
 /// A whole cluster in one thread: hosts, a network, clients, a script of faults, and checkers that watch.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub struct World {
     pub(super) options: Options,
     pub(super) script: Script,
@@ -139,6 +88,7 @@ pub struct World {
     pub(super) requests: BTreeMap<RequestId, OpenRequest>,
     /// What guests asked and were told, in order.
     pub(super) guests: Vec<Guest>,
+    pub(super) calls: Calls,
     /// R and W of the keyspace, or what a guest was content with if that was less: events do not say what a single
     /// request waits for, so all are judged by the least.
     pub(super) needed_least: (u8, u8),
@@ -203,6 +153,7 @@ impl World {
         let has_wild_clocks = script.lines.iter().any(is_wild);
         let progress = Progress::of(&script);
         let mut world = World {
+            calls: Calls::of(options.seed, &script),
             rescue: Rescue::new(&script),
             folders: Folders::of(&options, &script),
             network: Network::new(options.seed),
@@ -423,6 +374,8 @@ impl World {
             Action::Zone(node, zone) => self.wish_for_zone(node, zone),
             Action::Load(ops) => self.set_load(ops),
             Action::Ask(node, ask) => self.begin_guest(node, ask),
+            Action::Call(_, connection, _) => self.on_call_line(connection),
+            Action::Disconnect(connection) => self.disconnect(connection),
             Action::PowerAll => {
                 self.power_cut_at = Some(self.now);
                 for index in 0..self.hosts.len() {
@@ -522,6 +475,7 @@ impl World {
             Event::CachesAct => self.let_caches_act(),
             Event::ListenersAct => self.let_listeners_act(),
             Event::SessionsAct => self.let_sessions_act(),
+            Event::CallTimesOut(connection) => self.on_call_timeout(connection),
             Event::ClientBegins(client) => self.begin(client),
             Event::ClientHangsUp { client, op } => self.hang_up(client, op),
             Event::ClientGivesUp { requester, op } => self.give_up(requester, op),
@@ -602,7 +556,8 @@ impl World {
             match output {
                 Output::Reply { id, reply } => {
                     self.progress.iter_mut().for_each(|progress| progress.on_reply(id, &reply, self.now));
-                    if let Some(reply) = self.on_kept_reply(id, reply)
+                    if let Some(reply) = self.on_call_reply(at, id, reply)
+                        && let Some(reply) = self.on_kept_reply(id, reply)
                         && let Some(reply) = self.on_cache_reply(id, reply)
                         && let Some(reply) = self.on_listener_reply(id, reply)
                         && let Some(reply) = self.on_bank_reply(id, reply)

@@ -106,7 +106,9 @@ impl Admin {
     pub async fn copies(&self, key: &[u8]) -> Result<Vec<Copies>, EngineError> {
         let key = Bytes::copy_from_slice(key);
         self.load_blocks(key.clone()).await;
-        let found = self.look(move |shard, disk, tables| shard.copies(&key, disk, &mut tables.cache())).await;
+        let found = self
+            .look(move |shard, disk, tables| shard.copies(KeyspaceId(0), &key, disk, &mut tables.cache()))
+            .await;
         let mut held = found.into_iter().collect::<Result<Vec<_>, _>>()?;
         held.retain(|copies| copies.own.is_some() || !copies.hints.is_empty());
         Ok(held)

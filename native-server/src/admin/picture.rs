@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{HintCount, ShardPicture, Snapshot};
 use kvorum_core::node::{
-    ClusterPicture, KeyspacePicture, NodePicture, Places, RequestCounts, key_picture_in, node_picture,
+    ClusterPicture, KeyspacePicture, NodePicture, Places, RequestCounts, key_picture, node_picture,
 };
 use kvorum_core::ring::{Mode, View};
 use kvorum_core::version::Resolve;
@@ -51,8 +51,7 @@ async fn whole(admin: &Admin, asked: &Asked) -> Value {
     let key = match (view, &asked.key) {
         (Some(view), Some(key)) => {
             let held = copies_of(admin, view, &places, key).await;
-            let mut picture =
-                json!(key_picture_in(view.partition_of(KeyspaceId(0), key), view, &places, key, &held));
+            let mut picture = json!(key_picture(view, &places, (KeyspaceId(0), key), &held));
             if let Some(collection) = admin.previews.of(admin, key, &held).await {
                 picture["collection"] = collection;
             }

@@ -3,10 +3,10 @@
 
 use super::arguments::CommandError;
 use crate::access::{Actor, Change, Credentials, Login, LoginError};
-use crate::matching::{Matching, TOO_COSTLY};
 use crate::pubsub::Topic;
 use crate::resp::{OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
+use kvorum_core::command::matching::{Matching, TOO_COSTLY};
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeMap;
 

@@ -1,108 +1,30 @@
-//! The errors with which Redis refuses arguments that do not fit.
+//! Reads the arguments of a command as the table describes it.
+
+pub use kvorum_core::command::error::{
+    CommandError, err, integer, is, no_member, syntax, unknown_command, wrong_arity,
+};
 
 use super::table::Spec;
-use crate::matching::{TOO_COSTLY, TooCostly};
 use crate::resp::Args;
-use std::borrow::Cow;
-
-/// Why a command is not run: the code and message of its error.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandError {
-    /// The first word of the error, by which programs tell errors apart.
-    pub code: &'static str,
-    /// What follows it, for people.
-    pub message: Cow<'static, str>,
-}
-
-impl From<TooCostly> for CommandError {
-    fn from(_: TooCostly) -> CommandError {
-        err(TOO_COSTLY)
-    }
-}
-
-/// An `ERR` of this message.
-pub fn err(message: impl Into<Cow<'static, str>>) -> CommandError {
-    CommandError { code: "ERR", message: message.into() }
-}
-/// What Redis says to options that do not fit.
-pub fn syntax() -> CommandError {
-    err("syntax error")
-}
-/// What Redis says to a number that is none.
-pub fn not_an_integer() -> CommandError {
-    err("value is not an integer or out of range")
-}
+use kvorum_core::command::error;
+use kvorum_core::value::Call;
+use std::sync::Arc;
 
 /// What Redis says to an unknown word behind a command.
 pub fn unknown_subcommand(spec: &Spec, args: Args<'_>) -> CommandError {
-    let word = String::from_utf8_lossy(&args.get(1)[..args.get(1).len().min(128)]).into_owned();
-    err(format!("unknown subcommand '{word}'. Try {} HELP.", spec.name.to_ascii_uppercase()))
+    error::unknown_subcommand(spec.name, args)
 }
 
 /// What Redis says to a subcommand with too few or too many arguments.
 pub fn arity_of(spec: &Spec, word: &str) -> CommandError {
-    err(format!("wrong number of arguments for '{}|{word}' command", spec.name))
+    wrong_arity(&format!("{}|{word}", spec.name))
 }
 
-/// A signed decimal number, written in the one way that Redis takes.
-pub fn integer(bytes: &[u8]) -> Result<i64, CommandError> {
-    kvorum_core::value::integer(bytes).ok_or_else(not_an_integer)
-}
-
-/// Whether an argument is this word in any case.
-pub fn is(argument: &[u8], word: &str) -> bool {
-    argument.eq_ignore_ascii_case(word.as_bytes())
-}
-
-/// The arguments as Redis repeats them behind an unknown command: at most about 128 bytes.
-pub fn quoted_beginning(args: Args<'_>) -> String {
-    let mut text = String::new();
-    for argument in args.iter() {
-        if text.len() >= 128 {
-            break;
-        }
-        let kept = &argument[..argument.len().min(128 - text.len())];
-        text.push('\'');
-        text.push_str(&String::from_utf8_lossy(kept));
-        text.push_str("' ");
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn integers_are_as_strict_as_in_redis() {
-        for (text, number) in [
-            ("0", 0),
-            ("7", 7),
-            ("-7", -7),
-            ("100", 100),
-            ("9223372036854775807", i64::MAX),
-            ("-9223372036854775808", i64::MIN),
-        ] {
-            assert_eq!(integer(text.as_bytes()), Ok(number), "{text}");
-        }
-        for text in [
-            "",
-            "-",
-            "+5",
-            "-0",
-            "00",
-            "05",
-            "-05",
-            " 5",
-            "5 ",
-            "5.0",
-            "1e3",
-            "0x10",
-            "5\0",
-            "9223372036854775808",
-        ] {
-            assert_eq!(integer(text.as_bytes()), Err(not_an_integer()), "{text:?}");
-        }
-        assert_eq!(integer(b"\xff"), Err(not_an_integer()));
-    }
+/// The call that a command is, if the core runs it.
+#[inline]
+pub fn call_of(spec: &Spec, args: Args<'_>) -> Result<Option<Arc<Call>>, CommandError> {
+    spec.description_for(args.get(1))
+        .definition
+        .map(|row| kvorum_core::command::call_of(row, args))
+        .transpose()
 }

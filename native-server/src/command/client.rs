@@ -11,17 +11,6 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-/// Why a blocking command ends before its time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Interruption {
-    /// `CLIENT UNBLOCK`: as if its time were over.
-    Timeout,
-    /// `CLIENT UNBLOCK … ERROR`.
-    Error,
-    /// Its client has hung up or lost its rights, or the node stops. The connection closes without an answer.
-    Close,
-}
-
 /// What other connections may know of a client.
 #[derive(Debug)]
 pub struct ClientInfo {
@@ -98,7 +87,8 @@ impl ClientInfo {
     pub fn is_blocked(&self) -> bool {
         self.is_blocked.load(Ordering::Relaxed)
     }
-    pub(super) fn set_blocked(&self, is_blocked: bool) {
+    /// Shows other clients whether it waits.
+    pub fn set_blocked(&self, is_blocked: bool) {
         self.is_blocked.store(is_blocked, Ordering::Relaxed);
     }
     /// The user that it is logged in as.

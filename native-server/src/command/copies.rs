@@ -6,7 +6,6 @@ use super::arguments::{CommandError, err, integer, is};
 use super::table::Verb;
 use crate::resp::{Args, Replies};
 use kvorum_core::base::{Epoch, KeyspaceId};
-use kvorum_core::data::{Refusal, Reply};
 use kvorum_core::ring::{Durability, Mode, Topology};
 
 /// The quorum of a connection's last write, as it was when that write began.
@@ -64,12 +63,6 @@ impl LastWrite {
         }
         out.integer(count.saturating_sub(1).into());
     }
-}
-
-/// Whether the cluster has failed to acknowledge a request. One that has met a limit has written nothing, and may be repeated in parts.
-#[inline]
-pub fn is_unacknowledged(reply: &Reply) -> bool {
-    matches!(reply, Reply::Refused(refusal) if !matches!(refusal, Refusal::AnswerTooLarge(_) | Refusal::StepTooLarge | Refusal::TooLong(_)))
 }
 
 /// Whether a command is one of the two.

@@ -1,7 +1,6 @@
 //! Where the data thread comes in with a command, and with the end of an admin call.
 
 use super::admin_call::AdminCallDone;
-use super::answer::Answer;
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
@@ -10,6 +9,7 @@ use super::{login, route, sentinel, tracking, transaction};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::base::Micros;
+use kvorum_core::command::Answer;
 use kvorum_core::data::{Expiry, Op};
 
 const NO_FEED: &str =
@@ -29,7 +29,7 @@ pub fn plan(
     let planned = match spec {
         None if route::is_http(args.get(0)) => Ok(Plan::HangUp),
         _ if session.is_sentinel() => sentinel::plan(spec, args, session, node, out),
-        _ if session.queue.is_some() && !spec.is_some_and(transaction::is_never_queued) => {
+        _ if session.multi.is_open() && !spec.is_some_and(transaction::is_never_queued) => {
             transaction::queue(spec, args, session, node, now_ms, out)
         }
         _ => route::admit(spec, args, session, node).and_then(|spec| match spec.verb {
@@ -53,7 +53,7 @@ pub fn plan(
 /// the request where it is needed, while a [`Plan`] is copied on its way out of several functions.
 #[inline(always)]
 pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, Answer)> {
-    if session.queue.is_some()
+    if session.multi.is_open()
         || session.is_restricted()
         || session.subscriptions().is_some()
         || session.tracking.is_some()

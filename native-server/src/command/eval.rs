@@ -3,13 +3,13 @@
 use super::arguments::{CommandError, err, integer, is, syntax, unknown_subcommand};
 use super::node::NodeFacts;
 use super::plan::Plan;
-use super::scope::Scope;
+use super::scope::scope_of;
 use super::script::{COMPILED_BYTES_IN_PLACE, Invocation, LocalRun, Scripts, check, compilation_of};
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::task::{OneStep, Task};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
+use kvorum_core::command::{LocalScript, OneStep, Scope, Task};
 use kvorum_core::value::Command;
 
 /// `EVAL`, `EVALSHA` and `SCRIPT`.
@@ -34,7 +34,7 @@ pub fn plan(
     if keys > args.len() - 3 {
         return Err(err("Number of keys can't be greater than number of args"));
     }
-    let (only_reads, scope) = (matches!(spec.verb, Verb::EvalRo | Verb::EvalShaRo), Scope::of(session, node));
+    let (only_reads, scope) = (matches!(spec.verb, Verb::EvalRo | Verb::EvalShaRo), scope_of(session, node));
     if !(only_reads && keys == 1) {
         scope.check(args.from(3).iter().take(keys))?;
     }
@@ -59,16 +59,21 @@ pub fn plan(
     Ok(Plan::Run(Task::of_step(OneStep::of(Command::Script(Box::new(call))).run_by(local))))
 }
 
-fn local_run(key: Option<Bytes>, session: &Session, node: &dyn NodeFacts, now_ms: u64) -> LocalRun {
+fn local_run(
+    key: Option<Bytes>,
+    session: &Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Box<dyn LocalScript> {
     let (user, settings) = (session.login().map(|login| login.user.clone()), node.settings());
-    LocalRun::new(key, user, (settings.channels.clone(), settings.step_bytes_max), now_ms)
+    Box::new(LocalRun::new(key, user, (settings.channels.clone(), settings.step_bytes_max), now_ms))
 }
 
 /// `SCRIPT LOAD`. A long text may take seconds to compile, so a worker thread tells whether it is a script.
 fn load(
     text: &[u8],
     scripts: &Scripts,
-    local: LocalRun,
+    local: Box<dyn LocalScript>,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
     let script = scripts.load(text, false)?;

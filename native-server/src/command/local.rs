@@ -12,12 +12,12 @@ pub(super) use client::client_name;
 pub use cluster::new_lineage;
 pub(super) use info::{REDIS_VERSION, is_section_wanted};
 
-use super::arguments::{CommandError, arity_of, err, integer};
+use super::arguments::{CommandError, arity_of, err};
 use super::node::NodeFacts;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use crate::resp::{Args, Protocol, Replies};
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::keyspace::select;
 
 /// Whether a connection goes on after an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,18 +75,7 @@ pub fn run(
             out.simple("RESET");
         }
         Verb::Select => {
-            let id = u8::try_from(integer(args.get(1))?).ok().map(KeyspaceId);
-            let is_there = |id: &KeyspaceId| match node.view() {
-                Some(view) => view.topology.keyspace(*id).is_some(),
-                // Not known yet. After a refusal, a client that goes on would write to database 0.
-                None => true,
-            };
-            let Some(id) = id.filter(is_there) else {
-                return Err(err(
-                    "DB index is out of range: `kvorum keyspace list` shows the existing databases, `kvorum keyspace create` adds one, \
-                     and a cluster created with --mode redis has 0 to 15",
-                ));
-            };
+            let id = select(args.get(1), node.view().map(|view| &**view))?;
             session.keyspace = id;
             session.info.set_keyspace(id);
             out.ok();

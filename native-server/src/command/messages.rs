@@ -1,14 +1,10 @@
-//! The messages of pub/sub in commands, in answers, and on their way from a script to its client's node.
+//! The messages of pub/sub in commands and in answers.
 
 use super::arguments::{CommandError, err};
 use super::table::{Spec, Verb};
 use crate::pubsub::{Delivery, NAME_BYTES_MAX, Publication, Topic};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
-use kvorum_core::base::{Reader, Writer};
-
-/// The first byte of a script's answer that has messages before it. No answer in RESP begins so.
-const HAS_PUBLICATIONS: u8 = 0;
 
 /// The topic of the names that a command subscribes or publishes to, and those names.
 pub fn names_in<'a>(verb: Verb, args: Args<'a>) -> Option<(Topic, impl Iterator<Item = &'a [u8]>)> {
@@ -52,28 +48,4 @@ pub fn encode_delivery(delivery: &Delivery, out: &mut Replies<'_>) {
     }
     out.bulk(channel);
     out.value(payload);
-}
-
-/// The answer to a `PUBLISH` that has had so many receivers.
-pub fn encoded_count(count: u64) -> Vec<u8> {
-    format!(":{count}\r\n").into_bytes()
-}
-
-/// Begins the answer of a script with its messages. They travel with it to the client's node. On the wire: add, never change.
-pub fn begin_answer(publications: &[Publication], bytes: &mut Vec<u8>) {
-    if !publications.is_empty() {
-        let w = &mut Writer(bytes);
-        w.u8(HAS_PUBLICATIONS);
-        w.varint(publications.len() as u64);
-        publications.iter().for_each(|publication| publication.encode(w));
-    }
-}
-
-/// Takes those messages off the answer of a script.
-pub fn take_publications(answer: &mut Bytes) -> Vec<Publication> {
-    let [HAS_PUBLICATIONS, rest @ ..] = &answer[..] else { return Vec::new() };
-    let r = &mut Reader::new(rest);
-    let publications = (0..r.count(3).unwrap_or(0)).map_while(|_| Publication::decode(r).ok()).collect();
-    *answer = answer.slice(1 + r.offset()..);
-    publications
 }

@@ -1,7 +1,7 @@
 //! What commands may ask about their node: its settings, its load, its view of the cluster and its clients. Commands
 //! ask through the trait [`NodeFacts`], so they also work on a node that is still reading its data.
 
-use super::client::{ClientInfo, Interruption};
+use super::client::ClientInfo;
 use super::slow_log::SlowLog;
 use super::table::Row;
 use crate::access::Access;
@@ -10,6 +10,7 @@ use crate::certificates::Certificates;
 use crate::pubsub::{Address, Channels};
 use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::Interruption;
 use kvorum_core::data::KeyCount;
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;

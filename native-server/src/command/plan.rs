@@ -1,9 +1,8 @@
 //! What the data thread is to do about a command.
 
 use super::admin_call::AdminCall;
-use super::answer::Answer;
 use super::local;
-use super::task::Task;
+use kvorum_core::command::{Answer, Route, Task};
 use kvorum_core::data::Op;
 
 /// What is to be done about a command.
@@ -28,6 +27,16 @@ pub enum Plan {
     Run(Box<Task>),
     /// Wait for the admin thread to do this.
     Wait(Box<AdminCall>),
+}
+
+impl From<Route> for Plan {
+    #[inline]
+    fn from(route: Route) -> Plan {
+        match route {
+            Route::Ask { op, answer } => Plan::Ask { op, answer },
+            Route::Run(task) => Plan::Run(task),
+        }
+    }
 }
 
 impl From<local::Next> for Plan {

@@ -4,18 +4,18 @@
 //! transaction or a script it goes out when that is done.
 
 use super::admin_call::{AdminCall, Census};
-use super::arguments::{CommandError, arity_of, err, unknown_subcommand};
+use super::arguments::{CommandError, arity_of, err, no_member, unknown_subcommand};
 use super::messages::{check_name, publication_of};
 use super::node::NodeFacts;
+use super::notifications;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::task::{Task, TaskKind};
-use super::{notifications, rights};
-use crate::matching;
 use crate::pubsub::{NAME_BYTES_MAX, Subscriptions, Topic};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
+use kvorum_core::command::matching;
+use kvorum_core::command::{Task, TaskKind};
 
 /// Refuses what a subscriber may not send in RESP2, where it could not tell an answer from a message.
 pub fn check_subscribed(spec: &Spec, args: Args<'_>) -> Result<(), CommandError> {
@@ -36,7 +36,7 @@ pub fn plan(
     node: &dyn NodeFacts,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
-    let view = node.view().ok_or_else(rights::no_member)?;
+    let view = node.view().ok_or_else(no_member)?;
     let is_in_exec = session.subscriptions().is_some_and(Subscriptions::is_undecided);
     if !session.is_sentinel()
         && let Some(wait) = notifications::prepare(spec, args, node)?
@@ -55,7 +55,7 @@ pub fn plan(
         Verb::SUnsubscribe => unsubscribe(spec, Topic::Shard, args, session, out),
         _ => {
             let census = census_of(spec, args)?;
-            if view.topology.members.len() > 1 && session.queue.is_none() {
+            if view.topology.members.len() > 1 && !session.multi.is_open() {
                 return Ok(Plan::Wait(Box::new(AdminCall::CountSubscribers(census))));
             }
             let (topic, only) = census.subject();

@@ -1,25 +1,20 @@
 //! Checks a command against the rights of the user that sends it. Categories and key positions come from `description`.
 
+pub use super::arguments::no_member;
+
 use super::arguments::{CommandError, err, is};
 use super::description::description_of;
 use super::messages::names_in;
 use super::node::NodeFacts;
-use super::session::{Queue, Session};
+use super::session::Session;
 use super::table::{CommandId, Spec, Verb};
 use crate::access::{Denied, KeyUse, User};
 use crate::resp::Args;
+use kvorum_core::command::Multi;
 
 /// In the words of Redis, by which clients know it.
 pub fn not_logged_in() -> CommandError {
     CommandError { code: "NOAUTH", message: "Authentication required.".into() }
-}
-
-/// The answer of a node that has no topology.
-pub fn no_member() -> CommandError {
-    CommandError {
-        code: "TRYAGAIN",
-        message: "not done, try again: this node is not a member of a cluster yet".into(),
-    }
 }
 
 /// Refuses a command that this client may not run, and logs that.
@@ -43,13 +38,13 @@ pub fn check(
     }
     let Err((reason, object, error)) = judge(&login.user, spec, args) else { return Ok(()) };
     access.log_refusal(format!("{} was refused: {}", session.info.actor(), error.message));
-    let context = if session.queue.is_some() { "multi" } else { "toplevel" };
+    let context = if session.multi.is_open() { "multi" } else { "toplevel" };
     let denied = Denied { reason, context, object: object.into(), user: login.user.name.clone().into() };
     access.audit().deny(denied, session.info.line(0));
     // A transaction that is refused does nothing, and ends where its client ends it.
     match spec.verb {
-        Verb::Multi => session.queue = Some(Queue::refused()),
-        Verb::Exec | Verb::Discard => (session.queue, session.watched) = (None, Vec::new()),
+        Verb::Multi => session.multi.begin_refused(),
+        Verb::Exec | Verb::Discard => session.multi = Multi::default(),
         _ => {}
     }
     Err(error)

@@ -1,15 +1,18 @@
 //! Checks that a client may send a command, and hands it to the module that plans it.
 
-use super::answer::Answer;
-use super::arguments::{CommandError, err, is, quoted_beginning, unknown_subcommand};
+use super::arguments::{
+    CommandError, call_of, err, is, no_member, unknown_command, unknown_subcommand, wrong_arity,
+};
 use super::description::unsupported;
 use super::node::NodeFacts;
 use super::plan::Plan;
+use super::scope::caller_of;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::{acl, copies, data, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
+use super::{acl, copies, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
+use kvorum_core::command::{Answer, route};
 use kvorum_core::data::Op;
 
 /// Refuses a command that is unknown, that has the wrong number of arguments, or that this client may not send now.
@@ -31,7 +34,7 @@ pub fn admit(
 #[inline]
 pub fn check_form(spec: &Spec, args: Args<'_>, session: &Session) -> Result<(), CommandError> {
     if !spec.takes(args.len()) {
-        return Err(err(format!("wrong number of arguments for '{}' command", spec.name)));
+        return Err(wrong_arity(spec.name));
     }
     if session.only_listens() {
         pubsub::check_subscribed(spec, args)?;
@@ -53,12 +56,6 @@ fn unknown(args: Args<'_>, session: &Session) -> CommandError {
     unsupported(args.get(0)).map_or_else(|| unknown_command(args), err)
 }
 
-/// What Redis says to a command that it does not know.
-pub fn unknown_command(args: Args<'_>) -> CommandError {
-    let name = String::from_utf8_lossy(&args.get(0)[..args.get(0).len().min(128)]);
-    err(format!("unknown command '{name}', with args beginning with: {}", quoted_beginning(args.from(1))))
-}
-
 /// Plans a command that was admitted, other than `MULTI` and its kin.
 #[inline]
 pub fn plan(
@@ -69,8 +66,8 @@ pub fn plan(
     now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
-    match data::call_of(spec, args)? {
-        Some(call) => data::plan(call, true, session, node, now_ms),
+    match call_of(spec, args)? {
+        Some(call) => route(call, true, caller_of(session, node, now_ms)).map(Plan::from),
         None => plan_own(spec, args, session, node, now_ms, out),
     }
 }
@@ -113,7 +110,7 @@ fn plan_own(
             keyspace::plan(spec, args, session, node)
         }
         Verb::Cluster if is(args.get(1), "countkeysinslot") && args.len() == 3 => {
-            keyspace::count_in_slot(args, node)
+            keyspace::plan(spec, args, session, node)
         }
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             eval::plan(spec, args, session, node, now_ms, out)
@@ -133,7 +130,7 @@ fn plan_own(
         Verb::Config if is(args.get(1), "set") => notifications::configure(spec, args, session, node, out),
         Verb::Wait | Verb::WaitAof => {
             copies::check_arguments(spec.verb, args, now_ms)?;
-            let view = node.view().ok_or_else(rights::no_member)?;
+            let view = node.view().ok_or_else(no_member)?;
             session.last_write.answer(spec.verb, &view.topology, session.keyspace, out);
             Ok(Plan::Answered)
         }

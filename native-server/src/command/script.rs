@@ -13,8 +13,8 @@ mod limits;
 mod lua;
 mod value;
 
-pub use call::{Invocation, Lua, compilation_of, may_publish};
+pub use call::{Invocation, Lua, compilation_of};
 pub use limits::{COMPILED_BYTES_IN_PLACE, CpuMeter};
-pub use local::{LocalJob, LocalRun, Next};
+pub use local::LocalRun;
 pub use lua::check;
 pub use scripts::{Script, Scripts};

@@ -3,7 +3,7 @@
 //! Any node serves any key, so nothing is elected: a node names itself as the master, or nobody. It lists no replicas and no other
 //! Sentinels. Every user that has logged in may ask, whatever its rights.
 
-use super::arguments::{CommandError, err, is};
+use super::arguments::{CommandError, err, is, unknown_command};
 use super::local::{self, REDIS_VERSION};
 use super::node::{NodeFacts, Sentinel};
 use super::plan::Plan;
@@ -49,7 +49,7 @@ pub fn plan(
     if is(args.get(0), "sentinel") && !session.only_listens() {
         return discover(sentinel, args, node, out).map(|()| Plan::Answered);
     }
-    let spec = spec.ok_or_else(|| route::unknown_command(args))?;
+    let spec = spec.ok_or_else(|| unknown_command(args))?;
     route::check_form(spec, args, session)?;
     let is_about_itself = || ["id", "getname", "setname", "setinfo"].iter().any(|word| is(args.get(1), word));
     match spec.verb {
@@ -76,7 +76,7 @@ pub fn plan(
             out.verbatim(&info(sentinel, args.from(1), session, node));
             Ok(Plan::Answered)
         }
-        _ => Err(route::unknown_command(args)),
+        _ => Err(unknown_command(args)),
     }
 }
 

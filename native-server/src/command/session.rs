@@ -1,10 +1,8 @@
 //! What a client connection has said about itself and how it wants to be answered: its name, its protocol version,
 //! `CLIENT REPLY`, a `MULTI`.
 
-mod queue;
 mod tracking;
 
-pub use queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
 pub use tracking::{Tracking, TrackingOptions};
 
 use super::client::ClientInfo;
@@ -13,6 +11,7 @@ use crate::access::{Access, DEFAULT, Login};
 use crate::pubsub::{Subscriptions, Topic};
 use crate::resp::{Protocol, Replies};
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::Multi;
 use std::sync::Arc;
 
 /// What `CLIENT REPLY` asked for.
@@ -45,10 +44,8 @@ pub struct Session {
     pub reply_mode: ReplyMode,
     /// The keyspace that its commands are about.
     pub keyspace: KeyspaceId,
-    /// Commands behind a `MULTI`.
-    pub queue: Option<Queue>,
-    /// The keys that it watches.
-    pub watched: Vec<Watched>,
+    /// Its `MULTI`, and the keys that it watches.
+    pub multi: Multi,
     /// Set by `CLIENT TRACKING ON`.
     pub tracking: Option<Box<Tracking>>,
     /// Empty only during an `EXEC`.
@@ -67,8 +64,7 @@ impl Session {
             protocol: Protocol::V2,
             reply_mode: ReplyMode::On,
             keyspace: KeyspaceId(0),
-            queue: None,
-            watched: Vec::new(),
+            multi: Multi::default(),
             tracking: None,
             subscriptions: None,
         };
@@ -77,21 +73,10 @@ impl Session {
         session.set_login(login);
         session
     }
-    /// Memory that the commands in its `MULTI` hold.
-    pub fn queued_bytes(&self) -> usize {
-        self.queue.as_ref().map_or(0, Queue::held_bytes)
-    }
     /// Refuses a command without planning it. An open `MULTI` would lack that command, so its `EXEC` fails.
     pub fn refuse(&mut self, code: &str, message: &str, out: &mut Replies<'_>) {
-        if let Some(queue) = &mut self.queue {
-            queue.is_broken = true;
-        }
+        self.multi.on_refused();
         out.error(code, message);
-    }
-    /// Memory of the answers that commands in its `MULTI` have already.
-    #[inline]
-    pub fn queued_answer_bytes(&self) -> usize {
-        self.queue.as_ref().map_or(0, Queue::answer_bytes)
     }
     /// What it subscribes to, if anything.
     #[inline]
@@ -159,8 +144,8 @@ impl Session {
         let stays = fresh.as_ref().map_or(login.is_provisional, keeps_channels);
         if fresh != self.login {
             self.set_login(fresh);
-            if let Some(queue) = &mut self.queue {
-                queue.is_outdated |= self.is_restricted;
+            if self.is_restricted {
+                self.multi.on_rights_changed();
             }
         }
         if !stays {

@@ -1,8 +1,6 @@
 //! Finds a supported command by its name. `CONTRIBUTING.md` says how to add one.
 
 use super::description::{Description, commands, subcommands_of};
-use crate::resp::Args;
-use kvorum_core::value::{Call, Definition};
 use std::num::{NonZeroU8, NonZeroU16};
 use std::sync::LazyLock;
 
@@ -160,16 +158,6 @@ impl Spec {
     /// Whether the table gives it this flag.
     pub fn has_flag(&self, flag: &str) -> bool {
         self.description.flags.contains(&flag)
-    }
-    /// The call that `KEYS`, `SCAN` or `DBSIZE` is in a script or a transaction.
-    pub fn listing_call(&self, args: Args<'_>) -> Option<Call> {
-        let name = match self.verb {
-            Verb::Keys => ".keys",
-            Verb::Scan => ".scan",
-            Verb::DbSize => ".dbsize",
-            _ => return None,
-        };
-        Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
     }
     /// Whether so many arguments (the name among them) are right.
     #[inline]

@@ -196,18 +196,18 @@ pub fn on_planned(spec: &Spec, args: Args<'_>, plan: &mut Plan, session: &mut Se
     let command = spec.description_for(args.get(1));
     let reads = match spec.verb {
         // A step tells what its scripts have read. One in a `MULTI` may not become a step, so it counts as reading all its keys.
-        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo => !is_strong || session.queue.is_some(),
+        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo => !is_strong || session.multi.is_open(),
         _ => command.flags.contains(&"readonly"),
     };
     let is_cached = if *has_caching { !options.opts_out } else { !options.opts_in };
-    if reads && is_cached && session.queue.as_ref().is_none_or(|queue| !queue.is_broken) {
+    if reads && is_cached && !session.multi.is_broken() {
         let keys = command.keys_in(args).unwrap_or_default().into_iter().map(|(at, _)| args.get(at));
         let keys = keys.filter(|key| {
             !options.is_broadcast || (!is_strong && prefix_of(&options.prefixes, key).is_some())
         });
         queued.extend(keys.map(Bytes::copy_from_slice));
     }
-    if session.queue.is_some() {
+    if session.multi.is_open() {
         return;
     }
     *has_caching &= spec.verb == Verb::Client;

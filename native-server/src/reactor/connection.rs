@@ -245,7 +245,7 @@ impl Connection {
     }
     pub fn end_task(&mut self) {
         self.task = TaskState::None;
-        self.pipeline.set_gathered(self.session.queued_answer_bytes());
+        self.pipeline.set_gathered(self.session.multi.answer_bytes());
     }
     #[inline(always)] // Runs for each command.
     pub fn may_parse(&self) -> bool {
@@ -529,8 +529,8 @@ impl Connection {
     fn input_bytes(&mut self) -> usize {
         let pipeline = &self.pipeline;
         if pipeline.count() == 0 && matches!(self.blocked, Blocked::No | Blocked::Start) {
-            self.intake.free_all(self.input.len(), self.session.queued_bytes());
-        } else if !matches!(self.blocked, Blocked::Deferred(_)) && self.session.queue.is_none() {
+            self.intake.free_all(self.input.len(), self.session.multi.held_bytes());
+        } else if !matches!(self.blocked, Blocked::Deferred(_)) && !self.session.multi.is_open() {
             self.intake.free_answered(self.input.len(), pipeline.first_sequence(), pipeline.next_sequence());
         }
         self.intake.held_bytes() + self.parser.argument_count() * ARGUMENT_BYTES

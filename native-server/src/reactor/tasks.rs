@@ -212,8 +212,12 @@ impl Tasks {
     pub fn pull(&mut self, cx: &mut Context<'_>, clients: &mut Clients, place: u32) {
         let Some(entry) = self.entries.get_mut(place as usize) else { return };
         let mut client = entry.client(clients);
+        entry.set_time(cx);
         let stop = entry.request(cx, place, &mut client, &mut self.turn);
         if let Some(client) = client {
+            if let Some(blocking) = entry.running.task().and_then(Task::blocking) {
+                client.session.info.set_blocked(blocking.is_waiting());
+            }
             client.pipeline.set_gathered(entry.held_bytes());
             client.read_size = entry.origin.read_size;
             client.set_paused_task((stop == Stop::Paused).then_some(place));
@@ -263,6 +267,7 @@ impl Tasks {
         };
         cx.end_read(entry.waiter(place, index), &mut entry.origin.read_size, read_bytes);
         let (moment, mut client) = (cx.moment(), entry.client(clients));
+        entry.set_time(cx);
         let kept = match (entry.running.task(), &reply) {
             (Some(task), Ok(reply)) if is_repeatable(reply) => {
                 task.kept_bytes(entry.requests.number(index), reply, moment)
@@ -295,6 +300,13 @@ impl Tasks {
 impl Entry {
     fn waiter(&self, place: u32, number: u32) -> Waiter {
         Waiter::Task { task: place, generation: self.generation, number }
+    }
+
+    /// A blocking command needs a finer time than that of the turn: waiters are served in the order of their arrival.
+    fn set_time(&mut self, cx: &Context<'_>) {
+        if let Some(blocking) = self.running.task().and_then(Task::blocking) {
+            blocking.set_time(Micros(cx.shared.settings.since.elapsed().as_micros() as u64));
+        }
     }
 
     /// The connection that waits for this task, if there still is one.
@@ -381,10 +393,7 @@ impl Entry {
                     self.is_abandoned.get_or_insert_default().clone(),
                 );
                 is_abandoned.fetch_or(self.origin.disconnect.is_some(), Ordering::Relaxed);
-                Workers::submit(
-                    cx.shared,
-                    Job::Local { job: Box::new(job), id, came: cx.now.mono, is_abandoned },
-                );
+                Workers::submit(cx.shared, Job::Local { job, id, came: cx.now.mono, is_abandoned });
             } else if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
                 self.requests.defer(index, 0);
             } else {

@@ -28,7 +28,7 @@ pub enum Job {
     /// Makes a step for the shard of that index.
     Step(usize, StepJob, Arc<ShardTables>),
     /// Runs a script that has no journal, and replies to a request.
-    Local { job: Box<LocalJob>, id: RequestId, came: Micros, is_abandoned: Arc<AtomicBool> },
+    Local { job: LocalJob, id: RequestId, came: Micros, is_abandoned: Arc<AtomicBool> },
 }
 
 /// The workers of a node.
@@ -96,7 +96,7 @@ fn run(node: &Shared, job: Job) {
                 is_abandoned.load(Ordering::Relaxed) && came + ABANDONED_AFTER <= node.clock.now().mono;
             let reply = match is_dropped {
                 true => Reply::Refused(Refusal::ABANDONED),
-                false => job.run(node.settings.tuning.transaction_time()),
+                false => job(node.settings.tuning.transaction_time()),
             };
             node.mailboxes[thread_of(id)].send(Mail::LargeReply(node.transit.admit(id, reply)));
         }

@@ -1,6 +1,7 @@
 //! Parses commands, sent as arrays or as plain lines. The parser goes on where it stopped when more bytes arrive, and
 //! skips commands that are too large to keep.
 
+use kvorum_core::command::Args;
 use std::fmt::Write;
 
 /// What a client may send.
@@ -75,70 +76,6 @@ pub enum Step {
     Malformed(String),
 }
 
-/// The arguments of one command, as slices of the receive buffer.
-#[derive(Clone, Copy)]
-pub struct Args<'a> {
-    bytes: &'a [u8],
-    ranges: &'a [(u32, u32)],
-}
-
-impl<'a> Args<'a> {
-    /// How many, the command's name among them.
-    pub fn len(&self) -> usize {
-        self.ranges.len()
-    }
-    /// Never true of a command that was parsed.
-    pub fn is_empty(&self) -> bool {
-        self.ranges.is_empty()
-    }
-    /// The argument at `index`; empty beyond the last.
-    #[inline]
-    pub fn get(&self, index: usize) -> &'a [u8] {
-        match self.ranges.get(index) {
-            Some((from, to)) => &self.bytes[*from as usize..*to as usize],
-            None => &[],
-        }
-    }
-    /// All of them in order.
-    pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + Clone + use<'a> {
-        let (bytes, ranges) = (self.bytes, self.ranges);
-        ranges.iter().map(move |(from, to)| &bytes[*from as usize..*to as usize])
-    }
-    /// Those from `index` on.
-    pub fn from(&self, index: usize) -> Args<'a> {
-        Args { bytes: self.bytes, ranges: self.ranges.get(index..).unwrap_or(&[]) }
-    }
-}
-
-/// A copy of a command's arguments that outlives the receive buffer.
-#[derive(Debug, Default)]
-pub struct OwnedArgs {
-    bytes: Vec<u8>,
-    ranges: Vec<(u32, u32)>,
-}
-
-impl OwnedArgs {
-    /// Copies them.
-    pub fn of(args: Args<'_>) -> OwnedArgs {
-        OwnedArgs::of_words((0..args.len()).map(|index| args.get(index)))
-    }
-    /// The same for words that no parser has read.
-    pub fn of_words<'w>(words: impl Iterator<Item = &'w [u8]> + Clone) -> OwnedArgs {
-        let mut owned = OwnedArgs::default();
-        owned.bytes.reserve_exact(words.clone().map(<[u8]>::len).sum());
-        for argument in words {
-            let from = owned.bytes.len() as u32;
-            owned.bytes.extend_from_slice(argument);
-            owned.ranges.push((from, owned.bytes.len() as u32));
-        }
-        owned
-    }
-    /// The arguments.
-    pub fn as_args(&self) -> Args<'_> {
-        Args { bytes: &self.bytes, ranges: &self.ranges }
-    }
-}
-
 /// Where the parser of one connection stands. Offsets count from the first byte of the current command, which the
 /// caller keeps at the start of what it passes to [`Parser::parse`].
 #[derive(Debug, Default)]
@@ -172,7 +109,7 @@ impl Arguments {
     #[inline]
     pub fn of<'a>(&'a self, bytes: &'a [u8]) -> Args<'a> {
         let bytes = if self.unquoted.is_empty() { bytes } else { &self.unquoted };
-        Args { bytes, ranges: &self.ranges }
+        Args::new(bytes, &self.ranges)
     }
 }
 

@@ -194,11 +194,12 @@ pub fn table_reads(cx: &Context, key: &[u8]) -> Vec<lsm::TableRead> {
 
 pub fn copies(
     cx: &Context,
+    keyspace: KeyspaceId,
     key: &[u8],
     storage: &dyn Storage,
     cache: &mut BlockCache,
 ) -> Result<Copies, lsm::Error> {
-    let (_, engine_key) = cx.stored_key(KeyspaceId(0), key);
+    let (_, engine_key) = cx.stored_key(keyspace, key);
     let mut collection = None;
     let mut look = |key: &[u8]| -> Result<Option<Cell>, lsm::Error> {
         let found = cx.store.read_now(key, storage, cache)?;

@@ -37,8 +37,8 @@ impl Shard {
         self.cx.store.refusing()
     }
     /// Whether requests for that key are for this shard.
-    pub fn serves_key(&self, key: &[u8]) -> bool {
-        self.cx.try_view().is_some_and(|view| self.cx.serves(view.partition_of(KeyspaceId(0), key)))
+    pub fn serves_key(&self, keyspace: KeyspaceId, key: &[u8]) -> bool {
+        self.cx.try_view().is_some_and(|view| self.cx.serves(view.partition_of(keyspace, key)))
     }
     /// Adds to the error of an [`crate::data::Output::Unreadable`] which file it is about.
     pub fn locate(
@@ -112,11 +112,12 @@ impl Shard {
     /// What it holds of a key, its own and for others.
     pub fn copies(
         &self,
+        keyspace: KeyspaceId,
         key: &[u8],
         disk: &dyn Storage,
         cache: &mut BlockCache,
     ) -> Result<Copies, lsm::Error> {
-        picture::copies(&self.cx, key, disk, cache)
+        picture::copies(&self.cx, keyspace, key, disk, cache)
     }
     /// The reads of tables that [`Shard::picture`] and [`Shard::copies`] do for a key. A driver that must not wait for the disk
     /// runs them elsewhere first, so that their blocks are cached.

@@ -329,7 +329,7 @@ impl World {
     /// The value that a member holds of a key in keyspace 0.
     pub fn held(&mut self, member: u16, key: &str) -> Option<Bytes> {
         let Member { shard, disk, cache, .. } = &mut self.members[usize::from(member)];
-        let copies = shard.copies(key.as_bytes(), disk, cache).unwrap();
+        let copies = shard.copies(KeyspaceId(0), key.as_bytes(), disk, cache).unwrap();
         copies.own.and_then(|cell| cell.winner(0).and_then(|sibling| sibling.value().cloned()))
     }
     /// How many keys a member holds of which only tombstones are left.

@@ -2,11 +2,12 @@
 
 use super::Next;
 use crate::command::arguments::{CommandError, arity_of, err, integer, is, syntax, unknown_subcommand};
-use crate::command::client::{ClientInfo, Interruption};
+use crate::command::client::ClientInfo;
 use crate::command::node::NodeFacts;
 use crate::command::session::{ReplyMode, Session};
 use crate::command::table::Spec;
 use crate::resp::{Args, Replies};
+use kvorum_core::command::Interruption;
 use std::sync::Arc;
 
 /// A name that fits a line of `CLIENT LIST`.

@@ -1,14 +1,13 @@
 //! `CONFIG`: the settings that Redis clients and tools look for, and those that can change while the node runs.
 
-use crate::command::arguments::{CommandError, arity_of, err, is, unknown_subcommand};
+use crate::command::arguments::{CommandError, arity_of, err, is, no_member, unknown_subcommand};
 use crate::command::node::NodeFacts;
-use crate::command::rights::no_member;
 use crate::command::session::Session;
 use crate::command::table::Spec;
 use crate::feed::event_classes;
-use crate::matching::Matching;
 use crate::resp::{Args, Replies};
 use crate::tuning::{ENCODING_COUNT, Tunables};
+use kvorum_core::command::matching::Matching;
 use kvorum_core::ring::Keyspace;
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeSet;

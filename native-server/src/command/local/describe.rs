@@ -6,8 +6,8 @@ use crate::command::description::{
     Description, commands, description_in, description_of, subcommands_of, words,
 };
 use crate::command::table::Spec;
-use crate::matching::Matching;
 use crate::resp::{Args, Replies};
+use kvorum_core::command::matching::Matching;
 use kvorum_core::value::{Begin, End, KeySpec};
 
 /// The mark of what is known and not done.

@@ -4,18 +4,19 @@ use super::limits::{MEMORY_MAX, interrupt};
 use super::value::Value;
 use super::{Script, Scripts, lua};
 use crate::access::User;
-use crate::command::arguments::{CommandError, err, is};
+use crate::command::arguments::{CommandError, err};
 use crate::command::copies;
 use crate::command::description::unsupported;
-use crate::command::messages::{begin_answer, publication_of};
+use crate::command::messages::publication_of;
 use crate::command::rights::permit;
 use crate::command::table::{Spec, Verb, find};
 use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
+use kvorum_core::command::begin_answer;
+use kvorum_core::command::keyspace::listing_call;
 use kvorum_core::data::{Refusal, call_from_script};
-use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop, Transaction};
-use std::collections::HashSet;
+use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,15 +72,6 @@ fn call_of(script: &Script, keys: Vec<Bytes>, words: Vec<Bytes>) -> value::Scrip
 /// `SCRIPT LOAD` as a call: it compiles the script, keeps it, and answers with its name.
 pub fn compilation_of(script: &Script) -> value::Script {
     call_of(script, Vec::new(), vec![Bytes::from_static(&[ONLY_COMPILES])])
-}
-
-/// Whether a transaction has a script that names `PUBLISH` or `SPUBLISH`, in its text or in an argument.
-pub fn may_publish(transaction: &Transaction) -> bool {
-    let names_it = |word: &Bytes| word.windows(7).any(|part| is(part, "publish"));
-    let mut read = HashSet::new();
-    transaction.scripts().any(|script| {
-        script.words.iter().any(names_it) || (read.insert(&script.name) && names_it(&script.text))
-    })
 }
 
 /// Lua, on the thread that calls it.
@@ -243,7 +235,7 @@ impl Commands<'_, '_> {
             }
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
             (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),
-            _ if let Some(call) = spec.listing_call(args().as_args()) => self.call(call),
+            _ if let Some(call) = listing_call(args().as_args()) => self.call(call),
             _ => Err(err(format!(
                 "This Redis command is not allowed from script: '{}' cannot be part of a step; send it by itself",
                 spec.description_for(words.get(1).map_or(&[], |word| word)).name

@@ -2,9 +2,9 @@
 
 use super::limits::{is_late, within_limits};
 use super::value::Value;
-use crate::command::answer::in_protocol;
 use crate::resp::{Protocol, double_text};
 use bytes::Bytes;
+use kvorum_core::command::in_protocol;
 use kvorum_core::value::{Item, Response};
 use mlua::{Lua, LuaString, Table, Value as LuaValue};
 

@@ -4,10 +4,10 @@
 use super::Lua;
 use super::limits::CpuMeter;
 use crate::access::User;
-use crate::command::answer::Moment;
 use crate::pubsub::Channels;
 use bytes::Bytes;
 use kvorum_core::base::Micros;
+use kvorum_core::command::{LocalJob, LocalScript, Moment, Next};
 use kvorum_core::data::{IN_PLACE_TIME, Op, Refusal, Reply};
 use kvorum_core::value::{Draft, Held, Meter, Time, Transaction, Verdict};
 use std::sync::Arc;
@@ -29,26 +29,6 @@ pub struct LocalRun {
     is_long: bool,
 }
 
-/// What a [`LocalRun`] does next.
-pub enum Next {
-    /// It asks a shard, or waits for its [`LocalJob`] under this request, which is empty then.
-    Ask(Op),
-    /// It has a [`LocalJob`] now.
-    Job,
-    /// It has ended.
-    End(Reply),
-}
-
-/// A run for a worker thread.
-pub struct LocalJob(LocalRun, Transaction);
-
-impl LocalJob {
-    /// Runs it with that budget.
-    pub fn run(self, time_max: Micros) -> Reply {
-        self.0.run(&self.1, time_max, &mut CpuMeter::start())
-    }
-}
-
 impl LocalRun {
     /// One that has read nothing yet.
     pub fn new(
@@ -59,29 +39,6 @@ impl LocalRun {
     ) -> LocalRun {
         let clock = (now_ms, Instant::now());
         LocalRun { key, user, channels, step_bytes_max, copy: None, clock, is_long: false }
-    }
-    /// Goes on with `transaction`.
-    pub fn pull(&mut self, transaction: &Transaction) -> Next {
-        if let (Some(key), None) = (&self.key, &self.copy) {
-            return Next::Ask(Op::Get { key: key.clone(), r: None });
-        }
-        if self.is_long {
-            return Next::Ask(Op::Run(Box::new(Transaction::of([]))));
-        }
-        match self.run(transaction, IN_PLACE_TIME, &mut CpuMeter::start()) {
-            Reply::Refused(Refusal::TooLong(_)) => {
-                self.is_long = true;
-                Next::Job
-            }
-            reply => {
-                self.copy = None;
-                Next::End(reply)
-            }
-        }
-    }
-    /// What a worker is to run in place of the request that is pulled next, if that is so.
-    pub fn job(&self, transaction: &Transaction) -> Option<LocalJob> {
-        self.is_long.then(|| LocalJob(self.clone(), transaction.clone()))
     }
     fn run(&self, transaction: &Transaction, time_max: Micros, meter: &mut dyn Meter) -> Reply {
         let (held, (then_ms, since)) = (self.copy.clone().flatten(), self.clock);
@@ -102,8 +59,32 @@ impl LocalRun {
             _ => Refusal::Invalid("this script can use only the one key that it declares"),
         })
     }
-    /// Takes the reply to its read. Gives it back if it is a refusal, or the reply of its job.
-    pub fn on_reply(&mut self, reply: Reply, moment: Moment) -> Option<Reply> {
+}
+
+impl LocalScript for LocalRun {
+    fn pull(&mut self, transaction: &Transaction) -> Next {
+        if let (Some(key), None) = (&self.key, &self.copy) {
+            return Next::Ask(Op::Get { key: key.clone(), r: None });
+        }
+        if self.is_long {
+            return Next::Ask(Op::Run(Box::new(Transaction::of([]))));
+        }
+        match self.run(transaction, IN_PLACE_TIME, &mut CpuMeter::start()) {
+            Reply::Refused(Refusal::TooLong(_)) => {
+                self.is_long = true;
+                Next::Job
+            }
+            reply => {
+                self.copy = None;
+                Next::End(reply)
+            }
+        }
+    }
+    fn job(&self, transaction: &Transaction) -> Option<LocalJob> {
+        let (local, transaction) = self.is_long.then(|| (self.clone(), transaction.clone()))?;
+        Some(Box::new(move |time_max| local.run(&transaction, time_max, &mut CpuMeter::start())))
+    }
+    fn on_reply(&mut self, reply: Reply, moment: Moment) -> Option<Reply> {
         (self.copy, self.is_long) = (None, false);
         let Reply::Read(read) = reply else { return Some(reply) };
         (self.copy, self.clock) = (Some(read.held(moment.now_ms)), (moment.now_ms, Instant::now()));

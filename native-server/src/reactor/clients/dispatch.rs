@@ -209,7 +209,7 @@ impl Dispatcher {
             _ => {}
         }
         connection.latest.set(command, args);
-        connection.pipeline.set_gathered(connection.session.queued_answer_bytes());
+        connection.pipeline.set_gathered(connection.session.multi.answer_bytes());
         match what {
             Plan::Answered | Plan::Pushed => {
                 self.answered.extend(command.map(|_| connection.timing(cx.now, None)))

@@ -4,11 +4,12 @@
 //! Owners leave deleted and expired keys out of a page, but have to look at them first. A walk that is to find ten keys
 //! may therefore look at millions, so `SCAN` and `RANDOMKEY` also limit how many keys are looked at.
 
+use crate::base::PartitionId;
+use crate::data::{Op, Page, PageEntry};
+use crate::value::cursor_of;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use bytes::Bytes;
-use kvorum_core::base::PartitionId;
-use kvorum_core::data::{Op, Page, PageEntry};
-use kvorum_core::value::cursor_of;
-use std::collections::VecDeque;
 
 /// Most keys of a page, dead ones among them.
 pub const PAGE_COUNT_MAX: u32 = 512;
@@ -217,8 +218,9 @@ impl RandomWalk {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kvorum_core::value::place_of;
-    use std::collections::BTreeMap;
+    use crate::value::place_of;
+    use alloc::collections::BTreeMap;
+    use alloc::format;
 
     const PARTITION_COUNT: u16 = 64;
 
@@ -294,7 +296,7 @@ mod tests {
     fn random_key(held: &Held, dice: u64) -> Option<Bytes> {
         let mut walk = RandomWalk::new(PARTITION_COUNT, dice);
         loop {
-            let asked: Vec<_> = std::iter::from_fn(|| walk.pull()).collect();
+            let asked: Vec<_> = core::iter::from_fn(|| walk.pull()).collect();
             if asked.is_empty() {
                 return walk.chosen().cloned();
             }

@@ -3,19 +3,42 @@
 //! The proposer does nothing if the answer is larger than the room that the client has been given. Then the step is asked again once
 //! there is room.
 
-use crate::command::answer::{Moment, UNEXPECTED, encode, note_version};
-use crate::command::messages::{encoded_count, take_publications};
-use crate::command::script::{LocalJob, LocalRun, Next, may_publish};
-use crate::command::session::Watched;
-use crate::pubsub::Publication;
-use crate::resp::Replies;
+use crate::base::Micros;
+use crate::command::answer::{Moment, UNEXPECTED, encode};
+use crate::command::publication::{Publication, encoded_count, may_publish, take_publications};
+use crate::command::queue::Watched;
+use crate::command::reply::Replies;
+use crate::data::{Op, Refusal, Reply};
+use crate::value::{ANSWER_BYTES_MAX, Command, Item, Response, Transaction};
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
-use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::value::{ANSWER_BYTES_MAX, Command, Item, Response, Transaction};
 
 /// The room that every step has for its answer, and what each of its commands adds.
 const ANSWER_BYTES: u32 = 64 << 10;
 const COMMAND_ANSWER_BYTES: u32 = 128;
+
+/// A script that the client's node runs by itself, because no journal can. The server has the interpreter.
+pub trait LocalScript: core::fmt::Debug + Send {
+    /// Goes on with `transaction`.
+    fn pull(&mut self, transaction: &Transaction) -> Next;
+    /// What a worker is to run in place of the request that is pulled next, if that is so.
+    fn job(&self, transaction: &Transaction) -> Option<LocalJob>;
+    /// Takes the reply to its read. Gives it back if it is a refusal, or the reply of its job.
+    fn on_reply(&mut self, reply: Reply, moment: Moment) -> Option<Reply>;
+}
+
+/// What a [`LocalScript`] does next.
+pub enum Next {
+    /// It asks a shard, or waits for its [`LocalJob`] under this request, which is empty then.
+    Ask(Op),
+    /// It has a [`LocalJob`] now.
+    Job,
+    /// It has ended.
+    End(Reply),
+}
+
+/// A run for a worker thread, which takes its budget of CPU time.
+pub type LocalJob = Box<dyn FnOnce(Micros) -> Reply + Send>;
 
 /// The answer to one command of a `MULTI`.
 #[derive(Debug)]
@@ -47,7 +70,7 @@ pub struct OneStep {
     watched: Vec<Watched>,
     shape: Shape,
     /// Set if this node runs it by itself.
-    local: Option<LocalRun>,
+    local: Option<Box<dyn LocalScript>>,
     state: State,
     /// Room that was given for the answer.
     room_bytes: usize,
@@ -82,7 +105,7 @@ impl OneStep {
         OneStep::new([command], Vec::new(), Shape::Bare)
     }
     /// The same, run by this node.
-    pub fn run_by(self, local: Option<LocalRun>) -> OneStep {
+    pub fn run_by(self, local: Option<Box<dyn LocalScript>>) -> OneStep {
         OneStep { local, ..self }
     }
     /// The keys that it names.
@@ -133,7 +156,7 @@ impl OneStep {
     pub fn is_script_due(&self) -> bool {
         self.local.is_some() && matches!(self.state, State::Due)
     }
-    /// See [`LocalRun::job`].
+    /// See [`LocalScript::job`].
     pub fn job(&self) -> Option<LocalJob> {
         self.local.as_ref().filter(|_| self.is_script_due())?.job(&self.transaction)
     }
@@ -142,8 +165,7 @@ impl OneStep {
         matches!(self.state, State::Due | State::Waits(_))
     }
     fn take_watches(&mut self) {
-        let versions =
-            self.watched.drain(..).map(|it| (it.key, it.version.get().copied().unwrap_or_default()));
+        let versions = self.watched.drain(..).map(|it| (it.key, it.version.get()));
         self.transaction.watched.extend(versions);
     }
     /// Its transaction, if a batch can carry that. A later `EXEC` needs the answer of a `WATCH` first.
@@ -255,7 +277,7 @@ impl OneStep {
                 }
             }
             Shape::Watch(keys) => {
-                keys.iter().zip(responses).for_each(|(key, response)| note_version(&key.version, response));
+                keys.iter().zip(responses).for_each(|(key, response)| key.version.note(response));
                 out.ok();
             }
         }

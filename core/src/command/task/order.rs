@@ -1,7 +1,8 @@
 //! Which commands of a transaction have to wait for which: those that share a slot keep their order.
 
-use kvorum_core::ring::slot_of;
-use std::collections::HashMap;
+use crate::base::{BTreeMap, Order as _};
+use crate::ring::slot_of;
+use alloc::vec::Vec;
 
 /// Commands by their index in the transaction.
 #[derive(Debug, Default)]
@@ -16,7 +17,7 @@ impl Order {
     /// Takes the keys of each command; `None` for one about all keys, such as `FLUSHDB`.
     pub fn new<'k>(commands: impl Iterator<Item = Option<Vec<&'k [u8]>>>) -> Order {
         let mut order = Order::default();
-        let (mut last_by_slot, mut last_of_all) = (HashMap::new(), None);
+        let (mut last_by_slot, mut last_of_all) = (BTreeMap::new(), None);
         for (index, keys) in commands.enumerate() {
             let mut earlier: Vec<usize> = last_of_all.into_iter().collect();
             match keys {
@@ -24,12 +25,12 @@ impl Order {
                     earlier.extend(keys.iter().filter_map(|key| last_by_slot.insert(slot_of(key).0, index)))
                 }
                 None => {
-                    earlier.extend(last_by_slot.drain().map(|(_, last)| last));
+                    earlier.extend(core::mem::take(&mut last_by_slot).into_values());
                     last_of_all = Some(index);
                 }
             }
             earlier.retain(|other| *other != index);
-            earlier.sort_unstable();
+            earlier.order();
             earlier.dedup();
             earlier.iter().for_each(|other| order.followers[*other].push(index));
             order.waits.push(earlier.len());
@@ -43,7 +44,7 @@ impl Order {
     }
     /// A command is answered. Returns those that may begin now.
     pub fn finish(&mut self, index: usize) -> Vec<usize> {
-        let mut free = std::mem::take(&mut self.followers[index]);
+        let mut free = core::mem::take(&mut self.followers[index]);
         free.retain(|follower| {
             self.waits[*follower] -= 1;
             self.waits[*follower] == 0
@@ -55,6 +56,7 @@ impl Order {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::vec;
 
     /// The commands that go out together, wave after wave. Keys are separated by spaces, and `*` is all of them.
     fn waves(commands: &[&str]) -> Vec<Vec<usize>> {

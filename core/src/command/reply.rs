@@ -1,6 +1,11 @@
 //! Encodes replies for the protocol version of a connection. Callers ask for a map, a set or a null; RESP2, which has
 //! fewer types, gets the nearest one.
 
+use alloc::{
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 use bytes::Bytes;
 
 /// In an answer of this size, values are not copied. For a smaller one a copy costs less than more writes to the socket.
@@ -23,6 +28,7 @@ impl Encoded {
         answer_bytes >= SHARING_ANSWER_BYTES
     }
     /// Appends an answer of about that size.
+    #[inline]
     pub fn replies(&mut self, protocol: Protocol, answer_bytes: usize) -> Replies<'_> {
         let values = Encoded::is_worth(answer_bytes).then_some(&mut self.values);
         Replies { out: &mut self.bytes, values, protocol }
@@ -32,6 +38,7 @@ impl Encoded {
         self.bytes.len() + self.values.iter().map(|(_, value)| value.len()).sum::<usize>()
     }
     /// All of it, if it is in one piece.
+    #[inline]
     pub fn as_slice(&self) -> Option<&[u8]> {
         self.values.is_empty().then_some(&self.bytes)
     }
@@ -73,10 +80,12 @@ pub struct Replies<'a> {
 
 impl<'a> Replies<'a> {
     /// Answers in `protocol`, appended to `out`.
+    #[inline]
     pub fn new(out: &'a mut Vec<u8>, protocol: Protocol) -> Replies<'a> {
         Replies { out, values: None, protocol }
     }
     /// The version spoken.
+    #[inline]
     pub fn protocol(&self) -> Protocol {
         self.protocol
     }
@@ -85,6 +94,7 @@ impl<'a> Replies<'a> {
         self.protocol = protocol;
     }
     /// How many bytes there are: where the next answer begins.
+    #[inline]
     pub fn position(&self) -> usize {
         self.out.len()
     }
@@ -93,7 +103,7 @@ impl<'a> Replies<'a> {
     pub fn error_at(&self, position: usize) -> Option<&str> {
         let line = self.out.get(position..)?.strip_prefix(b"-")?;
         let end = line.iter().position(|byte| matches!(byte, b' ' | b'\r'))?;
-        std::str::from_utf8(&line[..end]).ok()
+        core::str::from_utf8(&line[..end]).ok()
     }
     /// `+OK`.
     #[inline]
@@ -177,10 +187,12 @@ impl<'a> Replies<'a> {
         }
     }
     /// An answer that was encoded before, for the same protocol.
+    #[inline]
     pub fn raw(&mut self, answer: &[u8]) {
         self.out.extend_from_slice(answer);
     }
     /// The head of an array of `count` items, which the caller appends.
+    #[inline]
     pub fn array(&mut self, count: usize) {
         self.header(b'*', count);
     }

@@ -1,12 +1,13 @@
 //! What a client has sent for its next `EXEC`: the commands behind its `MULTI`, and the keys that it watches.
 
-use crate::command::arguments::{CommandError, err};
-use crate::resp::{Args, OwnedArgs};
+use super::answer::WatchedVersion;
+use super::args::{Args, OwnedArgs};
+use super::error::{CommandError, err};
+use crate::base::{KeyspaceId, Writer};
+use crate::ring::slot_of;
+use crate::value::Call;
+use alloc::{boxed::Box, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
-use kvorum_core::base::Writer;
-use kvorum_core::ring::slot_of;
-use kvorum_core::value::{Call, Watch};
-use std::sync::{Arc, OnceLock};
 
 /// Most bytes of the arguments of a transaction, and of the answers that are known before `EXEC`.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
@@ -30,9 +31,9 @@ pub struct Queue {
     /// Memory of the answers of the others.
     answer_bytes: usize,
     /// One of them was refused: nothing will be done.
-    pub(in crate::command) is_broken: bool,
+    pub(super) is_broken: bool,
     /// The rights that they were checked against have changed: nothing will be done.
-    pub(in crate::command) is_outdated: bool,
+    pub(super) is_outdated: bool,
 }
 
 /// A key that a client watches, and its version, once that was read.
@@ -41,9 +42,9 @@ pub struct Watched {
     /// The key.
     pub key: Bytes,
     /// Its database.
-    pub keyspace: kvorum_core::base::KeyspaceId,
+    pub keyspace: KeyspaceId,
     /// Set by the answer to `WATCH`.
-    pub version: Arc<OnceLock<Watch>>,
+    pub version: WatchedVersion,
 }
 
 /// A command behind a `MULTI`.
@@ -84,7 +85,7 @@ impl Calls {
 }
 
 impl Queue {
-    /// The queue behind a `MULTI` that was refused. Clients send their commands without waiting for that answer.
+    /// One whose `EXEC` fails.
     pub fn refused() -> Queue {
         Queue { is_broken: true, ..Queue::default() }
     }
@@ -97,7 +98,7 @@ impl Queue {
         self.answer_bytes
     }
     /// Adds what a command with these arguments has become. Beyond the limits it drops all commands.
-    pub(in crate::command) fn push(&mut self, command: Queued, args: Args<'_>) -> Result<(), CommandError> {
+    pub(super) fn push(&mut self, command: Queued, args: Args<'_>) -> Result<(), CommandError> {
         let bytes = args.iter().map(<[u8]>::len).sum::<usize>();
         self.bytes += COUNTED_BYTES_MIN.max(bytes + args.len() * ARGUMENT_BYTES);
         if self.bytes.max(self.answer_bytes) > QUEUE_BYTES_MAX {
@@ -132,7 +133,7 @@ impl Queue {
         Ok(())
     }
     /// Its commands in order.
-    pub(in crate::command) fn into_commands(self) -> Vec<Queued> {
+    pub(super) fn into_commands(self) -> Vec<Queued> {
         self.commands
     }
 }

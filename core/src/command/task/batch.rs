@@ -2,15 +2,16 @@
 
 use super::order::Order;
 use super::{GET_BYTES_MAX, TRANSACTION_TOO_LARGE, Task};
+use crate::base::KeyspaceId;
 use crate::command::answer::{Answer, Moment, reply_bytes};
-use crate::command::messages::encoded_count;
-use crate::pubsub::Publication;
-use crate::resp::{Protocol, Replies};
-use kvorum_core::base::KeyspaceId;
-use kvorum_core::data::{Op, Reply};
-use kvorum_core::ring::ClusterView;
+use crate::command::publication::Publication;
+use crate::command::publication::encoded_count;
+use crate::command::reply::{Protocol, Replies};
+use crate::data::{Op, Reply};
+use crate::ring::ClusterView;
+use alloc::collections::VecDeque;
+use alloc::{boxed::Box, vec, vec::Vec};
 use slab::Slab;
-use std::collections::VecDeque;
 
 /// No more is asked while values of so many bytes are being written: large ones would miss their time together.
 const WRITTEN_BYTES_MAX: usize = 1 << 20;
@@ -48,7 +49,7 @@ impl Step {
         if let Step::Encoded(encoded) = self { encoded.len() } else { 0 }
     }
     fn take(&mut self) -> Step {
-        std::mem::replace(self, Step::Encoded(Vec::new()))
+        core::mem::replace(self, Step::Encoded(Vec::new()))
     }
 }
 

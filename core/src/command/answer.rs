@@ -1,14 +1,19 @@
 //! Encodes the replies of shards as Redis clients expect them. An [`Answer`] is chosen when the command is planned and
 //! used when the reply comes. Refusals are encoded here too, with a code that tells "not done" from "outcome unknown".
 
-use crate::resp::{Protocol, Replies, double_text};
+use crate::base::{KeyspaceId, to_hex};
+use crate::command::reply::{Protocol, Replies, double_text};
+use crate::data::{Named, ReadReply, Refusal, Reply};
+use crate::ring::ClusterView;
+use crate::value::{Call, Item, Kind, Response, Watch};
+use crate::version::{Cell, Sibling, encode_context};
+use alloc::sync::Arc;
+use alloc::{
+    boxed::Box,
+    string::{String, ToString},
+};
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, to_hex};
-use kvorum_core::data::{Named, ReadReply, Refusal, Reply};
-use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Call, Item, Kind, Response, Watch};
-use kvorum_core::version::{Cell, Sibling, encode_context};
-use std::sync::{Arc, OnceLock};
+use once_cell::race::OnceBox;
 
 /// Takes the place of an answer that does not fit its request.
 pub const UNEXPECTED: Refusal = Refusal::Invalid("internal error: unexpected reply from a shard");
@@ -33,7 +38,7 @@ pub enum Answer {
     /// `KV.EXPLAIN`.
     Explained,
     /// `WATCH`: OK, and the version goes here.
-    Watched(Arc<OnceLock<Watch>>),
+    Watched(WatchedVersion),
 }
 
 /// What `KV.GET` was asked.
@@ -68,6 +73,12 @@ pub fn refusal_message(refusal: &Refusal, view: Option<&ClusterView>) -> String 
 /// Says why nothing was done, or that nobody knows.
 pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'_>) {
     out.error(refusal.code(), &refusal_message(refusal, view));
+}
+
+/// Whether the cluster has failed to acknowledge a request. One that has met a limit has written nothing, and may be repeated in parts.
+#[inline]
+pub fn is_unacknowledged(reply: &Reply) -> bool {
+    matches!(reply, Reply::Refused(refusal) if !matches!(refusal, Refusal::AnswerTooLarge(_) | Refusal::StepTooLarge | Refusal::TooLong(_)))
 }
 
 /// Memory for a key of a page beside its bytes.
@@ -150,12 +161,28 @@ pub fn run_on(call: &Call, read: &ReadReply, moment: Moment) -> Response {
     response.unwrap_or_else(|_| Response::error("ERR not done: the answer would have more than 64 MiB"))
 }
 
-/// Keeps the version that a `WATCH` has found. The first look counts, as in Redis.
-pub fn note_version(version: &OnceLock<Watch>, response: &Response) {
-    if let Some(Item::Bulk(text)) = response.items().next() {
-        version.get_or_init(|| Watch::parse(text).unwrap_or_default());
+/// The version that a `WATCH` has found. A connection shares it with that request, because a pipeline plans `EXEC` before it is answered.
+#[derive(Debug, Clone, Default)]
+pub struct WatchedVersion(Arc<OnceBox<Watch>>);
+
+impl WatchedVersion {
+    /// The first look counts, as in Redis.
+    pub(super) fn note(&self, response: &Response) {
+        if let Some(Item::Bulk(text)) = response.items().next() {
+            self.0.get_or_init(|| Box::new(Watch::parse(text).unwrap_or_default()));
+        }
+    }
+    pub(super) fn get(&self) -> Watch {
+        self.0.get().copied().unwrap_or_default()
     }
 }
+
+impl PartialEq for WatchedVersion {
+    fn eq(&self, other: &WatchedVersion) -> bool {
+        self.0.get() == other.0.get()
+    }
+}
+impl Eq for WatchedVersion {}
 
 impl Answer {
     /// The bytes of the values in the answer.
@@ -201,7 +228,7 @@ impl Answer {
             }
             (Answer::Explained, Reply::Explained(text)) => out.bulk(text.as_bytes()),
             (Answer::Watched(version), _) if let Some(response) = reply.response() => {
-                note_version(version, response);
+                version.note(response);
                 out.ok();
             }
             (_, Reply::Refused(refusal)) => refuse(refusal, view, out),

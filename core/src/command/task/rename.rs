@@ -2,11 +2,12 @@
 //! and deletes the source only if that is unchanged. Otherwise it copies again. So no write to the source is lost.
 
 use crate::command::answer::{Moment, refusal_message, refuse};
-use crate::resp::Replies;
+use crate::command::reply::Replies;
+use crate::data::{Expiry, Op, Refusal, Reply};
+use crate::ring::ClusterView;
+use crate::value::{Call, Held, Kind, Response, Version, version_text};
+use alloc::{format, vec, vec::Vec};
 use bytes::Bytes;
-use kvorum_core::data::{Expiry, Op, Refusal, Reply};
-use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Call, Held, Kind, Response, Version, version_text};
 
 /// Most copies of a source that others keep changing.
 const COPY_COUNT_MAX: u8 = 16;

@@ -10,24 +10,24 @@ mod step;
 mod walk;
 
 pub use batch::{Batch, Step};
-pub use blocking::Blocking;
+pub use blocking::{Blocking, Interruption};
 pub use key_by_key::KeyByKey;
 pub use rename::Rename;
-pub use step::{OneStep, Part, Shape};
+pub use step::{LocalJob, LocalScript, Next, OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk};
 
-use super::answer::{Answer, LISTED_KEY_BYTES, Moment, refuse};
-use super::copies::is_unacknowledged;
-use crate::matching::{Matching, TOO_COSTLY, TooCostly};
-use crate::pubsub::Publication;
-use crate::resp::Replies;
+use super::answer::{Answer, LISTED_KEY_BYTES, Moment, is_unacknowledged, refuse};
+use super::matching::{Matching, TOO_COSTLY, TooCostly};
+use crate::base::{KeyspaceId, PartitionId};
+use crate::command::publication::Publication;
+use crate::command::reply::Replies;
+use crate::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
+use crate::ring::ClusterView;
+use crate::value::{Command, Kind, Transaction};
+use crate::version::Sibling;
+use alloc::collections::VecDeque;
+use alloc::{boxed::Box, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, PartitionId};
-use kvorum_core::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
-use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Command, Kind, Transaction};
-use kvorum_core::version::Sibling;
-use std::collections::VecDeque;
 
 /// Most requests of one command in flight: enough to fill a batch, too few to crowd others out.
 const WINDOW: usize = 128;
@@ -67,8 +67,8 @@ impl Fallback {
     }
 }
 
-impl std::fmt::Debug for Fallback {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl core::fmt::Debug for Fallback {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.write_str("Fallback")
     }
 }
@@ -183,7 +183,8 @@ impl Task {
     pub(super) fn boxed(kind: TaskKind) -> Box<Task> {
         Box::new(Task::new(kind))
     }
-    pub(super) fn of_step(step: OneStep) -> Box<Task> {
+    /// One that is a single step.
+    pub fn of_step(step: OneStep) -> Box<Task> {
         Task::boxed(TaskKind::Step(Box::new(step)))
     }
     /// The same, with what is done instead if it is refused for a limit.
@@ -253,7 +254,7 @@ impl Task {
         matches!(self.kind, TaskKind::Step(_)) && !self.can_continue()
     }
     /// Sets [`Transaction::author`] and [`Transaction::reader`], if it is one step.
-    pub(super) fn set_client(&mut self, author: u64, reader: u64) {
+    pub fn set_client(&mut self, author: u64, reader: u64) {
         if let TaskKind::Step(step) = &mut self.kind {
             step.set_client(author, reader);
         }
@@ -349,7 +350,7 @@ impl Task {
         }
     }
     /// What a worker thread is to run in place of the next request of [`Task::pull`], if that is so.
-    pub fn job(&self) -> Option<super::script::LocalJob> {
+    pub fn job(&self) -> Option<LocalJob> {
         match &self.kind {
             TaskKind::Batch(batch) => batch.next_task()?.job(),
             TaskKind::Step(step) => step.job(),
@@ -576,9 +577,10 @@ fn matching_keys<K: AsRef<[u8]>>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::Protocol;
-    use kvorum_core::data::{Page, PageEntry, WriteReply};
-    use kvorum_core::value::Call;
+    use crate::command::reply::Protocol;
+    use crate::data::{Page, PageEntry, WriteReply};
+    use crate::value::Call;
+    use alloc::string::String;
 
     const MOMENT: Moment = Moment { now_ms: 0, lineage: 0 };
 

@@ -1,21 +1,27 @@
-//! `BLPOP` and its kin. The core decides what such a command asks and when it is over ([`Blocked`]). This file gives it the time, shows
-//! other clients that it waits, and encodes its end.
+//! `BLPOP` and its kin as a task. [`Blocked`] decides what such a command asks and when it is over; this file interrupts it and encodes its end.
 
+use crate::base::Micros;
 use crate::command::answer::{encode, refuse, reply_bytes};
-use crate::command::arguments::{CommandError, err};
-use crate::command::client::{ClientInfo, Interruption};
-use crate::command::node::NodeFacts;
-use crate::command::session::Session;
-use crate::resp::Replies;
-use kvorum_core::base::Micros;
-use kvorum_core::data::{Blocked, Ending, Op, Reply};
-use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Call, Waiting};
-use std::sync::Arc;
-use std::time::Instant;
+use crate::command::error::{CommandError, err};
+use crate::command::reply::Replies;
+use crate::data::{Blocked, Ending, Op, Reply};
+use crate::ring::ClusterView;
+use crate::value::{Call, Waiting};
+use alloc::sync::Arc;
 
 /// Most keys of several slots. Each has a wait of its own.
 const KEY_COUNT_MAX: usize = 1_000;
+
+/// Why a blocking command ends before its time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Interruption {
+    /// `CLIENT UNBLOCK`: as if its time were over.
+    Timeout,
+    /// `CLIENT UNBLOCK … ERROR`.
+    Error,
+    /// Its client has hung up or lost its rights, or the node stops. The connection closes without an answer.
+    Close,
+}
 
 /// A blocking command, from its plan to its answer.
 #[derive(Debug)]
@@ -23,9 +29,8 @@ pub struct Blocking {
     call: Arc<Call>,
     waiting: Waiting,
     is_one_step: bool,
-    client: Arc<ClientInfo>,
-    /// The zero of its clock, which all clients of the node share.
-    epoch: Instant,
+    client: u64,
+    now: Micros,
     /// `None` until the commands before it are answered.
     blocked: Option<Blocked>,
     interruption: Option<Interruption>,
@@ -37,23 +42,37 @@ impl Blocking {
         call: Arc<Call>,
         waiting: Waiting,
         is_one_step: bool,
-        session: &Session,
-        node: &dyn NodeFacts,
+        client: u64,
     ) -> Result<Blocking, CommandError> {
         if !is_one_step && waiting.key_count > KEY_COUNT_MAX {
             return Err(err("not done: a pop takes at most 1000 keys of several slots"));
         }
-        let (client, epoch) = (session.info.clone(), node.settings().since);
         Ok(Blocking {
             call,
             waiting,
             is_one_step,
             client,
-            epoch,
+            now: Micros(0),
             blocked: None,
             interruption: None,
             answer_bytes: 0,
         })
+    }
+    /// The driver calls this before it pulls the task or gives it a reply. All clients of a node share that clock.
+    pub fn set_time(&mut self, now: Micros) {
+        self.now = now;
+    }
+    /// Whether it has found nothing, and has not ended.
+    pub fn is_waiting(&self) -> bool {
+        self.blocked.as_ref().is_some_and(Blocked::is_waiting)
+    }
+    /// Whether it waits without a timeout.
+    pub fn waits_for_ever(&self) -> bool {
+        self.waiting.timeout_ms.is_none() && self.is_waiting()
+    }
+    /// Whether a pop of it is under way or has ended it. Otherwise it has taken nothing.
+    pub fn may_have_popped(&self) -> bool {
+        self.blocked.as_ref().is_some_and(|blocked| blocked.is_popping() || blocked.ending().is_some())
     }
     pub(super) fn call(&self) -> &Arc<Call> {
         &self.call
@@ -62,12 +81,9 @@ impl Blocking {
         self.answer_bytes
     }
     fn drive<T>(&mut self, work: impl FnOnce(&mut Blocked, Micros) -> T) -> T {
-        let now = Micros(self.epoch.elapsed().as_micros() as u64);
-        let begin = || Blocked::new(now, self.call.clone(), self.waiting, self.client.id, self.is_one_step);
-        let blocked = self.blocked.get_or_insert_with(begin);
-        let result = work(blocked, now);
-        self.client.set_blocked(blocked.is_waiting());
-        result
+        let now = self.now;
+        let begin = || Blocked::new(now, self.call.clone(), self.waiting, self.client, self.is_one_step);
+        work(self.blocked.get_or_insert_with(begin), now)
     }
     pub(super) fn pull(&mut self) -> Option<(u32, Op)> {
         self.drive(|blocked, _| blocked.pull())

@@ -1,38 +1,47 @@
-//! Plans the commands on keys. The core knows what each does (`value/commands`); this file chooses how it is asked.
+//! Routes the commands on keys. `value/commands` has what each does; this file chooses how it is asked.
 //!
 //! In a strong keyspace a command for one key is a request of the pipeline. One for several keys, or one that takes many elements, is a step
 //! of its own, for which room is made first. In an available keyspace a command is what its row says: a read, or one of three writes.
 
 use super::answer::{Answer, SiblingsOf};
-use super::arguments::{CommandError, err};
-use super::node::NodeFacts;
-use super::plan::Plan;
-use super::scope::{Scope, needs_strong};
-use super::session::Session;
-use super::table::Spec;
+use super::args::Args;
+use super::error::{CommandError, err, wrong_arity};
+use super::scope::{Caller, Scope, needs_strong};
 use super::task::{Blocking, Fallback, KeyByKey, OneStep, Rename, Task, TaskKind};
-use crate::resp::Args;
+use crate::data::Op;
+use crate::value::{Available, Call, Command, Definition, Effect, Response, Split, Transaction};
+use alloc::{borrow::ToOwned, boxed::Box, string::String, sync::Arc};
 use bytes::Bytes;
-use kvorum_core::data::Op;
-use kvorum_core::value::{Available, Call, Command, Effect, Response, Split, Transaction};
-use std::sync::Arc;
 
 /// A read whose answer is larger is repeated when there is room for it.
 const READ_ANSWER_BYTES: u32 = 64 << 10;
 
-/// The call that a command is, if the core runs it.
+/// How a command reaches the shards.
+#[derive(Debug)]
+pub enum Route {
+    /// One request.
+    Ask {
+        /// What to ask.
+        op: Op,
+        /// How to encode the reply.
+        answer: Answer,
+    },
+    /// Several.
+    Run(Box<Task>),
+}
+
+/// The call that a command with this row is.
 #[inline]
-pub fn call_of(spec: &Spec, args: Args<'_>) -> Result<Option<Arc<Call>>, CommandError> {
-    match spec.description_for(args.get(1)).definition {
-        Some(row) if row.takes(args.len()) => Ok(Some(Arc::new(Call::new(row, args.from(1).iter())))),
-        Some(row) => Err(err(format!("wrong number of arguments for '{}' command", row.name))),
-        None => Ok(None),
+pub fn call_of(row: &'static Definition, args: Args<'_>) -> Result<Arc<Call>, CommandError> {
+    if !row.takes(args.len()) {
+        return Err(wrong_arity(row.name));
     }
+    Ok(Arc::new(Call::new(row, args.from(1).iter())))
 }
 
 /// Refuses a call whose arguments are wrong whatever its keys hold.
-pub fn check_arguments(call: &Call, session: &Session, now_ms: u64) -> Result<(), CommandError> {
-    let wrong = call.wrong_argument(session.keyspace, now_ms);
+pub fn check_arguments(call: &Call, caller: Caller) -> Result<(), CommandError> {
+    let wrong = call.wrong_argument(caller.keyspace, caller.now_ms);
     wrong
         .as_ref()
         .and_then(Response::as_error)
@@ -46,39 +55,33 @@ fn error_of(text: &str) -> CommandError {
 
 /// Decides how a call is asked. Without `may_wait` a blocking command answers at once.
 #[inline]
-pub fn plan(
-    call: Arc<Call>,
-    may_wait: bool,
-    session: &Session,
-    node: &dyn NodeFacts,
-    now_ms: u64,
-) -> Result<Plan, CommandError> {
-    let (scope, waiting) = (Scope::of(session, node), call.waiting());
+pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, CommandError> {
+    let (scope, waiting) = (caller.scope, call.waiting());
     let (key, key_count) = (call.key().cloned(), call.keys().len());
     match key {
         Some(key) if call.definition.name == "get" => {
-            Ok(Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Value })
+            Ok(Route::Ask { op: Op::Get { key, r: None }, answer: Answer::Value })
         }
-        _ if scope == Scope::Nothing => available(call, key.unwrap_or_default(), session, now_ms),
+        _ if scope == Scope::Nothing => available(call, key.unwrap_or_default(), caller),
         // A pipeline orders requests only by the keys that they name.
-        _ if key_count <= 1 && call.reads_other_keys() => Ok(Plan::Run(step_of(call))),
-        None => check_arguments(&call, session, now_ms).and(Err(err("syntax error"))),
+        _ if key_count <= 1 && call.reads_other_keys() => Ok(Route::Run(step_of(call))),
+        None => check_arguments(&call, caller).and(Err(err("syntax error"))),
         _ if key_count == 1 && waiting.is_none() && !call.takes_many() => Ok(of_one_key(call)),
         _ => {
             let checked = scope.check(call.keys().map(|key| &key[..]));
             if call.definition.is_basic && (checked.is_err() || call.definition.split.is_some()) {
-                check_arguments(&call, session, now_ms)?;
+                check_arguments(&call, caller)?;
             }
             let is_one_step = checked.is_ok();
             let waiting = waiting.map(|it| if may_wait { it } else { it.at_once() });
-            Ok(Plan::Run(match waiting {
+            Ok(Route::Run(match waiting {
                 Some(waiting) if waiting.timeout_ms != Some(0) || !is_one_step => {
                     // Only a pop can go through its keys one at a time.
                     if call.effect != Effect::Takes || waiting.key_count < key_count || call.group().is_some()
                     {
                         checked?;
                     }
-                    let blocking = Blocking::new(call, waiting, is_one_step, session, node)?;
+                    let blocking = Blocking::new(call, waiting, is_one_step, caller.client)?;
                     Task::boxed(TaskKind::Blocking(Box::new(blocking)))
                 }
                 _ if is_one_step => step_or_parts(call),
@@ -88,25 +91,25 @@ pub fn plan(
     }
 }
 
-/// [`plan`] for a basic command of a strong keyspace, whose arguments are right and whose keys can change in one step.
-pub fn plan_basic(call: Arc<Call>) -> Plan {
+/// [`route`] for a basic command of a strong keyspace, whose arguments are right and whose keys can change in one step.
+pub fn route_basic(call: Arc<Call>) -> Route {
     match call.key().cloned() {
         Some(key) if call.definition.name == "get" => {
-            Plan::Ask { op: Op::Get { key, r: None }, answer: Answer::Value }
+            Route::Ask { op: Op::Get { key, r: None }, answer: Answer::Value }
         }
         _ if call.keys().len() == 1 => of_one_key(call),
-        _ => Plan::Run(step_or_parts(call)),
+        _ => Route::Run(step_or_parts(call)),
     }
 }
 
 #[inline]
-fn of_one_key(call: Arc<Call>) -> Plan {
+fn of_one_key(call: Arc<Call>) -> Route {
     let is_read = call.effect == Effect::Reads;
     let mut transaction = Box::new(Transaction::of([Command::Call(call)]));
     if is_read {
         transaction.answer_bytes_max = READ_ANSWER_BYTES;
     }
-    Plan::Ask { op: Op::Run(transaction), answer: Answer::Response }
+    Route::Ask { op: Op::Run(transaction), answer: Answer::Response }
 }
 
 /// One step, and key by key if that is too large or too long and the command allows it.
@@ -130,12 +133,12 @@ fn in_parts(call: &Arc<Call>, is_strong: bool) -> Option<Box<Task>> {
     }))
 }
 
-fn available(call: Arc<Call>, key: Bytes, session: &Session, now_ms: u64) -> Result<Plan, CommandError> {
-    let asked = call.available(now_ms).map_err(|text| error_of(&text))?.ok_or_else(needs_strong)?;
+fn available(call: Arc<Call>, key: Bytes, caller: Caller) -> Result<Route, CommandError> {
+    let asked = call.available(caller.now_ms).map_err(|text| error_of(&text))?.ok_or_else(needs_strong)?;
     // `MGET` shares the bytes of its values only that way.
     if call.keys().len() > 1 || call.definition.split == Some(Split::Values) {
-        check_arguments(&call, session, now_ms)?;
-        return in_parts(&call, false).map(Plan::Run).ok_or_else(needs_strong);
+        check_arguments(&call, caller)?;
+        return in_parts(&call, false).map(Route::Run).ok_or_else(needs_strong);
     }
     let (op, answer) = match asked {
         Available::Read => (Op::Get { key, r: None }, Answer::Read(call)),
@@ -143,7 +146,7 @@ fn available(call: Arc<Call>, key: Bytes, session: &Session, now_ms: u64) -> Res
             let asked = SiblingsOf {
                 key: key.clone(),
                 with_context: options.with_context,
-                keyspace: session.keyspace,
+                keyspace: caller.keyspace,
             };
             (Op::Get { key, r: options.votes }, Answer::Siblings(Box::new(asked)))
         }
@@ -159,7 +162,7 @@ fn available(call: Arc<Call>, key: Bytes, session: &Session, now_ms: u64) -> Res
         }
         Available::Expire(expiry, when) => (Op::Expire { key, expiry, when }, Answer::Existed),
         Available::ReadThenExpire(expiry) => {
-            return Ok(Plan::Run(Task::boxed(TaskKind::GetThenExpire {
+            return Ok(Route::Run(Task::boxed(TaskKind::GetThenExpire {
                 key,
                 expiry,
                 value: None,
@@ -168,7 +171,7 @@ fn available(call: Arc<Call>, key: Bytes, session: &Session, now_ms: u64) -> Res
             })));
         }
     };
-    Ok(Plan::Ask { op, answer })
+    Ok(Route::Ask { op, answer })
 }
 
 fn step_of(call: Arc<Call>) -> Box<Task> {

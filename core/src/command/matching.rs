@@ -3,7 +3,8 @@
 //! A pattern of text and stars takes linear time. One with `?`, `[` or `\` can take a step for each pair of a byte of the name and
 //! a byte from its first star on. A [`Matching`] counts that worst case before it matches, so it refuses without doing the work.
 
-use kvorum_core::base::glob_matches;
+use crate::base::glob_matches;
+use alloc::vec::Vec;
 use memchr::{memchr, memchr3, memmem};
 
 /// Steps for one command, one page of keys or one message: at worst some 50 ms.
@@ -91,14 +92,20 @@ fn has_parts(parts: &[u8], name: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
+    use crate::base::Random;
+    use alloc::{format, vec};
 
-    proptest! {
-        #![proptest_config(ProptestConfig::with_cases(5_000))]
-        #[test]
-        fn it_agrees_with_the_plain_glob(pattern in r"[ab*]{0,7}|[ab*?\[\]^\\-]{0,7}", name in r"[ab]{0,7}|[ab*\[\\]{0,4}") {
-            let (pattern, name) = (pattern.as_bytes(), name.as_bytes());
-            prop_assert_eq!(Matching::default().matches(pattern, name), Ok(glob_matches(pattern, name)));
+    #[test]
+    fn it_agrees_with_the_plain_glob() {
+        let mut random = Random::new(1);
+        let mut word = |alphabets: [&[u8]; 2]| -> Vec<u8> {
+            let alphabet = *random.pick(&alphabets).unwrap();
+            (0..random.below(8)).map(|_| *random.pick(alphabet).unwrap()).collect()
+        };
+        for _ in 0..50_000 {
+            let (pattern, name) = (word([b"ab*", br"ab*?[]^\-"]), word([b"ab", br"ab*[\"]));
+            let found = Matching::default().matches(&pattern, &name);
+            assert_eq!(found, Ok(glob_matches(&pattern, &name)), "{pattern:?} {name:?}");
         }
     }
 

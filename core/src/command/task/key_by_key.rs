@@ -1,14 +1,15 @@
 //! A command whose keys cannot change in one step, as one request for each key.
 
 use super::GET_BYTES_MAX;
+use crate::base::BTreeSet;
 use crate::command::answer::{Moment, run_on};
-use crate::resp::Replies;
+use crate::command::reply::Replies;
+use crate::data::{Op, Refusal, Reply};
+use crate::value::{Available, Call, Kind, Response, Split};
+use crate::version::Sibling;
+use alloc::sync::Arc;
+use alloc::{vec, vec::Vec};
 use bytes::Bytes;
-use kvorum_core::data::{Op, Refusal, Reply};
-use kvorum_core::value::{Available, Call, Kind, Response, Split};
-use kvorum_core::version::Sibling;
-use std::collections::HashSet;
-use std::sync::Arc;
 
 /// The requests of such a command, and what their replies add up to.
 #[derive(Debug)]
@@ -38,13 +39,13 @@ impl KeyByKey {
         if self.values.is_empty() { 0 } else { self.value_bytes }
     }
     fn begin(&mut self) -> Vec<u32> {
-        let (keys, mut seen): (Vec<&Bytes>, _) = (self.call.keys().collect(), HashSet::new());
+        let (keys, mut seen): (Vec<&Bytes>, _) = (self.call.keys().collect(), BTreeSet::new());
         if self.keeps_values() {
             self.values = vec![None; keys.len()];
         }
         // Only the last value of a key is written, because shards may finish two puts in either order.
         let is_asked = |number: &u32| {
-            self.call.definition.split != Some(Split::Pairs) || seen.insert(keys[*number as usize])
+            self.call.definition.split != Some(Split::Pairs) || seen.insert(&keys[*number as usize][..])
         };
         (0..keys.len() as u32).rev().filter(is_asked).collect()
     }

@@ -1,0 +1,35 @@
+//! From a Redis command to requests for shards, and from their replies to one answer in RESP. The server and the simulator drive it.
+//!
+//! Read `route` first. A command becomes one [`Op`](crate::data::Op) with an [`Answer`] that encodes its reply, or a [`Task`] of several
+//! requests. `transaction` has `MULTI` and `WATCH`, and `keyspace` the commands about all keys.
+//!
+//! `command` knows no sockets, no users and no Lua, and it is told what time it is.
+
+mod args;
+pub mod matching;
+mod reply;
+
+pub mod error;
+
+mod answer;
+mod publication;
+mod queue;
+mod scope;
+
+mod task;
+
+mod route;
+
+pub mod keyspace;
+
+mod transaction;
+
+pub use answer::{Answer, Moment, in_protocol, is_unacknowledged, refusal_message, refuse, reply_bytes};
+pub use args::{Args, OwnedArgs};
+pub use publication::{Publication, begin_answer};
+pub use queue::Queued;
+pub use reply::{Encoded, Protocol, Replies, double_text};
+pub use route::{Route, call_of, route, with_room};
+pub use scope::{Caller, Scope};
+pub use task::{Blocking, Interruption, LocalJob, LocalScript, Next, OneStep, ScanWalk, Task, TaskKind};
+pub use transaction::Multi;

@@ -1,0 +1,70 @@
+//! Which keys of a client's keyspace can change in one step.
+
+use super::error::CommandError;
+use super::reply::Protocol;
+use crate::base::KeyspaceId;
+use crate::ring::{ClusterView, Keyspace, Mode, slot_of};
+
+const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
+ /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes; in a cluster \
+ created with --mode redis all databases are strong";
+
+/// What routing needs to know of the connection that has sent a command.
+#[derive(Debug, Clone, Copy)]
+pub struct Caller {
+    /// Tells it from all other clients of its node.
+    pub client: u64,
+    /// Its database.
+    pub keyspace: KeyspaceId,
+    /// That of its database.
+    pub scope: Scope,
+    /// The version that it speaks.
+    pub protocol: Protocol,
+    /// Unix milliseconds by its node's clock.
+    pub now_ms: u64,
+}
+
+/// The error for a command that only a strong keyspace has.
+pub fn needs_strong() -> CommandError {
+    CommandError { code: "NOAPSAFE", message: NO_APSAFE.into() }
+}
+
+/// See the module.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// None: the keyspace is available.
+    Nothing,
+    /// Those of one slot.
+    Slot,
+    /// All.
+    Keyspace,
+}
+
+impl Scope {
+    /// That of a keyspace. A node without a view assumes the usual keyspaces.
+    #[inline]
+    pub fn of(view: Option<&ClusterView>, id: KeyspaceId) -> Scope {
+        match view {
+            None if id == Keyspace::STRONG => Scope::Slot,
+            Some(view) if view.topology.keyspace(id).is_some_and(|it| it.mode == Mode::Strong) => {
+                if view.extension.is_single(id) { Scope::Keyspace } else { Scope::Slot }
+            }
+            _ => Scope::Nothing,
+        }
+    }
+    /// Refuses keys that cannot change in one step.
+    pub fn check<'k>(self, mut keys: impl Iterator<Item = &'k [u8]>) -> Result<(), CommandError> {
+        let Some(first) = keys.next() else { return Ok(()) };
+        let slot = slot_of(first);
+        match self {
+            Scope::Nothing => Err(needs_strong()),
+            Scope::Slot if keys.any(|key| slot_of(key) != slot) => Err(CommandError {
+                code: "CROSSSLOT",
+                message: "Keys in request don't hash to the same slot: give them one {tag}, or use a keyspace that was created with --single, \
+                          or a cluster created with --mode redis"
+                    .into(),
+            }),
+            _ => Ok(()),
+        }
+    }
+}
