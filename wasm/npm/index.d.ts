@@ -356,12 +356,12 @@ export interface ClusterClient {
   readonly node: string;
   /**
    * Runs a Redis command. Bulk strings are decoded as UTF-8. An error reply rejects with its first word as `refusal`, its whole
-   * line as `message`, and the code IN_DOUBT if the command may have taken effect.
+   * line as `message`, and the code IN_DOUBT if the command may have taken effect. `T` is the reply that you expect; it is not checked.
    */
-  call(command: string, ...args: Argument[]): Promise<Reply>;
+  call<T extends Reply = Reply>(command: string, ...args: Argument[]): Promise<T>;
   /** The same for binary values, and for a caller that runs the cluster itself. */
   callBytes(words: readonly Argument[], options?: AskOptions): Promise<BytesReply>;
-  /** Closes the connection, which ends a blocking command, a `MULTI` and a `WATCH`. The next call connects again. */
+  /** Closes the connection, which ends a blocking command, a `MULTI` and a `WATCH`. The next call connects again, to the same database. */
   disconnect(): void;
   put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<WriteResult>;
   get(key: BytesLike, options?: GetOptions): Promise<ReadResult>;
@@ -439,6 +439,7 @@ export interface ResolvedOptions {
   w: number;
   resolve: Resolve;
   mode?: Mode;
+  single?: true;
   partitions: number;
   memtableBytes: number;
   /** Options were drawn from the seed. */

@@ -6,6 +6,7 @@ use js_sys::{Array, Object, Reflect, Uint8Array};
 use kvorum_core::data::{ReadReply, Refusal, Reply};
 use kvorum_core::node::{actor_name, actors, dot_text};
 use kvorum_core::sim::{Guest, GuestAnswer, GuestAsk, GuestNumber, Options, World};
+use kvorum_core::value::Kind;
 use kvorum_core::version::Sibling;
 use wasm_bindgen::JsValue;
 
@@ -29,6 +30,10 @@ pub fn of(world: &World, options: &Options, number: GuestNumber, guest: &Guest) 
     match &guest.answer {
         Some(GuestAnswer::Reply(Reply::Written(written))) => {
             Ok(object(&[("acks", written.acks.into()), ("hinted", written.hinted.into())]))
+        }
+        Some(GuestAnswer::Reply(Reply::Read(read))) if read.kind != Kind::String => {
+            let message = format!("the key holds a {}: read it with `call`", read.kind.name());
+            Err(Fault { refusal: Some("WRONGTYPE"), ..Fault::new("NOT_DONE", message) })
         }
         Some(GuestAnswer::Reply(Reply::Read(read))) => {
             let r = match guest.ask {
@@ -81,7 +86,8 @@ fn siblings(world: &World, read: &ReadReply) -> Array {
         .collect()
 }
 
-fn object(fields: &[(&str, JsValue)]) -> JsValue {
+/// A plain object.
+pub fn object(fields: &[(&str, JsValue)]) -> JsValue {
     let object = Object::new();
     for (name, value) in fields {
         // Fails for frozen objects and for proxies, and this one is new and plain.

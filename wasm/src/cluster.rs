@@ -5,15 +5,17 @@
 //! is, and a second world, a `Rest`, is judged in its place. `cut` cuts all links between two sides or none. `heal`
 //! also ends cuts that were asked for and have not begun.
 
+mod calls;
+
 use crate::Fault;
 use crate::answer;
 use bytes::Bytes;
 use js_sys::Float64Array;
-use kvorum_core::base::{Micros, VecSet};
+use kvorum_core::base::{KeyspaceId, Micros, VecSet};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, GuestAsk, GuestNumber, LAST_ANSWERS, NodeIndex, Options, Profile, Rest, Script, Verdict, World,
-    calm_script,
+    Action, GuestAsk, GuestNumber, LAST_ANSWERS, Line, NodeIndex, Options, Profile, Rest, Script, Strain,
+    Verdict, World, calm_script,
 };
 use kvorum_core::version::Resolve;
 use serde::Serialize;
@@ -68,11 +70,13 @@ pub struct Calm {
     /// Bytes of a memtable.
     #[wasm_bindgen(js_name = memtableBytes)]
     pub memtable_bytes: u32,
+    /// All keys of the strong keyspace share one journal.
+    pub single: bool,
 }
 
 #[wasm_bindgen]
 impl Calm {
-    /// All of it, in the order of the fields.
+    /// All but `single`, in the order of the fields.
     #[wasm_bindgen(constructor)]
     pub fn new(
         nodes: u8,
@@ -83,7 +87,7 @@ impl Calm {
         partitions: u16,
         memtable_bytes: u32,
     ) -> Calm {
-        Calm { nodes, n, r, w, concurrent, partitions, memtable_bytes }
+        Calm { nodes, n, r, w, concurrent, partitions, memtable_bytes, single: false }
     }
 }
 
@@ -101,6 +105,8 @@ struct Resolved {
     partitions: u16,
     memtable_bytes: u32,
     drawn: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    single: bool,
 }
 
 #[wasm_bindgen]
@@ -137,7 +143,10 @@ impl Cluster {
             keep_trace: keeps_events,
             ..Options::calm(seed, calm.nodes)
         };
-        let script = script.map_or_else(|| Ok(calm_script(&options)), |text| Script::parse(&text))?;
+        let mut script = script.map_or_else(|| Ok(calm_script(&options)), |text| Script::parse(&text))?;
+        if calm.single && !is_single(&script) {
+            script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+        }
         Ok(Cluster::new(options, script, false))
     }
     fn new(options: Options, script: Script, is_drawn: bool) -> Cluster {
@@ -245,6 +254,7 @@ impl Cluster {
             partitions: options.partitions,
             memtable_bytes: options.memtable_bytes,
             drawn: self.is_drawn,
+            single: options.mode == Mode::Strong && is_single(self.world.script()),
         })
     }
     /// What the checkers say.
@@ -269,8 +279,8 @@ impl Cluster {
     }
     /// One key.
     #[wasm_bindgen(js_name = keyPicture)]
-    pub fn key_picture(&self, key: &[u8]) -> Result<JsValue, Fault> {
-        match self.world.key_picture(key) {
+    pub fn key_picture(&self, key: &[u8], database: u8) -> Result<JsValue, Fault> {
+        match self.world.key_picture_in(KeyspaceId(database), key) {
             Some(found) => picture(&found),
             None => {
                 let message = "no node is a member yet, so that no key has a place: let the cluster run on";
@@ -425,6 +435,10 @@ impl Cluster {
         }));
         cuts
     }
+}
+
+fn is_single(script: &Script) -> bool {
+    script.lines.iter().any(|line| line.action == Action::Strain(Strain::Single))
 }
 
 /// All links between two sides, both ways.

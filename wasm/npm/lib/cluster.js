@@ -1,6 +1,8 @@
+import { Calls } from "./calls.js";
 import { choice, flag, integer, keyBytes, optionsOf, valueBytes } from "./check.js";
 import { KvorumError, invalid } from "./errors.js";
 import { load, whole } from "./load.js";
+import { wordsOf } from "./resp.js";
 
 const SEED_MAX = 2n ** 64n - 1n;
 const NODES_MAX = 50;
@@ -9,12 +11,14 @@ const SLOW_MS_MAX = 60_000;
 const TTL_MS_MAX = Number.MAX_SAFE_INTEGER / 2_000;
 /** Between two looks at the clock: well below a millisecond's work, most of the time. */
 const SLICE_EVENTS = 128;
+/** A call that waits longer lets the event loop run in between. */
+const CALL_SLICE_EVENTS = 16_384;
 /** A cluster that has not formed by then never will. */
 const FORM_US_MAX = 10_000_000;
 const FORM_LOOK_US = 50_000;
 /** Core's clients give up sooner than that: a bound of the loop, not a decision. */
 const PATIENCE_US_MAX = 5_000_000;
-const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "partitions", "memtableBytes"];
+const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "single", "partitions", "memtableBytes"];
 const ALL = ["seed", "profile", ...CALM, "script", "events", "wasm"];
 /** Known to this file alone, so that only `create` makes clusters. */
 const INSIDE = Symbol("inside");
@@ -27,6 +31,7 @@ export class Cluster {
   #listeners = new Set();
   /** Requests that were asked and are not over: number, and what to call then. */
   #waiting = new Map();
+  #calls = new Calls(() => this.#advance());
   /** @type {import("../index.js").Faults} */
   fault;
 
@@ -56,7 +61,11 @@ export class Cluster {
   }
 
   client(node) {
-    return new Client(this.#nodeOf(node), (asked) => this.#ask(asked));
+    const index = this.#nodeOf(node);
+    return new Client(index, (asked) => this.#ask(asked), this.#connection(index));
+  }
+  commands() {
+    return this.#call((handle) => handle.commands());
   }
 
   // --- time ---
@@ -102,13 +111,14 @@ export class Cluster {
     return this.#call((handle) => handle.verdicts());
   }
   inspect(what) {
-    const { node, key } = optionsOf(what, "what is inspected", ["node", "key"]);
+    const { node, key, database = 0 } = optionsOf(what, "what is inspected", ["node", "key", "database"]);
+    if (integer(database, "database", 0, 1) !== 0 && node !== undefined) throw invalid("a node shows keys of database 0 only");
     const keyed = key === undefined ? undefined : keyBytes(key);
     if (node !== undefined) {
       const index = this.#nodeOf(node);
       return this.#call((handle) => handle.nodePicture(index, keyed));
     }
-    return this.#call((handle) => (keyed === undefined ? handle.clusterPicture() : handle.keyPicture(keyed)));
+    return this.#call((handle) => (keyed === undefined ? handle.clusterPicture() : handle.keyPicture(keyed, database)));
   }
   flights() {
     return this.#call((handle) => handle.flights());
@@ -128,6 +138,7 @@ export class Cluster {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const { fail } of waiting) fail(closed());
+    this.#calls.rejectAll(closed());
     whole.call(() => handle.free());
   }
 
@@ -137,6 +148,11 @@ export class Cluster {
     const handle = this.#handle;
     if (handle === null) throw closed();
     return whole.call(() => body(handle));
+  }
+
+  #act(body) {
+    this.#call(body);
+    this.#calls.wake();
   }
 
   /** A node by its name or place, as its place. */
@@ -163,38 +179,57 @@ export class Cluster {
       crash: (node, options) => {
         const { power = false } = optionsOf(options, "a crash's options", ["power"]);
         const [index, isPower] = [this.#nodeOf(node), flag(power, "power")];
-        this.#call((handle) => handle.crash(index, isPower));
+        this.#act((handle) => handle.crash(index, isPower));
       },
       wipe: (node) => {
         const index = this.#nodeOf(node);
-        this.#call((handle) => handle.wipe(index));
+        this.#act((handle) => handle.wipe(index));
       },
       restart: (node) => {
         const index = this.#nodeOf(node);
-        this.#call((handle) => handle.restart(index));
+        this.#act((handle) => handle.restart(index));
       },
       drain: (node) => {
         const index = this.#nodeOf(node);
-        this.#call((handle) => handle.drain(index));
+        this.#act((handle) => handle.drain(index));
       },
       cut: (one, other) => {
         const sides = this.#sidesOf(one, other);
-        this.#call((handle) => handle.cut(...sides));
+        this.#act((handle) => handle.cut(...sides));
       },
       heal: (one, other) => {
         const all = Uint8Array.from({ length: this.#options.nodes }, (_, index) => index);
         const sides = one === undefined && other === undefined ? [all, all] : this.#sidesOf(one, other);
-        this.#call((handle) => handle.heal(...sides));
+        this.#act((handle) => handle.heal(...sides));
       },
       slow: (node, ms) => {
         const [index, longer] = [this.#nodeOf(node), integer(ms, "ms", 0, SLOW_MS_MAX)];
-        this.#call((handle) => handle.slow(index, longer));
+        this.#act((handle) => handle.slow(index, longer));
       },
       loss: (node, permille) => {
         const [index, lost] = [this.#nodeOf(node), integer(permille, "permille", 0, 1000)];
-        this.#call((handle) => handle.loss(index, lost));
+        this.#act((handle) => handle.loss(index, lost));
       },
     };
+  }
+
+  /** It gets its number at its first command, so that clients without one leave no gap in the script. */
+  #connection(node) {
+    let number;
+    return {
+      send: (words, manner) => {
+        if (manner.run) this.#form();
+        return this.#calls.add(this.#call((handle) => handle.call(node, (number ??= handle.connect()), words)), manner);
+      },
+      close: () => {
+        if (number !== undefined && this.#handle !== null) this.#act((handle) => handle.disconnect(number));
+      },
+    };
+  }
+  #advance() {
+    const goesOn = this.#call((handle) => handle.goOnToAnswer(CALL_SLICE_EVENTS));
+    this.#settle();
+    return goesOn;
   }
 
   /** Asks, and lets the cluster run until the answer has come, unless `run` is false: then any later step or run may bring it. */
@@ -215,9 +250,12 @@ export class Cluster {
   #giveUp(number) {
     const { fail } = this.#waiting.get(number);
     this.#waiting.delete(number);
+    fail(this.#silence());
+  }
+  #silence() {
     const broken = this.verdicts().violations[0];
     const why = broken ? `the run has ended: ${broken.checker}: ${broken.text}` : "no answer came";
-    fail(new KvorumError("IN_DOUBT", why));
+    return new KvorumError("IN_DOUBT", why);
   }
   /** A calm cluster's first request waits until the cluster is there. In drawn ones, forming is part of what is tried. */
   #form() {
@@ -241,7 +279,12 @@ export class Cluster {
         fail(error);
       }
     }
+    if (!this.#calls.isEmpty) this.#settleCalls();
     this.#deliver();
+  }
+  #settleCalls() {
+    for (let ended; (ended = this.#call((handle) => handle.takeEndedCall())) !== null; ) this.#calls.end(ended);
+    if (this.#call((handle) => handle.isOver)) this.#calls.rejectAll(this.#silence());
   }
   #deliver() {
     // Taken even if nobody listens, so that they do not pile up.
@@ -251,16 +294,28 @@ export class Cluster {
   }
 }
 
-/** Asks one node. */
+/** One connection to one node. */
 class Client {
   node;
   #index;
   #ask;
+  #connection;
 
-  constructor(index, ask) {
+  constructor(index, ask, connection) {
     this.node = `n${index}`;
     this.#index = index;
     this.#ask = ask;
+    this.#connection = connection;
+  }
+  async call(command, ...args) {
+    return this.#connection.send(wordsOf([command, ...args]), { asText: true, run: true });
+  }
+  async callBytes(words, options) {
+    const { run = true } = optionsOf(options, "a call's options", ["run"]);
+    return this.#connection.send(wordsOf(words), { asText: false, run: flag(run, "run") });
+  }
+  disconnect() {
+    this.#connection.close();
   }
   async put(key, value, options) {
     const { context, w, ttlMs, run = true } = optionsOf(options, "a put's options", ["context", "w", "ttlMs", "run"]);
@@ -318,11 +373,13 @@ function calmOf(given) {
   if (isStrong && (r !== votes || w !== votes || resolve !== "lww")) {
     throw invalid(`a strong cluster always asks a majority, and has one value of each key: leave out \`r\`, \`w\` and \`resolve\``);
   }
+  const single = flag(given.single ?? false, "single");
+  if (single && !isStrong) throw invalid('`single` needs `mode: "strong"`');
   const concurrent = isStrong ? "Never" : resolve === "lww" ? "Latest" : "Siblings";
   const partitions = integer(given.partitions ?? PARTITIONS[0], "partitions", ...PARTITIONS);
   if (!Number.isInteger(Math.log2(partitions))) throw invalid(`\`partitions\` must be a power of two, not ${partitions}`);
   const memtableBytes = integer(given.memtableBytes ?? 65_536, "memtableBytes", 1024, 64 * 1024 * 1024);
-  return (module) => new module.Calm(nodes, n, r, w, module.Concurrent[concurrent], partitions, memtableBytes);
+  return (module) => Object.assign(new module.Calm(nodes, n, r, w, module.Concurrent[concurrent], partitions, memtableBytes), { single });
 }
 
 function timeOf(until) {

@@ -81,6 +81,20 @@ export async function cluster(): Promise<string> {
   return [acks, reached, whole.nodes[0]?.state, node.name, key.slot, verdict.isFinal, kinds[0], world.digest()].join();
 }
 
+export async function calls(): Promise<number> {
+  const world = await Cluster.create({ seed: 1, mode: "strong", single: true });
+  const client = world.client("n0");
+  const length: number = await client.call<number>("LPUSH", "jobs", 1, 2n, new Uint8Array(1));
+  const reply = await client.call("LRANGE", "jobs", 0, -1);
+  const bytes = await client.callBytes(["RPOP", "jobs"], { run: false });
+  client.disconnect();
+  // @ts-expect-error: a reply is narrowed before it is used.
+  void reply.length;
+  // @ts-expect-error: an object is no argument.
+  await client.call("SET", "cart", { milk: 1 });
+  return length + (bytes instanceof Uint8Array ? bytes.length : world.commands().length);
+}
+
 export function told(error: unknown): string {
   if (!(error instanceof KvorumError)) throw error;
   switch (error.code) {
