@@ -1,17 +1,36 @@
-/** The reply to a Redis command, in one form for simulated and live clusters. It is plain data, so a worker can post it. */
+/** Redis replies and connections, in one form for simulated and live clusters. */
 
+/** `omitted` counts the bytes or items at the end that were not kept. */
 export type Reply =
   | { kind: "nil" }
-  | { kind: "bulk" | "verbatim"; bytes: Uint8Array }
+  | { kind: "bulk" | "verbatim"; bytes: Uint8Array; omitted?: number }
   | { kind: "status" | "error" | "integer" | "double" | "boolean"; text: string }
   /** A map has its keys and values in turn. */
-  | { kind: "array" | "set" | "map" | "push"; items: Reply[] };
+  | { kind: "array" | "set" | "map" | "push"; items: Reply[]; omitted?: number };
 
 /** How a command ended. */
 export interface CallResult {
   outcome: "done" | "notDone" | "unknown";
   /** `null`: none came. */
   reply: Reply | null;
+  /** Why it was not sent, if no node has said so. */
+  cause?: "unreachable" | "handshake" | "noUsers";
+  /** The result in a second cluster that got the same command. */
+  other?: Promise<CallResult>;
+}
+
+/** A Redis connection. It runs one command at a time, and never connects again. */
+export interface Connection {
+  readonly isClosed: boolean;
+  call(words: readonly Uint8Array[]): Promise<CallResult>;
+  /** Also ends the call that waits. */
+  close(): void;
+}
+
+export interface ConnectionEvents {
+  /** A reply that no call waits for, such as a published message. */
+  onPush(reply: Reply): void;
+  onClose(): void;
 }
 
 export const NOT_SENT: CallResult = { outcome: "notDone", reply: null };

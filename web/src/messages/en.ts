@@ -7,6 +7,8 @@ export const en = {
   "nav.cluster": "Cluster",
   "nav.request": "Request",
   "nav.lessons": "Lessons",
+  "nav.close": "Close",
+  "nav.console": "Console",
   "nav.compare": "Side by side",
   "nav.mode": "Kind of cluster",
   "nav.simulated": "Simulated",
@@ -140,7 +142,7 @@ export const en = {
   "compare.hand": "Both clusters",
   "faults.pick": "More: pick a node",
 
-  "key.facts": "slot {slot}, partition {partition}, keyspace 0",
+  "key.facts": "slot {slot}, partition {partition}, database {database}",
   "key.slot": "slot {slot}",
   "key.none": "No key yet",
   "key.noneHint": "A key has its place on the ring by its hash. Put one and watch where it goes.",
@@ -175,6 +177,7 @@ export const en = {
 
   "tally.thisPut": "This put",
   "tally.thisGet": "This get",
+  "tally.thisCall": "This {command}",
   "tally.thisDel": "This del",
   "tally.hinted.one": "{count} fallback",
   "tally.hinted.other": "{count} fallbacks",
@@ -266,7 +269,7 @@ export const en = {
 
   "live.nodes.one": "{count} native node",
   "live.nodes.other": "{count} native nodes",
-  "live.attached": "{address}, read only, last event {seconds} s ago",
+  "live.attached": "{address}, last event {seconds} s ago",
   "live.attaching": "Attaching to {address}",
   "live.lost": "Connection lost {ago} s ago, trying again in {retry} s",
   "live.lostNow": "Connection lost {ago} s ago, trying again",

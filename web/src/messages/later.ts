@@ -7,12 +7,10 @@ import { wordsOf } from "./index.svelte.ts";
 
 export const later = {
   "nav.menu": "Menu",
-  "nav.close": "Close",
 
   "lesson.about": "Short lessons and a last challenge. Each asks what will happen, and the real store shows it.",
   "lesson.open": "Open the lessons",
 
-  "command.readOnly": "Read only",
   "command.user": "user",
   "command.copy": "Copy",
   "command.copied": "Copied",
@@ -71,7 +69,7 @@ export const later = {
   "inside.noTables": "No table yet: the memtable holds it all.",
   "inside.tablesLabel": "Tables on the axis of keys, level by level",
   "inside.read": "Read path for {key}",
-  "inside.noRead": "Select a key to see how it would be read here.",
+  "inside.noRead": "Select a key of database 0 to see how it would be read here.",
   "inside.repair": "Repair",
   "inside.agree": "roots agree",
   "inside.differ.one": "root of {partitions} differs",
@@ -146,7 +144,7 @@ export const later = {
   "requests.count.other": "{count} so far, newest first",
   "requests.none": "No request yet",
   "requests.noneHint": "Send one from the composer and it is drawn here, message by message.",
-  "requests.noneLive": "This page only reads. What clients ask the cluster is drawn here as it comes.",
+  "requests.noneLive": "What clients ask the cluster is drawn here as it comes.",
   "requests.toCluster": "Go to the composer",
   "requests.through": "through {node}, {detail}",
   "requests.running": "under way",
@@ -303,7 +301,7 @@ export const later = {
   "help.nodes": "select a node; go along the ring",
   "help.verbs": "put, get, del: the composer",
   "help.faults": "crash or start, cut or heal, slow, lose messages: on the selected node; cut the ring in two",
-  "help.views": "request view; stage as table; merge siblings; find a key",
+  "help.views": "request view; stage as table; merge siblings; find a key; console",
   "help.lecture": "lecture: large text, less on the screen",
   "help.escape": "this help; back",
   "help.single": "Single keys act",

@@ -7,6 +7,7 @@ import { type EngineParts, browserParts } from "../engine/client.ts";
 import { type LiveParts, browserLiveParts, servingNode } from "../engine/live-parts.ts";
 import type { Goal, Reproduction, WorldOptions } from "../engine/protocol.ts";
 import { Attached } from "./attached.svelte.ts";
+import type { Console } from "./console/console.svelte.ts";
 import { checkDraft } from "./draft.ts";
 import { type LessonMemory, browserLessonMemory } from "./lesson-memory.ts";
 import type { LessonName } from "./lesson-names.ts";
@@ -104,6 +105,7 @@ class PageApp implements App {
   #view = $state.raw<Scene["view"]>("cluster");
   #language = $state.raw<"en" | "ko" | null>(null);
   #twin = $state.raw<Twin | null>(null);
+  #console: Console | null = null;
   #isKeeping = false;
   #isToKeep = false;
   /** Loaded with the first lesson that is opened. */
@@ -475,6 +477,10 @@ class PageApp implements App {
     };
     return {
       send: () => touching(this.#send()),
+      console: async () => {
+        const { simulatedConsole } = await import("./console/simulated.ts");
+        return (this.#console ??= simulatedConsole({ cluster: this.#simulated, twin: () => this.#twin, onChange: () => touching(true) }));
+      },
       setDraft: (part) => {
         this.#draft = { ...this.#draft, ...part };
         this.#fieldTrouble = null;

@@ -10,6 +10,7 @@
 import { Calls } from "./calls.ts";
 import { MESSAGE, isAnswer } from "./message-kinds.ts";
 import { MessageNames } from "./message-names.ts";
+import type { CallResult } from "../engine/reply.ts";
 import type { Put } from "../engine/script.ts";
 import type { Leg, RequestModel, Verb } from "./scene.ts";
 import { Syncs } from "./syncs.ts";
@@ -185,6 +186,16 @@ export class Requests {
     model.siblings = Math.max(model.siblings, told.siblings);
     model.received = told.received;
     this.#end(tracked, model.endedUs ?? told.atUs, told.outcome);
+  }
+
+  /** A Redis command has its reply. Only that says why its requests failed. */
+  replied(startedUs: number, result: CallResult): void {
+    this.calls.replied(startedUs, result);
+    if (result.reply?.kind !== "error") return;
+    for (const tracked of this.#all.filter(({ model }) => model.call?.startedUs === startedUs && model.outcome !== "done")) {
+      tracked.model.why = result.reply.text.replace(/ .*/s, "");
+      this.#mark(tracked);
+    }
   }
 
   /** The same run as it was known before: events carry no values, so what clients received is taken from there. */

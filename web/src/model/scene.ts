@@ -6,6 +6,7 @@
  */
 import type { ClusterPicture, KeyPicture, NodePicture, Resolve, Verdict } from "kvorum";
 import type { CallModel } from "./calls.ts";
+import type { Console } from "./console/console.svelte.ts";
 import type { LessonName } from "./lesson-names.ts";
 import type { Caption } from "./lessons/captions.ts";
 import type { Part } from "./lessons/step.ts";
@@ -233,6 +234,8 @@ export interface Scene {
 export interface Actions {
   /** Sends what the composer holds; `false` if it was refused, which is said in its place. */
   send(): boolean;
+  /** Loads the console of the simulated cluster. It is always the same one. */
+  console(): Promise<Console>;
   setDraft(part: Partial<Scene["draft"]>): void;
   selectKey(key: string | null): void;
   selectNode(node: number | null): void;

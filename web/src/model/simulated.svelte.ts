@@ -46,7 +46,7 @@ export class Simulated implements Session {
   readonly shown = new Shown();
   readonly #engine: Engine;
   readonly #tell: Tell;
-  #world = $state.raw(new WorldModel());
+  #world = new WorldModel();
   /** The world as it is made again for a step back; it is shown when it is there. */
   #again: WorldModel | null = null;
   /** Counts worlds: a question that was asked for an earlier one is answered too late. */

@@ -37,6 +37,11 @@ export class Twin {
     };
   }
 
+  /** See `Simulated.identity`. */
+  get identity(): object {
+    return this.#own.identity;
+  }
+
   /** `true` when it is where the first one is. */
   begin({ options, script, events, digest }: Reproduction): Promise<boolean> {
     const { seed, drawn, ...rest } = options;

@@ -109,7 +109,7 @@ export class WorldModel {
         return this.#history.requests.calls.add([post]);
       case "replied":
         this.#calledUs.delete(post.startedUs);
-        return this.#history.requests.calls.replied(post.startedUs, post.result);
+        return this.#history.requests.replied(post.startedUs, post.result);
       case "stopped":
         this.isPlaying = false;
         return;

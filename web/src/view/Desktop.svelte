@@ -1,6 +1,7 @@
 <!-- Three columns and a dock; below 1276 px of width or 710 px of height the left column becomes a tab of the right one. -->
 <script lang="ts">
   import { t } from "../messages/index.svelte.ts";
+  import ConsolePanel from "./console/ConsolePanel.svelte";
   import { useView } from "./context.ts";
   import { isPassing, sentenceOf } from "./trouble.ts";
   import Dock from "./dock/Dock.svelte";
@@ -21,6 +22,7 @@
   const isRequest = $derived(scene.view === "request");
   /** Two rings take the left column's room, and the right one has what is done to both. */
   const isTwofold = $derived(scene.twin !== null && !isRequest);
+  const isConsole = $derived(ui.tab === "console" && scene.mode === "simulated");
   const isLost = $derived(scene.live?.status === "lost" && scene.picture !== null);
   const tabs = $derived([
     ...(ui.isShort && scene.lesson !== null ? [{ id: "lesson" as const, name: t("lesson.label") }] : []),
@@ -43,7 +45,7 @@
   {#if scene.selectedNode === null}<NoNode />{:else}{#await import("./node/NodeColumn.svelte") then { default: NodeColumn }}<NodeColumn />{:catch}<PartMissing />{/await}{/if}
 {/snippet}
 
-<div class="app" class:narrow={ui.isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null} class:twofold={isTwofold}>
+<div class="app" class:narrow={ui.isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null && !isConsole} class:with-console={isConsole} class:twofold={isTwofold}>
   <Header />
   <main class="main" class:request={isRequest}>
     {#if isRequest}
@@ -58,12 +60,19 @@
       </div>
     {/if}
   </main>
-  {#if isTwofold}
+  {#if !isTwofold && !ui.isNarrow}
+    <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
+    <aside class="left" aria-label={t(isRequest ? "requests.title" : "sheet.key")} tabindex="0">{@render keyColumn()}</aside>
+  {/if}
+  {#if isConsole}
+    <aside class="right" aria-label={t("nav.console")}>
+      <button type="button" class="ul t12 m close" onclick={() => ui.toggleConsole()}>{t("nav.close")}</button>
+      <ConsolePanel hasTitle />
+    </aside>
+  {:else if isTwofold}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="right" aria-label={t("compare.hand")} tabindex="0">{#await import("./compare/BothHands.svelte") then { default: BothHands }}<BothHands />{:catch}<PartMissing />{/await}</aside>
   {:else if !ui.isNarrow}
-    <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
-    <aside class="left" aria-label={t(isRequest ? "requests.title" : "sheet.key")} tabindex="0">{@render keyColumn()}</aside>
     {#if !isRequest}
       <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
       <aside class="right" aria-label={t("sheet.node")} tabindex="0">{@render nodeColumn()}</aside>
@@ -142,6 +151,19 @@
   }
   .request {
     grid-column: 2 / -1;
+  }
+  .twofold.with-console {
+    --right: 320px;
+  }
+  .with-console .request {
+    grid-column: 2;
+  }
+  .with-console .right {
+    position: relative;
+  }
+  .close {
+    position: absolute;
+    right: 24px;
   }
   .narrow .request {
     grid-column: 1 / 3;

@@ -17,6 +17,7 @@
     {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a>{/if}
     <button type="button" class:on={scene.view === "cluster"} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
     <button type="button" class:on={scene.view === "request"} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
+    {#if scene.mode === "simulated"}<button type="button" class:on={ui.tab === "console"} aria-pressed={ui.tab === "console"} aria-keyshortcuts="K" onclick={() => ui.toggleConsole()}>{t("nav.console")}</button>{/if}
     <button type="button" class:on={scene.lesson !== null} aria-pressed={scene.lesson !== null} data-lessons onclick={() => actions.lesson(scene.lesson === null ? { kind: "open", name: null } : { kind: "close" })}>{t("nav.lessons")}</button>
     {#if scene.mode === "simulated"}<button type="button" class:on={scene.twin !== null} aria-pressed={scene.twin !== null} data-compare onclick={() => actions.compare(scene.twin === null)}>{t("nav.compare")}</button>{/if}
   </nav>

@@ -10,7 +10,7 @@
     { keys: ["1", "…", "9", "←", "→"], text: "help.nodes" },
     { keys: ["P", "G", "D"], text: "help.verbs" },
     { keys: ["X", "C", "S", "L", "⇧C"], text: "help.faults" },
-    { keys: ["R", "T", "M", "/"], text: "help.views" },
+    { keys: ["R", "T", "M", "/", "K"], text: "help.views" },
     { keys: ["F"], text: "help.lecture" },
     { keys: ["?", "Esc"], text: "help.escape" },
   ] as const;

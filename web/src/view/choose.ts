@@ -1,7 +1,7 @@
 /** Choosing what is looked at, and saying so. */
 import { t } from "../messages/index.svelte.ts";
 import type { ViewContext } from "./context.ts";
-import { nameIn, stateName } from "./names.ts";
+import { nameIn, stateName, requestName } from "./names.ts";
 
 /** `false` if there is no such node. */
 export function chooseNode({ scene, actions, say }: ViewContext, node: number): boolean {
@@ -18,6 +18,6 @@ export function followRequest({ scene, actions, say }: ViewContext, number: numb
   actions.follow(number);
   const request = scene.requests.find((one) => one.number === number);
   if (request !== undefined) {
-    say(t("say.followed", { number: String(number), verb: t(`verb.${request.verb}`), key: request.key }));
+    say(t("say.followed", { number: String(number), verb: requestName(request), key: request.key }));
   }
 }

@@ -72,6 +72,9 @@ function act(view: ViewContext, event: KeyboardEvent): boolean {
       ui.isTable = scene.view === "request" || !ui.isTable;
       actions.setView("cluster");
       return true;
+    case "k":
+      if (!isLive) ui.toggleConsole();
+      return !isLive;
     case "f":
       ui.isLecture = !ui.isLecture;
       return true;
@@ -130,6 +133,8 @@ function back({ scene, actions }: ViewContext, inField: boolean): void {
     ui.isHelpOpen = false;
   } else if (ui.selectedFlight !== null) {
     ui.selectedFlight = null;
+  } else if (ui.tab === "console") {
+    ui.toggleConsole();
   } else if (ui.isTable) {
     ui.isTable = false;
   } else if (scene.view === "request") {

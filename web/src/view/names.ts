@@ -1,7 +1,7 @@
 /** How nodes, times and sizes are called on the page. */
 import type { NodeState, NodeSummary } from "kvorum";
 import { decimal, list, lookUp, number, t } from "../messages/index.svelte.ts";
-import type { Mode, Scene, Verb } from "../model/scene.ts";
+import type { Mode, RequestModel, Scene, Verb } from "../model/scene.ts";
 
 const LETTERS = "abcdefghijklmnopqrstuvwxyz";
 
@@ -63,6 +63,11 @@ export function standingWords(scene: Scene, node: NodeSummary, index: number): s
 
 export function verbName(verb: Verb): string {
   return t(`verb.${verb}`);
+}
+
+/** The Redis command that a request is part of, or else its verb. */
+export function requestName({ call, verb }: Pick<RequestModel, "call" | "verb">): string {
+  return call?.words[0] ?? verbName(verb);
 }
 
 export function clock(us: number): string {

@@ -2,7 +2,7 @@
 import { languages, show, type Language } from "../messages/index.svelte.ts";
 
 export type Theme = "dark" | "light";
-export type SheetTab = "lesson" | "key" | "request" | "node" | "members" | "faults" | "time";
+export type SheetTab = "lesson" | "key" | "request" | "node" | "members" | "faults" | "time" | "console";
 /** Above this speed, marks no longer flash: they would only flicker. */
 export const FLASH_SPEED_MAX = 10;
 
@@ -67,6 +67,10 @@ class Ui {
       still.removeEventListener("change", follow);
       forced.removeEventListener("change", follow);
     };
+  }
+
+  toggleConsole(): void {
+    this.tab = this.tab === "console" ? "key" : "console";
   }
 
   toggleTheme(): void {

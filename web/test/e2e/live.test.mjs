@@ -70,7 +70,7 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     await close();
   });
 
-  it("says beside its field what is wrong with a key that is looked up, and is read only in the request view too", async () => {
+  it("says beside its field what is wrong with a key that is looked up, and offers no composer in the request view", async () => {
     const { page, close } = await attached();
     const field = page.locator("#live-key");
     await field.fill("k".repeat(65_536));
@@ -85,7 +85,7 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     await said.waitFor({ state: "detached" });
     await act(page, "setView", "request");
     await page.getByRole("heading", { level: 1 }).first().waitFor();
-    if ((await sceneOf(page)).requests.length === 0) await page.getByText("This page only reads.").waitFor();
+    if ((await sceneOf(page)).requests.length === 0) await page.getByText("What clients ask the cluster").waitFor();
     assert.equal(await page.getByRole("button", { name: "Go to the composer" }).count(), 0);
     await close();
   });

@@ -33,7 +33,7 @@
 {#if key}
   <div class="head" class:roomy={isRoomy}>
     <h1 class="two-lines" title={key.key}>{key.key}</h1>
-    <div class="m t12">{isRoomy ? t("key.slot", { slot: key.slot }) : t("key.facts", { slot: key.slot, partition: key.partition })}</div>
+    <div class="m t12">{isRoomy ? t("key.slot", { slot: key.slot }) : t("key.facts", { slot: key.slot, partition: key.partition, database: scene.selectedDatabase })}</div>
   </div>
   {#if nobody}{@render nobodyAnswers()}{/if}
   <section>

@@ -4,7 +4,7 @@
   import type { RequestModel } from "../../model/scene.ts";
   import { useView } from "../context.ts";
   import Received from "./Received.svelte";
-  import { nameIn, namesIn } from "../names.ts";
+  import { nameIn, namesIn, requestName } from "../names.ts";
   import { awaited, countedVotes, hintedVotes } from "../votes.ts";
   import { FLASH_SPEED_MAX, ui } from "../ui.svelte.ts";
 
@@ -26,7 +26,7 @@
   const x = (place: number): number => 10 + place * CELL + (place >= barAfter ? 8 : 0);
   const width = $derived(places * CELL + 12);
   const sentence = $derived(sentenceOf());
-  const title = $derived(t(request.verb === "put" ? "tally.thisPut" : request.verb === "get" ? "tally.thisGet" : "tally.thisDel"));
+  const title = $derived(request.call ? t("tally.thisCall", { command: requestName(request) }) : t(request.verb === "put" ? "tally.thisPut" : request.verb === "get" ? "tally.thisGet" : "tally.thisDel"));
 
   function sentenceOf(): string {
     const nodes = list(namesIn(scene, open));

@@ -42,7 +42,7 @@ export function statusOf(scene: Scene, key: KeyPicture, step: WalkStep, request:
     return { text: t(scene.live?.silent.includes(step.node) === true ? "copy.silent" : "copy.missing"), role: "muted" };
   }
   // The picture of a strong key does not tell an old copy from a current one.
-  if (scene.picture?.keyspace.mode === "strong" && !hasVoted) {
+  if ((scene.selectedDatabase === 1 || scene.picture?.keyspace.mode === "strong") && !hasVoted) {
     return { text: t("copy.held"), role: "muted" };
   }
   if (!copy.isCurrent) {

@@ -1,4 +1,4 @@
-<!-- The frame of the Overview and the Keys view. -->
+<!-- The frame of the Overview, the Keys view and the console. -->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
   import { languages, shown } from "../../messages/index.svelte.ts";
@@ -15,6 +15,8 @@
   const port = location.port || (location.protocol === "https:" ? "443" : "80");
   let hash = $state(location.hash);
   const isKeys = $derived(hash === "#keys");
+  const isConsole = $derived(hash === "#console");
+  const isOverview = $derived(!isKeys && !isConsole);
 
   $effect(() => ui.start(asked));
   $effect(() => overview.watchStatus());
@@ -31,8 +33,9 @@
   <header>
     <span class="brand"><Logo /><b class="b t15" lang="en">{t("app.name")}</b></span>
     <nav aria-label={t("nav.views")}>
-      <a href="#overview" class:on={!isKeys} aria-current={isKeys ? undefined : "page"}>{t("nav.overview")}</a>
+      <a href="#overview" class:on={isOverview} aria-current={isOverview ? "page" : undefined}>{t("nav.overview")}</a>
       <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("overview.keys")}</a>
+      <a href="#console" class:on={isConsole} aria-current={isConsole ? "page" : undefined}>{t("nav.console")}</a>
       <a href="./?live={location.hostname}:{port}">{t("overview.ring")}</a>
       <a href="./#lesson=server">{t("nav.lessons")}</a>
     </nav>
@@ -45,7 +48,9 @@
     </span>
   </header>
   <main>
-    {#if isKeys}<KeysView {keys} databases={overview.cluster?.databases} />{:else}<OverviewView {overview} />{/if}
+    {#if isConsole}
+      {#await import("../console/LiveConsole.svelte") then { default: LiveConsole }}<LiveConsole node={overview.cluster?.node ?? location.hostname} />{:catch}<p class="c-down" role="alert">{t("error.part")}</p>{/await}
+    {:else if isKeys}<KeysView {keys} databases={overview.cluster?.databases} />{:else}<OverviewView {overview} />{/if}
   </main>
 </div>
 
@@ -89,6 +94,10 @@
   @media (max-width: 600px) {
     header {
       padding: 0 16px;
+    }
+    nav {
+      flex-wrap: wrap;
+      column-gap: 14px;
     }
   }
 </style>

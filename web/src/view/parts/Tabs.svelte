@@ -39,11 +39,14 @@
     height: 44px;
     flex: none;
     padding: 0 16px;
+    overflow-x: auto;
+    scrollbar-width: none;
     border-bottom: 1px solid var(--hair);
   }
   button {
     color: var(--muted);
     padding: 2px 4px 0;
+    flex: none;
     min-width: 44px;
     text-align: center;
     border-bottom: 2px solid transparent;

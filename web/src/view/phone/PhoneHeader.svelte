@@ -69,7 +69,7 @@
         <button type="button" onclick={() => ui.toggleTheme()}>{t("nav.theme")}</button>
         <button type="button" aria-pressed={ui.isTable} onclick={() => choose(() => (ui.isTable = !ui.isTable))}>{t(ui.isTable ? "stage.asRing" : "stage.asTable")}</button>
         <button type="button" onclick={() => choose(() => (ui.isHelpOpen = !ui.isHelpOpen))}>{t("nav.help")}</button>
-        {#if scene.mode === "live" && scene.live}<a href="//{scene.live.address}/overview.html">{t("nav.overview")}</a>{/if}
+        {#if scene.mode === "live" && scene.live}<a href="//{scene.live.address}/overview.html">{t("nav.overview")}</a><a href="//{scene.live.address}/overview.html#console">{t("nav.console")}</a>{/if}
         <a href={t("nav.essayFile")}>{t("nav.essay")}</a>
       </div>
     </nav>

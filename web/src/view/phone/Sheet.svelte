@@ -1,6 +1,7 @@
 <!-- The sheet: tabs over the composer; low, middle or full. -->
 <script lang="ts">
   import { t } from "../../messages/later.ts";
+  import ConsolePanel from "../console/ConsolePanel.svelte";
   import { useView } from "../context.ts";
   import KeyColumn from "../key/KeyColumn.svelte";
   import LiveColumn from "../live/LiveColumn.svelte";
@@ -24,7 +25,7 @@
   let height = $state<Height>("middle");
   let dragFrom: number | null = null;
   const tabs = $derived<{ id: SheetTab; name: string }[]>([
-    ...(scene.mode === "simulated" ? [{ id: "lesson" as const, name: t("lesson.label") }] : []),
+    ...(scene.mode === "simulated" ? [{ id: "lesson" as const, name: t("lesson.label") }, { id: "console" as const, name: t("nav.console") }] : []),
     { id: "key", name: t("sheet.key") },
     { id: "request", name: t("sheet.request") },
     { id: "node", name: scene.selectedNode === null ? t("sheet.node") : t("node.title", { node: nameIn(scene, scene.selectedNode) }) },
@@ -76,6 +77,8 @@
         <p class="m">{t("lesson.about")}</p>
         <button type="button" class="ul" onclick={() => actions.lesson({ kind: "open", name: null })}>{t("lesson.open")}</button>
       {/if}
+    {:else if tab === "console"}
+      <ConsolePanel />
     {:else if tab === "key"}
       {#if scene.mode === "live"}<LiveColumn isRoomy />{:else}<KeyColumn isRoomy />{/if}
     {:else if tab === "request"}
@@ -94,7 +97,7 @@
       <FaultKeys isRoomy />
     {/if}
   </div>
-  {#if scene.mode === "live"}<CommandRow isCompact />{:else}<Composer isCompact />{/if}
+  {#if scene.mode === "live"}<CommandRow isCompact />{:else if tab !== "console"}<Composer isCompact />{/if}
 </aside>
 
 <style>

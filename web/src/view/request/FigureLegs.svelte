@@ -8,7 +8,7 @@
   import { textWidth } from "../geometry/measured.svelte.ts";
   import { figureBox, hopWord, spaced, type HopLine, type Lane, type TimeScale } from "../geometry/request.ts";
   import { meets, type Box } from "../geometry/stage.ts";
-  import { nameIn, namesIn, verbName } from "../names.ts";
+  import { nameIn, namesIn, requestName } from "../names.ts";
   import { decidedAt, lastDown } from "../votes.ts";
   import Glyph from "../parts/Glyph.svelte";
   import Hop from "./Hop.svelte";
@@ -125,7 +125,7 @@
       return hops;
     }
     if (first) {
-      hops.push({ x1: scale.left, y1: client.y, x2: scale.left, y2: first.y, glyph: "dart", role: "flight", label: verbName(request.verb), dx: 10 });
+      hops.push({ x1: scale.left, y1: client.y, x2: scale.left, y2: first.y, glyph: "dart", role: "flight", label: requestName(request), dx: 10 });
     }
     if (entry && coordinator) {
       hops.push({ x1: scale.left, y1: entry.y, x2: request.legs.length === 0 ? scale.left + 26 : x(begunUs), y2: coordinator.y, glyph: "dart", role: "flight", label: t("figure.handedOn"), part: 0.36 });

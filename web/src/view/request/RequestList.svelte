@@ -4,7 +4,7 @@
   import { followRequest } from "../choose.ts";
   import { useView } from "../context.ts";
   import type { GlyphName, Role } from "../glyphs.ts";
-  import { milliseconds, nameIn, verbName } from "../names.ts";
+  import { milliseconds, nameIn, requestName } from "../names.ts";
   import { countedVotes, hintedVotes } from "../votes.ts";
   import Icon from "../parts/Icon.svelte";
 
@@ -80,7 +80,7 @@
         >
           <span class="m">{request.number}</span>
           <span class="what">
-            <span class="b">{t("request.title", { verb: verbName(request.verb), key: request.key })}</span>
+            <span class="b">{t("request.title", { verb: requestName(request), key: request.key })}</span>
             <span class="m">{t("requests.through", { node: nameIn(scene, request.entry), detail: detail(request) })}</span>
           </span>
           <span class="end">{countedVotes(request)}/{request.needed}<Icon name={glyph} {role} /></span>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
-  import { clock, milliseconds, verbName, wallClock } from "../names.ts";
+  import { clock, milliseconds, requestName, wallClock } from "../names.ts";
   import { countedVotes, hintedVotes } from "../votes.ts";
   import Received from "../key/Received.svelte";
   import TroubleNote from "../TroubleNote.svelte";
@@ -23,7 +23,7 @@
     if (request === null) {
       return "";
     }
-    const holes = { verb: verbName(request.verb), key: request.key };
+    const holes = { verb: requestName(request), key: request.key };
     return request.value === null || request.verb !== "put" ? t("request.title", holes) : t("request.titleValue", { ...holes, value: request.value });
   });
   const outcome = $derived.by(() => {

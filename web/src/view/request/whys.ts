@@ -2,7 +2,7 @@
 import { decimal, list, number } from "../../messages/index.svelte.ts";
 import { lookUp, t } from "../../messages/later.ts";
 import type { RequestModel, Scene } from "../../model/scene.ts";
-import { nameIn, namesIn, verbName } from "../names.ts";
+import { nameIn, namesIn, requestName } from "../names.ts";
 import { awaited, decidedAt, lastDown } from "../votes.ts";
 import { ballotName } from "./words.ts";
 
@@ -17,21 +17,22 @@ export function whysOf(scene: Scene, request: RequestModel): Why[] {
   return [...coordinator(scene, request), ...ballot(scene, request), ...fallback(scene, request), outcome(scene, request), ...siblings(request)].slice(0, WHYS_MAX);
 }
 
-function coordinator(scene: Scene, { coordinator: node, entry, partition, verb, ballot }: RequestModel): Why[] {
+function coordinator(scene: Scene, request: RequestModel): Why[] {
+  const { coordinator: node, entry, partition, verb, ballot } = request;
   if (node === null) {
     return [];
   }
   const name = nameIn(scene, node);
   const owners = scene.picture?.owners[partition] ?? [];
   const isHandedByOwner = node !== entry && owners.includes(entry);
-  if (ballot !== null || (isHandedByOwner && scene.picture?.keyspace.mode === "strong")) {
+  if (ballot !== null || (isHandedByOwner && (request.call?.database === 1 || scene.picture?.keyspace.mode === "strong"))) {
     return [{ title: t("why.proposed", { node: name }), text: t("why.proposedText") }];
   }
   const isOwner = owners.includes(node);
   const text =
     node === entry
       ? t(isOwner ? "why.coordinatedSelf" : verb === "get" ? "why.coordinatedRead" : "why.coordinatedAlone", { node: name, partition })
-      : t(isHandedByOwner ? "why.coordinatedOther" : "why.coordinatedText", { entry: nameIn(scene, entry), partition, verb: verbName(verb), node: name });
+      : t(isHandedByOwner ? "why.coordinatedOther" : "why.coordinatedText", { entry: nameIn(scene, entry), partition, verb: requestName(request), node: name });
   return [{ title: t("why.coordinated", { node: name }), text }];
 }
 

@@ -1,4 +1,4 @@
-<!-- A live cluster is looked at, not written to: instead of the composer, the command that reads the selected key. -->
+<!-- In place of the composer, a live ring has a link to the console and the command that reads the selected key. -->
 <script lang="ts">
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
@@ -29,7 +29,7 @@
 </script>
 
 <div class="row-command" class:compact={isCompact}>
-  {#if !isCompact || access?.needsLogin !== true}<span class="b">{t("command.readOnly")}</span>{/if}
+  {#if scene.live && (!isCompact || access?.needsLogin !== true)}<a class="b c-ink" href="//{scene.live.address}/overview.html#console">{t("nav.console")}</a>{/if}
   {#if access?.needsLogin === true}<label class="m">{t("command.user")} <input class="field-in c-ink" bind:value={user} autocomplete="off" spellcheck="false" /></label>{/if}
   <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
   <code class="mono" lang="en" tabindex="0">{access === null ? "" : command}</code>
@@ -56,6 +56,9 @@
     overflow-wrap: anywhere;
     white-space: pre-wrap;
     user-select: all;
+  }
+  a {
+    line-height: 44px;
   }
   input {
     max-width: 80px;
