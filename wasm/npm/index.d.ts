@@ -83,6 +83,7 @@ export type ValueEncoding = "bytes" | "utf8" | "json";
 export interface Written {
   bytes: BytesLike;
   utf8: string;
+  /** What `JSON.stringify` takes, but not a value that is itself a `Blob`, `Map`, `Set` or `ArrayBuffer` without `toJSON`. */
   json: unknown;
 }
 export interface Told {

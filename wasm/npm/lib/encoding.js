@@ -3,9 +3,28 @@ import { invalid } from "./errors.js";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
+/** JSON would write `{}` for these. They are known by their tags, which objects of other frames have too. */
+const NOT_JSON = new Map([
+  ["Blob", 'store `new Uint8Array(await blob.arrayBuffer())` with encoding "bytes"'],
+  ["File", 'store `new Uint8Array(await file.arrayBuffer())` with encoding "bytes"'],
+  ["ArrayBuffer", 'store `new Uint8Array(buffer)` with encoding "bytes"'],
+  ["Map", "store `[...map]` or `Object.fromEntries(map)`"],
+  ["Set", "store `[...set]`"],
+]);
+
+/**
+ * Refuses a value whose whole content JSON would drop.
+ * @param {any} value
+ */
+export function checkJson(value, name = "the value") {
+  const type = value?.[Symbol.toStringTag];
+  if (!NOT_JSON.has(type) || typeof value.toJSON === "function") return;
+  throw invalid(`${name} is of type ${type}, whose content JSON cannot hold: ${NOT_JSON.get(type)}`);
+}
+
 /**
  * How keys and values are written and told. Bytes are told as they are; text is taken for its UTF-8 everywhere.
- * @type {Record<string, { encode: (value: unknown) => unknown, decode: (bytes: Uint8Array) => unknown }>}
+ * @type {Record<string, { encode: (value: unknown, name?: string) => unknown, decode: (bytes: Uint8Array) => unknown }>}
  */
 const ENCODINGS = {
   bytes: { encode: (value) => value, decode: (bytes) => bytes },
@@ -17,7 +36,8 @@ const ENCODINGS = {
     decode: (bytes) => decoder.decode(bytes),
   },
   json: {
-    encode(value) {
+    encode(value, name) {
+      checkJson(value, name);
       let text;
       try {
         text = JSON.stringify(value);
@@ -48,5 +68,5 @@ export function keysIn(encoding) {
 /** @param {string} encoding */
 export function valuesIn(encoding) {
   const { encode, decode } = ENCODINGS[encoding];
-  return { encode: (value, name) => valueBytes(encode(value), name), decode };
+  return { encode: (value, name) => valueBytes(encode(value, name), name), decode };
 }

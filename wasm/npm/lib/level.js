@@ -1,4 +1,5 @@
-import { AbstractIterator, AbstractKeyIterator, AbstractLevel, AbstractSnapshot, AbstractValueIterator } from "abstract-level";
+import { AbstractIterator, AbstractKeyIterator, AbstractLevel, AbstractSnapshot, AbstractSublevel, AbstractValueIterator } from "abstract-level";
+import { checkJson } from "./encoding.js";
 import { invalid } from "./errors.js";
 import { compare } from "./range.js";
 import { Store } from "./store.js";
@@ -8,7 +9,7 @@ const MANIFEST = { encodings: { view: true }, has: true, explicitSnapshots: true
 const STATE = Symbol("state");
 
 /** A store with the face of `abstract-level`, for what is built on that. */
-export class KvorumLevel extends AbstractLevel {
+export class KvorumLevel extends checkingJson(AbstractLevel) {
   #name;
   /** @type {Store | null} */
   #store = null;
@@ -76,6 +77,40 @@ export class KvorumLevel extends AbstractLevel {
   #reader(snapshot) {
     return snapshot == null ? this.#store : snapshot[STATE];
   }
+}
+
+const Sublevel = checkingJson(AbstractSublevel);
+
+/** `abstract-level` encodes values itself. This makes its `json` refuse what that of a `Store` refuses. */
+function checkingJson(Base) {
+  return class extends Base {
+    // The interface's test suite requires that keys and values share their encodings.
+    keyEncoding(name) {
+      return checked(super.keyEncoding(name));
+    }
+    valueEncoding(name) {
+      return checked(super.valueEncoding(name));
+    }
+    _sublevel(name, options) {
+      return new Sublevel(this, name, options);
+    }
+  };
+}
+
+const checkedEncodings = new WeakMap();
+
+function checked(encoding) {
+  if (!checkedEncodings.has(encoding)) {
+    const encode = (value) => {
+      const encoded = encoding.encode(value);
+      // A custom encoding of the same name may write more than `{}`.
+      if (encoded?.length === "{}".length) checkJson(value);
+      return encoded;
+    };
+    const made = encoding.commonName === "json" ? Object.assign(Object.create(encoding), { encode }) : encoding;
+    checkedEncodings.set(encoding, made).set(made, made);
+  }
+  return checkedEncodings.get(encoding);
 }
 
 class Snapshot extends AbstractSnapshot {
