@@ -1,5 +1,6 @@
 import { Candidate } from "./candidate.js";
 import { KvorumError, removed } from "./errors.js";
+import { beforeFreeze } from "./freezing.js";
 import { folderOf } from "./pool.js";
 import { channelOf, commonChannel, hold, leaderLock, openLock } from "./topic.js";
 
@@ -11,6 +12,8 @@ const TICK_MS = 1_000;
 const SILENT_TICKS_MAX = 10;
 /** The same while this tab's worker is still loading, perhaps over a slow network. */
 const LOADING_TICKS_MAX = 120;
+/** A worker that was frozen before it had closed the store is ended when other tabs have asked so often who leads. */
+const FROZEN_ASKS_MAX = 2;
 
 /**
  * @typedef {object} Options
@@ -30,7 +33,8 @@ const LOADING_TICKS_MAX = 120;
 
 /**
  * A tab's connection to whichever worker leads. It also keeps this tab's own worker from holding up the others: that one hands
- * over when the tab is hidden and another is visible, and is ended when the tab is frozen.
+ * over when the tab is hidden and another is visible, and closes the store before the tab is frozen. The worker is kept if possible,
+ * because starting another one needs the site's files.
  */
 export class Link {
   /** Counts the leaders that this tab has followed. What an earlier one still sends is dropped. */
@@ -59,6 +63,9 @@ export class Link {
   /** @type {ReturnType<typeof setInterval> | undefined} */
   #timer;
   #isFrozen = false;
+  #freezeCount = 0;
+  /** @type {number | null} How often others have asked who leads, while this tab's frozen worker may block them. */
+  #frozenAsks = null;
   #isClosing = false;
   #ended = new AbortController();
   #letGo = () => {};
@@ -68,7 +75,10 @@ export class Link {
     this.#options = options;
     this.#events = events;
     this.#inbox = channelOf(options.name, this.#id);
-    this.#inbox.onmessage = ({ data }) => this.#onAnswer(data);
+    this.#inbox.onmessage = ({ data }) => {
+      if (data.suspended === undefined) this.#onAnswer(data);
+      else if (data.suspended === this.#freezeCount) this.#frozenAsks = null;
+    };
     this.#common = commonChannel(options.name);
   }
   async start() {
@@ -131,11 +141,17 @@ export class Link {
     const candidate = this.#candidate;
     if (message.leader !== undefined) this.#onAnnounced(message);
     else if (message.busy) this.#wasHeard = true;
+    else if (message.ask && this.#isFrozen) this.#onAskedWhileFrozen();
     // The worker may be in a long call, and then cannot answer itself. By a timer, for a frozen page still gets these messages.
     else if (message.ask && candidate?.isLeading) setTimeout(() => this.#ended.signal.aborted || this.#common.postMessage({ busy: true }));
     else if (message.hidden) this.#offerToLead();
     else if (message.visible && visibility() === "hidden") candidate?.post({ wishes: { handOver: true } });
     else if (message.removed === true || (message.removed !== undefined && message.removed === this.#store)) this.#events.onEnded(removed());
+  }
+  #onAskedWhileFrozen() {
+    if (this.#frozenAsks === null) return;
+    this.#frozenAsks += 1;
+    if (this.#frozenAsks === FROZEN_ASKS_MAX) this.#dropWorker();
   }
   /** @param {Announcement} next */
   #onAnnounced(next) {
@@ -233,18 +249,25 @@ export class Link {
   }
   #offerToLead() {
     const candidate = this.#candidate;
-    if (visibility() === "visible" && candidate?.isAlive && !candidate.isLeading) this.#common.postMessage({ visible: true });
+    if (visibility() === "visible" && !this.#isFrozen && candidate?.isAlive && !candidate.isLeading) this.#common.postMessage({ visible: true });
   }
   #listenToPage() {
     if (typeof document !== "object") return;
     const options = { signal: this.#ended.signal };
-    // A frozen worker would keep its locks and files, and it has no time to close them.
+    // A frozen worker would keep its locks and files.
     const freeze = () => {
+      [this.#isFrozen, this.#frozenAsks] = [true, 0];
+      this.#freezeCount += 1;
+      this.#candidate?.post({ wishes: { suspend: this.#freezeCount } });
+    };
+    // A page in the back/forward cache hears no other tab, so it could not end a worker that blocks them.
+    const leave = () => {
       this.#isFrozen = true;
       this.#dropWorker();
     };
     const resume = () => {
       this.#isFrozen = false;
+      this.#candidate?.post({ wishes: { suspend: 0 } });
       this.#search();
     };
     const onVisibility = () => {
@@ -252,10 +275,10 @@ export class Link {
       else if (this.#candidate?.isLeading) this.#common.postMessage({ hidden: true });
       this.#offerToLead();
     };
-    document.addEventListener("freeze", freeze, options);
+    beforeFreeze(freeze, this.#ended.signal);
     document.addEventListener("resume", resume, options);
     document.addEventListener("visibilitychange", onVisibility, options);
-    window.addEventListener("pagehide", (event) => event.persisted && freeze(), options);
+    window.addEventListener("pagehide", (event) => event.persisted && leave(), options);
     window.addEventListener("pageshow", (event) => event.persisted && resume(), options);
   }
 }

@@ -9,12 +9,13 @@ import { Pool, folderOf, whenFree } from "./pool.js";
 import { Presence } from "./presence.js";
 import { Receipts } from "./receipts.js";
 import { moduleOfStore } from "./small.js";
-import { aliveLock, faultOf, hold, leaderLock, openLock } from "./topic.js";
+import { aliveLock, channelOf, faultOf, hold, leaderLock, openLock } from "./topic.js";
 
 /** So much background work is done with a commit at most. */
 const TEND_BYTES = 4 << 20;
 
 /**
+ * @typedef {import("./load.js").Module<import("./engine.js").Bindings>} Module
  * @typedef {object} Options
  * @property {string} name
  * @property {string} tab the tab that this worker belongs to
@@ -26,8 +27,11 @@ const TEND_BYTES = 4 << 20;
 
 /** @type {{ term: number, tab: string, leader: Leader } | null} */
 let leading = null;
-/** What the tab has said: the store was there before, a visible tab should lead, this tab closes its store. */
-const wishes = { exists: false, handOver: false, close: false };
+/**
+ * What the tab has said: the store was there before, a visible tab should lead, this tab is being frozen (for which time; 0 while it is
+ * awake), this tab closes its store.
+ */
+const wishes = { exists: false, handOver: false, suspend: 0, close: false };
 /** Called when a wish has changed, or may be met now. */
 let onWish = () => {};
 
@@ -45,36 +49,59 @@ globalThis.onmessage = (/** @type {MessageEvent} */ { data }) => {
 /** @param {Options} options */
 async function run(options) {
   const { name, id, tab } = options;
+  // Loaded before it is needed: when this worker gets its turn, the site's files may no longer be there.
+  const module = await moduleOfStore(options.wasm);
   // Freed when this worker is gone, however it ends: then its page starts another one.
   await hold(aliveLock(name, id));
   if (options.holdsOpenLock) await hold(openLock(name, tab), { mode: "shared" });
   postMessage({ alive: true });
   while (!wishes.close) {
+    if (wishes.suspend) {
+      await suspend(options);
+      continue;
+    }
     // The worker of a hidden tab goes to the end of the queue when a visible one is ready.
     const waiting = new AbortController();
     wishes.handOver = false;
-    onWish = () => void ((wishes.handOver || wishes.close) && waiting.abort());
+    onWish = () => void ((wishes.handOver || wishes.suspend || wishes.close) && waiting.abort());
     const letGo = await hold(leaderLock(name), { signal: waiting.signal }).catch((error) => (waiting.signal.aborted ? null : Promise.reject(error)));
-    if (letGo === null) continue;
+    if (letGo === null || wishes.suspend) {
+      letGo?.();
+      continue;
+    }
     postMessage({ isLeading: true });
-    await lead(options).finally(letGo);
+    await lead(options, module).finally(letGo);
     postMessage({ isLeading: false });
   }
   postMessage({ closed: true });
 }
 
-/** Serves until this tab closes its store or hands over. Other tabs wait for the lock meanwhile. @param {Options} options */
-async function lead(options) {
+/** Tells the tab that this worker blocks no other one, and waits for the tab's next wish. @param {Options} options */
+async function suspend({ name, tab }) {
+  const wished = new Promise((done) => (onWish = () => done(undefined)));
+  await navigator.locks.query(); // A round trip, so that the release of the lock has left this thread.
+  // A frozen page gets the messages of channels, but not those of its worker.
+  const channel = channelOf(name, tab);
+  channel.postMessage({ suspended: wishes.suspend });
+  channel.close();
+  await wished;
+}
+
+/**
+ * Serves until this tab closes its store, hands over or is frozen. Other tabs wait for the lock meanwhile.
+ * @param {Options} options @param {Module} module
+ */
+async function lead(options, module) {
   const { name, tab } = options;
   const id = crypto.randomUUID();
   const letGo = await hold(aliveLock(name, id));
-  const parts = await openParts(options);
+  const parts = await openParts(options, module);
   const own = { id, tab, post: (/** @type {object} */ message) => postMessage(message), onStopped: () => postMessage({ stopped: true }), onReleased: () => onWish() };
   const leader = new Leader(name, own, parts);
   leading = { term: parts.receipts.term, tab, leader };
   wishes.exists = true;
   await new Promise((done) => {
-    onWish = () => void ((wishes.close || (wishes.handOver && !leader.shouldStay)) && done(undefined));
+    onWish = () => void ((wishes.close || wishes.suspend || (wishes.handOver && !leader.shouldStay)) && done(undefined));
     onWish();
   });
   leading = null;
@@ -88,9 +115,8 @@ async function lead(options) {
   }
 }
 
-/** @param {Options} options @returns {Promise<import("./leader.js").Parts>} */
-async function openParts({ name, memtableBytes, wasm }) {
-  const module = await moduleOfStore(wasm);
+/** @param {Options} options @param {Module} module @returns {Promise<import("./leader.js").Parts>} */
+async function openParts({ name, memtableBytes }, module) {
   const pool = await openPool(name);
   try {
     const presence = new Presence(pool);
@@ -115,7 +141,7 @@ async function openPool(name) {
   }
 }
 
-/** @param {import("./load.js").Module<import("./engine.js").Bindings>} module @param {Pool} pool @param {number} memtableBytes */
+/** @param {Module} module @param {Pool} pool @param {number} memtableBytes */
 async function openHandle(module, pool, memtableBytes) {
   for (let free = 64; ; free *= 2) {
     try {

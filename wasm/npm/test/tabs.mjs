@@ -39,6 +39,14 @@ const site = await serve(folder, {
       }
       close.call(this);
     };`,
+  // A worker that is in a long call when its tab is frozen.
+  "/busy.js": `
+    import "/kvorum/lib/worker.js";
+    const deliver = onmessage;
+    onmessage = (event) => {
+      while (event.data.wishes?.suspend);
+      deliver(event);
+    };`,
   "/service.js": `
     import { Store } from "/kvorum/index.js";
     const visit = async () => {
@@ -54,6 +62,7 @@ after(async () => {
   await site.close();
 });
 afterEach(async () => {
+  site.files.areGone = false;
   for (const tab of tabs) await tab.close().catch(() => {}); // The test has closed it.
   tabs.clear();
   assert.deepEqual(browser.complaints.splice(0), []);
@@ -180,6 +189,34 @@ it("a hidden leader hands over, but not while a snapshot is open; a write whose 
   await first.run(() => Promise.race(Array.from({ length: 10 }, (_, index) => app.store.put(`photo ${index}`, "x".repeat(1e6)))));
   await first.close();
   assert.equal(await second.run(() => app.store.get("a")), 1);
+});
+
+const countVisit = (tab) => tab.run(() => app.store.update("visits", (old = 0) => old + 1));
+
+it("without the site's files, a tab that has never led takes over, and goes on after each freeze", async () => {
+  const first = await newTab("offline");
+  await first.run(() => void (app.isDeaf = true));
+  const second = await newTab("offline");
+  site.files.areGone = true;
+  assert.equal(await countVisit(first), 1);
+  await first.close();
+  for (const visits of [2, 3, 4]) {
+    assert.equal(await countVisit(second), visits);
+    await second.freeze();
+    await second.resume();
+  }
+  assert.equal(await second.run(() => app.outcome(app.store.close())), "done");
+});
+
+it("a leader that is frozen before it has closed the store does not block other tabs", async () => {
+  const first = await newTab("busy", { worker: "/busy.js" });
+  assert.equal(await countVisit(first), 1);
+  await first.freeze();
+  const second = await newTab("busy");
+  assert.equal(await countVisit(second), 2);
+  await first.resume();
+  await second.close();
+  assert.equal(await countVisit(first), 3);
 });
 
 it("after the site's data is cleared nothing is acknowledged, and the same page can begin anew", async () => {
