@@ -72,7 +72,9 @@ impl Reserve {
         let free_bytes = self.held.as_ref().map_or(wanted / 2, |(_, bytes)| *bytes);
         self.remove(disk);
         let capacity_bytes = used_bytes(disk) + free_bytes;
-        let mut ballast = Ballast::new(wanted + margin_bytes(wanted, disk));
+        // An emptied store has nothing to compact, and a small quota may never have room for the margin.
+        let margin = if stored < STORED_BYTES_MIN { 0 } else { margin_bytes(wanted, disk) };
+        let mut ballast = Ballast::new(wanted + margin);
         ballast.tend(db, disk);
         self.held = disk.len(FILE).is_ok().then_some((ballast, wanted));
         self.capacity_bytes = self.capacity_bytes.or(Some(capacity_bytes)).filter(|_| self.held.is_none());

@@ -149,7 +149,12 @@ export class Pool {
     });
   }
   truncate(number, bytes) {
-    return this.#withSpace(() => this.#slots[number].file.truncate(HEAD_BYTES + bytes) ?? 0);
+    return this.#withSpace(() => {
+      const { file } = this.#slots[number];
+      file.truncate(HEAD_BYTES + bytes);
+      // In a private window, Chromium reports no error when the quota keeps a file from growing.
+      return file.getSize() < HEAD_BYTES + bytes ? NO_SPACE : 0;
+    });
   }
   sync(number) {
     return told(() => this.#slots[number].file.flush() ?? 0);

@@ -63,8 +63,8 @@ after(async () => {
 const complaints = [];
 afterEach(() => assert.deepEqual(complaints.splice(0).filter((text) => !text.includes("favicon")), []));
 
-async function tab(address = site.address) {
-  const page = await browser.newPage();
+async function tab(address = site.address, context = browser) {
+  const page = await context.newPage();
   page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
   page.on("pageerror", (error) => complaints.push(String(error)));
   await page.goto(address);
@@ -248,6 +248,24 @@ matrix(QUOTAS, nameOf, async ({ mebibytes, pauses }) => {
   }, pauses);
   assert.deepEqual(outcomes, AS_EXPECTED);
   await page.close();
+});
+
+const PRIVATE_QUOTAS = { short: [8, 20], long: [14, 32, 60] };
+matrix(PRIVATE_QUOTAS, (mebibytes) => `in a private window with a quota of ${mebibytes} MiB, clear() makes room again and again`, async (mebibytes) => {
+  const context = await browser.browser().newContext();
+  context.setDefaultTimeout(PATIENCE_MS);
+  const page = await tab(site.address, context);
+  await (await context.newCDPSession(page)).send("Storage.overrideQuotaForOrigin", { origin: site.address, quotaSize: mebibytes << 20 });
+  await page.evaluate(() => open("private"));
+  for (let round = 0; round < 3; round += 1) {
+    const outcomes = await page.evaluate(async () => {
+      let last = "done";
+      for (let index = 0; last === "done" && index < 2_000; index += 1) last = await told(store.put(`${index}`, crypto.getRandomValues(new Uint8Array(60_000))));
+      return [last.code, await told(store.clear()), await told(store.put("after", "1")), await store.count()];
+    });
+    assert.deepEqual(outcomes, ["STORAGE_FULL", "done", "done", 1], `round ${round}`);
+  }
+  await context.close();
 });
 
 it("the space of removed files goes back to the quota while the store is open", async () => {
