@@ -1,9 +1,9 @@
-/** The routes of the serving node that the Overview and the Keys view read; docs/page-routes.md describes them. */
+/** The routes of the serving node that the Overview and the Keys view use; docs/page-routes.md describes them. */
 import { isRecord } from "./json.ts";
 import { type Read, amount, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
+import { type Word, percentEncoded } from "./words.ts";
 
-/** Bytes as the admin port sends them. */
-export type Word = string | { hex: string };
+export type { Word };
 
 export interface Failure {
   /** `silent`: no node has answered. `forbidden`: the user lacks a right. */
@@ -13,6 +13,11 @@ export interface Failure {
 }
 
 export type Answer<T> = { ok: true; value: T } | { ok: false; failure: Failure };
+
+export type Change = { kind: "delete" | "persist" } | { kind: "expire"; ttlMs: number };
+
+/** `unchanged`: there was no such key, or no expiry to remove. */
+export type Outcome = { kind: "done" | "unchanged" } | { kind: "notDone" | "unknown"; message: string };
 
 export interface Member {
   name: string;
@@ -29,6 +34,10 @@ export interface Member {
   bytes: number | null;
   free_bytes: number | null;
   replicas: number;
+  memory_bytes: number | null;
+  /** 100 is one core. */
+  cpu_percent: number | null;
+  clients: number | null;
 }
 
 export interface ClusterStatus {
@@ -59,8 +68,18 @@ export interface HotKeys {
   silent: string[];
 }
 
+export interface KeyRow {
+  key: Word;
+  type: string;
+  /** Bytes of a string, or elements. `null`: neither this nor the expiry is known. */
+  length: number | null;
+  expires_at_ms: number | null;
+}
+
 export interface KeyPage {
-  keys: { key: Word; type: string }[];
+  keys: KeyRow[];
+  now_ms: number;
+  progress: number;
   cursor: string | null;
 }
 
@@ -100,6 +119,7 @@ const clusterStatus = object<ClusterStatus>({
   nodes: list(object<Member>({
     name: text, state: oneOf(["up", "suspect", "down"]), admin: text, zone: text, version: orNull(text), answers: flag, refilling: flag,
     leaving: flag, away: flag, refusing: orNull(text), keys: count, bytes: count, free_bytes: count, replicas: amount,
+    memory_bytes: count, cpu_percent: count, clients: count,
   })),
   problems: list(object<Item<ClusterStatus["problems"]>>({ code: text, severity: text, message: text, next_step: text, nodes: names })),
   databases: maybe(list(object<Item<ClusterStatus["databases"]>>({ id: amount, mode: text, w: amount }))),
@@ -117,7 +137,8 @@ const slowLog = object<SlowLog>({
   silent: names,
 });
 const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount })), silent: names });
-const keyPage = object<KeyPage>({ keys: list(object<Item<KeyPage["keys"]>>({ key: word, type: text })), cursor: orNull(text) });
+const keyRow = object<KeyRow>({ key: word, type: text, length: count, expires_at_ms: count });
+const keyPage = object<KeyPage>({ keys: list(keyRow), now_ms: amount, progress: amount, cursor: orNull(text) });
 const version = object<Version>({ dot: text, stamp_ms: amount, live: flag, value_bytes: amount, type: maybe(text), length: maybe(amount) });
 const holds: Read<Owner["holds"]> = (value, path) =>
   typeof value === "string" ? oneOf(["no answer", "damaged"])(value, path) : orNull(object<{ siblings: Version[] }>({ siblings: list(version) }))(value, path);
@@ -135,22 +156,42 @@ const keyDetail = object<KeyDetail>({
 const STATUS_MS_MAX = 3_000;
 const ANSWER_MS_MAX = 40_000;
 
+function send(method: string, path: string, timeoutMs: number): Promise<Response> {
+  // Not relative to the document, whose address may hold a login, which `fetch` refuses.
+  return fetch(new URL(path, location.origin + location.pathname), { method, signal: AbortSignal.timeout(timeoutMs), cache: "no-store" });
+}
+
+/** `code` is `null` if the answer has none, like that of a proxy. */
+async function refusalIn(response: Response): Promise<{ code: string | null; message: string }> {
+  const type = response.headers.get("content-type") ?? "";
+  const said: unknown = type === "application/json" ? await response.json() : null;
+  if (isRecord(said) && typeof said["message"] === "string") return { code: typeof said["code"] === "string" ? said["code"] : null, message: said["message"] };
+  const plain = type.startsWith("text/plain") ? (await response.text()).trim() : "";
+  return { code: null, message: plain || `${String(response.status)} ${response.statusText}` };
+}
+
 async function ask<T>(path: string, read: Read<T>, timeoutMs = ANSWER_MS_MAX): Promise<Answer<T>> {
   try {
-    // Not relative to the document, whose address may hold a login, which `fetch` refuses.
-    const url = new URL(path, location.origin + location.pathname);
-    const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), cache: "no-store" });
+    const response = await send("GET", path, timeoutMs);
     if (response.ok) return { ok: true, value: read(await response.json(), path) };
-    const said: unknown = response.headers.get("content-type") === "application/json" ? await response.json() : null;
-    const message = isRecord(said) && typeof said["message"] === "string" ? said["message"] : `${String(response.status)} ${response.statusText}`;
+    const { message } = await refusalIn(response);
     return { ok: false, failure: { kind: response.status === 401 || response.status === 403 ? "forbidden" : "refused", message } };
   } catch {
     return { ok: false, failure: { kind: "silent", message: "" } };
   }
 }
 
-function encoded(key: Word): string {
-  return typeof key === "string" ? new URLSearchParams({ "": key }).toString().slice(1) : key.hex.replace(/../g, "%$&");
+/** A write is "not done" only if an answer says so. Without an answer, or with a proxy's error, it may have been done. */
+async function write(method: "PUT" | "DELETE", path: string): Promise<Outcome> {
+  try {
+    const response = await send(method, path, ANSWER_MS_MAX);
+    if (response.ok) return { kind: object<{ existed: boolean }>({ existed: flag })(await response.json(), path).existed ? "done" : "unchanged" };
+    const { code, message } = await refusalIn(response);
+    const isRefused = response.status < 500 || (code !== null && [503, 507].includes(response.status));
+    return { kind: isRefused ? "notDone" : "unknown", message };
+  } catch {
+    return { kind: "unknown", message: "" };
+  }
 }
 
 export const admin = {
@@ -158,8 +199,13 @@ export const admin = {
   history: (): Promise<Answer<History>> => ask("history", history, STATUS_MS_MAX),
   slowLog: (): Promise<Answer<SlowLog>> => ask("slowlog", slowLog, STATUS_MS_MAX),
   hotKeys: (database: number): Promise<Answer<HotKeys>> => ask(`keyspace/${String(database)}/hot`, hotKeys, STATUS_MS_MAX),
-  keys: (database: number, pattern: string, cursor: string): Promise<Answer<KeyPage>> =>
-    ask(`keyspace/${String(database)}/keys?pattern=${encoded(pattern)}&cursor=${cursor}`, keyPage),
-  key: (database: number, key: Word, cursor: string): Promise<Answer<KeyDetail>> =>
-    ask(`keyspace/${String(database)}/key?key=${encoded(key)}&cursor=${cursor}`, keyDetail),
+  keys: (database: number, by: "prefix" | "pattern", query: string, cursor: string): Promise<Answer<KeyPage>> =>
+    ask(`keyspace/${String(database)}/keys?${by}=${percentEncoded(query)}&details=1&cursor=${cursor}`, keyPage),
+  /** `bytes` is the size of a string's page. */
+  key: (database: number, key: Word, cursor: string, bytes?: number): Promise<Answer<KeyDetail>> =>
+    ask(`keyspace/${String(database)}/key?key=${percentEncoded(key)}&reverse=1&cursor=${cursor}${bytes === undefined ? "" : `&bytes=${String(bytes)}`}`, keyDetail),
+  change: (database: number, key: Word, change: Change): Promise<Outcome> => {
+    const path = `keyspace/${String(database)}/${change.kind === "delete" ? "key" : "expiry"}?key=${percentEncoded(key)}`;
+    return change.kind === "expire" ? write("PUT", `${path}&ttl_ms=${String(change.ttlMs)}`) : write("DELETE", path);
+  },
 };

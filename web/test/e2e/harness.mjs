@@ -242,7 +242,7 @@ export function withOnPost(page) {
   });
 }
 
-/** For `before` of `open`: the page waits as long as a test to hear who served it. After 3 seconds it would begin to simulate. */
+/** For `before` of `open`: the page waits as long as a test for a node's status. After 3 seconds it would call the node silent. */
 export function withPatience(page) {
   return page.addInitScript(() => {
     const { fetch } = window;

@@ -68,9 +68,10 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     const { page, close } = await visit("/", { isNew: true });
     await isHealthy(page);
     assert.equal(await page.locator("[data-member]").count(), 3);
-    await page.locator("[data-member=n3]", { hasText: /n3\s*up\s*–\s*\d+\.\d+\.\d+\s*1\s*[\d.]+ \w*B\s*[\d.]+ MiB/ }).waitFor();
+    await page.locator("[data-member=n3]", { hasText: /n3\s*up\s*–\s*\d+\.\d+\.\d+\s*1\s*[\d.]+ \w*B\s*[\d.]+ MiB\s*[\d.]+ MiB\s*[\d.]+ %\s*\d+/ }).waitFor();
     await page.locator("[data-chart=time]", { hasText: /peak: [≤>] [\d.]+ m?s/ }).waitFor();
     await page.locator("[data-chart=requests]", { hasText: /peak: [1-9]/ }).waitFor();
+    await page.locator("[data-chart=time] [data-axis=y]", { hasText: /^0≤ [\d.]+ ms/ }).waitFor();
     await page.locator("[data-slow]", { hasText: MARKUP }).waitFor();
     await page.getByRole("link", { name: "Ring" }).click();
     await page.waitForFunction(() => window.kvorum?.scene.live?.status === "attached");
@@ -79,15 +80,25 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await close();
   });
 
+  it("is the first view also of a node whose status does not come", async () => {
+    const origin = `http://${nodes[0].admin}`;
+    const { page, close } = await tabOf(stand.browser, { isNew: true, before: (page) => withDist(page, origin) });
+    await page.route(/\/status\?/, () => undefined);
+    await page.goto(origin, { waitUntil: "commit" });
+    await page.locator("h1[data-health]").waitFor();
+    assert.equal(new URL(page.url()).pathname, "/overview.html");
+    await close();
+  });
+
   it("searches keys, and shows values, collections and owners as text, page by page", async () => {
     redis("set", "..", "서".repeat(6_000), "ex", "7200");
     redis("-n", "1", "hset", "user:1", ...Array.from({ length: 250 }, (_, index) => [`field ${index}`, MARKUP]).flat());
     const { page, close } = await visit("/overview.html#keys");
     const [found, key] = [page.locator("[data-found]"), page.locator("[data-key]")];
-    await found.getByRole("button", { name: MARKUP }).click();
+    await found.getByRole("link", { name: MARKUP }).click();
     await key.locator("[data-value]", { hasText: MARKUP }).waitFor();
     assert.equal(await key.locator("[data-owners] tbody tr").count(), 3);
-    await found.getByRole("button", { name: "..", exact: true }).click();
+    await found.getByRole("link", { name: "..", exact: true }).click();
     await key.filter({ hasText: /18,000 bytes.*UTC \(in (2 hours|1\d\d minutes)\)/s }).waitFor();
     await key.getByRole("button", { name: "Next page" }).click();
     await key.locator("[data-value]", { hasText: /^\s*서{539}\s*$/ }).waitFor();
@@ -95,7 +106,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await page.getByRole("combobox").selectOption("1");
     await page.getByRole("textbox").fill("user:*");
     await page.keyboard.press("Enter");
-    await found.filter({ hasText: "1 key; the search is complete." }).getByRole("button", { name: "user:1" }).click();
+    await found.filter({ hasText: "1 key; the search is complete." }).getByRole("link", { name: "user:1" }).click();
     await key.filter({ hasText: /hash.*250 elements/s }).waitFor();
     assert.equal(await key.locator("[data-value] tr").count(), 100);
     await until("the key is hot", async () => redis("-n", "1", "hlen", "user:1") !== "" && (await page.locator("[data-hot]").innerText()).includes("user:1"));
@@ -139,7 +150,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await page.locator("[data-slow] table").waitFor();
     await check();
     await page.locator("a[href='#keys']").click();
-    await page.locator("[data-found]").getByRole("button", { name: "kkkk" }).click();
+    await page.locator("[data-found]").getByRole("link", { name: "kkkk" }).click();
     await page.locator("[data-owners]").waitFor();
     await check();
     await close();
@@ -174,7 +185,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await Promise.all(nodes.slice(1).map((node) => node.stop()));
     await appears(page, "no-quorum");
     await page.locator("[data-health=notServing]").waitFor();
-    await page.locator("[data-member=n2]", { hasText: /n2\s*(down|suspect, no answer)(\s*–){5}/ }).waitFor();
+    await page.locator("[data-member=n2]", { hasText: /n2\s*(down|suspect, no answer)(\s*–){8}/ }).waitFor();
     await nodes[0].stop();
     await page.locator("[data-failure=silent]").waitFor();
     await page.getByRole("link", { name: "n2" }).waitFor();

@@ -1,24 +1,16 @@
-/** The state of the Keys view: a search, the hottest keys, and the key that is open. Answers to replaced questions are dropped. */
-import { type Answer, type Failure, type HotKeys, type KeyDetail, type KeyPage, type Word, admin } from "../../engine/admin.ts";
+/** The state of the Keys view: a search, the hottest keys, the open key and its last change. Answers to replaced questions are dropped. */
+import { type Answer, type Change, type HotKeys, type KeyDetail, type Outcome, admin } from "../../engine/admin.ts";
+import { type Word, isSameWord } from "../../engine/words.ts";
+import { ALL_KEYS, type KeysAddress, hashOf, isPattern } from "./address.ts";
 import { poll } from "./poll.ts";
+import { beginsLikeJson, indentedJson } from "./readable.ts";
+import { Search } from "./search.svelte.ts";
 
-export type { KeyDetail, Owner, Version } from "../../engine/admin.ts";
+export type { Change, KeyDetail, Owner, Version } from "../../engine/admin.ts";
 
-/** A search stops when it has so many more keys, or after so long. It can be continued. */
-const FOUND_COUNT = 100;
-const SEARCH_MS_MAX = 5_000;
 const HOT_EVERY_MS = 5_000;
-
-export interface Search {
-  pattern: string;
-  /** The pattern has no special characters, so it names one key, which is opened without a search. */
-  isName: boolean;
-  found: KeyPage["keys"];
-  /** Where it goes on; `null` at the end. */
-  cursor: string | null;
-  isRunning: boolean;
-  failure: Failure | null;
-}
+/** JSON up to this size is read as one page, so that it can be indented. */
+const JSON_BYTES_MAX = 1 << 20;
 
 export interface OpenKey {
   key: Word;
@@ -27,45 +19,68 @@ export interface OpenKey {
   answer: Answer<KeyDetail> | null;
 }
 
+export interface Changed {
+  key: Word;
+  kind: Change["kind"];
+  /** `null` while it is under way. */
+  outcome: Outcome | null;
+}
+
 export class Keys {
-  database = $state(0);
+  address = $state.raw(ALL_KEYS);
   search = $state.raw<Search | null>(null);
-  open = $state.raw<OpenKey | null>(null);
   hot = $state.raw<Answer<HotKeys> | null>(null);
+  changed = $state.raw<Changed | null>(null);
+  /** The key of the address, or else the one that is named like the prefix. */
+  #read = $state.raw<OpenKey | null>(null);
 
-  choose(database: number): void {
-    this.database = database;
-    this.open = null;
-    this.find(this.search?.pattern ?? "");
+  /** That a prefix is no key itself is worth showing only if no key begins with it either. */
+  get open(): OpenKey | null {
+    const answer = this.#read?.answer;
+    const mayExist = answer?.ok === true && (answer.value.held !== null || answer.value.refusal !== null);
+    const isNoneFound = this.search?.isRunning === false && this.search.found.length === 0;
+    return this.address.key !== null || mayExist || isNoneFound ? this.#read : null;
   }
 
-  find(pattern: string): void {
-    const isName = pattern !== "" && !/[*?[\\]/.test(pattern);
-    this.search = { pattern, isName, found: [], cursor: "", isRunning: false, failure: null };
-    void (isName ? this.show(pattern) : this.findMore());
+  isOpen(key: Word): boolean {
+    return this.#read !== null && isSameWord(this.#read.key, key);
   }
 
-  async findMore(): Promise<void> {
-    if (this.search === null || this.search.isRunning) return;
-    let search: Search = { ...this.search, isRunning: true, failure: null };
-    const [wanted, until] = [search.found.length + FOUND_COUNT, performance.now() + SEARCH_MS_MAX];
-    this.search = search;
-    while (search.cursor !== null && search.failure === null && search.found.length < wanted && performance.now() < until) {
-      const answer = await admin.keys(this.database, search.pattern, search.cursor);
-      if (this.search !== search) return;
-      search = answer.ok ? { ...search, found: [...search.found, ...answer.value.keys], cursor: answer.value.cursor } : { ...search, failure: answer.failure };
-      this.search = search;
+  /** Shows an address. The search is kept if only the key is another one. */
+  go(address: KeysAddress): void {
+    if (this.search === null || hashOf({ ...address, key: null }) !== hashOf({ ...this.address, key: null })) {
+      this.search?.stop();
+      this.search = new Search(address);
+      void this.search.findMore();
     }
-    this.search = { ...search, isRunning: false };
+    this.address = address;
+    if (this.changed?.outcome !== null) this.changed = null;
+    const key = address.key ?? (address.query === "" || isPattern(address) ? null : address.query);
+    this.#read = key === null ? null : { key, cursors: [""], answer: null };
+    void this.turn([""]);
   }
 
-  /** Opens a key at the page of the last cursor. */
-  async show(key: Word, cursors: readonly string[] = [""]): Promise<void> {
-    // The page before stays in sight until the next one is there.
-    const asked: OpenKey = key === this.open?.key ? { ...this.open } : { key, cursors, answer: null };
-    this.open = asked;
-    const answer = await admin.key(this.database, key, cursors.at(-1) ?? "");
-    if (this.open === asked) this.open = { key, cursors, answer };
+  endSearch(): void {
+    this.search?.stop();
+    this.search = null;
+  }
+
+  /** Reads the open key at the page of the last cursor. The page before stays in sight until then. */
+  async turn(cursors: readonly string[]): Promise<void> {
+    if (this.#read === null) return;
+    const asked = { ...this.#read };
+    this.#read = asked;
+    const answer = await readPage(this.address.database, asked.key, cursors.at(-1) ?? "");
+    if (this.#read !== asked) return;
+    this.#read = { key: asked.key, cursors, answer };
+    if (answer.ok) this.search?.onRead(asked.key, answer.value);
+  }
+
+  /** Changes a key, and reads it again whatever the outcome. The outcome is shown even if another key is open by then. */
+  async change(key: Word, change: Change): Promise<void> {
+    this.changed = { key, kind: change.kind, outcome: null };
+    this.changed = { key, kind: change.kind, outcome: await admin.change(this.address.database, key, change) };
+    if (this.isOpen(key)) await this.turn([""]);
   }
 
   /** Follows the hottest keys of a database. Returns what ends that. */
@@ -76,4 +91,13 @@ export class Keys {
       this.hot = null;
     };
   }
+}
+
+async function readPage(database: number, key: Word, cursor: string): Promise<Answer<KeyDetail>> {
+  const textOf = (answer: Answer<KeyDetail>): Word => (answer.ok ? answer.value.held?.elements[0]?.[0] : null) ?? "";
+  const page = await admin.key(database, key, cursor);
+  const held = page.ok ? page.value.held : null;
+  if (cursor !== "" || held?.type !== "string" || held.cursor === null || held.length > JSON_BYTES_MAX || !beginsLikeJson(textOf(page))) return page;
+  const whole = await admin.key(database, key, "", JSON_BYTES_MAX);
+  return indentedJson(textOf(whole)) === null ? page : whole;
 }

@@ -1,4 +1,4 @@
-<!-- Lines over time, from zero to their peak. The latest step is at the right, and a step without a value is a gap. -->
+<!-- Lines over time, with both axes. The latest step is at the right, and a step without a value is a gap. -->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
   import type { Role } from "../glyphs.ts";
@@ -10,12 +10,29 @@
     label?: string;
   }
 
-  let { name, title, now, peak, top, steps, lines }: { name: string; title: string; now: string; peak: string; top: number; steps: number; lines: readonly Line[] } = $props();
+  interface Props {
+    name: string;
+    title: string;
+    now: string;
+    peak: string;
+    /** The labels of the vertical axis, evenly spaced from 0 up to `top`. */
+    ticks: readonly string[];
+    top: number;
+    steps: number;
+    lines: readonly Line[];
+  }
+
+  let { name, title, now, peak, ticks, top, steps, lines }: Props = $props();
+  const MINUTES_AGO = [15, 10, 5, 0];
+  const grid = $derived([
+    ...ticks.map((_, index) => `M0 ${String((100 * index) / (ticks.length - 1))}H${String(steps)}`),
+    ...MINUTES_AGO.map((_, index) => `M${String((steps * index) / (MINUTES_AGO.length - 1))} 0V104`),
+  ]);
 
   function pathOf({ values }: Line): string {
     const stepOf = (value: number | null, index: number): string => {
       if (value === null) return "";
-      const [x, y] = [String(steps - values.length + index), (100 - (100 * value) / (top || 1)).toFixed(1)];
+      const [x, y] = [String(steps - values.length + index), (100 - (100 * value) / top).toFixed(1)];
       return `${(values[index - 1] ?? null) === null ? "M" : "L"}${x} ${y}h1`;
     };
     return values.map(stepOf).join("");
@@ -31,10 +48,14 @@
     {/each}
   </figcaption>
   <p class="q t11">{t("overview.peak", { value: peak })}</p>
-  <svg viewBox="0 0 {steps} 100" preserveAspectRatio="none" aria-hidden="true">
-    {#each lines as line, index (index)}<path d={pathOf(line)} stroke="var(--{line.role})" stroke-dasharray={line.isDashed === true ? "4 2" : undefined} />{/each}
-  </svg>
-  <p class="axis q t11"><span>{t("overview.ago")}</span><span>{t("overview.now")}</span></p>
+  <div class="plot q t11">
+    <p class="values" data-axis="y">{#each ticks as tick, index (index)}<span>{tick}</span>{/each}</p>
+    <svg viewBox="0 0 {steps} 100" preserveAspectRatio="none" aria-hidden="true">
+      <path class="grid" d={grid.join("")} />
+      {#each lines as line, index (index)}<path d={pathOf(line)} stroke="var(--{line.role})" stroke-dasharray={line.isDashed === true ? "4 2" : undefined} />{/each}
+    </svg>
+    <p class="times" data-axis="x">{#each MINUTES_AGO as minutes (minutes)}<span>{minutes === 0 ? t("overview.now") : t("overview.ago", { minutes })}</span>{/each}</p>
+  </div>
 </figure>
 
 <style>
@@ -53,16 +74,40 @@
   svg {
     width: 100%;
     height: 96px;
-    margin: 2px 0;
-    border-block: 1px solid var(--hair);
   }
   path {
     fill: none;
     stroke-width: 1.5;
     vector-effect: non-scaling-stroke;
   }
-  .axis {
+  .grid {
+    stroke: var(--hair);
+    stroke-width: 1;
+  }
+  .plot {
+    display: grid;
+    grid-template-columns: auto minmax(0, 1fr);
+    gap: 6px;
+    margin-top: 12px;
+    white-space: nowrap;
+  }
+  .values {
     display: flex;
+    flex-direction: column-reverse;
     justify-content: space-between;
+    margin: -8px 0;
+    text-align: right;
+  }
+  .times {
+    display: grid;
+    grid-column: 2;
+    grid-template-columns: minmax(0, 1fr) 2fr 2fr minmax(0, 1fr);
+    text-align: center;
+  }
+  .times :first-child {
+    text-align: left;
+  }
+  .times :last-child {
+    text-align: right;
   }
 </style>

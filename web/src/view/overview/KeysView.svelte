@@ -1,93 +1,82 @@
 <!-- Keys of one database: a search on one side, the open key and the hottest ones on the other. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import { lookUp, t, tn } from "../../messages/overview.ts";
-  import type { Keys } from "../../model/overview/keys.svelte.ts";
+  import { lookUp, t } from "../../messages/overview.ts";
+  import { ALL_KEYS, addressOf, hashOf } from "../../model/overview/address.ts";
+  import type { Change, Keys } from "../../model/overview/keys.svelte.ts";
   import type { ClusterStatus, Word } from "../../model/overview/overview.svelte.ts";
-  import Failed from "./Failed.svelte";
-  import { rounded } from "./formats.ts";
+  import ChangeOutcome from "./ChangeOutcome.svelte";
+  import FoundKeys from "./FoundKeys.svelte";
+  import HotKeys from "./HotKeys.svelte";
+  import KeyActions from "./KeyActions.svelte";
   import KeyValue from "./KeyValue.svelte";
-  import Silent from "./Silent.svelte";
-  import Text from "./Text.svelte";
 
-  let { keys, databases }: { keys: Keys; databases: ClusterStatus["databases"] } = $props();
-  const { search, open, hot } = $derived(keys);
-  let pattern = $state(untrack(() => keys.search?.pattern ?? ""));
+  let { keys, hash, databases }: { keys: Keys; hash: string; databases: ClusterStatus["databases"] } = $props();
+  const { address, search, open, changed } = $derived(keys);
+  const asked = $derived(addressOf(hash));
+  // A user without `+info` is not told which ones exist.
+  const known = $derived(databases ?? Array.from({ length: 16 }, (_, id) => ({ id, mode: "" })));
+  const choices = $derived(known.some(({ id }) => id === address.database) ? known : [...known, { id: address.database, mode: "" }]);
+  const searched = $derived(address.query);
+  let query = $derived(searched);
   let side = $state<HTMLElement>();
 
-  $effect(() => keys.watchHot(keys.database));
-  $effect(() => untrack(() => keys.find(pattern)));
+  $effect.pre(() => {
+    const next = asked ?? ALL_KEYS;
+    untrack(() => keys.go(next));
+  });
+  $effect(() => () => keys.endSearch());
+  $effect(() => {
+    if (address.key !== null) focusSide();
+  });
 
-  function submit(event: SubmitEvent): void {
-    event.preventDefault();
-    keys.find(pattern);
+  function focusSide(): void {
+    side?.focus({ preventScroll: true });
+    side?.scrollIntoView();
   }
 
-  function show(key: Word): void {
-    void keys.show(key);
-    side?.scrollIntoView();
+  function find(event: Event, database: number): void {
+    event.preventDefault();
+    const next = { database, query, isLiteral: address.isLiteral && query === address.query, key: null };
+    keys.endSearch();
+    if (hashOf(next) === hash) keys.go(next);
+    else location.hash = hashOf(next);
+  }
+
+  function change(key: Word, wanted: Change): void {
+    focusSide(); // The button that has the focus is about to go.
+    void keys.change(key, wanted);
   }
 </script>
 
-{#snippet link(key: Word)}
-  <button type="button" class="key" class:b={key === open?.key} onclick={() => show(key)}><Text word={key} /></button>
-{/snippet}
-
 <h1 class="hidden-text">{t("overview.keys")}</h1>
-<form onsubmit={submit}>
+<form onsubmit={(event) => find(event, address.database)}>
   <label>
     <span class="m">{t("keys.database")}</span>
-    <!-- A user without `+info` is not told which ones exist. -->
-    <select class="field-in" value={keys.database} onchange={(event) => keys.choose(Number(event.currentTarget.value))}>
-      {#each databases ?? Array.from({ length: 16 }, (_, id) => ({ id, mode: "" })) as { id, mode } (id)}
+    <select class="field-in" value={address.database} onchange={(event) => find(event, Number(event.currentTarget.value))}>
+      {#each choices as { id, mode } (id)}
         <option value={id}>{mode === "" ? id : lookUp(`keys.mode.${mode}`, "keys.mode.available", { id })}</option>
       {/each}
     </select>
   </label>
-  <label class="pattern"><span class="m">{t("keys.pattern")}</span><input class="field-in mono" bind:value={pattern} placeholder="user:*" autocapitalize="off" spellcheck="false" /></label>
+  <label class="pattern"><span class="m">{t("keys.pattern")}</span><input class="field-in mono" bind:value={query} placeholder="user:" autocapitalize="off" spellcheck="false" /></label>
   <button type="submit" class="primary">{t("keys.search")}</button>
 </form>
+{#if asked === null}<p class="controls c-down" role="alert">{t("keys.badAddress")}</p>{/if}
 
 <div class="sides">
-  <div class="side" bind:this={side}>
-    {#if open !== null}<KeyValue {open} onturn={(cursors) => void keys.show(open.key, cursors)} />{/if}
-    <section data-hot>
-      <h2>{t("keys.hot")}<span class="end">{t("keys.hotNote")}</span></h2>
-      {#if hot?.ok === false}
-        <Failed failure={hot.failure} />
-      {:else if hot !== null}
-        <Silent names={hot.value.silent} />
-        {#if hot.value.keys.length === 0}
-          <p class="m">{t("keys.noHot")}</p>
-        {:else}
-          <table>
-            <thead><tr><th>{t("keys.key")}</th><th class="r">{t("keys.perSecond")}</th></tr></thead>
-            <tbody>
-              {#each hot.value.keys as { key, is_prefix, per_second }, index (index)}
-                <tr><td>{#if is_prefix}<Text word={key} />…{:else}{@render link(key)}{/if}</td><td class="r">≈ {rounded(per_second)}</td></tr>
-              {/each}
-            </tbody>
-          </table>
-        {/if}
-      {/if}
-    </section>
+  <div class="side" tabindex="-1" bind:this={side}>
+    <ChangeOutcome {changed} />
+    {#if open !== null}
+      <KeyValue {open} onturn={(cursors) => void keys.turn(cursors)}>
+        {#snippet actions(hasExpiry)}
+          <KeyActions database={address.database} {hasExpiry} isBusy={changed?.outcome === null} onchange={(wanted) => change(open.key, wanted)} />
+        {/snippet}
+      </KeyValue>
+    {/if}
+    <HotKeys {keys} />
   </div>
-  {#if search !== null && !search.isName}
-    <section class="found" data-found>
-      <h2 role="status">{search.isRunning ? t("keys.searching") : tn(search.cursor === null ? "keys.all" : "keys.some", search.found.length)}</h2>
-      {#if /[[\\]/.test(search.pattern)}<p class="m t12">{t("keys.escape")}</p>{/if}
-      {#if search.found.length > 0}
-        <table>
-          <thead><tr><th>{t("keys.key")}</th><th class="r">{t("keys.type")}</th></tr></thead>
-          <tbody>
-            {#each search.found as { key, type }, index (index)}<tr><td>{@render link(key)}</td><td class="r m" lang="en">{type}</td></tr>{/each}
-          </tbody>
-        </table>
-      {/if}
-      {#if search.failure !== null}<Failed failure={search.failure} />{/if}
-      {#if search.cursor !== null}<button type="button" class="ul" disabled={search.isRunning} onclick={() => void keys.findMore()}>{t("keys.more")}</button>{/if}
-    </section>
-  {/if}
+  {#if search !== null}<FoundKeys {keys} {search} />{/if}
 </div>
 
 <style>
@@ -113,31 +102,19 @@
     flex: 1;
     field-sizing: fixed;
   }
-  .key {
-    min-width: 24px;
-    min-height: 24px;
-    margin: -2px 0;
-    text-decoration: underline var(--edge);
-    text-underline-offset: 3px;
-  }
   .side {
     scroll-margin-top: 140px;
+    outline: none;
   }
   @media (min-width: 900px) {
     .sides {
       display: grid;
-      grid-template-columns: minmax(0, 2fr) minmax(0, 3fr);
-      grid-template-areas: "found side";
+      grid-template-columns: minmax(0, 4fr) minmax(0, 5fr);
+      grid-template-areas: ". side";
       gap: 40px;
-    }
-    .found {
-      grid-area: found;
     }
     .side {
       grid-area: side;
-    }
-    .side:only-child {
-      grid-column: 1 / -1;
     }
   }
 </style>

@@ -1,6 +1,7 @@
 <!-- Requests, errors and response times of the last 15 minutes. A time is the upper bound of its histogram bucket. -->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
+  import { ticksUpTo } from "../../model/overview/axis.ts";
   import type { Answer, History } from "../../model/overview/overview.svelte.ts";
   import Chart from "./Chart.svelte";
   import Failed from "./Failed.svelte";
@@ -27,19 +28,22 @@
     {@const { points, step_seconds: step, bounds_us: bounds, silent } = history.value}
     {@const last = points.at(-1)}
     {@const slowest = Math.max(-1, ...points.map(({ p99 }) => p99 ?? -1))}
+    {@const stride = Math.max(1, Math.ceil((slowest + 1) / 4))}
     {@const heights = (name: "p50" | "p99") => points.map((point) => (point[name] === null ? null : point[name] + 1))}
     <div class="charts">
       {#each [["requests", "owner"], ["errors", "down"]] as const as [name, role] (name)}
         {@const values = points.map((point) => point[name] / step)}
-        {@const top = Math.max(...values)}
-        <Chart {name} title={t(`overview.${name}`)} now={t("overview.rate", { rate: rounded(values.at(-1) ?? 0) })} peak={rounded(top)} {top} steps={WINDOW_SECONDS / step} lines={[{ values, role }]} />
+        {@const peak = Math.max(...values)}
+        {@const ticks = ticksUpTo(peak)}
+        <Chart {name} title={t(`overview.${name}`)} now={t("overview.rate", { rate: rounded(values.at(-1) ?? 0) })} peak={rounded(peak)} ticks={ticks.map(rounded)} top={ticks.at(-1) ?? 1} steps={WINDOW_SECONDS / step} lines={[{ values, role }]} />
       {/each}
       <Chart
         name="time"
         title={t("overview.time")}
         now={last?.p50 === null ? t("overview.noRequests") : ""}
         peak={timeOf(bounds, slowest < 0 ? null : slowest)}
-        top={slowest + 1}
+        ticks={["0", ...[1, 2, 3, 4].map((tick) => timeOf(bounds, tick * stride - 1))]}
+        top={4 * stride}
         steps={WINDOW_SECONDS / step}
         lines={(["p50", "p99"] as const).map((name) => ({
           values: heights(name),

@@ -4,6 +4,7 @@
   import { number } from "../../messages/index.svelte.ts";
   import type { Member } from "../../model/overview/overview.svelte.ts";
   import { size } from "../names.ts";
+  import { rounded } from "./formats.ts";
 
   let { members }: { members: readonly Member[] } = $props();
 
@@ -23,11 +24,12 @@
         <tr>
           <th>{t("overview.name")}</th><th>{t("overview.state")}</th><th>{t("overview.zone")}</th><th>{t("overview.version")}</th>
           <th class="r">{t("overview.copies")}</th><th class="r">{t("overview.disk")}</th><th class="r">{t("overview.free")}</th>
+          <th class="r">{t("overview.memory")}</th><th class="r">{t("overview.cpu")}</th><th class="r">{t("overview.clients")}</th>
         </tr>
       </thead>
       <tbody>
         {#each members as member (member.name)}
-          {@const { name, state, answers, refusing, zone, version, keys, bytes, free_bytes } = member}
+          {@const { name, state, answers, refusing, zone, version, keys, bytes, free_bytes, memory_bytes, cpu_percent, clients } = member}
           <tr data-member={name}>
             <th scope="row" class="b">{name}</th>
             <td class={state === "down" || refusing !== null ? "c-down" : state === "up" && answers ? "" : "c-hint"}>{stateOf(member)}</td>
@@ -36,6 +38,9 @@
             <td class="r">{keys === null ? "–" : number(keys)}</td>
             <td class="r">{bytes === null ? "–" : size(bytes)}</td>
             <td class="r">{free_bytes === null ? "–" : size(free_bytes)}</td>
+            <td class="r">{memory_bytes === null ? "–" : size(memory_bytes)}</td>
+            <td class="r">{cpu_percent === null ? "–" : `${rounded(cpu_percent)} %`}</td>
+            <td class="r">{clients === null ? "–" : number(clients)}</td>
           </tr>
         {/each}
       </tbody>

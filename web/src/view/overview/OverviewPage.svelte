@@ -14,7 +14,7 @@
   const asked = languages.find((one) => one === new URLSearchParams(location.search).get("lang")) ?? null;
   const port = location.port || (location.protocol === "https:" ? "443" : "80");
   let hash = $state(location.hash);
-  const isKeys = $derived(hash === "#keys");
+  const isKeys = $derived(hash.split("?")[0] === "#keys");
   const isConsole = $derived(hash === "#console");
   const isOverview = $derived(!isKeys && !isConsole);
 
@@ -50,7 +50,7 @@
   <main>
     {#if isConsole}
       {#await import("../console/LiveConsole.svelte") then { default: LiveConsole }}<LiveConsole node={overview.cluster?.node ?? location.hostname} />{:catch}<p class="c-down" role="alert">{t("error.part")}</p>{/await}
-    {:else if isKeys}<KeysView {keys} databases={overview.cluster?.databases} />{:else}<OverviewView {overview} />{/if}
+    {:else if isKeys}<KeysView {keys} {hash} databases={overview.cluster?.databases} />{:else}<OverviewView {overview} />{/if}
   </main>
 </div>
 

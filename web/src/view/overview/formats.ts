@@ -1,5 +1,6 @@
 /** Times and rates as the Overview and the Keys view write them. */
 import { number, shown } from "../../messages/index.svelte.ts";
+import { t } from "../../messages/overview.ts";
 
 const UNITS = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000]] as const;
 
@@ -13,6 +14,10 @@ export function relative(ms: number): string {
 export function moment(ms: number): string {
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? `${number(ms)} ms` : date.toISOString().replace("T", " ").replace("Z", " UTC");
+}
+
+export function expiry(endsMs: number | null, nowMs: number): string {
+  return endsMs === null ? t("keys.never") : `${moment(endsMs)} (${relative(endsMs - nowMs)})`;
 }
 
 export function duration(us: number): string {
