@@ -6,10 +6,10 @@ import { LESSON_PREFIX } from "./model/link.ts";
 import Embedded from "./view/lesson/Embedded.svelte";
 import { followSystemTheme } from "./view/system-theme.ts";
 
-/** `href`: where the figure's own link leads, if it is to have one. */
-export async function mountFigure(target: Element, lesson: string, language: string, href: string | null = null): Promise<void> {
+/** `step`: on whose result it rests, from 0. `href`: where the figure's own link leads, if it is to have one. */
+export async function mountFigure(target: Element, lesson: string, language: string, { step = 0, href = null }: { step?: number; href?: string | null }): Promise<void> {
   await show(language === "ko" ? "ko" : "en");
-  const { scene, actions } = createFigureApp(lesson);
+  const { scene, actions } = createFigureApp(lesson, step);
   mount(Embedded, { target, props: { scene, actions, href } });
 }
 
@@ -20,5 +20,5 @@ export function embed(target: Element): Promise<void> {
   document.documentElement.lang = language;
   followSystemTheme();
   addEventListener("hashchange", () => location.reload());
-  return mountFigure(target, lesson, language, `./?lang=${language}${LESSON_PREFIX}${lesson}`);
+  return mountFigure(target, lesson, language, { href: `./?lang=${language}${LESSON_PREFIX}${lesson}` });
 }

@@ -417,7 +417,7 @@ export class Host {
 
   #turnPlay(cluster: Cluster): void {
     const wall = this.#shell.wallMs();
-    const passed = this.#turnAt === null ? FRAME_MS : Math.min(CATCH_UP_MS, wall - this.#turnAt);
+    const passed = this.#turnAt === null || this.#score?.isHurried === true ? FRAME_MS : Math.min(CATCH_UP_MS, wall - this.#turnAt);
     this.#turnAt = wall;
     const isFollowed = this.#isSlow && this.#score?.isHurried !== true && (this.#asks.size > 0 || this.#connections.isFollowed(cluster.now));
     const paced = this.#speed * (this.#score?.pace ?? 1);

@@ -39,6 +39,8 @@ export interface AppParts {
   servingNode(): Promise<string | null>;
   /** Without it, no lesson opens by itself. */
   lessons?: LessonMemory;
+  /** Makes the lesson a figure in another text, which opens on the result of this step. */
+  restingStep?: number;
   /** Leaves the page for the essay. Without it, a first visit begins with a lesson. */
   toEssay?(): void;
   /** Leaves the page for the Overview of the node that served it. */
@@ -425,7 +427,7 @@ class PageApp implements App {
     } finally {
       this.#isLessonComing = false;
     }
-    await this.#lessons.open(name);
+    await this.#lessons.open(name, this.#parts.restingStep);
   }
 
   #onLesson(open: LessonName | null, done: LessonName | null): void {
@@ -442,6 +444,8 @@ class PageApp implements App {
     if (act.kind === "open") return void this.#openLesson(act.name ?? this.#parts.lessons?.first() ?? "server");
     if (lessons === null) return;
     if (act.kind === "predict") return lessons.predict(act.choice);
+    if (act.kind === "poke") return void lessons.poke(act.fault);
+    if (act.kind === "send") return void lessons.send(act.verb, act.through);
     if (act.kind === "close") {
       // Whoever plays keeps what they have; a lesson's own world is of no use without it.
       const isPlaying = lessons.shown?.phase === "playing";

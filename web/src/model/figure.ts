@@ -4,8 +4,9 @@ import { browserLiveParts } from "../engine/live-parts.ts";
 import { type App, createApp } from "./app.svelte.ts";
 import { LESSON_PREFIX } from "./link.ts";
 
-export function createFigureApp(lesson: string): App {
+export function createFigureApp(lesson: string, restingStep: number): App {
   return createApp({
+    restingStep,
     engine: browserParts(),
     live: browserLiveParts(),
     address: { hash: `${LESSON_PREFIX}${lesson}`, search: "" },

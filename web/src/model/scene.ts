@@ -15,7 +15,7 @@ import type { Rate } from "./request-rate.ts";
 import type { Fault, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
 
 export type { CallModel, LessonName };
-export type { Reason, Received, Running, Trouble, Verb };
+export type { Fault, Reason, Received, Running, Trouble, Verb };
 export { SLOT_COUNT, SPEED_MAX, SPEED_MIN } from "../engine/limits.ts";
 
 export type Mode = "simulated" | "live";
@@ -158,6 +158,8 @@ export interface LessonRun {
   captions: readonly Caption[];
   /** Numbers of the requests that the step is about, including those still to come. */
   requests: readonly number[];
+  /** The moves before the first of those are being played. */
+  isInSetup: boolean;
 }
 
 export interface LessonScene {
@@ -172,8 +174,13 @@ export interface LessonScene {
   parts: readonly Part[];
   /** `null` until the step is run. */
   run: LessonRun | null;
-  /** `playing`: somebody did something else; `unexpected`: the cluster did not do what the closing sentence says. */
-  phase: "opening" | "asked" | "running" | "answered" | "playing" | "unexpected";
+  /**
+   * `poked`: the reader has changed the cluster in a figure; `playing`: they have all controls; `unexpected`: the cluster did not
+   * do what the closing sentence says.
+   */
+  phase: "opening" | "asked" | "running" | "answered" | "poked" | "playing" | "unexpected";
+  /** When the reader first changed the cluster in this step. */
+  pokedUs: number | null;
   prediction: number | null;
   result: LessonResult | null;
 }
@@ -182,7 +189,9 @@ export interface LessonScene {
 export type LessonAct =
   | { kind: "open"; name: LessonName | null }
   | { kind: "predict"; choice: number }
-  | { kind: "close" | "run" | "next" | "back" | "again" | "explore" };
+  | { kind: "poke"; fault: Fault }
+  | { kind: "send"; verb: "put" | "get"; through: number }
+  | { kind: "close" | "run" | "skip" | "next" | "back" | "again" | "explore" };
 
 export interface Scene {
   mode: Mode;

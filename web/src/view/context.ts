@@ -10,9 +10,20 @@ export interface ViewContext {
 }
 
 const KEY = Symbol("view");
+const SCENE = Symbol("scene");
 
 export function provideView(context: ViewContext): void {
   setContext(KEY, context);
+  provideScene(context.scene);
+}
+
+/** Enough for components that only draw. */
+export function provideScene(scene: Scene): void {
+  setContext(SCENE, scene);
+}
+
+export function useScene(): Scene {
+  return getContext<Scene>(SCENE);
 }
 
 export function useView(): ViewContext {

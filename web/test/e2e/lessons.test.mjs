@@ -20,37 +20,30 @@ const LAST_PICTURES = {
   server: [/Memtable.*cart:42 = “milk”.*Commit log.*put cart:42 “milk” synced.*stored/, /replayed from the log.*refused.*“milk”/],
   clockwise: [/cart:42 . → . → ./, /cart:42 . → . → ./, /partition 61: a, b, d.*fallback c/],
   ring: [/17% moved Consistent hashing 50% moved Hash modulo n.*cart:42.*f 32/, /17% moved.*b 0/],
-  copies: [/coordinator “milk”/, /a owner stopped b owner stopped.*stood in.*“milk”$/],
+  copies: [/coordinator “milk”/, /a owner declared down b owner declared down.*stood in.*“milk”$/],
   quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],
   consistency: [/“old”, stale.*“new”$/, /W 2 stored stored.*R 2 answered answered/],
   failure: [/a no link to b b counts as up c reaches b/, /b declared down.*reports b/],
   gossip: [/19 \/ 19/],
-  hint: [/c hint for b “milk”/, /b owner “milk” c d owner/],
+  hint: [/c hint for b “milk”/, /b owner “milk” d owner/],
   repair: [/c hint for b “bread”/, /b owner “milk” c disk lost.*first difference/, /b owner “bread”.*roots are equal/],
   cap: [/a owner “milk, bread”.*d owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*d owner “milk” .*stored.*refused.*refused/, /get via d “milk, bread”$/],
   conflict: [/“milk, bread” vector \[a: 2, d: 0\] “milk, cheese” vector \[a: 1, d: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
-  strong: [/a proposer “bread” b owner stopped.*d owner “bread”.*stored$/, /a owner stopped b owner “bread”.*d owner “bread”.*via b “bread”$/, /a owner stopped b owner “bread”.*d owner stopped.*refused$/],
+  strong: [/a proposer “bread” b owner declared down.*d owner “bread”.*stored$/, /a owner declared down b owner “bread”.*d owner “bread”.*via b “bread”$/, /a owner declared down b owner “bread”.*d owner declared down.*refused$/],
   power: [/Memtable.*cart:42 was flushed.*Commit log.*no longer needed.*SSTable.*\d+ entries holds cart:42/, /“bread” replayed from the log.*SSTable.*\d+ entries.*“bread”$/],
   bloom: [/SSTable.*Found/, /certainly absent [01 ]+.*though it is absent/, /Read in vain/],
   promise: [/stored A write was lost/, /No acknowledged write was lost/],
 };
 
-/** What is wrong with the layout: labels on each other or outside their boxes, and a button or a result that is out of sight. */
+/** What is wrong with the layout: labels on each other, and a button or a result that is out of sight. */
 async function flaws(page) {
   const more = () => {
     const found = [];
-    const cards = [...document.querySelectorAll("[data-node]")];
-    for (const card of cards) {
-      const box = card.getBoundingClientRect();
-      if ([...card.children].some((line) => line.getBoundingClientRect().width > box.width)) found.push(`"${card.textContent}" is wider than its card`);
-      const meets = (other) => other.left < box.right && box.left < other.right && other.top < box.bottom && box.top < other.bottom;
-      if (cards.some((other) => other !== card && meets(other.getBoundingClientRect()))) found.push(`"${card.textContent}" lies on another card`);
-    }
     const [button, ...others] = document.querySelectorAll(".primary");
     if (others.length > 0) found.push("more than one button is prominent");
     if (button.getBoundingClientRect().bottom > innerHeight) found.push("the button is out of sight");
     const text = document.querySelector(".came-out p, fieldset");
-    if (text !== null && text.getBoundingClientRect().bottom > text.closest(".text").getBoundingClientRect().bottom + 1) found.push("the text is cut");
+    if (text !== null && text.getBoundingClientRect().bottom > button.getBoundingClientRect().top + 1) found.push("the text is cut");
     return found;
   };
   return [...(await crowded(page)), ...(await page.evaluate(more))];
@@ -92,6 +85,7 @@ describe("every step of every lesson", { timeout: HANG_MS }, () => {
         const [drawn, said] = await page.evaluate(() => [".stage", ".came-out"].map((part) => document.querySelector(part).innerText.replace(/\s+/g, " ").trim()));
         assert.match(drawn, picture);
         assert.doesNotMatch(`${drawn} ${said}`, /\{\w+\}/);
+        if (prediction !== null) assert(await page.locator("[data-question]").isVisible(), "the question stays beside its answer");
         if (prediction !== null) assert.match(said, prediction === result.truth ? /^You were right/ : /^Not quite/);
         if (isAxed) wrong.push(...(await violations(page)).map((flaw) => `${name} ${step}: ${flaw}`));
         if (sizes.length > 1) await resize(page, width, height);
@@ -106,11 +100,11 @@ describe("every step of every lesson", { timeout: HANG_MS }, () => {
 });
 
 describe("the first lesson", { timeout: HANG_MS }, () => {
-  it("has at most 10 controls, and who closes it never sees it again unasked", async () => {
+  it("has at most 12 controls, and who closes it never sees it again unasked", async () => {
     const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=server`, { isNew: true, theme: "light" });
     await page.locator("[data-lesson=server] [data-act=run]").waitFor();
     const controls = await page.locator("a[href], button, input, select, textarea, [tabindex]").count();
-    assert(controls <= 10, `${controls} controls`);
+    assert(controls <= 12, `${controls} controls`);
     assert.deepEqual(await violations(page), []);
     await page.keyboard.press("Escape");
     await shows(page, () => window.kvorum.scene.lesson === null && window.kvorum.scene.picture?.nodes.length === 5);

@@ -2,12 +2,13 @@ import { describe, expect, it } from "vitest";
 import * as commands from "../../src/messages/console.ts";
 import { english, korean } from "../../src/messages/overview.ts";
 import { en as first } from "../../src/messages/en.ts";
+import * as figures from "../../src/messages/figures.ts";
 import { holesIn } from "../../src/messages/holes.ts";
 import { ko as firstKo } from "../../src/messages/ko.ts";
 import { later } from "../../src/messages/later.ts";
 
-const en = { ...first, ...later, ...english, ...commands.english };
-const ko = { ...firstKo, ...korean, ...commands.korean };
+const en = { ...first, ...later, ...figures.english, ...english, ...commands.english };
+const ko = { ...firstKo, ...figures.korean, ...korean, ...commands.korean };
 
 const END = "(?=[.:!?\\n”]|$)";
 

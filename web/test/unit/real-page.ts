@@ -39,10 +39,12 @@ class LocalWorker implements WorkerLike {
   }
 }
 
+export const localEngine = { hasWasm: true, spawn: () => new LocalWorker(), probe: () => Promise.resolve("served" as const) };
+
 export async function realPage(hash = ""): Promise<{ app: App; shown: string[] }> {
   const shown: string[] = [];
   const app = createApp({
-    engine: { hasWasm: true, spawn: () => new LocalWorker(), probe: () => Promise.resolve("served" as const) },
+    engine: localEngine,
     live: { openSocket: () => { throw new Error("no network here"); }, fetchJson: () => Promise.reject(new Error("no network here")), wallMs: () => 0, later: () => () => undefined, isSecure: false },
     address: { hash, search: "" },
     showLink: (fragment) => (shown.push(fragment), fragment),

@@ -50,7 +50,6 @@ export const frame = {
   versionCount: "{count} versions",
   stopped: "stopped",
   diskLost: "disk lost",
-  networkCut: "The network is cut",
   declaredDown: "declared down",
   countsAsUp: "counts as up",
   reports: "reports {node}",

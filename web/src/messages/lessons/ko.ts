@@ -49,7 +49,6 @@ export const words: LessonWords = {
     versionCount: "버전 {count}개",
     stopped: "멈춤",
     diskLost: "디스크 유실",
-    networkCut: "네트워크가 끊김",
     declaredDown: "다운 판정",
     countsAsUp: "살아 있음",
     reports: "{node} 장애 보고",

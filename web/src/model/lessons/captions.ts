@@ -30,3 +30,12 @@ export function captionsOf(moves: readonly Move[], sinceUs: number): Caption[] {
   }
   return captions;
 }
+
+/** The moves up to the moment of the first request that the step is about, and the rest. Played in turn, they make the same run. */
+export function splitSetup(moves: readonly Move[]): { setup: Move[]; rest: Move[] } {
+  const index = moves.findIndex(({ ask, isSetup }) => ask !== undefined && isSetup !== true);
+  const first = moves[index];
+  if (first === undefined || index === 0 || first.ms === 0) return { setup: [], rest: [...moves] };
+  const { ms, showMs = ms, ...act } = first;
+  return { setup: [...moves.slice(0, index), { ms, showMs }], rest: [{ ms: 0, ...act }, ...moves.slice(index + 1)] };
+}

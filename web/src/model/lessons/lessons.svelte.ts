@@ -1,16 +1,17 @@
 /**
  * Plays lessons on the simulated cluster of the page.
  *
- * Whoever asks for all controls, or does something to the cluster, is playing. Then the lesson waits, and leads back to the moment
+ * A reader who pokes a figure, or asks for all controls, takes the cluster over. Then the lesson waits, and leads back to the moment
  * of its question, which is made again as any link's is.
  */
-import type { Goal, LookedUp, Reproduction } from "../../engine/protocol.ts";
+import type { Fault, Goal, LookedUp, Reproduction } from "../../engine/protocol.ts";
 import type { Link } from "../link.ts";
 import { LESSON_NAMES, type LessonName } from "../lesson-names.ts";
 import type { Actions, LessonRun, LessonScene, Scene } from "../scene.ts";
 import type { Beginning } from "../simulated.svelte.ts";
 import { clockwise, copies, quorum, ring, server } from "./beginning.ts";
-import { captionsOf, paced } from "./captions.ts";
+import { captionsOf, paced, splitSetup } from "./captions.ts";
+import { requestOf } from "./requests.ts";
 import { bloom } from "./storage.ts";
 import { strong } from "./strong.ts";
 import { cap, conflict, consistency, failure, gossip, hint, power, promise, repair } from "./trouble.ts";
@@ -22,12 +23,16 @@ const LESSONS: Readonly<Record<LessonName, Lesson>> = {
 
 /** By then nodes have met, and clocks are asked less often. */
 const FORMED_US = 2_000_000;
+/** Time goes on for so long after a poke: enough to detect a failure, hand over hints and repair. Then the figure rests again. */
+const AFTERMATH: Move = { ms: 20_000 };
 
 /** The cluster on which lessons are played. */
 export interface World {
-  readonly shown: Pick<Scene, "picture" | "keyPicture" | "nodePicture" | "requests" | "calls" | "marks" | "verdict" | "events" | "nowUs" | "digest" | "isPlaying">;
+  readonly shown: Pick<Scene, "picture" | "selectedKey" | "keyPicture" | "nodePicture" | "requests" | "calls" | "marks" | "verdict" | "events" | "nowUs" | "digest" | "isPlaying">;
   begin(world: Link["world"], link: Link | null, how: Beginning): Promise<boolean>;
   perform(key: string, moves: readonly Move[], isQuick?: boolean): Promise<boolean>;
+  hurry(): void;
+  fault(fault: Fault): void;
   lookUp(node: number, keys: string[]): Promise<LookedUp | null>;
   run(goal: Goal): Promise<boolean>;
   reproduction(): Promise<Reproduction | null>;
@@ -49,6 +54,12 @@ export class Lessons {
   #turn = 0;
   /** The reader has all controls and has done nothing yet: time stands still until they do. */
   #isExploring = false;
+  /** A figure in another text asks no question: it plays each step at once. */
+  #isFigure = false;
+  #isSkipping = false;
+  /** A judgement ends a simulation, so a poke goes on from the moment before it. */
+  #beforeJudgement: Reproduction | null = null;
+  #putCount = 0;
 
   constructor(world: World, onChange: (open: LessonName | null, done: LessonName | null) => void, setDraft: Actions["setDraft"]) {
     this.#world = world;
@@ -56,11 +67,15 @@ export class Lessons {
     this.#setDraft = setDraft;
   }
 
-  async open(name: LessonName): Promise<void> {
+  /** With `restingStep` it is a figure, which goes straight to the result of that step. */
+  async open(name: LessonName, restingStep?: number): Promise<void> {
     this.#name = name;
     this.#starts = [];
     this.#onChange(name, null);
-    await this.#pose(0);
+    this.#isFigure = restingStep !== undefined;
+    await this.#pose(0, true);
+    const last = Math.min(restingStep ?? 0, this.#lesson.length - 1);
+    while (this.#step < last && this.shown?.phase === "answered") await this.#pose(this.#step + 1, true);
   }
 
   close(): void {
@@ -74,8 +89,8 @@ export class Lessons {
     if (this.shown?.phase === "asked") this.shown = { ...this.shown, prediction: choice };
   }
 
-  /** What the question asked about happens, on the core. */
-  async run(): Promise<void> {
+  /** What the question asked about happens, on the core. `isSkipped`: only its result is shown. */
+  async run(isSkipped = false): Promise<void> {
     const step = this.#current();
     if (this.shown?.phase !== "asked" || step === undefined) return;
     const { prediction } = this.shown;
@@ -86,22 +101,52 @@ export class Lessons {
     if (before === null) return;
     const lastBefore = requests.at(-1)?.number ?? 0;
     const numbers = step.moves.filter(({ ask }) => ask !== undefined).flatMap(({ isSetup }, index) => (isSetup === true ? [] : [lastBefore + 1 + index]));
-    const begun = { before, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers };
-    this.#show("running", prediction, begun);
-    const isPlayed = await this.#world.perform(KEY, step.isQuick === true ? step.moves : paced(step.moves), step.isQuick);
+    const { setup, rest } = splitSetup(step.isQuick === true ? step.moves : paced(step.moves));
+    const begun = { before, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers, isInSetup: false };
+    const phase = isSkipped ? "opening" : "running";
+    this.#isSkipping = isSkipped;
+    this.#show(phase, prediction, { ...begun, isInSetup: setup.length > 0 });
+    const isSetUp = setup.length === 0 || (await this.#perform(setup, step.isQuick));
+    if (turn !== this.#turn) return;
+    this.#show(phase, prediction, begun);
+    const isPlayed = isSetUp && (await this.#perform(rest, step.isQuick));
     const run = isPlayed ? await this.#watch(step, begun, turn) : null;
     if (turn !== this.#turn) return;
+    if (step.isJudged === true) this.#beforeJudgement = await this.#world.reproduction();
+    if (turn !== this.#turn) return void (this.#beforeJudgement = null);
     const isWhole = run !== null && (step.isJudged !== true || (await this.#judge()));
     const lookedUp = isWhole ? await this.#lookUp(step, turn) : null;
+    const end = await this.#world.reproduction();
     if (turn !== this.#turn) return;
-    if (!isWhole) return this.#show("playing", prediction);
+    if (!isWhole) return this.#show(this.#isFigure ? "unexpected" : "playing", prediction);
     const result = step.look(this.#seen(run, lastBefore, sinceUs, lookedUp));
     const isExpected = result !== null && result.truth === (step.says ?? null);
     this.#show(isExpected ? "answered" : "unexpected", prediction, run, result);
     if (!isExpected) return;
     const next = this.#lesson[this.#step + 1];
     if (next === undefined) this.#onChange(this.#name, this.#name);
-    else if (next.world === undefined) this.#starts[this.#step + 1] = (await this.#world.reproduction()) ?? undefined;
+    else if (next.world === undefined) this.#starts[this.#step + 1] = end ?? undefined;
+  }
+
+  /** Goes to the end of the setup, or after it to the result. */
+  skip(): void {
+    if (this.shown?.phase !== "running") return;
+    this.#isSkipping = this.shown.run?.isInSetup !== true;
+    this.#world.hurry();
+  }
+
+  /** The reader kills or starts a node, or cuts or heals a link. */
+  async poke(fault: Fault): Promise<void> {
+    if (!(await this.#handOver())) return;
+    this.#world.fault(fault);
+    await this.#world.perform(KEY, [AFTERMATH]);
+  }
+
+  /** The reader writes or reads the key that the figure shows. */
+  async send(verb: "put" | "get", through: number): Promise<void> {
+    if (!(await this.#handOver())) return;
+    const request = requestOf(this.#lesson.slice(0, this.#step + 1), verb, through, verb === "put" ? this.#putCount++ : 0);
+    await this.#world.perform(this.#world.shown.selectedKey ?? KEY, [request, AFTERMATH]);
   }
 
   /** The next step, or the next lesson. */
@@ -113,7 +158,7 @@ export class Lessons {
 
   /** The step before, or the lesson before. */
   async back(): Promise<void> {
-    if (this.#step > 0) return this.#pose(this.#step - 1);
+    if (this.#step > 0) return this.#pose(this.#step - 1, true);
     const name = LESSON_NAMES[LESSON_NAMES.indexOf(this.#name) - 1];
     if (name !== undefined) return this.open(name);
   }
@@ -125,6 +170,8 @@ export class Lessons {
 
   /** The reader wants all controls, on the cluster as it is. */
   explore(): void {
+    // The aftermath of a poke would stop by itself, in the middle of what the reader does next.
+    if (this.shown?.phase === "poked") void this.#world.run({ until: this.#world.shown.nowUs });
     this.touch(false);
     this.#isExploring = true;
   }
@@ -151,25 +198,50 @@ export class Lessons {
   #show(phase: LessonScene["phase"], prediction: number | null, run: LessonRun | null = null, result: LessonScene["result"] = null): void {
     const number = LESSON_NAMES.indexOf(this.#name) + 1;
     const { node, parts = [] } = this.#current() ?? {};
-    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, run, phase, prediction, result };
+    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, run, phase, pokedUs: null, prediction, result };
   }
 
-  async #pose(index: number): Promise<void> {
+  /** Ends the demonstration and takes its closing sentence back. `false` if there is no cluster to poke. */
+  async #handOver(): Promise<boolean> {
+    if (this.shown === null || this.shown.phase === "opening" || this.shown.phase === "playing") return false;
+    const turn = ++this.#turn;
+    const judged = this.#beforeJudgement;
+    const { nowUs } = this.#world.shown;
+    this.#beforeJudgement = null;
+    this.shown = { ...this.shown, phase: "poked", pokedUs: this.shown.pokedUs ?? nowUs };
+    if (judged === null) return true;
+    const link = linkTo(judged.options, judged.script, judged);
+    if (!(await this.#world.begin(link.world, link, { isPlaying: false })) || turn !== this.#turn) return false;
+    this.shown = { ...this.shown, pokedUs: this.#world.shown.nowUs };
+    return true;
+  }
+
+  #perform(moves: readonly Move[], isQuick?: boolean): Promise<boolean> {
+    const performed = this.#world.perform(KEY, moves, isQuick);
+    if (this.#isSkipping) this.#world.hurry();
+    return performed;
+  }
+
+  async #pose(index: number, isSkipped = false): Promise<void> {
     const turn = ++this.#turn;
     this.#step = index;
+    this.#beforeJudgement = null;
+    // The picture may not show the last poke yet.
+    const isChanged = this.shown?.phase === "poked";
     this.#show("opening", null);
     this.#setDraft(draftOf(this.#lesson.slice(0, index + 1)));
-    if (!(await this.#goTo(index, turn))) return;
+    if (!(await this.#goTo(index, turn, isChanged))) return;
     this.#show("asked", null);
+    if (this.#isFigure) await this.run(isSkipped);
   }
 
   /** Makes the moment of a question again, if it is not there. `false` if something else was asked for meanwhile. */
-  async #goTo(index: number, turn: number): Promise<boolean> {
+  async #goTo(index: number, turn: number, isChanged = false): Promise<boolean> {
     const step = this.#lesson[index];
     const start = this.#starts[index];
     if (step === undefined) return false;
     const { shown } = this.#world;
-    if (start === undefined || start.events !== shown.events || start.digest !== shown.digest) {
+    if (start === undefined || isChanged || start.events !== shown.events || start.digest !== shown.digest) {
       const { options, script } = start ?? { options: step.world?.options, script: step.world?.script };
       if (options === undefined) return false;
       const link = linkTo(options, script ?? null, start);
@@ -187,7 +259,7 @@ export class Lessons {
   async #watch({ watch }: Step, begun: LessonRun, turn: number): Promise<LessonRun | null> {
     let run = begun;
     while (watch !== undefined && run.trail.length < watch.countMax) {
-      if (turn !== this.#turn || !(await this.#world.perform(KEY, [watch.every]))) return null;
+      if (turn !== this.#turn || !(await this.#perform([watch.every]))) return null;
       const { picture } = this.#world.shown;
       if (turn !== this.#turn || picture === null || this.shown === null) return null;
       run = { ...run, trail: [...run.trail, picture] };

@@ -36,9 +36,17 @@ export function tokenRing(nodeCount: number, tokensPerNode: number, key: string)
   const points = nodes
     .flatMap((node) => Array.from({ length: tokensPerNode }, (_, token) => ({ node, at: hashOf(`server-${String(node)}#${String(token)}`) })))
     .sort((one, other) => one.at - other.at);
+  return ringOf(nodes, points, hashOf(key));
+}
+
+/** The same ring after these nodes have left it. */
+export function without({ tokens, shares, keyAt }: TokenRing, removed: readonly number[]): TokenRing {
+  return ringOf([...shares.keys()], tokens.filter(({ node }) => !removed.includes(node)), keyAt);
+}
+
+function ringOf(nodes: readonly number[], points: readonly Pick<Token, "node" | "at">[], keyAt: number): TokenRing {
   const tokens = points.map((point, index) => ({ ...point, from: (points.at(index - 1)?.at ?? 0) - (index === 0 ? 1 : 0) }));
   const shares = nodes.map((node) => Math.round(100 * tokens.reduce((sum, one) => sum + (one.node === node ? one.at - one.from : 0), 0)));
-  const keyAt = hashOf(key);
   const clockwise = [...tokens.filter(({ at }) => at >= keyAt), ...tokens.filter(({ at }) => at < keyAt)];
   return { tokens, shares, keyAt, tokenAt: clockwise[0]?.at ?? 0, walk: [...new Set(clockwise.map(({ node }) => node))] };
 }

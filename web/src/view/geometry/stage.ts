@@ -58,6 +58,8 @@ const LETTERED_RADIUS = 122;
 const FACTS = { width: 84, height: 50 } as const;
 /** With more partitions than letters fit, each node has a thin track of its own. */
 export const LETTERED_PARTITIONS_MAX = 128;
+/** A mesh of more nodes than this is a grey disc. */
+export const MESH_MAX = 12;
 export const TRACKED_NODES_MAX = 5;
 export const TRACK_WIDTH = 9;
 /** A track of a small ring is such a part of its radius. */

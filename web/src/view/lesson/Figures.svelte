@@ -4,11 +4,13 @@
   import { useView } from "../context.ts";
   import { brokenPromise } from "../names.ts";
   import HashTree from "../node/HashTree.svelte";
+  import Cluster from "./figures/Cluster.svelte";
   import Engine from "./figures/Engine.svelte";
   import Filter from "./figures/Filter.svelte";
   import Gossip from "./figures/Gossip.svelte";
   import Moved from "./figures/Moved.svelte";
-  import Nodes from "./figures/Nodes.svelte";
+  import NodeSwitch from "./figures/NodeSwitch.svelte";
+  import { keyNotes, probeNotes, watchedNode } from "./figures/notes.ts";
   import Overlap from "./figures/Overlap.svelte";
   import Partitions from "./figures/Partitions.svelte";
   import Requests from "./figures/Requests.svelte";
@@ -17,21 +19,30 @@
   import Times from "./figures/Times.svelte";
   import Tokens from "./figures/Tokens.svelte";
   import Versions from "./figures/Versions.svelte";
+  import { hasPart } from "./parts.ts";
   import { w } from "./text.svelte.ts";
 
   let { lesson }: { lesson: LessonScene } = $props();
   const { scene } = useView();
   const { picture } = $derived(scene);
   const { run } = $derived(lesson);
+  const isPoked = $derived(lesson.phase === "poked");
+  const hasRing = $derived(hasPart(lesson, "nodes", "probes", "partitions", "gossip"));
   /** Those still to come are `undefined`: their rows are kept free, so that nothing jumps. */
-  const requests = $derived((run?.requests ?? []).map((number) => scene.requests.find((one) => one.number === number)));
+  const requests = $derived((run?.requests ?? []).map((number) => scene.requests.find((one) => one.number === number && one.startedUs < (lesson.pokedUs ?? Infinity))));
   const violation = $derived(scene.verdict?.violations[0]);
 </script>
 
 {#if picture !== null}
+  {#if !hasRing && !hasPart(lesson, "shares", "tokens")}
+    <div class="switches">{#each picture.nodes as { name }, node (name)}<NodeSwitch {node} />{/each}</div>
+  {/if}
   {#each lesson.parts as part (part.kind)}
-    {#if part.kind === "nodes" || part.kind === "probes"}
-      <Nodes {picture} watched={part.kind === "probes" ? scene.selectedNode : null} isMoving={lesson.phase === "running"} />
+    {#if part.kind === "nodes"}
+      <Cluster name="nodes" notes={keyNotes(scene, picture)} />
+    {:else if part.kind === "probes"}
+      {@const watched = watchedNode(scene)}
+      <Cluster name="probes" notes={probeNotes(scene, picture, watched)} detail={{ hasKey: false, showsSuspicion: (node) => node === watched, showsFlight: ({ label, request }) => label === "flight.probe" || request !== null }} />
     {:else if part.kind === "requests" && run !== null}
       <Requests {requests} />
     {:else if part.kind === "times" && run !== null}
@@ -42,7 +53,7 @@
       <Versions />
     {:else if part.kind === "verdict" && run !== null}
       <p class="verdict b {violation === undefined ? 'c-owner' : 'c-down'}" data-figure="verdict">
-        {#if lesson.result !== null}{violation === undefined ? w("nothingLost") : brokenPromise(violation.checker)}{/if}
+        {#if lesson.result !== null && !isPoked}{violation === undefined ? w("nothingLost") : brokenPromise(violation.checker)}{/if}
       </p>
     {:else if part.kind === "engine" || part.kind === "flush"}
       <Engine withTables={part.kind === "flush"} />
@@ -55,18 +66,23 @@
     {:else if part.kind === "moved" || part.kind === "modulo"}
       <Moved {picture} before={run?.before ?? picture} withModulo={part.kind === "modulo" && lesson.result !== null} />
     {:else if part.kind === "partitions"}
-      <Partitions {picture} isWalked={run !== null} />
+      <Partitions {picture} />
     {:else if part.kind === "shares"}
-      <Shares title={w("copiesHeld")} amounts={picture.nodes.map(({ partitions }) => partitions)} />
+      <Shares title={w("copiesHeld")} amounts={picture.nodes.map(({ partitions }) => partitions)} switches={hasRing ? null : "nodes"} />
     {:else if part.kind === "tokens"}
-      <Tokens ring={run === null ? (part.before ?? part.after) : part.after} isWalked={run !== null || part.before !== null} />
+      <Tokens whole={run === null ? (part.before ?? part.after) : part.after} isWalked={run !== null || part.before !== null || isPoked} />
     {:else if part.kind === "gossip"}
-      <Gossip {picture} {run} isMoving={lesson.phase === "running"} />
+      <Gossip {picture} {run} {isPoked} />
     {/if}
   {/each}
 {/if}
 
 <style>
+  .switches {
+    display: flex;
+    justify-content: center;
+    gap: 0.8em;
+  }
   .verdict {
     min-height: 1.45em;
     text-align: center;

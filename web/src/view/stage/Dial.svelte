@@ -1,22 +1,22 @@
 <!-- The dial: its band, or tracks if the partitions are too many for letters; the arcs of the selected node. -->
 <script lang="ts">
-  import { useView } from "../context.ts";
+  import { useScene } from "../context.ts";
   import { arcsOf, landed, tracks } from "../geometry/dial.ts";
   import { LETTERED_PARTITIONS_MAX, type StageLayout } from "../geometry/stage.ts";
 
-  let { layout }: { layout: StageLayout } = $props();
-  const { scene } = useView();
+  let { layout, selected }: { layout: StageLayout; selected: number | null } = $props();
+  const scene = useScene();
 
   const owners = $derived(scene.picture?.owners ?? []);
   const isTracked = $derived(owners.length > LETTERED_PARTITIONS_MAX);
-  const ownArcs = $derived(isTracked || scene.selectedNode === null ? "" : arcsOf(layout, owners, scene.selectedNode));
-  const shown = $derived(isTracked ? tracks(layout, owners, scene.picture?.nodes.length ?? 0, scene.selectedNode) : []);
+  const ownArcs = $derived(isTracked || selected === null ? "" : arcsOf(layout, owners, selected));
+  const shown = $derived(isTracked ? tracks(layout, owners, scene.picture?.nodes.length ?? 0, selected) : []);
   const rug = $derived(scene.live && isTracked ? landed(layout, scene.live.landed, owners.length, scene.live.wallMs) : "");
 </script>
 
 <circle cx={layout.centre.x} cy={layout.centre.y} r={layout.radius - layout.band / 2} fill="none" stroke="var(--band)" stroke-width={layout.band} />
 {#each shown as { node, path } (node)}
-  {@const isSelected = node === scene.selectedNode}
+  {@const isSelected = node === selected}
   <path d={path} fill="none" stroke={isSelected ? "var(--ink)" : "var(--quiet)"} opacity={isSelected ? 1 : 0.8} stroke-width={owners.length > 2048 ? 0.5 : 1.05} />
 {/each}
 {#each { length: Math.max(0, shown.length - 1) }, index (index)}

@@ -1,20 +1,19 @@
 <!-- Between the nodes: who can reach whom, who suspects whom, where the network is cut. -->
 <script lang="ts">
-  import { useView } from "../context.ts";
+  import { useScene } from "../context.ts";
   import { cutLine, halvesOf } from "../geometry/cut.ts";
   import { short, type Point } from "../geometry/polar.ts";
-  import type { StageLayout } from "../geometry/stage.ts";
+  import { MESH_MAX, type StageLayout } from "../geometry/stage.ts";
   import { isDown } from "../names.ts";
+  import type { FigureDetail } from "./figure.ts";
 
-  let { layout, points, part }: { layout: StageLayout; points: readonly Point[]; part: "mesh" | "marks" } = $props();
-  const { scene } = useView();
+  let { layout, points, figure, part }: { layout: StageLayout; points: readonly Point[]; figure: FigureDetail | null; part: "mesh" | "marks" } = $props();
+  const scene = useScene();
   const picture = $derived(scene.picture);
   const nodes = $derived(picture?.nodes ?? []);
 
   const isCut = (one: number, other: number): boolean => picture?.cuts.some(([from, to]) => (from === one && to === other) || (from === other && to === one)) === true;
 
-  /** A mesh of more nodes than this is a grey disc. */
-  const MESH_MAX = 12;
   const mesh = $derived.by(() => {
     const lines = { whole: "", broken: "" };
     if (points.length > MESH_MAX) {
@@ -32,7 +31,7 @@
   const suspicions = $derived(
     (picture?.suspicions ?? []).flatMap(({ by, of, own }) => {
       const [a, b] = [points[by], points[of]];
-      if (!own || a === undefined || b === undefined) {
+      if (!own || figure?.showsSuspicion(of) === false || a === undefined || b === undefined) {
         return [];
       }
       // Arrows of all that suspect somebody would be one red surface; those who count are named by the core.
@@ -51,7 +50,7 @@
   const parted = $derived(halvesOf(picture?.cuts ?? [], nodes.length).filter(({ one, other }) => one.length + other.length === nodes.length));
   /** Single links that are cut, each with a mark of its own. */
   const broken = $derived(
-    parted.length > 0
+    parted.some((halves) => cutLine(layout, halves, nodes.length) !== null) || (parted.length > 0 && points.length > MESH_MAX)
       ? []
       : (picture?.cuts ?? []).flatMap(([from, to]) => {
           const [a, b] = [points[from], points[to]];
@@ -73,7 +72,7 @@
 </script>
 
 {#if part === "mesh"}
-  <path d={mesh.whole} stroke="var(--hair)" />
+  <path d={mesh.whole} stroke="var(--{figure === null ? 'hair' : 'rule'})" />
   <path d={mesh.broken} stroke="var(--hair)" stroke-dasharray="2 4" />
 {:else}
   {#each cuts as { line, dx, dy }, index (index)}

@@ -2,25 +2,27 @@
 <script lang="ts">
   import { lookUp, shown, t } from "../../messages/index.svelte.ts";
   import type { Flight } from "../../model/scene.ts";
-  import { useView } from "../context.ts";
+  import { useScene } from "../context.ts";
   import { moving, nearest, type MovingMessage } from "../geometry/messages.ts";
   import type { Point } from "../geometry/polar.ts";
   import type { StageLayout } from "../geometry/stage.ts";
   import { nameIn } from "../names.ts";
   import { ui } from "../ui.svelte.ts";
   import { draw, LABELLED_MAX, paletteOf, type Frame } from "./draw.ts";
+  import type { FigureDetail } from "./figure.ts";
   import PartMissing from "../parts/PartMissing.svelte";
 
-  let { layout, points }: { layout: StageLayout; points: readonly Point[] } = $props();
-  const { scene } = useView();
+  let { layout, points, figure }: { layout: StageLayout; points: readonly Point[]; figure: FigureDetail | null } = $props();
+  const scene = useScene();
 
   /** More buttons than this are no help to anybody; the table names them all. */
   const BUTTONS_MAX = 40;
   let element = $state<HTMLCanvasElement>();
-  const messages = $derived(moving(layout, points, scene.flights, scene.nowUs, ui.isStill && scene.isPlaying));
-  const areButtons = $derived((!scene.isPlaying || scene.speed <= 0.1) && messages.length <= BUTTONS_MAX);
+  const flights = $derived(figure === null ? scene.flights : scene.flights.filter(figure.showsFlight));
+  const messages = $derived(moving(layout, points, flights, scene.nowUs, ui.isStill && scene.isPlaying));
+  const areButtons = $derived(figure === null && (!scene.isPlaying || scene.speed <= 0.1) && messages.length <= BUTTONS_MAX);
   const reachable = $derived(areButtons ? messages.filter((message) => isClear(message, points)) : []);
-  const selected = $derived(messages.find(({ flight }) => flight.id === ui.selectedFlight) ?? null);
+  const selected = $derived(messages.find(({ flight }) => figure === null && flight.id === ui.selectedFlight) ?? null);
 
   /** A message that still lies at a node's edge would share its target with the node. */
   function isClear({ point }: MovingMessage, nodes: readonly Point[]): boolean {
@@ -64,8 +66,8 @@
       messages,
       palette,
       selected: ui.selectedFlight,
-      scale: scene.mode === "live" ? 0.7 : layout.compact ? 0.85 : Math.min(1.05, Math.max(0.7, layout.nodeRadius / 24)),
-      labels: layout.compact ? [] : labelled(),
+      scale: scene.mode === "live" ? 0.7 : figure !== null ? Math.max(0.85, layout.nodeRadius / 20) : layout.compact ? 0.85 : Math.min(1.05, Math.max(0.7, layout.nodeRadius / 24)),
+      labels: layout.compact && figure === null ? [] : labelled(),
       hasLines: scene.mode === "simulated",
       font: `500 12px ${fontFamily}`,
     };
@@ -87,11 +89,11 @@
     draw(context, next);
   }
 
-  /** The messages of the followed request are named where they are, as many as do not hide each other. */
+  /** The playground names the messages of the followed request, and a figure all that it shows. */
   function labelled(): { message: MovingMessage; text: string }[] {
     return messages
-      .filter(({ flight }) => flight.request !== null && flight.request === scene.followed)
-      .slice(0, LABELLED_MAX)
+      .filter(({ flight }) => figure !== null || (flight.request !== null && flight.request === scene.followed))
+      .slice(0, figure === null ? LABELLED_MAX : 2 * LABELLED_MAX)
       .map((message) => ({ message, text: labelOf(message.flight) }));
   }
 

@@ -1,15 +1,25 @@
 <!-- The nodes as buttons: one tab stop, arrows go along the ring. -->
 <script lang="ts">
-  import { number, t, tn } from "../../messages/index.svelte.ts";
-  import { chooseNode } from "../choose.ts";
-  import { useView } from "../context.ts";
+  import { number, t } from "../../messages/index.svelte.ts";
+  import { useScene } from "../context.ts";
   import type { Point } from "../geometry/polar.ts";
   import { nodeAngle, type StageLayout } from "../geometry/stage.ts";
-  import { nameIn, stateName } from "../names.ts";
 
-  let { layout, points }: { layout: StageLayout; points: readonly Point[] } = $props();
-  const view = useView();
-  const { scene } = view;
+  let { layout, points, current, isSelection = false, labelOf, onPress, onMove, onKey }: {
+    layout: StageLayout;
+    points: readonly Point[];
+    /** The node that has the tab stop. */
+    current: number | null;
+    /** Whether a press selects its node. */
+    isSelection?: boolean;
+    labelOf: (node: number) => string;
+    onPress: (node: number) => void;
+    /** An arrow key has led to this node. */
+    onMove: (node: number) => void;
+    /** Hears all other keys. */
+    onKey?: (node: number, event: KeyboardEvent) => void;
+  } = $props();
+  const scene = useScene();
   const buttons = $state<HTMLButtonElement[]>([]);
   const nodes = $derived(scene.picture?.nodes ?? []);
   /** Half the side of the least that can be met. */
@@ -19,20 +29,16 @@
   /** Where neighbours leave less, there is still room towards the middle and away from it. */
   const length = $derived(Math.max(LEAST, size));
 
-  function nameOf(index: number): string {
-    const node = nodes[index];
-    const holes = { node: nameIn(scene, index), state: node === undefined ? "" : stateName(node) };
-    return node !== undefined && node.hints > 0 ? tn("node.buttonHints", node.hints, holes) : t("node.button", holes);
-  }
-
   function move(event: KeyboardEvent, index: number): void {
     const by = event.key === "ArrowRight" || event.key === "ArrowDown" ? 1 : event.key === "ArrowLeft" || event.key === "ArrowUp" ? -1 : 0;
     if (by !== 0 && nodes.length > 0) {
       event.preventDefault();
       event.stopPropagation();
       const next = (index + by + nodes.length) % nodes.length;
-      chooseNode(view, next);
+      onMove(next);
       buttons[next]?.focus();
+    } else {
+      onKey?.(index, event);
     }
   }
 </script>
@@ -51,12 +57,12 @@
           style:width="{2 * size}px"
           style:height="{2 * length}px"
           style:transform={length > size ? `rotate(${String(nodeAngle(index, nodes.length))}deg)` : undefined}
-          aria-label={nameOf(index)}
-          aria-pressed={scene.selectedNode === index}
-          aria-keyshortcuts={index < 9 ? number(index + 1) : undefined}
-          tabindex={(scene.selectedNode ?? 0) === index ? 0 : -1}
+          aria-label={labelOf(index)}
+          aria-pressed={isSelection ? current === index : undefined}
+          aria-keyshortcuts={isSelection && index < 9 ? number(index + 1) : undefined}
+          tabindex={(current ?? 0) === index ? 0 : -1}
           data-node={node.name}
-          onclick={() => chooseNode(view, index)}
+          onclick={() => onPress(index)}
           onkeydown={(event) => move(event, index)}
         ></button>
       </li>
@@ -68,5 +74,10 @@
   .node {
     position: absolute;
     border-radius: 999px;
+  }
+  @media (hover: hover) {
+    .node:not([aria-pressed]):hover {
+      background: color-mix(in srgb, var(--ink) 12%, transparent);
+    }
   }
 </style>

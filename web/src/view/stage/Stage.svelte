@@ -1,4 +1,4 @@
-<!-- The ring stage: three layers (dial and routes, moving messages, nodes), buttons above them, instruments in the corners. -->
+<!-- The playground's stage: the ring, what a pointer does on it, and the instruments in its corners. -->
 <script lang="ts">
   import { number, t, tn } from "../../messages/index.svelte.ts";
   import { SLOT_COUNT } from "../../model/scene.ts";
@@ -7,30 +7,18 @@
   import { cutInTwo } from "../faults.ts";
   import { sidesOf } from "../geometry/cut.ts";
   import { numeralSpots } from "../geometry/dial.ts";
-  import { wordBox } from "../geometry/labels.ts";
-  import { textWidth } from "../geometry/measured.svelte.ts";
   import type { Point } from "../geometry/polar.ts";
-  import { routeBoxes, routes as routesOf } from "../geometry/routes.ts";
-  import { LETTERED_PARTITIONS_MAX, matrixRoom, nodePoints, nodeReach, stageLayout, TRACKED_NODES_MAX } from "../geometry/stage.ts";
-  import { isArcOf, routeRequests, walkLayout } from "../geometry/walk.ts";
-  import { isStandIn } from "../key/status.ts";
-  import { isDown, nameIn } from "../names.ts";
+  import { LETTERED_PARTITIONS_MAX, matrixRoom, nodePoints, stageLayout, TRACKED_NODES_MAX } from "../geometry/stage.ts";
+  import { nameIn, stateName } from "../names.ts";
   import { ui } from "../ui.svelte.ts";
   import { liveCorners, simulatedCorners } from "./corners.ts";
-  import Dial from "./Dial.svelte";
-  import DialMarks from "./DialMarks.svelte";
   import FaultKeys from "./FaultKeys.svelte";
   import Legend from "./Legend.svelte";
-  import Links from "./Links.svelte";
   import Matrix from "./Matrix.svelte";
-  import Messages from "./Messages.svelte";
   import NodeButtons from "./NodeButtons.svelte";
   import Quorum from "./Quorum.svelte";
+  import Ring from "./Ring.svelte";
   import StageTrouble from "./StageTrouble.svelte";
-  import Stations from "./Stations.svelte";
-  import Walk from "./Walk.svelte";
-  import WalkArcs from "./WalkArcs.svelte";
-  import { stopWords } from "./words.ts";
 
   let { isCompact = false, isBare = false }: {
     isCompact?: boolean;
@@ -42,7 +30,7 @@
   const THUMB = 22;
   let width = $state(0);
   let height = $state(0);
-  let messages = $state<Messages>();
+  let ring = $state<Ring>();
   let drag = $state<{ from: Point; to: Point } | null>(null);
 
   /** Before the first picture, as many hollow nodes as the page starts with. */
@@ -67,43 +55,17 @@
   );
   const points = $derived(nodePoints(layout, nodeCount));
   const numerals = $derived(isCompact || isBare ? [] : numeralSpots(layout, isTracked).map((spot, quarter) => ({ ...spot, text: number((quarter * SLOT_COUNT) / 4) })));
-  const key = $derived(scene.picture !== null && scene.picture.owners.length > 0 ? scene.keyPicture : null);
-  const walk = $derived(
-    key === null
-      ? null
-      : walkLayout(layout, {
-          key,
-          partitionCount: partitions,
-          nodes: points,
-          isDown: (node) => isDown(scene.picture?.nodes[node]?.state),
-          isInUse: (node) => isStandIn(scene, key, node),
-          widthOf: (role, step) => textWidth(stopWords(scene, role, step, true), 12, 500),
-          nameWidth: (name) => textWidth(name, isCompact ? 12 : 15, 600),
-          keptOff: numerals.map(({ text, anchor, x, y }) => wordBox({ x, y: y - 4 }, anchor, textWidth(text, 11), 8, 8, 6)),
-        }),
-  );
-  /** Of the letter in an arc that the walk has coloured. */
-  const looks = { owner: "w7 c-on-role", hint: "w7 c-on-hint", down: "w7 c-down", spare: "", fallbackDown: "w7 c-down" } as const;
-  const owners = $derived(scene.picture?.owners ?? []);
-  const held = $derived(
-    new Map((walk?.isFanned === false ? walk.stops : []).filter((stop) => isArcOf(stop, owners)).map((stop) => [stop.step.partition, looks[stop.role]])),
-  );
-  const visited = $derived(new Map(walk?.stops.map((stop) => [stop.step.node, stop.arcAngle])));
-  const radii = $derived({
-    start: layout.radius - layout.band,
-    endOf: (node: number) => nodeReach(layout, node, nodeCount) + layout.nodeClear + (layout.compact ? -1 : 1),
-    lanes: layout.lanes,
-    corner: layout.corner,
-  });
-  const routes = $derived(walk === null || key === null ? [] : routesOf(layout.centre, routeRequests(walk, key, partitions, nodeCount), radii));
-  /** Addresses are long, so they would lie across routes; short words have a casing. */
-  const lines = $derived(scene.mode === "live" ? routes.flatMap((route) => routeBoxes(layout.centre, route, radii)) : []);
-  const busy = $derived(walk?.stops.map((stop) => stop.angle) ?? []);
   /** The sentences of the matrix stand level with the ring's upper left. */
-  const isWalkNear = $derived(busy.some((angle) => (angle % 360) > 245 && (angle % 360) < 325));
-  /** Without a cluster, the error message takes the place of the nodes. */
-  const hasNodes = $derived(scene.picture !== null || scene.trouble === null);
+  const isWalkNear = $derived((ring?.walkAngles() ?? []).some((angle) => (angle % 360) > 245 && (angle % 360) < 325));
   const canCut = $derived(scene.mode === "simulated" && scene.picture !== null && !isCompact);
+
+  const choose = (node: number): void => void chooseNode(view, node);
+
+  function nodeLabel(index: number): string {
+    const node = scene.picture?.nodes[index];
+    const holes = { node: nameIn(scene, index), state: node === undefined ? "" : stateName(node) };
+    return node !== undefined && node.hints > 0 ? tn("node.buttonHints", node.hints, holes) : t("node.button", holes);
+  }
 
   function place(event: PointerEvent): Point {
     const box = event.currentTarget instanceof Element ? event.currentTarget.getBoundingClientRect() : { left: 0, top: 0, width };
@@ -114,7 +76,7 @@
 
   function onDown(event: PointerEvent): void {
     const point = place(event);
-    if (messages?.pick(point.x, point.y) === true || event.button !== 0) {
+    if (ring?.pick(point.x, point.y) === true || event.button !== 0) {
       return;
     }
     if (canCut) {
@@ -129,7 +91,7 @@
     const distances = points.map(({ x, y }) => Math.hypot(x - point.x, y - point.y));
     const least = Math.min(...distances);
     if (least <= THUMB) {
-      chooseNode(view, distances.indexOf(least));
+      choose(distances.indexOf(least));
     }
   }
 
@@ -157,20 +119,13 @@
 
 <div class="stage" role="group" aria-label={t("stage.label")} class:compact={isCompact} bind:clientWidth={width} bind:clientHeight={height} data-stage>
   {#if width > 0 && height > 0}
-    <svg class="layer" {width} {height} aria-hidden="true">
-      <Dial {layout} />
-      {#if walk && !walk.isFanned}<WalkArcs {layout} {walk} {owners} step={360 / partitions} />{/if}
-      <DialMarks {layout} {numerals} {held} {busy} />
-      {#if hasNodes}<Links {layout} {points} part="mesh" />{/if}
-      {#if walk && key}{#key scene.selectedKey}<Walk {layout} {walk} {routes} {key} />{/key}{/if}
-      <Links {layout} {points} part="marks" />
-      {#if drag}<line x1={drag.from.x} y1={drag.from.y} x2={drag.to.x} y2={drag.to.y} stroke="var(--down)" stroke-width="1.4" stroke-dasharray="5 4" />{/if}
-    </svg>
-    <!-- Pointing at the stage is a second way to what the buttons and keys do. -->
-    <div class="layer" role="presentation" onpointerdown={onDown} onpointermove={onMove} onpointerup={onUp} onpointercancel={() => (drag = null)}></div>
-    <div class="pass"><Messages bind:this={messages} {layout} {points} /></div>
-    {#if hasNodes}<svg class="layer pass" {width} {height} aria-hidden="true"><Stations {layout} {points} {busy} taken={walk?.taken ?? []} held={visited} {lines} /></svg>{/if}
-    <NodeButtons {layout} {points} />
+    <Ring bind:this={ring} {layout} {points} {numerals}>
+      <!-- Pointing at the stage is a second way to what the buttons and keys do. -->
+      <div class="layer" role="presentation" onpointerdown={onDown} onpointermove={onMove} onpointerup={onUp} onpointercancel={() => (drag = null)}>
+        {#if drag}<svg {width} {height} aria-hidden="true"><line x1={drag.from.x} y1={drag.from.y} x2={drag.to.x} y2={drag.to.y} stroke="var(--down)" stroke-width="1.4" stroke-dasharray="5 4" /></svg>{/if}
+      </div>
+    </Ring>
+    <NodeButtons {layout} {points} current={scene.selectedNode} labelOf={nodeLabel} onPress={choose} onMove={choose} isSelection />
     {#if hasCorners && scene.picture}
       {#if hasMatrix}<div class="corner matrix"><Matrix room={matrixRoom(layout, nodeCount, isWalkNear)} /></div>{/if}
       {#if hasTracks}<div class="corner matrix t12 m">{@render titled(landed)}</div>{/if}
@@ -196,12 +151,6 @@
     position: absolute;
     inset: 0;
     touch-action: pan-y;
-  }
-  .pass {
-    pointer-events: none;
-  }
-  .pass :global(.card) {
-    pointer-events: auto;
   }
   .corner {
     position: absolute;

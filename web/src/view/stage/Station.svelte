@@ -5,8 +5,9 @@
   import { arc, short } from "../geometry/polar.ts";
   import { isDown } from "../names.ts";
   import Glyph from "../parts/Glyph.svelte";
+  import type { Tone } from "./figure.ts";
 
-  let { node, name, x, y, radius, clear, isSelected, isBeyond = false, isCompact }: {
+  let { node, name, x, y, radius, clear, tone, isSelected, isBeyond = false, isCompact }: {
     node: NodeSummary;
     name: string;
     x: number;
@@ -14,6 +15,8 @@
     radius: number;
     /** Kept free of the lines beneath. */
     clear: number;
+    /** `null` outside of figures. */
+    tone: Tone | null;
     isSelected: boolean;
     /** On the other side of a cut: it runs, and is not reached from here. */
     isBeyond?: boolean;
@@ -23,18 +26,19 @@
   const down = $derived(isDown(node.state));
   /** Nobody has said yet that it is Down. */
   const isStopped = $derived(node.state === "stopped");
-  const edge = $derived(isStopped ? "muted" : down ? "down" : "ink");
+  const edge = $derived(isStopped && tone === null ? "muted" : down ? "down" : tone === null || tone === "plain" ? "ink" : tone === "empty" ? "owner" : tone);
+  const isFilled = $derived(!down && edge === tone);
   const comes = $derived(node.state === "joining" || node.state === "refilling");
   const paused = $derived(node.state === "paused");
   const hasGauge = $derived(!down && !isCompact && radius > 14);
   const fill = $derived(Math.min(1, node.memtableBytes / Math.max(1, node.memtableBytesMax)));
   /** No room for a name nor for a badge: the mark stands where the name would. */
-  const isTiny = $derived(radius < LETTERED_RADIUS_MIN);
+  const isTiny = $derived(tone === null && radius < LETTERED_RADIUS_MIN);
   const badge = $derived(isTiny ? 0 : radius * 0.74);
-  const mark = $derived(isTiny ? radius / 12 : Math.min(1, radius / 15));
-  const hint = $derived((isCompact ? 8.5 : 11) * Math.min(1, radius / 22));
-  const letter = $derived(Math.min(isCompact ? 15 : name.length > 1 ? 16 : 20, (radius * (isCompact ? 0.8 : 0.82)) , (radius * 2.6) / name.length));
-  const ink = $derived(isSelected && !down ? "bg" : down || paused ? "muted" : "ink");
+  const mark = $derived(isTiny ? radius / 12 : Math.min(tone === null ? 1 : 2, radius / 15));
+  const hint = $derived(tone !== null ? 9 : (isCompact ? 8.5 : 11) * Math.min(1, radius / 22));
+  const letter = $derived(tone !== null ? Math.max(11, radius * 0.85) : Math.min(isCompact ? 15 : name.length > 1 ? 16 : 20, (radius * (isCompact ? 0.8 : 0.82)) , (radius * 2.6) / name.length));
+  const ink = $derived(isFilled ? (tone === "hint" ? "on-hint" : "on-role") : isSelected && !down ? "bg" : down || paused ? "muted" : "ink");
   const origin = { x: 0, y: 0 };
   const diamond = (r: number): string => `M0-${short(r)}L${short(r)} 0 0 ${short(r)}-${short(r)} 0Z`;
 </script>
@@ -43,10 +47,12 @@
   <circle r={clear} fill="var(--bg)" />
   {#if isSelected && !down}
     <circle r={radius} fill="var(--ink)" />
+  {:else if isFilled && tone === "ink"}
+    <rect x={-0.9 * radius} y={-0.9 * radius} width={1.8 * radius} height={1.8 * radius} rx="3" fill="var(--ink)" />
   {:else}
     <circle
       r={radius}
-      fill={isBeyond ? "var(--beyond)" : "var(--bg)"}
+      fill={isFilled ? `var(--${tone === "hint" ? "hint-fill" : edge})` : isBeyond ? "var(--beyond)" : "var(--bg)"}
       stroke="var(--{edge})"
       stroke-width={isTiny ? 1.5 : isSelected ? 3 : 2}
       stroke-dasharray={down ? (isTiny ? "2.6 2" : "5 4.2") : comes ? (isTiny ? "1.2 2.4" : "1.5 4") : undefined}

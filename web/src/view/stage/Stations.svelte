@@ -2,18 +2,20 @@
 <script lang="ts">
   import type { NodeSummary } from "kvorum";
   import { decimal, t } from "../../messages/index.svelte.ts";
-  import { useView } from "../context.ts";
+  import { useScene } from "../context.ts";
   import { discsOf, isLandmark, LETTERED_RADIUS_MIN, LINE_HEIGHT, placeLabels, spotsOf, THINNED_MIN, type Spot } from "../geometry/labels.ts";
   import { textWidth } from "../geometry/measured.svelte.ts";
   import { short, type Point } from "../geometry/polar.ts";
   import { clientPoint, isClientTop, nodeAngle, type Box, type StageLayout } from "../geometry/stage.ts";
   import { isDown, nameIn, standingWords, stateName } from "../names.ts";
   import { sideOfEach } from "../standing.ts";
+  import type { FigureDetail } from "./figure.ts";
   import Station from "./Station.svelte";
 
-  let { layout, points, busy, taken, held, lines }: {
+  let { layout, points, figure, busy, taken, held, lines }: {
     layout: StageLayout;
     points: readonly Point[];
+    figure: FigureDetail | null;
     /** Angles at which the walk stands. */
     busy: readonly number[];
     /** By the words of the walk. */
@@ -23,7 +25,7 @@
     /** What words keep off. */
     lines: readonly Box[];
   } = $props();
-  const { scene } = useView();
+  const scene = useScene();
   const ANCHORS = { start: "", middle: "mid-a", end: "end-a" } as const;
   const nodes = $derived(scene.picture?.nodes ?? []);
   const followed = $derived(scene.requests.find((request) => request.number === scene.followed) ?? null);
@@ -34,10 +36,10 @@
   const client = $derived.by(() => {
     const entry = followed?.entry;
     const node = entry === undefined ? undefined : points[entry];
-    if (entry === undefined || node === undefined) {
+    if (entry === undefined || node === undefined || (figure !== null && followed?.outcome !== "running")) {
       return null;
     }
-    const from = clientPoint(layout, nodeAngle(entry, points.length), busy, taken, held.get(entry) ?? null);
+    const from = figure !== null ? layout.centre : clientPoint(layout, nodeAngle(entry, points.length), busy, taken, held.get(entry) ?? null);
     if (from === null) {
       return null;
     }
@@ -140,7 +142,9 @@
   <path d="M{short(client.from.x)} {short(client.from.y)}L{short(client.to.x)} {short(client.to.y)}" stroke="var(--casing)" stroke-width="5" />
   <path d="M{short(client.from.x)} {short(client.from.y)}L{short(client.to.x)} {short(client.to.y)}" stroke="var(--flight)" stroke-width="1.5" stroke-dasharray="2 3" />
   <rect x={client.from.x - half} y={client.from.y - half} width={2 * half} height={2 * half} fill="var(--bg)" stroke="var(--ink)" stroke-width="1.8" />
-  {#if !layout.compact}
+  {#if figure !== null}
+    <text class="halo c-muted mid-a" font-size="12" x={client.from.x} y={client.from.y + (client.to.y > client.from.y ? -10 : 19)}>{t("stage.client")}</text>
+  {:else if !layout.compact}
     {@const isTop = isClientTop(layout, client.from)}
     <text class="c-muted {isTop ? '' : 'mid-a'}" font-size="12" x={client.from.x + (isTop ? 14 : 0)} y={client.from.y + (isTop ? 4 : 24)}>{t("stage.client")}</text>
   {/if}
@@ -148,7 +152,7 @@
 {#each points as point, index (index)}
   {@const node = nodes[index]}
   {#if node}
-    <Station {node} name={nameIn(scene, index)} x={point.x} y={point.y} radius={layout.nodeRadius} clear={layout.nodeClear} isSelected={scene.selectedNode === index} isBeyond={isBeyond(index)} isCompact={layout.compact} />
+    <Station {node} name={nameIn(scene, index)} x={point.x} y={point.y} radius={layout.nodeRadius} clear={layout.nodeClear} tone={figure === null ? null : (figure.tones[index] ?? "plain")} isSelected={figure === null && scene.selectedNode === index} isBeyond={figure === null && isBeyond(index)} isCompact={layout.compact} />
   {:else}
     <circle cx={point.x} cy={point.y} r={layout.nodeRadius} fill="var(--bg)" stroke="var(--ink)" stroke-width="2" />
   {/if}

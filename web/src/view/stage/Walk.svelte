@@ -1,21 +1,19 @@
-<!-- Who keeps the selected key: a stop for each owner at its arc, fallbacks clockwise behind them, routes to the nodes. -->
+<!-- Who keeps the selected key: a stop for each owner at its arc, fallbacks clockwise behind them. -->
 <script lang="ts">
   import type { KeyPicture } from "kvorum";
-  import { useView } from "../context.ts";
+  import { useScene } from "../context.ts";
   import { arc, at, radial, short } from "../geometry/polar.ts";
-  import type { Route } from "../geometry/routes.ts";
   import type { StageLayout } from "../geometry/stage.ts";
   import { slotAngle, type WalkLayout } from "../geometry/walk.ts";
   import { nameIn } from "../names.ts";
   import Glyph from "../parts/Glyph.svelte";
   import { STOP_LOOKS, stopWords } from "./words.ts";
 
-  let { layout, walk, routes, key }: { layout: StageLayout; walk: WalkLayout; routes: readonly Route[]; key: KeyPicture } = $props();
-  const { scene } = useView();
+  let { layout, walk, key }: { layout: StageLayout; walk: WalkLayout; key: KeyPicture } = $props();
+  const scene = useScene();
 
   /** The ring is gone along, clockwise, only for who stands in. */
   const hasFallbacks = $derived(walk.stops.some((stop) => stop.step.role !== "owner"));
-  const width = $derived(layout.compact ? 2.2 : 3);
   const tip = $derived(at(layout.centre, walk.to, walk.radius));
   const angle = $derived(slotAngle(key));
   const inner = $derived(layout.radius - layout.band);
@@ -32,21 +30,6 @@
   stroke="var(--bg)"
   stroke-width={layout.compact ? 1.6 : walk.isFanned ? 1.4 : 2.4}
 />
-
-{#each routes as route (`${String(route.node)} ${route.role}`)}
-  {@const w = route.role === "down" ? (layout.compact ? 1.5 : 2) : width}
-  <g class="route">
-    <path d={route.path} stroke="var(--casing)" stroke-width={w + 4} />
-    {#if route.role === "hint"}
-      <path d={route.path} stroke="var(--hint)" stroke-width={w + 0.6} />
-      <path d={route.path} stroke="var(--hint-fill)" stroke-width={w - 1.4} />
-    {:else if route.role === "down"}
-      <path d={route.path} stroke="var(--down)" stroke-width={w} stroke-dasharray="5 4" />
-    {:else}
-      <path class="drawn" pathLength="1" d={route.path} stroke="var(--owner)" stroke-width={w} />
-    {/if}
-  </g>
-{/each}
 
 {#if !walk.isFanned && hasFallbacks}
   <path d={arc(layout.centre, walk.radius, walk.from, walk.to)} fill="none" stroke="var(--ink)" stroke-width="1.5" />
@@ -82,14 +65,3 @@
     data-key-name>{walk.name.text}</text
   >
 {/if}
-
-<style>
-  .route path {
-    fill: none;
-  }
-  /* Drawn from the arc to the node, once, when the key is chosen. */
-  .drawn {
-    stroke-dasharray: 1;
-    animation: draw var(--route-time) var(--ease);
-  }
-</style>

@@ -1,6 +1,8 @@
 /** Draws messages on the canvas: what moves, and nothing that has to be read. */
 import type { Flight } from "../../model/scene.ts";
+import { wordBox } from "../geometry/labels.ts";
 import type { MovingMessage } from "../geometry/messages.ts";
+import { meets, type Box } from "../geometry/stage.ts";
 import { GLYPHS, type GlyphName, type Role } from "../glyphs.ts";
 
 /** Above so many messages their lines would be a grey mass; far above it, only how much goes where can be seen. */
@@ -161,12 +163,16 @@ function drawGlyph(canvas: CanvasRenderingContext2D, palette: Palette, name: Gly
 function drawLabels(canvas: CanvasRenderingContext2D, frame: Frame): void {
   canvas.font = frame.font;
   canvas.lineJoin = "round";
+  const taken: Box[] = [];
   for (const { message, text } of frame.labels) {
     const { flight, point, angle } = message;
     // Level lines carry their word above, steep ones beside them.
     const isLevel = Math.abs(Math.sin(angle)) < 0.3;
     const x = point.x + (isLevel ? -4 : 12);
     const y = point.y + (isLevel ? -12 : 12);
+    const box = wordBox({ x, y }, isLevel ? "middle" : "start", canvas.measureText(text).width, 10, 2);
+    if (taken.some((other) => meets(other, box))) continue;
+    taken.push(box);
     canvas.textAlign = isLevel ? "center" : "left";
     canvas.strokeStyle = frame.palette.casing;
     canvas.lineWidth = 5;

@@ -2,8 +2,15 @@
 <script lang="ts">
   import { useView } from "../../context.ts";
   import { nameIn } from "../../names.ts";
+  import NodeSwitch from "./NodeSwitch.svelte";
 
-  let { title, amounts, unit = "" }: { title: string; amounts: readonly number[]; unit?: string } = $props();
+  let { title, amounts, unit = "", switches = null }: {
+    title: string;
+    amounts: readonly number[];
+    unit?: string;
+    /** Puts a button under each bar, where no other figure has one for the node. */
+    switches?: "nodes" | "servers" | null;
+  } = $props();
   const { scene } = useView();
   const most = $derived(Math.max(1, ...amounts));
 </script>
@@ -11,7 +18,11 @@
 <div class="shares" data-figure="shares">
   <ul>
     {#each amounts as amount, node (node)}
-      <li><span class="bar" style:height="{(2.4 * amount) / most}em"></span><span><b class="b">{nameIn(scene, node)}</b> {amount}{unit}</span></li>
+      <li>
+        <span class="bar" style:height="{(2.4 * amount) / most}em" style:margin-top="{2.4 - (2.4 * amount) / most}em"></span>
+        {#if switches !== null}<NodeSwitch {node} isModel={switches === "servers"} />{/if}
+        <span>{#if switches === null}<b class="b">{nameIn(scene, node)}</b>{/if} {amount}{unit}</span>
+      </li>
     {/each}
   </ul>
   <div class="m">{title}</div>
@@ -26,14 +37,16 @@
     justify-content: center;
     align-items: end;
     gap: 0.5em;
-    height: 3.9em;
   }
   li {
     display: grid;
+    justify-items: center;
+    gap: 2px;
     width: 3.9em;
     white-space: nowrap;
   }
   .bar {
+    width: 100%;
     background: var(--edge);
     border-bottom: 1px solid var(--edge);
   }

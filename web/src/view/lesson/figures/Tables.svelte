@@ -1,12 +1,15 @@
 <!-- The read path of one node: its memtable and its SSTables, and what each says about the selected key. -->
 <script lang="ts">
-  import type { ReadStep } from "kvorum";
+  import type { ReadStep, ShardPicture } from "kvorum";
   import { useView } from "../../context.ts";
   import { w } from "../text.svelte.ts";
 
   let { isRead }: { isRead: boolean } = $props();
   const { scene } = useView();
-  const shard = $derived(scene.nodePicture?.shards[0]);
+  const isRunning = $derived(scene.picture?.nodes[scene.selectedNode ?? 0]?.isRunning === true);
+  let last: ShardPicture | undefined;
+  /** A stopped node gives no picture, but its files stay as they were. */
+  const shard = $derived.by(() => (last = scene.nodePicture?.shards[0] ?? last));
   const tables = $derived(shard?.levels.flat(2) ?? []);
   const ANSWERS = {
     absent: ["readAbsent", "m"],
@@ -20,9 +23,9 @@
 </script>
 
 {#snippet row(name: string, entries: number, step: ReadStep | undefined)}
-  <li data-answer={isRead ? step?.answer : undefined}>
+  <li data-answer={isRead && isRunning ? step?.answer : undefined}>
     <span><b class="b">{name}</b> <span class="m">{w("entries", { count: entries })}</span></span>
-    {#if isRead && step !== undefined}<span class={ANSWERS[step.answer][1]}>{w(ANSWERS[step.answer][0])}</span>{/if}
+    {#if isRead && isRunning && step !== undefined}<span class={ANSWERS[step.answer][1]}>{w(ANSWERS[step.answer][0])}</span>{/if}
   </li>
 {/snippet}
 
@@ -30,7 +33,13 @@
   <div class="tables" data-figure="tables">
     {#if isRead}<b class="b">{w("readOf", { key: scene.selectedKey ?? "" })}</b>{/if}
     <div class="m">{w("inMemory")}</div>
-    <ul>{@render row(w("memtable"), shard.memtable.entries, shard.read.find(({ place }) => place === "memtable"))}</ul>
+    <ul>
+      {#if isRunning}
+        {@render row(w("memtable"), shard.memtable.entries, shard.read.find(({ place }) => place === "memtable"))}
+      {:else}
+        <li><b class="b">{w("memtable")}</b> <span class="c-down">{w("memoryLost")}</span></li>
+      {/if}
+    </ul>
     <div class="m">{w("onDisk")}</div>
     <ul>
       {#each tables as { number, entries } (number)}

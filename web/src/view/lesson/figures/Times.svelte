@@ -7,7 +7,7 @@
   import { quorumName, w } from "../text.svelte.ts";
 
   const { scene } = useView();
-  const writes = $derived(scene.requests.filter(({ verb }) => verb === "put"));
+  const writes = $derived(scene.requests.filter(({ verb }) => verb === "put").slice(-2));
   const tookUs = ({ startedUs }: RequestModel, untilUs: number | null): number => (untilUs ?? scene.nowUs) - startedUs;
   /** A round trip to the slowest node fills a bar. */
   const fullUs = $derived(2_100 * Math.max(1, ...(scene.picture?.nodes ?? []).map(({ slowMs }) => slowMs)));
@@ -17,12 +17,12 @@
   {#each writes as write (write.number)}
     <div class="write">
       <b class="b">{w(write.endedUs === null ? "stillWaiting" : "answeredAfter", { quorum: quorumName(scene, "put", write.needed), ms: milliseconds(tookUs(write, write.endedUs)) })}</b>
-      {#each write.legs.toSorted((one, other) => one.node - other.node) as { node, answeredUs } (node)}
+      {#each write.legs.toSorted((one, other) => one.node - other.node) as { node, answeredUs }, index (index)}
         {@const us = tookUs(write, answeredUs)}
         {@const isCounted = quorumOf(write).includes(node)}
         <span class="b">{nameIn(scene, node)}</span>
         <span class="bar" class:counted={isCounted} style:width="{Math.min(100, (100 * us) / fullUs)}%"></span>
-        <span class="r" class:m={!isCounted}>{w(isCounted || write.endedUs === null ? "ms" : "notAwaited", { ms: milliseconds(us) })}</span>
+        <span class="r" class:m={!isCounted}>{answeredUs === null && us > 2 * fullUs && write.endedUs !== null ? w("inDoubt") : w(isCounted || write.endedUs === null ? "ms" : "notAwaited", { ms: milliseconds(us) })}</span>
       {/each}
     </div>
   {/each}

@@ -11,7 +11,7 @@
   const isLww = $derived(scene.picture?.keyspace.resolve === "lww");
   const acknowledged = $derived(scene.requests.filter(({ verb, outcome }) => verb === "put" && outcome === "done"));
   /** The first write was replaced on purpose. */
-  const dropped = $derived(isLww ? acknowledged.slice(1, -1).filter(({ value }) => key?.siblings.every((one) => one.value !== value)) : []);
+  const dropped = $derived(isLww && scene.lesson?.phase !== "poked" ? acknowledged.slice(1, -1).filter(({ value }) => key?.siblings.every((one) => one.value !== value)) : []);
 
   /** One count for each node, as in the textbook: the store keeps one for each life of a node. */
   function vectorOf({ actors }: KeyPicture, { cells }: SeenRow): string {

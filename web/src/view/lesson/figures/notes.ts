@@ -1,17 +1,10 @@
-/** What the card of each node says in the figure of a cluster. */
+/** What a lesson's ring says about each node. */
 import type { ClusterPicture, CopyPicture } from "kvorum";
 import { reachersOf } from "../../../model/lessons/step.ts";
 import type { Scene } from "../../../model/scene.ts";
+import type { Note } from "../../figure/note.ts";
 import { nameIn } from "../../names.ts";
-import { lastDown } from "../../votes.ts";
 import { w } from "../text.svelte.ts";
-
-export interface Card {
-  role: string;
-  body: string;
-  look: "plain" | "owner" | "hint" | "behind" | "alarm";
-  isStopped: boolean;
-}
 
 /**
  * A picture tells only whether a copy is current, and of a strong key not even that. Any other holds the last value that its node
@@ -30,11 +23,11 @@ function valueOf(scene: Scene, copy: CopyPicture): string {
 
 function stoppedWord(scene: Scene, node: number): string {
   const crash = scene.marks.findLast((mark) => mark.kind === "crash" && mark.node === node);
-  return w(crash?.kind === "crash" && crash.how === "wiped" ? "diskLost" : "stopped");
+  return w(crash?.kind === "crash" && crash.how === "wiped" ? "diskLost" : scene.picture?.nodes[node]?.state === "down" ? "declaredDown" : "stopped");
 }
 
 /** What each node holds of the lesson's key. */
-export function keyCards(scene: Scene, picture: ClusterPicture): Card[] {
+export function keyNotes(scene: Scene, picture: ClusterPicture): Note[] {
   const key = scene.keyPicture;
   const owners = key === null ? [] : (picture.owners[key.partition] ?? []);
   const request = scene.requests.at(-1);
@@ -48,21 +41,30 @@ export function keyCards(scene: Scene, picture: ClusterPicture): Card[] {
     const ownerRole = isHandedTo ? (isProposed ? "proposer" : "coordinator") : slowMs > 0 ? "slowOwner" : "owner";
     const role = hintFor !== null ? w("hintFor", { node: nameIn(scene, hintFor) }) : isOwner ? w(ownerRole) : stoodIn ? w("stoodIn") : "";
     const body = !isRunning ? stoppedWord(scene, node) : copy !== undefined ? valueOf(scene, copy) : isOwner ? w("noValue") : "";
-    return { role, body, look: hintFor !== null || stoodIn ? "hint" : copy?.isCurrent === false ? "behind" : isOwner ? "owner" : "plain", isStopped: !isRunning };
+    const ownerTone = copy === undefined ? "empty" : copy.isCurrent ? "owner" : "conflict";
+    return { role, body, tone: !isRunning ? "down" : hintFor !== null || stoodIn ? "hint" : isOwner ? ownerTone : "plain" };
   });
 }
 
+/** The node that a figure about failures is about: the last that was stopped and still is, else the lesson's own. */
+export function watchedNode({ marks, selectedNode }: Scene): number {
+  const crash = marks.findLast((mark) => mark.kind === "crash" && mark.toUs === null);
+  return crash?.kind === "crash" ? crash.node : (selectedNode ?? 0);
+}
+
 /** Who reaches the watched node, and who has reported it. */
-export function probeCards(scene: Scene, picture: ClusterPicture, watched: number): Card[] {
+export function probeNotes(scene: Scene, picture: ClusterPicture, watched: number): Note[] {
   const holes = { node: nameIn(scene, watched) };
-  const down = lastDown(scene, watched, scene.nowUs);
+  const verdict = scene.marks.findLast((mark) => (mark.kind === "down" || mark.kind === "up") && mark.of === watched);
+  const down = verdict?.kind === "down" ? verdict : null;
   const reporters = down?.reporters ?? picture.nodes[watched]?.reporters ?? [];
   const reachers = reachersOf(picture, watched);
-  return picture.nodes.map(({ isRunning }, node): Card => {
-    const plain = { role: "", look: "plain", isStopped: !isRunning } as const;
-    if (node === watched) return { ...plain, body: w(down !== null ? "declaredDown" : isRunning ? "countsAsUp" : "stopped") };
-    if (reporters.includes(node)) return { ...plain, body: w("reports", holes), look: "alarm" };
-    if (reachers.includes(node)) return { ...plain, body: w("reaches", holes), look: "owner" };
-    return { ...plain, body: picture.cuts.length > 0 ? w("noLink", holes) : "" };
+  return picture.nodes.map(({ isRunning }, node): Note => {
+    const plain = { role: "", tone: "plain" } as const;
+    if (!isRunning) return { ...plain, body: stoppedWord(scene, node), tone: "down" };
+    if (node === watched) return { ...plain, body: w(down === null ? "countsAsUp" : "declaredDown") };
+    if (reporters.includes(node)) return { ...plain, body: w("reports", holes), tone: "ink" };
+    if (reachers.includes(node)) return { ...plain, body: w("reaches", holes), tone: "owner" };
+    return { ...plain, body: picture.cuts.some(([from, to]) => from === node && to === watched) ? w("noLink", holes) : "" };
   });
 }
