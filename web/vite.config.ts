@@ -16,6 +16,26 @@ const fontLicence: Plugin = {
   },
 };
 
+/** Puts the still picture of the first screen into the essay. Inline, it has the page's font and theme. */
+const still: Plugin = {
+  name: "still",
+  transformIndexHtml: (html) => html.replace("<!-- still -->", () => readFileSync(path(`src/stills/${html.includes('<html lang="ko"') ? "ko" : "en"}.html`), "utf8")),
+};
+
+/** The image that other sites show with a link. Most of them need its absolute address, which `KVORUM_SITE` gives. */
+function preview(site = ""): Plugin {
+  if (site !== "" && !(/^https?:\/\//.test(site) && URL.canParse(site))) throw new Error(`KVORUM_SITE must be an address such as https://example.org/kvorum/, not "${site}"`);
+  const file = "./assets/preview.png";
+  const tags = [
+    { property: "og:image", content: site === "" ? file : new URL(file, site.replace(/\/?$/, "/")).href },
+    { property: "og:image:width", content: "1200" },
+    { property: "og:image:height", content: "630" },
+    { property: "og:image:alt", content: "A ring of five nodes. One is dead, and writes go on." },
+    { name: "twitter:card", content: "summary_large_image" },
+  ];
+  return { name: "preview", transformIndexHtml: (html) => (html.includes("og:title") ? tags.map((attrs) => ({ tag: "meta", attrs, injectTo: "head" })) : html) };
+}
+
 /** Only a matrix has long tests. Other files would run their short ones again. */
 function unitsWithMatrix(): string[] {
   const files = readdirSync(path("test/unit"), { recursive: true, encoding: "utf8" }).map((name) => `test/unit/${name}`);
@@ -25,7 +45,7 @@ function unitsWithMatrix(): string[] {
 export default defineConfig({
   // Relative, so that the same build works from any folder of a static host and from the server's admin port.
   base: "./",
-  plugins: [svelte(), fontLicence],
+  plugins: [svelte(), fontLicence, still, preview(process.env["KVORUM_SITE"])],
   resolve: {
     alias: [{ find: /^kvorum$/, replacement: path("./kvorum.js") }],
   },

@@ -100,7 +100,11 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 20
+      - id: site
+        uses: actions/configure-pages@v5
       - run: make web
+        env:
+          KVORUM_SITE: ${{ steps.site.outputs.base_url }}
       - uses: actions/upload-pages-artifact@v5
         with:
           path: web/dist

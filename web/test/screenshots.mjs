@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { openLive, threeNodes } from "./e2e/cluster.mjs";
 import { act, launch, open, pass, passUntil, sceneOf, send, serve, shows, tabOf } from "./e2e/harness.mjs";
+import { takeFirstScreen } from "./first-screen-pictures.mjs";
 
 const OUT = fileURLToPath(new URL("../../docs/screenshots/", import.meta.url));
 const KEY = "city:KR:Seoul";
@@ -176,6 +177,7 @@ await mkdir(OUT, { recursive: true });
 const browser = await launch();
 const site = await serve();
 try {
+  if (chosen([{ name: "first-screen" }]).length > 0) await takeFirstScreen(browser, site);
   for (const { name, view, ...options } of chosen(VIEWS)) {
     const { page, close } = await open(browser, site.page, options);
     await moment(page);

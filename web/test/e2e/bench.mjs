@@ -2,7 +2,7 @@
  * What the built page costs: `node test/e2e/bench.mjs`. Figures, not tests: a busy machine
  * says little. Script, style, layout and paint come from Chromium's own trace of the main thread, frame by frame.
  */
-import { act, launch, open, sceneOf, serve, shows } from "./harness.mjs";
+import { act, launch, open, sceneOf, serve, shows, tabOf } from "./harness.mjs";
 import { deflateRawSync } from "node:zlib";
 
 const SECONDS = 5;
@@ -122,6 +122,34 @@ async function firstPut(isNew) {
   const ms = await page.evaluate(() => window.firstPut);
   await close();
   return Math.round(ms);
+}
+
+/** Milliseconds from a first visit of the front page to its still picture, and to the first frame in which a write is under way. */
+async function firstScreen(width, height) {
+  const { page, close } = await tabOf(browser, { width, height, motion: "no-preference", isNew: true });
+  await page.addInitScript(() => {
+    sessionStorage.began ??= performance.timeOrigin;
+    const since = (ms) => Math.round(performance.timeOrigin + ms - sessionStorage.began);
+    window.moved = new Promise((resolve) => {
+      const look = (now) => {
+        if (document.querySelector(".cluster")?.textContent.includes("client") !== true) return void requestAnimationFrame(look);
+        resolve({ still: since(performance.getEntriesByName("first-contentful-paint")[0]?.startTime ?? now), moves: since(now) });
+      };
+      requestAnimationFrame(look);
+    });
+  });
+  await page.goto(site.page, { waitUntil: "commit" });
+  await page.waitForURL("**/essay.html");
+  const times = await page.evaluate(() => window.moved);
+  await close();
+  return times;
+}
+
+for (const [width, height] of [[1280, 800], [390, 844]]) {
+  const times = [];
+  for (let round = 0; round < 5; round++) times.push(await firstScreen(width, height));
+  const [still, moves] = ["still", "moves"].map((name) => times.map((one) => one[name]));
+  console.log(`first screen (${width} x ${height}): still after a median of ${quantile(still, 0.5)} ms, moves after ${quantile(moves, 0.5)} ms, of ${moves.join(" ")}`);
 }
 
 for (const [name, isNew] of [["first visit, lesson 1", true], ["five nodes", false]]) {

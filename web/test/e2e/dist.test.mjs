@@ -34,6 +34,14 @@ describe("the built page", () => {
     assert(first <= firstJsBytesMax, `first JS ${first}`);
   });
 
+  it("names a preview image of 1200 x 630 on each page that is linked to", async () => {
+    for (const file of ["index.html", "essay.html", "essay-ko.html"]) {
+      assert.match(await readFile(join(DIST, file), "utf8"), /"og:image" content="[^"]*\/assets\/preview\.png"[^]*summary_large_image/);
+    }
+    const png = await readFile(join(DIST, "assets/preview.png"));
+    assert.deepEqual([png.readUInt32BE(16), png.readUInt32BE(20)], [1200, 630]);
+  });
+
   it("has one small font, and its licence with it", async () => {
     const files = await readdir(DIST, { recursive: true });
     const fonts = files.filter((path) => /\.(woff2?|ttf|otf)$/.test(path));

@@ -15,6 +15,7 @@ describe("the essay", { timeout: HANG_MS }, () => {
     await page.waitForURL(address("essay.html"), { timeout: HANG_MS });
     const read = () => page.locator("main > section").evaluateAll((all) => all.map((one) => [one.id, one.querySelector("figure")?.dataset.lessonFigure, one.querySelectorAll("p").length]));
     assert.match(await page.locator("main").innerText(), /^How a distributed key-value store works[^]*server’s own code[^]*R \+ W > N[^]*Try to break it[^]*cargo install/);
+    assert.equal(await page.locator(".still > svg:visible").count(), 1);
     const sections = await read();
     assert(sections.length > 10);
     await page.goto(address("essay-ko.html"), { timeout: HANG_MS });
@@ -22,14 +23,13 @@ describe("the essay", { timeout: HANG_MS }, () => {
     await context.close();
   });
 
-  it("greets a first visit, loads a figure when it comes into view, and leads to its lesson", async () => {
+  it("greets a first visit, shows a figure's result when it comes into view, and leads to its lesson", async () => {
     const { page, close } = await tabOf(stand.browser, { isNew: true, width: 360, height: 640 });
     await page.goto(stand.site.page, { waitUntil: "commit" });
     await page.waitForURL(address("essay.html"));
-    assert.deepEqual([page.workers().length, await page.locator("section.lesson").count()], [0, 0]);
+    assert.equal(await page.locator("section.lesson").count(), 0);
     const figure = page.locator("[data-lesson-figure=server]");
     await figure.evaluate((element) => element.scrollIntoView());
-    await figure.locator("[data-act=run]").click();
     await figure.locator("[data-phase=answered]", { hasText: "synced" }).waitFor();
     assert.equal(await page.locator("[data-lesson-figure=bloom] section").count(), 0);
     assert.deepEqual(await violations(page), []);
@@ -45,7 +45,7 @@ describe("the essay", { timeout: HANG_MS }, () => {
     await page.goto(address(file));
     for (const figure of await page.locator("figure").all()) {
       await figure.evaluate((element) => element.scrollIntoView());
-      await figure.locator("[data-act=run]").waitFor();
+      await figure.locator("[data-phase=answered]").waitFor();
     }
     assert.deepEqual(await crowded(page), []);
     assert.deepEqual(await violations(page), []);
@@ -62,8 +62,8 @@ describe("an embedded lesson", { timeout: HANG_MS }, () => {
     const frameOf = (lesson) => `<iframe title="${lesson}" width="720" height="420" src="${stand.site.page}?embed&lang=ko#lesson=${lesson}"></iframe>`;
     await page.setContent(frameOf("server"));
     const frame = page.frameLocator("iframe");
-    await frame.getByRole("button", { name: "보여 주세요" }).waitFor();
-    await frame.locator("[data-phase=asked] [data-figure=engine]").waitFor();
+    await frame.getByRole("button", { name: "노드 a 죽이기" }).waitFor();
+    await frame.locator("[data-phase=answered] [data-figure=engine]").waitFor();
     assert.equal(await frame.locator("header").count(), 0);
     assert.equal(await frame.getByRole("link").getAttribute("href"), "./?lang=ko#lesson=server");
     await page.setContent(frameOf("none"));
