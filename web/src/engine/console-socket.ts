@@ -17,7 +17,7 @@ export class ConsoleSocket implements Connection {
   readonly #reader = new ReplyReader();
   readonly #events: ConnectionEvents;
   #hasOpened = false;
-  #pending: { words: readonly Uint8Array[]; name: string; repliesLeft: number; resolve(result: CallResult): void } | null = null;
+  #pending: { words: readonly Uint8Array[]; name: string; repliesLeft: number; first?: Reply; resolve(result: CallResult): void } | null = null;
 
   constructor(events: ConnectionEvents) {
     this.#events = events;
@@ -63,8 +63,10 @@ export class ConsoleSocket implements Connection {
     const pending = this.#pending;
     if (pending === null || (reply.kind === "push" && !pending.name.endsWith("SUBSCRIBE"))) return this.#events.onPush(reply);
     // UNSUBSCRIBE replies once for each channel.
-    if ("items" in reply && --pending.repliesLeft > 0) return this.#events.onPush(reply);
-    this.#end({ outcome: reply.kind === "error" ? outcomeOf(pending.name, reply.text) : "done", reply });
+    if (pending.first !== undefined) this.#events.onPush(reply);
+    pending.first ??= reply;
+    if ("items" in reply && --pending.repliesLeft > 0) return;
+    this.#end({ outcome: reply.kind === "error" ? outcomeOf(pending.name, reply.text) : "done", reply: pending.first });
   }
 
   async #onClose({ code, reason }: CloseEvent): Promise<void> {

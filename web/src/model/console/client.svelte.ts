@@ -4,8 +4,8 @@
  * It never sends a command twice. After a lost connection it drops the commands that wait, because they may rely on a `MULTI`,
  * a `WATCH` or a login that is gone. A new connection gets only the database back.
  */
-import { type CallResult, type Connection, type ConnectionEvents, NOT_SENT, canBlock } from "../../engine/reply.ts";
-import { Entry, type Note, type Prompt } from "./entry.svelte.ts";
+import { type CallResult, type Connection, type ConnectionEvents, NOT_SENT, type Reply, canBlock } from "../../engine/reply.ts";
+import { ENTRY_COUNT_MAX, Entry, type Note, type Prompt } from "./entry.svelte.ts";
 import { printReply } from "./print.ts";
 
 export interface Typed {
@@ -18,6 +18,8 @@ export interface Typed {
 
 /** If one of these fails, the commands after it would mean something else. */
 const PREPARING = ["SELECT", "MULTI", "WATCH", "AUTH", "HELLO"];
+/** Published messages are shown in batches, so that a busy channel does not freeze the page. */
+const PUSH_BATCH_MS = 200;
 
 export class Client {
   database = $state(0);
@@ -33,6 +35,7 @@ export class Client {
   #selected = 0;
   #isWatching = false;
   #hasLoggedIn = false;
+  readonly #pushed: Reply[] = [];
   #running: Entry | null = null;
 
   constructor(node: number, connect: (events: ConnectionEvents) => Connection, show: (entry: Entry) => void) {
@@ -124,7 +127,7 @@ export class Client {
 
   async #call({ words, names: [name] }: Typed): Promise<CallResult> {
     const connection = (this.#connection ??= this.#connect({
-      onPush: (reply) => (this.#add(null).reply = printReply(reply)),
+      onPush: (reply) => this.#onPush(reply),
       onClose: () => this.checkConnection(),
     }));
     if (this.#selected !== this.database && name !== "SELECT" && name !== "AUTH") {
@@ -165,7 +168,17 @@ export class Client {
     [entry.state, entry.note, this.waiting] = ["notDone", "notSent", []];
   }
 
+  #onPush(reply: Reply): void {
+    if (this.#pushed.length === 0) setTimeout(() => this.#showPushed(), PUSH_BATCH_MS);
+    if (this.#pushed.push(reply) > ENTRY_COUNT_MAX) this.#pushed.shift();
+  }
+
+  #showPushed(): void {
+    for (const reply of this.#pushed.splice(0)) this.#add(null).reply = printReply(reply);
+  }
+
   #add(typed: Pick<Typed, "line"> | null): Entry {
+    this.#showPushed();
     const entry = new Entry(typed === null ? null : { prompt: this.prompt, line: typed.line });
     this.#show(entry);
     return entry;

@@ -1,13 +1,11 @@
 /** A console for Redis commands: its input, history and transcript, and a client for each node. A `Backend` connects it to a cluster. */
 import type { Connection, ConnectionEvents } from "../../engine/reply.ts";
 import { Client, type Typed } from "./client.svelte.ts";
-import { Entry } from "./entry.svelte.ts";
+import { ENTRY_COUNT_MAX, Entry } from "./entry.svelte.ts";
 import { type Hint, type Syntax, SYNTAX, helpOf, hintOf } from "./hints.ts";
 import { History } from "./history.ts";
 import { masked, namesOf, parseLine } from "./line.ts";
 
-/** Older entries are dropped. */
-const ENTRY_COUNT_MAX = 200;
 const INPUT_LENGTH_MAX = 1_000_000;
 
 export interface Backend {

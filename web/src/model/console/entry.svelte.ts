@@ -2,6 +2,9 @@
 import type { CallResult } from "../../engine/reply.ts";
 import type { Printed } from "./print.ts";
 
+/** Older entries are dropped. */
+export const ENTRY_COUNT_MAX = 200;
+
 export interface Prompt {
   node: number;
   database: number;

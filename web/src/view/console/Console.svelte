@@ -137,9 +137,17 @@
     padding: 4px 0;
   }
   .bar {
+    row-gap: 6px;
+    padding: 6px 0;
     border-top: 1px solid var(--hair);
   }
   .question {
     width: 100%;
+  }
+  @media (pointer: coarse) {
+    .bar button {
+      min-width: 44px;
+      min-height: 44px;
+    }
   }
 </style>
