@@ -30,9 +30,11 @@ export class Connections {
       this.#clients.set(connection, client);
       this.#end(call, { outcome: "done", reply: replyOf(await client.callBytes(words, { run: false })) });
     } catch (error) {
-      const { code, message } = errorOf(error);
+      const { code, refusal, message } = errorOf(error);
       if (!isAnswer(code)) throw error;
-      this.#end(call, { outcome: code === "IN_DOUBT" ? "unknown" : "notDone", reply: { kind: "error", text: message } });
+      const outcome = code === "IN_DOUBT" ? "unknown" : "notDone";
+      const isLost = refusal === null && message.includes("the connection");
+      this.#end(call, isLost ? { outcome, reply: null, cause: "unreachable" } : { outcome, reply: { kind: "error", text: message } });
     }
   }
 

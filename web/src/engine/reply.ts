@@ -13,7 +13,7 @@ export interface CallResult {
   outcome: "done" | "notDone" | "unknown";
   /** `null`: none came. */
   reply: Reply | null;
-  /** Why it was not sent, if no node has said so. */
+  /** Why no reply came. */
   cause?: "unreachable" | "handshake" | "noUsers";
   /** The result in a second cluster that got the same command. */
   other?: Promise<CallResult>;

@@ -22,6 +22,7 @@ export const en = {
 
   "verb.put": "put",
   "verb.get": "get",
+  "verb.check": "{command} (check)",
   "verb.del": "del",
 
   "composer.label": "Make a request",

@@ -44,6 +44,7 @@ export const ko = translated({
 
   "verb.put": "쓰기",
   "verb.get": "읽기",
+  "verb.check": "{command} (확인)",
   "verb.del": "삭제",
 
   "composer.label": "요청 보내기",

@@ -191,9 +191,9 @@ export class Requests {
   /** A Redis command has its reply. Only that says why its requests failed. */
   replied(startedUs: number, result: CallResult): void {
     this.calls.replied(startedUs, result);
-    if (result.reply?.kind !== "error") return;
+    if (result.outcome === "done") return;
     for (const tracked of this.#all.filter(({ model }) => model.call?.startedUs === startedUs && model.outcome !== "done")) {
-      tracked.model.why = result.reply.text.replace(/ .*/s, "");
+      tracked.model.why = result.reply?.kind === "error" ? (/[A-Z]{3,}/.exec(result.reply.text)?.[0] ?? null) : "NOT_DONE";
       this.#mark(tracked);
     }
   }

@@ -52,7 +52,10 @@ export class WorldModel {
   /** The newest request of a Redis command that the page has sent, if there is one since the last time. It becomes `latest`. */
   takeCalled(): RequestModel | null {
     if (this.#calledUs.size === 0) return null;
-    const request = this.requests().findLast(({ number, call }) => number > (this.latest ?? 0) && call !== undefined && this.#calledUs.has(call.startedUs));
+    const request = this.requests().findLast(({ number, call, verb, startedUs }) => {
+      // A blocked command reads its key again every second, which must not take the selection away.
+      return number > (this.latest ?? 0) && call !== undefined && this.#calledUs.has(call.startedUs) && (verb !== "get" || startedUs === call.startedUs);
+    });
     this.latest = request?.number ?? this.latest;
     return request ?? null;
   }

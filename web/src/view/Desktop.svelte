@@ -67,7 +67,8 @@
   {#if isConsole}
     <aside class="right" aria-label={t("nav.console")}>
       <button type="button" class="ul t12 m close" onclick={() => ui.toggleConsole()}>{t("nav.close")}</button>
-      <ConsolePanel hasTitle />
+      <!-- In these layouts it covers the column that has the faults. -->
+      <ConsolePanel hasTitle>{#if (ui.isNarrow || isTwofold) && scene.selectedNode !== null}<FaultKeys isRow />{/if}</ConsolePanel>
     </aside>
   {:else if isTwofold}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->

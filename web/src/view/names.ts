@@ -67,7 +67,10 @@ export function verbName(verb: Verb): string {
 
 /** The Redis command that a request is part of, or else its verb. */
 export function requestName({ call, verb }: Pick<RequestModel, "call" | "verb">): string {
-  return call?.words[0] ?? verbName(verb);
+  const command = call?.words[0];
+  if (command === undefined) return verbName(verb);
+  // A blocking pop reads until it finds an element. Such a read is done while the pop still waits.
+  return verb === "get" && /^B[LRZ]/.test(command) ? t("verb.check", { command }) : command;
 }
 
 export function clock(us: number): string {

@@ -1,6 +1,7 @@
 /** What the console makes of typed lines and of replies. */
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { outcomeOf } from "../../src/engine/console-socket.ts";
 import { ReplyReader, encodeCommand } from "../../src/engine/resp.ts";
 import { SYNTAX, hintOf, syntaxOf } from "../../src/model/console/hints.ts";
 import { masked, namesOf, parseLine } from "../../src/model/console/line.ts";
@@ -60,6 +61,14 @@ describe("a reply", () => {
     expect([text?.text.length, text?.omittedBytes]).toEqual([65_539, 2e6 - 65_536]);
     expect(next?.text).toBe('"z"');
   });
+
+  it.each([
+    ["SET", 2, "INDOUBT", "unknown"],
+    ["DEL", 1, "CLUSTERDOWN", "notDone"],
+    ["DEL", 2, "CLUSTERDOWN", "unknown"],
+    ["DEL", 2, "NOPERM", "notDone"],
+    ["EVAL", 2, "ERR", "done"],
+  ])("to %s with %i arguments that is %s means %s", (command, count, code, outcome) => expect(outcomeOf(command, count, `${code} why`)).toBe(outcome));
 
   it("that is not RESP is refused", () => expect(() => printed("HTTP/1.1 200\r\n")).toThrow("not RESP"));
 });

@@ -25,6 +25,7 @@ describe("the simulated console", { timeout: PATIENCE_MS }, () => {
     expect(model.entries.slice(-2).map(({ note }) => note)).toEqual(["lostMulti", "notSent"]);
     await run("RPUSH jobs d");
     expect(model.entries.at(-1)?.state).toBe("notDone");
+    expect(model.entries.at(-1)?.note).toBe("unreachable");
     model.choose(1);
     expect(await run("LRANGE jobs 0 -1")).toBe('1) "a"');
   });
@@ -70,6 +71,16 @@ describe("the simulated console", { timeout: PATIENCE_MS }, () => {
     await run("RPUSH jobs a");
     await app.run({ until: scene.nowUs + 500_000 });
     expect([await run("LLEN jobs"), model.client.database]).toEqual(["(integer) 1", 1]);
+  });
+
+  it("follows the last command while an earlier one is blocked", async () => {
+    const { app, scene, model, run } = await opened();
+    await run("SELECT 1");
+    model.run("BLPOP jobs 0");
+    model.choose(1);
+    await run("INCR n");
+    await app.run({ until: scene.nowUs + 3_000_000 });
+    expect([scene.requests.at(-1)?.call?.words[0], scene.selectedKey]).toEqual(["BLPOP", "n"]);
   });
 
   it("asks both clusters of Side by side, and shows where they differ", async () => {

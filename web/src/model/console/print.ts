@@ -1,15 +1,15 @@
 /** A reply as redis-cli prints it in a terminal. Differs: UTF-8 stays readable, and a huge reply is cut. */
 import type { Reply } from "../../engine/reply.ts";
+import { charactersOf, escaped } from "../overview/readable.ts";
 
 /** Of one reply. */
 const LINE_COUNT_MAX = 1_000;
 const BYTES_MAX = 64 << 10;
 
-const ESCAPES: Partial<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\b": "\\b", "\x07": "\\a", '"': '\\"', "\\": "\\\\" };
+/** redis-cli has these escapes beside those of the Keys view. */
+const ESCAPES: Partial<Record<string | number, string>> = { "\b": "\\b", "\x07": "\\a", '"': '\\"' };
 /** redis-cli prints the replies of these without quotes, line by line. */
 const PLAIN = /^(INFO|CLIENT (LIST|INFO)|CLUSTER (NODES|INFO))( |$)/;
-/** Controls, and characters that are invisible or reorder the text. Joiners stay, for emoji and some scripts need them. */
-const HIDDEN = /(?!\u200c|\u200d)[\p{C}\p{Zl}\p{Zp}]/u;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export interface Printed {
@@ -59,14 +59,5 @@ export function printReply(reply: Reply, names: readonly string[] = []): Printed
 
 /** In quotes, so that typing it gives the same bytes. */
 function quoted(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; ) {
-    const first = bytes[at] ?? 0;
-    const length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : first >= 0x80 ? 2 : 1;
-    const character = length === 1 ? String.fromCharCode(first) : UTF8.decode(bytes.subarray(at, at + length));
-    const isReadable = !character.includes("\ufffd") && !HIDDEN.test(character);
-    text += ESCAPES[character] ?? (isReadable ? character : `\\x${first.toString(16).padStart(2, "0")}`);
-    at += isReadable ? length : 1;
-  }
-  return `"${text}"`;
+  return `"${Array.from(charactersOf(bytes), (character) => ESCAPES[character] ?? escaped(character)).join("")}"`;
 }

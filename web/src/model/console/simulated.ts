@@ -66,7 +66,10 @@ class SimulatedConnection implements Connection {
     const second = twin === null ? {} : { other: new Promise<CallResult>((resolve) => twin.do((cluster) => resolve(cluster.call(call)))) };
     return new Promise((resolve) => {
       this.#resolve = resolve;
-      void this.#playground.cluster.call(call).then((result) => resolve({ ...result, ...second }));
+      void this.#playground.cluster.call(call).then((result) => {
+        this.#isClosed ||= result.reply === null;
+        resolve({ ...result, ...second });
+      });
       this.#playground.onChange();
     });
   }

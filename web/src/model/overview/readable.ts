@@ -17,7 +17,7 @@ const JSON_DEPTH_MAX = 64;
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The characters of UTF-8, and as a number each byte that belongs to none. */
-function* charactersOf(bytes: Uint8Array): Generator<string | number> {
+export function* charactersOf(bytes: Uint8Array): Generator<string | number> {
   for (let at = 0; at < bytes.length; ) {
     const first = bytes[at] ?? 0;
     const length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
@@ -49,7 +49,7 @@ export function readable(word: Word, lengthMax = Infinity, hasLines = false): Re
   return { pieces, isCut };
 }
 
-function escaped(character: string | number): string {
+export function escaped(character: string | number): string {
   if (typeof character === "number") return `\\x${character.toString(16)}`;
   return NAMED[character] ?? (INVISIBLE.test(character) ? hexOf(character).replace(/../g, "\\x$&") : character);
 }

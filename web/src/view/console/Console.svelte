@@ -64,7 +64,8 @@
           {:else if state !== "done" || note !== null}
             <p class="t12" class:c-hint={state === "unknown" || command === null}>
               {#if state !== "done"}<b class="b">{t(`console.${state}`)}</b>{/if}
-              {#if note !== null}{t(`console.${note}`)}{:else if state === "unknown"}{t("console.check")}{/if}
+              {#if note !== null}{t(`console.${note}`)}{/if}
+              {#if state === "unknown"}{t("console.check")}{/if}
               {#if note === "needsStrong" && command && entry === model.entries.at(-1) && !client.isInMulti}
                 <button type="button" class="ul" onclick={() => act(() => selectStrong(command.line))}>{t("console.selectStrong")}</button>
               {/if}

@@ -60,4 +60,15 @@
     border-bottom-color: var(--ink);
     font-weight: 600;
   }
+  @media (max-width: 420px) {
+    .tabs {
+      padding: 0 4px;
+      font-size: 12px;
+    }
+    button {
+      flex: 1 0 auto;
+      min-width: 28px;
+      padding-inline: 2px;
+    }
+  }
 </style>

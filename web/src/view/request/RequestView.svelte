@@ -93,7 +93,7 @@
     border-top: 1px solid var(--hair);
     padding-top: 14px;
     display: grid;
-    grid-template-columns: repeat(4, minmax(0, 1fr));
+    grid-template-columns: repeat(auto-fill, minmax(max(200px, 20%), 1fr));
     gap: 12px 32px;
   }
   .whys h2 {
