@@ -152,8 +152,9 @@ const keyDetail = object<KeyDetail>({
   now_ms: amount,
 });
 
-/** A status that takes longer says nothing about now. Reads of keys wait for the node's own time limit. */
+/** A node whose status takes longer counts as silent, unless it was slow before. Reads of keys wait for the node's own time limit. */
 const STATUS_MS_MAX = 3_000;
+const SLOW_STATUS_MS_MAX = 15_000;
 const ANSWER_MS_MAX = 40_000;
 
 function send(method: string, path: string, timeoutMs: number): Promise<Response> {
@@ -181,6 +182,18 @@ async function ask<T>(path: string, read: Read<T>, timeoutMs = ANSWER_MS_MAX): P
   }
 }
 
+/** The routes whose last answer was late, or did not come in time. */
+const slowPaths = new Set<string>();
+
+/** For what is asked again and again: a node that stops is noticed soon, and one that is always slow still shows its figures. */
+async function askStatus<T>(path: string, read: Read<T>): Promise<Answer<T>> {
+  const began = performance.now();
+  const answer = await ask(path, read, slowPaths.has(path) ? SLOW_STATUS_MS_MAX : STATUS_MS_MAX);
+  if (performance.now() - began > STATUS_MS_MAX / 2) slowPaths.add(path);
+  else slowPaths.delete(path);
+  return answer;
+}
+
 /** A write is "not done" only if an answer says so. Without an answer, or with a proxy's error, it may have been done. */
 async function write(method: "PUT" | "DELETE", path: string): Promise<Outcome> {
   try {
@@ -195,10 +208,10 @@ async function write(method: "PUT" | "DELETE", path: string): Promise<Outcome> {
 }
 
 export const admin = {
-  status: (): Promise<Answer<ClusterStatus>> => ask("status?brief=1", clusterStatus, STATUS_MS_MAX),
-  history: (): Promise<Answer<History>> => ask("history", history, STATUS_MS_MAX),
-  slowLog: (): Promise<Answer<SlowLog>> => ask("slowlog", slowLog, STATUS_MS_MAX),
-  hotKeys: (database: number): Promise<Answer<HotKeys>> => ask(`keyspace/${String(database)}/hot`, hotKeys, STATUS_MS_MAX),
+  status: (): Promise<Answer<ClusterStatus>> => askStatus("status?brief=1", clusterStatus),
+  history: (): Promise<Answer<History>> => askStatus("history", history),
+  slowLog: (): Promise<Answer<SlowLog>> => askStatus("slowlog", slowLog),
+  hotKeys: (database: number): Promise<Answer<HotKeys>> => askStatus(`keyspace/${String(database)}/hot`, hotKeys),
   keys: (database: number, by: "prefix" | "pattern", query: string, cursor: string): Promise<Answer<KeyPage>> =>
     ask(`keyspace/${String(database)}/keys?${by}=${percentEncoded(query)}&details=1&cursor=${cursor}`, keyPage),
   /** `bytes` is the size of a string's page. */

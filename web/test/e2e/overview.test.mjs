@@ -80,12 +80,12 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await close();
   });
 
-  it("is the first view also of a node whose status does not come", async () => {
+  it("is the first view also of a node whose status always takes 4 seconds", async () => {
     const origin = `http://${nodes[0].admin}`;
     const { page, close } = await tabOf(stand.browser, { isNew: true, before: (page) => withDist(page, origin) });
-    await page.route(/\/status\?/, () => undefined);
+    await page.route(/\/status\?/, (route) => after_ms(4_000).then(() => route.continue()));
     await page.goto(origin, { waitUntil: "commit" });
-    await page.locator("h1[data-health]").waitFor();
+    await page.locator("[data-member=n1]").waitFor();
     assert.equal(new URL(page.url()).pathname, "/overview.html");
     await close();
   });

@@ -67,6 +67,7 @@
   }
   input {
     width: 80px;
+    margin-left: 6px;
   }
   select {
     appearance: auto;

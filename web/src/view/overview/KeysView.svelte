@@ -74,9 +74,9 @@
         {/snippet}
       </KeyValue>
     {/if}
-    <HotKeys {keys} />
   </div>
-  {#if search !== null}<FoundKeys {keys} {search} />{/if}
+  <div class="found">{#if search !== null}<FoundKeys {keys} {search} />{/if}</div>
+  <HotKeys {keys} />
 </div>
 
 <style>
@@ -110,8 +110,12 @@
     .sides {
       display: grid;
       grid-template-columns: minmax(0, 4fr) minmax(0, 5fr);
-      grid-template-areas: ". side";
-      gap: 40px;
+      grid-template-rows: auto 1fr;
+      grid-template-areas: "found side" "found .";
+      gap: 0 40px;
+    }
+    .found {
+      grid-area: found;
     }
     .side {
       grid-area: side;

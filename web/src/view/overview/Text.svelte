@@ -6,11 +6,11 @@
 
   let { word, lengthMax = 200, canExpand = false, hasLines = false }: { word: Word; lengthMax?: number; canExpand?: boolean; hasLines?: boolean } = $props();
   /** More pieces than this get no colour: a page of random bytes would take seconds to draw. */
-  const PIECE_COUNT_MAX = 400;
+  const pieceCountMax = $derived(lengthMax === Infinity ? 5_000 : 300);
   let expanded = $state.raw<Word | null>(null);
   const { pieces, isCut } = $derived(readable(word, expanded === word ? Infinity : lengthMax, hasLines));
   const isEscaped = $derived(pieces.some(({ isEscape }) => isEscape));
-  const drawn = $derived(pieces.length > PIECE_COUNT_MAX ? [{ text: pieces.map(({ text }) => text).join(""), isEscape: false }] : pieces);
+  const drawn = $derived(pieces.length > pieceCountMax ? [{ text: pieces.map(({ text }) => text).join(""), isEscape: false }] : pieces);
 </script>
 
 {#if isEscaped}<span class="kbd" title={t("keys.escapedNote")}>{t("keys.escaped")}</span>{/if}
