@@ -39,6 +39,7 @@ const FILES = [
   "lib/export.js",
   "lib/failures.js",
   "lib/folder.js",
+  "lib/freezing.js",
   "lib/leader.js",
   "lib/level.js",
   "lib/link.js",
