@@ -41,6 +41,8 @@ const TERMS = [
   [/vector/i, "counts the writes that it has seen", /벡터/, "중재자별로 센"],
   [/sibling/i, "keeps both, as siblings", /형제/, "둘 다 형제 버전으로"],
   [/last write wins/i, "latest timestamp", /마지막 쓰기 우선/, "가장 늦은 값만"],
+  [/propos/i, "puts the writes of a key in order", /제안/, "쓰기의 순서를 정해요"],
+  [/worker/i, "the client that does them", /워커/, "작업을 처리하는 클라이언트"],
   [/flush/i, "written to an SSTable", /플러시/, "이것이 플러시"],
   [/SSTable/, "a sorted file", /SSTable/, "정렬된 파일"],
   [/filter/i, "a row of bits", /필터/, "비트의 줄"],
@@ -64,7 +66,7 @@ export function unexplained(texts, language) {
 }
 
 /**
- * The paragraphs, figures and captions of the essay, in order.
+ * The paragraphs, figures and captions of the essay below its first screen, in order.
  * @param {"en" | "ko"} language
  * @param {(lesson: string) => string} figureOf All that the figure of a lesson says.
  */

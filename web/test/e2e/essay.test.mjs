@@ -4,6 +4,8 @@ import { describe } from "node:test";
 import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
 import { HANG_MS, crowded, fixture, tabOf, violations } from "./harness.mjs";
 
+const RELEASED_ANCHORS = ["one-server", "cap", "partitions", "replication", "quorums", "versions", "failure-detection", "hints", "anti-entropy", "write-path", "read-path", "next"];
+
 const stand = fixture();
 const address = (file) => new URL(file, stand.site.page).href;
 
@@ -17,7 +19,8 @@ describe("the essay", { timeout: HANG_MS }, () => {
     assert.match(await page.locator("main").innerText(), /^How a distributed key-value store works[^]*server’s own code[^]*R \+ W > N[^]*Try to break it[^]*cargo install/);
     assert.equal(await page.locator(".still > svg:visible").count(), 1);
     const sections = await read();
-    assert(sections.length > 10);
+    const linked = await page.locator("main a[href^='#']").evaluateAll((all) => all.map(({ hash }) => hash.slice(1)));
+    assert.deepEqual([...RELEASED_ANCHORS, ...linked, "queue"].filter((anchor) => !sections.some(([id]) => id === anchor)), []);
     await page.goto(address("essay-ko.html"), { timeout: HANG_MS });
     assert.deepEqual(await read(), sections);
     await context.close();

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe } from "node:test";
 import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
+import { essayTexts, unexplained } from "../terms.mjs";
 import { HANG_MS, act, crowded, fixture, open, resize, sceneOf, shows, violations, withOnPost } from "./harness.mjs";
 
 const stand = fixture();
@@ -30,6 +31,7 @@ const LAST_PICTURES = {
   cap: [/a owner “milk, bread”.*d owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*d owner “milk” .*stored.*refused.*refused/, /get via d “milk, bread”$/],
   conflict: [/“milk, bread” vector \[a: 2, d: 0\] “milk, cheese” vector \[a: 1, d: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
   strong: [/a proposer “bread” b owner declared down.*d owner “bread”.*stored$/, /a owner declared down b owner “bread”.*d owner “bread”.*via b “bread”$/, /a owner declared down b owner “bread”.*d owner declared down.*refused$/],
+  queue: [/proposer.*d owner declared down.*Waiting job3 Working job2 Done job1 LRANGE/, /e declared down.*Waiting empty Working empty Done job1 job2 job3/],
   power: [/Memtable.*cart:42 was flushed.*Commit log.*no longer needed.*SSTable.*\d+ entries holds cart:42/, /“bread” replayed from the log.*SSTable.*\d+ entries.*“bread”$/],
   bloom: [/SSTable.*Found/, /certainly absent [01 ]+.*though it is absent/, /Read in vain/],
   promise: [/stored A write was lost/, /No acknowledged write was lost/],
@@ -49,6 +51,16 @@ async function flaws(page) {
   return [...(await crowded(page)), ...(await page.evaluate(more))];
 }
 
+/** Collects all that the figures of a step say, with captions and labels that last only a moment, in `window.labels`. */
+function collectLabels() {
+  window.labels = new Set();
+  new MutationObserver(() => {
+    const stage = document.querySelector(":is([data-phase=asked], [data-phase=running]) .stage");
+    const texts = stage && document.createTreeWalker(stage, NodeFilter.SHOW_TEXT);
+    while (texts?.nextNode()) window.labels.add(texts.currentNode.data);
+  }).observe(document.body, { subtree: true, childList: true, characterData: true });
+}
+
 const TITLES = { en: /^[ -~]+$/, ko: /[가-힣]/ };
 
 async function speak(page, language) {
@@ -60,16 +72,20 @@ async function speak(page, language) {
 describe("every step of every lesson", { timeout: HANG_MS }, () => {
   const SIZES = [[360, 640], [1366, 650], [1440, 900]];
   const COURSES = { short: [{ sizes: SIZES.slice(0, 1), languages: ["en"], isAxed: false }], long: [{ sizes: SIZES, languages: ["ko", "en"], isAxed: true }] };
-  matrix(COURSES, ({ sizes, languages }) => `ends on its subject, with no label on another: ${sizes.join("; ")} in ${languages}`, async ({ sizes, languages, isAxed }) => {
+  matrix(COURSES, ({ sizes, languages }) => `ends on its subject, with no label on another and no term unexplained: ${sizes.join("; ")} in ${languages}`, async ({ sizes, languages, isAxed }) => {
     const [[width, height]] = sizes;
     const { page, close } = await open(stand.browser, `${stand.site.page}#lesson=server`, { width, height });
     await hurry(page);
+    await page.evaluate(collectLabels);
     const wrong = [];
+    /** What each lesson says, in the order of reading. */
+    const read = {};
     for (const [name, pictures] of Object.entries(LAST_PICTURES)) {
       for (const [step, picture] of pictures.entries()) {
         const at = `[data-lesson=${name}][data-step="${step}"]`;
         await page.locator(`${at}[data-phase=asked]`).waitFor();
         wrong.push(...(await flaws(page)).map((flaw) => `${name} ${step}, asked: ${flaw}`));
+        const asked = await page.locator("section.lesson .text").innerText();
         // From within the page: a click from here waits for several frames.
         await page.evaluate(() => ["input[type=radio]", "[data-act=run]"].forEach((control) => document.querySelector(control)?.click()));
         await page.locator(`${at}:is([data-phase=answered], [data-phase=unexpected]) .came-out p`).first().waitFor();
@@ -84,7 +100,9 @@ describe("every step of every lesson", { timeout: HANG_MS }, () => {
         }
         const [drawn, said] = await page.evaluate(() => [".stage", ".came-out"].map((part) => document.querySelector(part).innerText.replace(/\s+/g, " ").trim()));
         assert.match(drawn, picture);
-        assert.doesNotMatch(`${drawn} ${said}`, /\{\w+\}/);
+        const labels = await page.evaluate(() => [...window.labels].filter((label) => window.labels.delete(label)));
+        (read[name] ??= []).push(asked, ...labels, drawn, said);
+        assert.doesNotMatch(`${drawn} ${said}`, /\{\w{2,}\}/);
         if (prediction !== null) assert(await page.locator("[data-question]").isVisible(), "the question stays beside its answer");
         if (prediction !== null) assert.match(said, prediction === result.truth ? /^You were right/ : /^Not quite/);
         if (isAxed) wrong.push(...(await violations(page)).map((flaw) => `${name} ${step}: ${flaw}`));
@@ -92,6 +110,7 @@ describe("every step of every lesson", { timeout: HANG_MS }, () => {
         await page.evaluate(() => document.querySelector("[data-act=next]").click());
       }
     }
+    wrong.push(...unexplained(Object.values(read).flat(), "en"), ...unexplained(essayTexts("en", (name) => read[name].join(" ")), "en"));
     assert.deepEqual(wrong, []);
     await shows(page, () => window.kvorum.scene.lesson === null);
     assert.deepEqual((await sceneOf(page)).lessonsDone, Object.keys(LAST_PICTURES));
@@ -111,6 +130,16 @@ describe("the first lesson", { timeout: HANG_MS }, () => {
     await page.goto(stand.site.page);
     await shows(page, () => window.kvorum !== undefined && !window.kvorum.scene.isLoading);
     assert.equal((await sceneOf(page)).lesson, null);
+    await close();
+  });
+});
+
+describe("a remembered lesson", { timeout: HANG_MS }, () => {
+  it("is found by its name, wherever it stands in the order", async () => {
+    const before = (page) => page.addInitScript(() => Object.assign(localStorage, { "kvorum.lesson": "cap", "kvorum.lessons-done": "server ring" }));
+    const { page, close } = await open(stand.browser, stand.site.page, { isNew: true, before });
+    await page.locator("[data-lesson=cap]").waitFor();
+    assert.deepEqual((await sceneOf(page)).lessonsDone, ["server", "ring"]);
     await close();
   });
 });

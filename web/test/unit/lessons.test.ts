@@ -6,6 +6,8 @@ import { words as ko } from "../../src/messages/lessons/ko.ts";
 import { fill, holesIn } from "../../src/messages/holes.ts";
 import type { App } from "../../src/model/app.svelte.ts";
 import { LESSON_NAMES, type LessonName } from "../../src/model/lesson-names.ts";
+import { jobsOf } from "../../src/model/lessons/jobs.ts";
+import { A, C, D } from "../../src/model/lessons/step.ts";
 import { essayTexts, unexplained } from "../terms.mjs";
 import { PATIENCE_MS, realPage, until } from "./real-page.ts";
 
@@ -65,6 +67,38 @@ describe("a lesson", () => {
     actions.lesson({ kind: "back" });
     await until(() => expect([scene.lesson?.step, scene.lesson?.phase]).toEqual([0, "asked"]));
     expect(await app.reproduction()).toEqual(question);
+  }, PATIENCE_MS);
+});
+
+describe("the queue", () => {
+  it("refuses the reader's job without a majority, and has all others when an owner is back", async () => {
+    const { app: { scene, actions }, phase } = await lesson("#lesson=queue");
+    actions.setSlowMotion(false);
+    actions.setSpeed(100);
+    const act = async (what: Parameters<typeof actions.lesson>[0]): Promise<void> => {
+      const { nowUs } = scene;
+      actions.lesson(what);
+      await until(() => expect(scene.nowUs).toBeGreaterThan(nowUs + 5_000_000));
+    };
+    actions.lesson({ kind: "run" });
+    await phase("answered");
+    await act({ kind: "poke", fault: { kind: "crash", node: A } });
+    await act({ kind: "send", verb: "put", through: C });
+    expect(scene.calls.at(-1)?.outcome).toBe("notDone");
+    await act({ kind: "poke", fault: { kind: "restart", node: D } });
+    await act({ kind: "send", verb: "get", through: C });
+    expect(jobsOf(scene.calls)).toEqual({ waiting: ["job3"], working: [], done: ["job1", "job2"] });
+  }, PATIENCE_MS);
+
+  it("has the same result when its second step is made again from the script", async () => {
+    const { app: { scene, actions }, phase } = await lesson("#lesson=queue");
+    actions.setSlowMotion(false);
+    actions.setSpeed(100);
+    for (const kind of ["run", "next", "run", "again", "run"] as const) {
+      actions.lesson({ kind });
+      await phase(kind === "run" ? "answered" : "asked");
+    }
+    expect(jobsOf(scene.calls)).toEqual({ waiting: [], working: [], done: ["job1", "job2", "job3"] });
   }, PATIENCE_MS);
 });
 

@@ -22,11 +22,11 @@ export function captionsOf(moves: readonly Move[], sinceUs: number): Caption[] {
   let fromUs = sinceUs;
   for (const move of moves) {
     fromUs += move.ms * 1_000;
-    const { ask, fault } = move;
+    const { ask, call, fault } = move;
     const nodes = fault !== undefined && "node" in fault ? [fault.node] : [];
     const last = captions.at(-1);
     if (fault !== undefined && last?.fromUs === fromUs && last.move.fault?.kind === fault.kind) last.nodes.push(...nodes);
-    else if (ask !== undefined || fault !== undefined) captions.push({ fromUs, move, nodes });
+    else if (ask !== undefined || call !== undefined || fault !== undefined) captions.push({ fromUs, move, nodes });
   }
   return captions;
 }

@@ -11,6 +11,7 @@ import type { Actions, LessonRun, LessonScene, Scene } from "../scene.ts";
 import type { Beginning } from "../simulated.svelte.ts";
 import { clockwise, copies, quorum, ring, server } from "./beginning.ts";
 import { captionsOf, paced, splitSetup } from "./captions.ts";
+import { queue, queueMoves } from "./queue.ts";
 import { requestOf } from "./requests.ts";
 import { bloom } from "./storage.ts";
 import { strong } from "./strong.ts";
@@ -18,7 +19,7 @@ import { cap, conflict, consistency, failure, gossip, hint, power, promise, repa
 import { KEY, type Lesson, type Move, type Seen, type Step } from "./step.ts";
 
 const LESSONS: Readonly<Record<LessonName, Lesson>> = {
-  server, ring, clockwise, copies, quorum, consistency, cap, strong, conflict, failure, gossip, hint, repair, power, bloom, promise,
+  server, clockwise, ring, copies, quorum, consistency, failure, gossip, hint, repair, cap, conflict, strong, queue, power, bloom, promise,
 };
 
 /** By then nodes have met, and clocks are asked less often. */
@@ -145,6 +146,7 @@ export class Lessons {
   /** The reader writes or reads the key that the figure shows. */
   async send(verb: "put" | "get", through: number): Promise<void> {
     if (!(await this.#handOver())) return;
+    if (this.#name === "queue") return void (await this.#world.perform(KEY, [...queueMoves(this.#world.shown.calls, verb, through), AFTERMATH]));
     const request = requestOf(this.#lesson.slice(0, this.#step + 1), verb, through, verb === "put" ? this.#putCount++ : 0);
     await this.#world.perform(this.#world.shown.selectedKey ?? KEY, [request, AFTERMATH]);
   }

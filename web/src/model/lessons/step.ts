@@ -39,7 +39,7 @@ export type Result = LessonResult;
 
 /** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
 export type Part =
-  | { kind: "nodes" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" }
+  | { kind: "nodes" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" | "queue" }
   | { kind: "engine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
   | { kind: "tokens"; before: TokenRing | null; after: TokenRing }
   | { kind: "filter"; filter: SmallFilter };
@@ -81,6 +81,7 @@ export type Lesson = readonly Step[];
 
 export const put = (ms: number, through: number, value: string, w: number | null = null): Move => ({ ms, ask: { verb: "put", value, through, r: null, w } });
 export const get = (ms: number, through: number, r: number | null = null): Move => ({ ms, ask: { verb: "get", value: "", through, r, w: null } });
+export const call = (ms: number, through: number, words: readonly string[]): Move => ({ ms, call: { through, words } });
 export const setup = (move: Move): Move => ({ ...move, isSetup: true });
 export const wait = (ms: number): Move => ({ ms });
 export const crash = (ms: number, node: number, power = false): Move => ({ ms, fault: { kind: "crash", node, power } });

@@ -10,9 +10,10 @@
   import Gossip from "./figures/Gossip.svelte";
   import Moved from "./figures/Moved.svelte";
   import NodeSwitch from "./figures/NodeSwitch.svelte";
-  import { keyNotes, probeNotes, watchedNode } from "./figures/notes.ts";
+  import { keyNotes, ownerNotes, probeNotes, watchedNode } from "./figures/notes.ts";
   import Overlap from "./figures/Overlap.svelte";
   import Partitions from "./figures/Partitions.svelte";
+  import Queue from "./figures/Queue.svelte";
   import Requests from "./figures/Requests.svelte";
   import Shares from "./figures/Shares.svelte";
   import Tables from "./figures/Tables.svelte";
@@ -39,7 +40,7 @@
   {/if}
   {#each lesson.parts as part (part.kind)}
     {#if part.kind === "nodes"}
-      <Cluster name="nodes" notes={keyNotes(scene, picture)} />
+      <Cluster name="nodes" notes={hasPart(lesson, "queue") ? ownerNotes(scene, picture) : keyNotes(scene, picture)} />
     {:else if part.kind === "probes"}
       {@const watched = watchedNode(scene)}
       <Cluster name="probes" notes={probeNotes(scene, picture, watched)} detail={{ hasKey: false, showsSuspicion: (node) => node === watched, showsFlight: ({ label, request }) => label === "flight.probe" || request !== null }} />
@@ -57,6 +58,8 @@
       </p>
     {:else if part.kind === "engine" || part.kind === "flush"}
       <Engine withTables={part.kind === "flush"} />
+    {:else if part.kind === "queue"}
+      <Queue />
     {:else if part.kind === "tables"}
       <Tables isRead={lesson.result !== null} />
     {:else if part.kind === "filter"}

@@ -10,6 +10,7 @@
 
   let { lesson }: { lesson: LessonScene } = $props();
   const { scene, actions } = useView();
+  const QUEUE_COMMANDS = { put: "RPUSH", get: "LMOVE" };
   const onPoke = usePoke();
   const nodes = $derived(scene.picture?.nodes ?? []);
   const isModel = $derived(hasPart(lesson, "tokens"));
@@ -23,7 +24,7 @@
   {#if (scene.picture?.cuts.length ?? 0) > 0}<button type="button" onclick={() => onPoke(healAll())}>{healAll().label}</button>{/if}
   {#if !isModel}
     {#each ["put", "get"] as const as verb (verb)}
-      <button type="button" lang="en" data-send={verb} onclick={() => actions.lesson({ kind: "send", verb, through })}>{verb}</button>
+      <button type="button" lang="en" data-send={verb} onclick={() => actions.lesson({ kind: "send", verb, through })}>{hasPart(lesson, "queue") ? QUEUE_COMMANDS[verb] : verb}</button>
     {/each}
     {#if nodes.length > 1}
       <label>

@@ -31,7 +31,8 @@
 <div class="text" role="group" aria-label={t("lesson.label")}>
   {#if phase === "poked"}
     <div class="came-out poked" aria-live="polite">
-      {#if sent.length > 0}<Requests requests={sent} />{:else}<p>{t(hasPart(lesson, "tokens") ? "poke.changedModel" : "poke.changed")}</p>{/if}
+      {#if hasPart(lesson, "queue")}<p>{w("queuePoked")}</p>
+      {:else if sent.length > 0}<Requests requests={sent} />{:else}<p>{t(hasPart(lesson, "tokens") ? "poke.changedModel" : "poke.changed")}</p>{/if}
       {#if violation !== undefined}<p class="b c-down">{brokenPromise(violation.checker)}</p>{/if}
     </div>
   {:else}

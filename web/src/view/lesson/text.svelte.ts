@@ -56,7 +56,8 @@ export function quorumName(scene: Scene, verb: string, needed: number | null): s
   return verb === "get" ? `R\u00a0${String(needed ?? space.r)}` : `W\u00a0${String(needed ?? space.w)}`;
 }
 
-export function captionOf(scene: Scene, { move: { ask, fault }, nodes }: Caption): string {
+export function captionOf(scene: Scene, { move: { ask, call, fault }, nodes }: Caption): string {
+  if (call !== undefined) return w("moveCall", { node: nameIn(scene, call.through), command: call.words[0] ?? "" });
   if (ask !== undefined) {
     const quorum = quorumName(scene, ask.verb, ask.r ?? ask.w);
     return w(ask.verb === "get" ? "moveGet" : "movePut", { node: nameIn(scene, ask.through), value: ask.value, quorum: quorum === "" ? "" : ` (${quorum})` });

@@ -46,6 +46,16 @@ export function keyNotes(scene: Scene, picture: ClusterPicture): Note[] {
   });
 }
 
+/** Who owns a strong key, and who proposed its last write. A list is too long to stand beside each node. */
+export function ownerNotes(scene: Scene, picture: ClusterPicture): Note[] {
+  const write = scene.requests.findLast(({ verb, outcome }) => verb === "put" && outcome === "done");
+  const owners = picture.owners[write?.partition ?? scene.keyPicture?.partition ?? -1] ?? [];
+  return picture.nodes.map(({ isRunning }, node): Note => {
+    const role = owners.includes(node) ? w(write?.coordinator === node ? "proposer" : "owner") : "";
+    return isRunning ? { role, body: "", tone: role === "" ? "plain" : "owner" } : { role, body: stoppedWord(scene, node), tone: "down" };
+  });
+}
+
 /** The node that a figure about failures is about: the last that was stopped and still is, else the lesson's own. */
 export function watchedNode({ marks, selectedNode }: Scene): number {
   const crash = marks.findLast((mark) => mark.kind === "crash" && mark.toUs === null);
