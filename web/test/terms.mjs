@@ -33,7 +33,7 @@ const TERMS = [
   [/anti-entropy/i, "send only what differs", /엔트로피/, "다른 부분만 보내요"],
   [/network partition/i, "A cut between nodes", /분할/, "노드 사이가 끊기는 것"],
   [/availab/i, "every running node serves", /가용성/, "모두 요청을 처리"],
-  [/partition tolerance|\bP\b/i, "holds in a cut too", /분할 내성|\bP\b/, "분할 중에도"],
+  [/[Pp]artition tolerance|\bP\b/, "holds in a cut too", /분할 내성|\bP\b/, "분할 중에도"],
   [/\bAP\b/, "gave up consistency", /\bAP\b/, "일관성을 포기"],
   [/\bCP\b/, "gave up availability", /\bCP\b/, "가용성을 포기"],
   [/\bCA\b/, "both C and A", /\bCA\b/, "C와 A를 다"],

@@ -161,7 +161,7 @@ describe("an open lesson", { timeout: HANG_MS }, () => {
     await phase(page, "answered", 1);
     assert.deepEqual(await page.evaluate(() => [...window.captions]), ["b crashes.", "a crashes.", "A client asks c to read the key.", ""]);
     await page.getByRole("button", { name: "All controls" }).click();
-    await page.getByText("Then choose get and press Send.").waitFor();
+    await page.getByText("and send a get via c.").waitFor();
     await page.locator("button.node").nth(3).click();
     await page.locator("[data-fault=crash]").click();
     const { nowUs } = await sceneOf(page);

@@ -186,7 +186,7 @@ export const words: LessonWords = {
       title: "Replication and the coordinator",
       steps: [
         {
-          say: "Each key has N owners, here 3. One node, the coordinator, sends a request to them and counts their answers. In the textbook it is the node that the client asks. Here a client asks c, which is no owner, to write.",
+          say: "Each key has N owners, here 3. One node, the coordinator, sends a request to them and counts their answers, or acks. In the textbook it is the node that the client asks. Here a client asks c, which is no owner, to write.",
           close: "{nodes} each have a copy. The coordinator was {coordinator}, not c: Kvorum, like Dynamo, hands a write to an owner, which numbers the key’s writes. A read is coordinated by the node that was asked.",
         },
         {
@@ -194,7 +194,7 @@ export const words: LessonWords = {
           ask: "Can “milk” still be read?",
           choices: ["Yes", "No"],
           close: "{gone} of 3 copies are out of reach, and the client still received “{value}”. A read needs two answers here, so a fallback stood in for a dead owner.",
-          more: "Try it with all controls: select the third owner, d, and crash it. Then choose get and press Send.",
+          more: "Try it: kill the third owner, d, and send a get via c.",
         },
       ],
     },
@@ -298,13 +298,13 @@ export const words: LessonWords = {
       title: "CAP theorem",
       steps: [
         {
-          say: "A cut between nodes is a network partition. CAP names three goals. Consistency: reads see the latest write. Availability: every running node serves. Partition tolerance: this holds in a cut too. Now a and b are cut off, and both sides write.",
+          say: "A cut between nodes is a network partition. CAP names three goals. Consistency: reads see the latest write. Availability: every running node serves. Partition tolerance: this holds in a cut too. Now a and b are cut off, and both sides try to write.",
           ask: "Who can write?",
           choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
           close: "Both were served, and now there are {carts} different carts. The store stayed available and gave up consistency: AP.",
         },
         {
-          say: "The same cut in a strong cluster: a majority of a key’s owners must agree to each read and write. The cart’s owners are a, b and d.",
+          say: "The same cut in a strong cluster: a majority of a key’s owners must agree to each read and write. They vote on a write in a round called a ballot. The cart’s owners are a, b and d.",
           ask: "Who can write now?",
           choices: ["Both sides", "Only c, d and e", "Only a and b", "Nobody"],
           close: "{served} are a majority of this key’s owners, so their side goes on with “{value}”. {refused} refuse to write and to read it. The store stayed consistent and gave up availability: CP.",
@@ -354,7 +354,7 @@ export const words: LessonWords = {
           ask: "Does b answer a read?",
           choices: ["Yes", "No"],
           close: "b refuses. It cannot tell dead owners from a broken network, behind which a and d could have agreed on a newer value.",
-          more: "Try it with all controls: start a again, and read.",
+          more: "Try it: start a again, and send a get.",
         },
       ],
     },
@@ -365,7 +365,8 @@ export const words: LessonWords = {
           say: "Three Redis lists in a strong cluster make a queue. RPUSH adds three jobs. A worker, the client that does them, takes one with LMOVE, which moves it to the next list in one step. Then d, the proposer, dies.",
           ask: "Which jobs are lost?",
           choices: ["All", "The one that was taken", "None"],
-          close: "{proposer} took over as the proposer, and the worker went on. Reading the lists finds {kept} of {all} jobs, each once: a majority had stored every move before it was answered.",
+          close: "Node {proposer} took over as the proposer, and the worker went on. Reading the lists finds {kept} of {all} jobs, each once: a majority had stored every move before it was answered.",
+          more: "The tag {q} gives all three lists the same owners.",
         },
         {
           say: "The worker runs on machine e, which now dies in the middle of a job. A second worker connects to c, and first reads the lists.",

@@ -210,7 +210,7 @@ export const repair: Lesson = [
 const ALL = [A, B, C, D, E];
 
 /** Enough to fill a memtable of 4 KiB once. */
-const MORE_CARTS = Array.from({ length: 24 }, (_, at): Move => ({
+const MORE_CARTS = Array.from({ length: 30 }, (_, at): Move => ({
   ms: 10,
   showMs: at === 0 ? 1_200 : 200,
   ask: { verb: "put", key: `cart:${String(43 + at)}`, value: "tea, ".repeat(32), through: A, r: null, w: null },

@@ -23,7 +23,10 @@
       return request.verb === "put" && request.key === key && leg !== undefined ? [{ ...leg, value: request.value }] : [];
     }).at(-1),
   );
-  const isReplayed = $derived(record !== undefined && scene.marks.some((mark) => mark.kind === "crash" && mark.node === node && mark.fromUs > record.askedUs));
+  /** A node that was away has its own last write until it catches up. */
+  const isCurrent = $derived(scene.keyPicture?.copies.some((copy) => copy.node === node && copy.isCurrent) === true);
+  const value = $derived(isCurrent ? scene.keyPicture?.siblings[0]?.value : record?.value);
+  const isReplayed = $derived(record !== undefined && record.value === value && scene.marks.some((mark) => mark.kind === "crash" && mark.node === node && mark.fromUs > record.askedUs));
 </script>
 
 <div class="engine" class:stopped={!isRunning} data-figure="engine">
@@ -36,7 +39,7 @@
     {#if shard === undefined}
       <div class="none c-down">{w("memoryLost")}</div>
     {:else if found !== undefined && !isFlushed}
-      <div class="entry"><span>{key} = “{scene.keyPicture?.siblings[0]?.value}”</span><span class="c-owner">{isReplayed ? w("replayed") : ""}</span></div>
+      <div class="entry"><span>{key} = “{value}”</span><span class="c-owner">{isReplayed ? w("replayed") : ""}</span></div>
     {:else}
       <div class="none m">{w(isFlushed ? "flushed" : "notYet", { key })}</div>
     {/if}
