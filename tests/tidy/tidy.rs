@@ -207,8 +207,11 @@ fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle()
 }
 
 #[test]
-fn the_servers_commands_import_each_other_without_a_circle() {
-    let folder = Path::new("native-server/src/command");
+fn the_modules_for_commands_import_each_other_without_a_circle() {
+    ["core/src/command", "native-server/src/command"].map(Path::new).into_iter().for_each(check_imports);
+}
+
+fn check_imports(folder: &Path) {
     let list = read(&folder.join("mod.rs"));
     let declared = |line: &'_ str| {
         Some(line.trim_start_matches("pub ").strip_prefix("mod ")?.trim_end_matches(';').to_owned())

@@ -3,7 +3,7 @@
 //! Read `route` first. A command becomes one [`Op`](crate::data::Op) with an [`Answer`] that encodes its reply, or a [`Task`] of several
 //! requests. `transaction` has `MULTI` and `WATCH`, and `keyspace` the commands about all keys.
 //!
-//! `command` knows no sockets, no users and no Lua, and it is told what time it is.
+//! `command` knows no sockets, no users and no Lua, and it is told what time it is. Each module imports only those above it in this file.
 
 mod args;
 pub mod matching;
