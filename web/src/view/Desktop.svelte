@@ -1,7 +1,6 @@
 <!-- Three columns and a dock; below 1276 px of width or 710 px of height the left column becomes a tab of the right one. -->
 <script lang="ts">
   import { t } from "../messages/index.svelte.ts";
-  import ConsolePanel from "./console/ConsolePanel.svelte";
   import { useView } from "./context.ts";
   import { isPassing, sentenceOf } from "./trouble.ts";
   import Dock from "./dock/Dock.svelte";
@@ -68,7 +67,9 @@
     <aside class="right" aria-label={t("nav.console")}>
       <button type="button" class="ul t12 m close" onclick={() => ui.toggleConsole()}>{t("nav.close")}</button>
       <!-- In these layouts it covers the column that has the faults. -->
-      <ConsolePanel hasTitle>{#if (ui.isNarrow || isTwofold) && scene.selectedNode !== null}<FaultKeys isRow />{/if}</ConsolePanel>
+      {#await import("./console/ConsolePanel.svelte") then { default: ConsolePanel }}
+        <ConsolePanel hasTitle>{#if (ui.isNarrow || isTwofold) && scene.selectedNode !== null}<FaultKeys isRow />{/if}</ConsolePanel>
+      {:catch}<PartMissing />{/await}
     </aside>
   {:else if isTwofold}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->

@@ -110,7 +110,7 @@ export class FakeCluster implements Cluster {
     };
     return {
       node: String(node),
-      call: (command) => answer("call", command, null, null),
+      call: () => Promise.reject(new Error("the page uses callBytes")),
       callBytes: (words, options) => answer("call", words, options, null),
       disconnect: () => undefined,
       put: (key, _value, options) => answer("put", key, options, write),

@@ -13,6 +13,8 @@
   } = $props();
   const hint = $derived(model.hint);
 
+  // Svelte's types lack this attribute of a textarea.
+  $effect(() => field?.setAttribute("autocorrect", "off"));
   // On a phone the keyboard would cover the picture. Among tabs, the arrow keys must keep working.
   $effect(() => {
     if (!matchMedia("(pointer: coarse)").matches && document.activeElement?.role !== "tab") field?.focus();
@@ -53,7 +55,6 @@
     autocomplete="off"
     spellcheck="false"
     enterkeyhint="send"
-    {...{ autocorrect: "off" }}
     bind:this={field}
     bind:value={model.input}
     oninput={() => (model.refusal = null)}
@@ -69,7 +70,7 @@
     {:else if hint?.kind === "names"}
       <p class="names">{#each hint.names as name (name)}<button type="button" class="mono" lang="en" onclick={() => complete(name)}>{name}</button>{/each}</p>
     {:else if hint}
-      <p class="mono" lang="en">{hint.name}{#each hint.parts as part, index (index)}<span class={{ "b c-ink": index === hint.current }}>{` ${part}`}</span>{/each}</p>
+      <p class="mono" lang="en">{hint.name}{#each hint.parts as part, index (index)}<span class:b={index === hint.current} class:c-ink={index === hint.current}>{` ${part}`}</span>{/each}</p>
     {/if}
   </div>
   <button type="button" class="arrow" aria-label={t("console.older")} title={t("console.older")} onclick={() => model.recall("older")}>↑</button>

@@ -22,6 +22,8 @@
   const client = $derived(model.client);
   let field = $state<HTMLTextAreaElement>();
   let log = $state<HTMLElement>();
+  let keep = $state<HTMLElement>();
+  $effect(() => keep?.focus());
 
   /** The button that was pressed may vanish, so the focus returns to the input. */
   function act(what: () => unknown): void {
@@ -83,7 +85,7 @@
     <div class="bar" role="alertdialog" aria-labelledby="console-question">
       <p class="b c-down question" id="console-question">{client.state === "FLUSHALL" ? t("console.flushAll") : t("console.flushDatabase", { database: client.database })}</p>
       <!-- A second Enter, or the second half of a double click, must not delete anything. -->
-      <button type="button" class="primary" {@attach (button) => button.focus()} onclick={() => act(() => client.cancel())}>{t("console.keep")}</button>
+      <button type="button" class="primary" bind:this={keep} onclick={() => act(() => client.cancel())}>{t("console.keep")}</button>
       <button type="button" class="ul c-down" onclick={(event) => event.detail < 2 && act(() => client.confirm())}>{t("console.delete")}</button>
     </div>
   {:else if client.state !== "idle"}

@@ -36,17 +36,15 @@
   .tabs {
     display: flex;
     justify-content: space-between;
-    height: 44px;
+    flex-wrap: wrap;
     flex: none;
     padding: 0 16px;
-    overflow-x: auto;
-    scrollbar-width: none;
     border-bottom: 1px solid var(--hair);
   }
   button {
     color: var(--muted);
     padding: 2px 4px 0;
-    flex: none;
+    height: 43px;
     min-width: 44px;
     text-align: center;
     border-bottom: 2px solid transparent;
