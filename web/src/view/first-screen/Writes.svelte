@@ -77,12 +77,12 @@
   .missed {
     border: 1px dashed;
     color: var(--muted);
-    text-decoration: line-through;
   }
   .dead {
     color: var(--down);
   }
   .hint {
+    margin-right: 2px;
     padding: 0 0.35em;
     border-color: var(--hint);
     background: var(--hint-fill);

@@ -21,7 +21,8 @@ export function notesOf(scene: Scene, { copies }: FirstScreen): Note[] {
 /** What is broken; empty if nothing is. */
 export function damageOf({ scene, dead }: FirstScreen): string {
   if (dead.length > 0) return tn("first.deadNodes", dead.length, { nodes: list(namesIn(scene, dead)) });
-  return (scene.picture?.cuts.length ?? 0) > 0 ? t("first.cut") : "";
+  const cutCount = scene.picture?.cuts.filter(([from, to]) => from < to).length ?? 0;
+  return cutCount > 0 ? tn("first.cut", cutCount) : "";
 }
 
 /** What becomes of writes. */
@@ -29,7 +30,7 @@ export function consequenceOf(cluster: FirstScreen): string {
   const { scene, dead, writes: [last] } = cluster;
   if (scene.picture === null || last === undefined || cluster.isSettling) return "";
   const { keyspace: { n, w }, nodes } = scene.picture;
-  if (last.outcome !== "done") return `${t("first.failing", { w })} ${dead.length > 0 ? t("first.revive") : ""}`;
+  if (last.outcome !== "done") return `${t(last.outcome === "notDone" ? "first.failing" : "first.unconfirmed", { w })} ${dead.length > 0 ? t("first.revive") : ""}`;
   if (damageOf(cluster) === "") return cluster.hadHints && nodes.every(({ hints }) => hints === 0) ? t("first.handedOver") : t("first.healthy", { n, w });
   const [hinted = ""] = last.copies.flatMap(({ node, hintFor }) => (hintFor === null ? [] : [t("first.hinted", { node: nameIn(scene, node), owner: nameIn(scene, hintFor) })]));
   return `${t("first.goOn", { w })} ${hinted}`;

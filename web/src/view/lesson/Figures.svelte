@@ -64,8 +64,10 @@
       <Tables isRead={lesson.result !== null} />
     {:else if part.kind === "filter"}
       <Filter filter={part.filter} isAsked={run !== null} />
-    {:else if part.kind === "tree" && scene.nodePicture?.tree !== undefined && scene.selectedNode !== null}
-      <div class="tree"><HashTree tree={scene.nodePicture.tree} node={scene.selectedNode} /></div>
+    {:else if part.kind === "tree"}
+      <div class="tree">
+        {#if scene.nodePicture?.tree !== undefined && scene.selectedNode !== null}<HashTree tree={scene.nodePicture.tree} node={scene.selectedNode} />{/if}
+      </div>
     {:else if part.kind === "moved" || part.kind === "modulo"}
       <Moved {picture} before={run?.before ?? picture} withModulo={part.kind === "modulo" && lesson.result !== null} />
     {:else if part.kind === "partitions"}
@@ -91,7 +93,9 @@
     text-align: center;
     font-size: 1.15em;
   }
+  /* A stopped node has no tree. Its room stays, so that the ring keeps its size. */
   .tree {
+    min-height: 136px;
     width: min(100%, 480px);
     align-self: center;
   }

@@ -126,6 +126,12 @@
       min-height: var(--held-height, auto);
     }
   }
+  /* On a small phone the question needs that room. */
+  @container lesson (width < 600px) and (height < 680px) {
+    [data-phase="asked"] .pokes {
+      display: none;
+    }
+  }
   @container lesson (width >= 600px) {
     .lesson {
       padding: clamp(8px, 4cqh, 40px) clamp(14px, 2.4cqw, 32px);

@@ -30,6 +30,7 @@
 
 <div class="text" role="group" aria-label={t("lesson.label")}>
   {#if phase === "poked"}
+    <p class="m optional">{step.say}</p>
     <div class="came-out poked" aria-live="polite">
       {#if hasPart(lesson, "queue")}<p>{w("queuePoked")}</p>
       {:else if sent.length > 0}<Requests requests={sent} />{:else}<p>{t(hasPart(lesson, "tokens") ? "poke.changedModel" : "poke.changed")}</p>{/if}

@@ -72,8 +72,9 @@
 </script>
 
 {#if part === "mesh"}
-  <path d={mesh.whole} stroke="var(--{figure === null ? 'hair' : 'rule'})" />
-  <path d={mesh.broken} stroke="var(--hair)" stroke-dasharray="2 4" />
+  {@const stroke = figure === null ? "var(--hair)" : "var(--rule)"}
+  <path d={mesh.whole} {stroke} />
+  <path d={mesh.broken} {stroke} stroke-dasharray="2 4" />
 {:else}
   {#each cuts as { line, dx, dy }, index (index)}
     {#each [1, -1] as side (side)}

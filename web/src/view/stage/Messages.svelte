@@ -93,6 +93,7 @@
   function labelled(): { message: MovingMessage; text: string }[] {
     return messages
       .filter(({ flight }) => figure !== null || (flight.request !== null && flight.request === scene.followed))
+      .filter((message) => message.flight.glyph !== "probe" || isClear(message, points))
       .slice(0, figure === null ? LABELLED_MAX : 2 * LABELLED_MAX)
       .map((message) => ({ message, text: labelOf(message.flight) }));
   }

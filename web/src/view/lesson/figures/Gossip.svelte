@@ -37,7 +37,7 @@
   {/snippet}
 </Cluster>
 <!-- Hidden parts keep their room, so that no node moves away under the pointer. -->
-<div class="below" style:visibility={isShown ? undefined : "hidden"}>
+<div class:waiting={!isShown}>
   <p class="legend"><span>■ {w("probedSelf", { count: probed })}</span> <span class="c-flight">● {w("heardOfIt", { count: news.length - probed })}</span></p>
   <div class="chart" class:outdated={isPoked} aria-hidden="true">
     {#each run?.trail ?? [] as one (one.nowUs)}<span style:height="{(100 * newsIn(one).length) / others}%"></span>{/each}
@@ -64,6 +64,7 @@
   .legend span {
     margin: 0 0.5em;
   }
+  .waiting,
   .outdated {
     visibility: hidden;
   }
@@ -79,5 +80,10 @@
   .chart span {
     flex: 0 1 1.2em;
     background: var(--flight);
+  }
+  @container lesson (width < 600px) and (height < 680px) {
+    .waiting {
+      display: none;
+    }
   }
 </style>

@@ -3,7 +3,8 @@
   import { t } from "../../../messages/figures.ts";
   import { useScene } from "../../context.ts";
   import { killOrStart } from "../../figure/pokes.ts";
-  import { nameIn } from "../../names.ts";
+  import { hasLeft, nameIn } from "../../names.ts";
+  import { isAllDown } from "../../remember.ts";
   import Station from "../../stage/Station.svelte";
   import { usePoke } from "../poke.ts";
 
@@ -20,8 +21,10 @@
 </script>
 
 {#if summary !== undefined}
-  {@const label = isModel ? t(summary.isRunning ? "poke.remove" : "poke.return", { node: name }) : poke.label}
-  <button type="button" aria-label={label} title={label} data-node={summary.name} onclick={() => onPoke(poke)}>
+  <!-- A node that has left the cluster cannot come back. While none runs, nobody can tell who is a member. -->
+  {@const isGone = hasLeft(summary) && !isAllDown(scene)}
+  {@const label = isGone ? t("node.button", { node: name, state: t("state.left") }) : isModel ? t(summary.isRunning ? "poke.remove" : "poke.return", { node: name }) : poke.label}
+  <button type="button" disabled={isGone} aria-label={label} title={label} data-node={summary.name} onclick={() => onPoke(poke)}>
     <svg viewBox="-18 -18 36 36" aria-hidden="true">
       <Station node={summary} {name} x={0} y={0} radius={15} clear={0} tone="plain" isSelected={false} isCompact />
     </svg>
@@ -34,6 +37,10 @@
     width: max(34px, 3em);
     border-radius: 50%;
     touch-action: manipulation;
+  }
+  button:disabled {
+    opacity: 0.4;
+    cursor: default;
   }
   @media (hover: hover) {
     button:hover {
