@@ -151,7 +151,7 @@ store-module: cluster-module
 wasm/npm/dist/kvorum.wasm: cluster-module ;
 
 # Folders are among them, so that a removed file counts too.
-PAGE_INPUTS := $(shell find web/src wasm/npm/lib) $(wildcard web/*.html web/*.js web/*.ts web/*.json)
+PAGE_INPUTS := $(shell find web/src web/public wasm/npm/lib) $(wildcard web/*.html web/*.js web/*.ts web/*.json)
 page: web/dist/index.html
 # The compiler cannot know that a page has appeared where there was none: native-server/embed says why.
 web/dist/index.html: wasm/npm/dist/kvorum.wasm $(PAGE_INPUTS) | web-packages
