@@ -283,7 +283,7 @@ export interface ClusterOptions extends LoadOptions {
   partitions?: number;
   /** Bytes of a memtable: small ones make flushes and compactions happen soon (default 64 KiB). */
   memtableBytes?: number;
-  /** A script as `script()` printed it: replayed, then yours to go on with. */
+  /** A script as `script()` printed it: it is replayed as the cluster runs. Run past its last line to go on from there. */
   script?: string;
   /** Keep packed events for `subscribe` (default true). */
   events?: boolean;
@@ -468,7 +468,8 @@ export interface Verdict {
   isFinal: boolean;
   /**
    * Whether lost acknowledged writes and deleted values that came back were looked for: only at the end, and not where
-   * nothing is promised of them ("lww" with a W below the majority).
+   * nothing is promised of them ("lww" with a W below the majority). It is about `put` and `del`, and false once a `call` has
+   * written one of their keys.
    */
   isLossJudged: boolean;
 }

@@ -16,6 +16,7 @@ use super::script::{Action, CALL_LINES_MAX, ConnectionNumber, NodeIndex, Script}
 use super::world::{Event, World};
 use crate::base::trace::{Kind, push_string};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Micros, Random};
+use crate::command::error::err;
 use crate::command::{Caller, Interruption, Moment, Multi, OwnedArgs, Protocol, Replies, Scope};
 use crate::data::{Op, Reply, Request, RequestId};
 use crate::node::Input;
@@ -31,6 +32,8 @@ use session::{NodeFacts, Parsed, Session};
 const IDS: Range<u64> = 1 << 31..1 << 32;
 /// Most bytes of all commands of a run. The script keeps them, and a module has at most 4 GiB.
 const BYTES_MAX: usize = 128 << 20;
+const NO_FLUSH: &str =
+    "not done: this run has clients of its own, and the checkers would take their flushed keys for lost";
 const CLOSED: &str = "the client has closed the connection";
 
 /// A call, by the index of its line in the script. No line is ever put before one that was submitted.
@@ -298,15 +301,20 @@ impl World {
         (connection.node, connection.has_written, connection.has_changed) = (Some(*node), false, false);
         let (args, keyspace) =
             (OwnedArgs::of_words(words.iter().map(|word| &word[..])), connection.session.keyspace);
-        let parsed = session::parse(args.as_args());
-        if let Ok(Parsed::Call(call)) = &parsed
-            && call.effect != Effect::Reads
-        {
-            self.calls.written.extend(call.keys().map(|key| (keyspace, Bytes::copy_from_slice(key))));
-        }
+        let mut parsed = session::parse(args.as_args());
         let (view, now_ms) =
             (view.as_deref(), self.hosts[usize::from(node.0)].now(self.now).wall.as_millis());
         let (client, scope) = (IDS.start + u64::from(number.0), Scope::of(view, keyspace));
+        match &parsed {
+            // The request of a large transaction does not list its keys.
+            Ok(Parsed::Call(call)) if call.effect != Effect::Reads && scope != Scope::Nothing => {
+                self.calls.written.extend(call.keys().map(|key| (keyspace, Bytes::copy_from_slice(key))));
+            }
+            Ok(Parsed::Other("flushdb" | "flushall")) if !self.clients.is_empty() => {
+                parsed = Err(err(NO_FLUSH))
+            }
+            _ => {}
+        }
         let caller = Caller { client, keyspace, scope, protocol: Protocol::V2, now_ms };
         let (facts, mut answer) =
             (&mut NodeFacts { caller, view, random: &mut self.calls.random }, Vec::new());
@@ -316,6 +324,23 @@ impl World {
             Err(error) => out.error(error.code, &error.message),
         }
         connection.running.is_none().then_some(CallEnd::Answered(answer))
+    }
+    /// Tells the checkers which quorum a request needs and what it writes. Returns its verb for `Kind::OpStarted`, 0 for a read.
+    fn note_request(&mut self, node: NodeIndex, keyspace: KeyspaceId, op: &Op) -> u32 {
+        let (verb, r, w) = match op {
+            Op::Get { r, .. } => (0, *r, None),
+            Op::Put { w, .. } => (1, None, *w),
+            Op::Delete { w, .. } => (2, None, *w),
+            Op::Expire { .. } => (3, None, None),
+            _ => (u32::from(op.transactions().iter().any(Transaction::may_write)), None, None),
+        };
+        let majority = Some(self.options.n / 2 + 1);
+        match Scope::of(self.view_of(node).as_deref(), keyspace) {
+            Scope::Nothing => self.note_quorum(r, w),
+            _ => self.note_quorum(majority, majority),
+        }
+        self.calls.written.extend(op.key().filter(|_| verb != 0).map(|key| (keyspace, key.clone())));
+        verb
     }
     fn send_request(
         &mut self,
@@ -327,29 +352,7 @@ impl World {
         let id = RequestId(self.calls.next_id);
         self.calls.next_id += 1;
         self.calls.requests.insert(id, (number, request));
-        // The verbs of `Kind::OpStarted`.
-        let verb = match &op {
-            Op::Get { r, .. } => {
-                self.note_quorum(*r, None);
-                0
-            }
-            Op::Put { w, .. } => {
-                self.note_quorum(None, *w);
-                1
-            }
-            Op::Delete { key, w, .. } => {
-                self.note_quorum(None, *w);
-                // A flush names no keys.
-                self.calls.written.insert((keyspace, key.clone()));
-                2
-            }
-            Op::Expire { .. } => 3,
-            _ => u32::from(op.transactions().iter().any(Transaction::may_write)),
-        };
-        if Scope::of(self.view_of(node).as_deref(), keyspace) != Scope::Nothing {
-            let majority = Some(self.options.n / 2 + 1);
-            self.note_quorum(majority, majority);
-        }
+        let verb = self.note_request(node, keyspace, &op);
         let wait = if let Op::Wait(wait) = &op { Some(wait.patience) } else { None };
         if let (Some(key), None) = (op.key(), wait) {
             let word = push_string(&mut self.words, u32::from(node.0), self.now, key);

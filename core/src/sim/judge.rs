@@ -91,7 +91,10 @@ impl World {
             hints_waiting: shards().map(|shard| shard.gauged().hints_pending).sum(),
             partitions_differing: self.differing().len() as u32,
             is_final: self.is_judged(),
-            is_loss_judged: self.is_judged() && self.violations.is_empty() && self.promises_acks(),
+            is_loss_judged: self.is_judged()
+                && self.violations.is_empty()
+                && self.promises_acks()
+                && (0..self.history.key_count()).all(|key| self.knows_writes_of(key)),
         }
     }
     pub(super) fn report(&mut self, checker: Checker, text: String) {

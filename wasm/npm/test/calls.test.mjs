@@ -125,6 +125,19 @@ test("a node that stands still does not hold a call for ever", () =>
     await assert.rejects(a.call("INCR", "n"), { code: "IN_DOUBT", message: /no answer/ });
   }));
 
+test("calls neither hide a loss from the checkers nor fake one", async () => {
+  const lossy = await Cluster.create({ seed: 1, nodes: 3, n: 1 });
+  await lossy.client(0).put("k", "v");
+  await assert.rejects(lossy.client(0).call("LPUSH", "k", 1), { refusal: "NOAPSAFE" });
+  lossy.fault.wipe(lossy.inspect({ key: "k" }).copies[0].node);
+  lossy.run({ until: "end" });
+  assert.deepEqual(lossy.verdicts().violations.map(({ checker }) => checker), ["C2"]);
+  const drawn = await Cluster.create({ seed: 1, profile: "queues" });
+  drawn.run({ until: second / 2 });
+  await assert.rejects(drawn.client(0).call("FLUSHALL"), { code: "NOT_DONE", message: /clients of its own/ });
+  for (const cluster of [lossy, drawn]) cluster.close();
+});
+
 /** Three clients push and count in transactions while nodes crash and links break. */
 async function pushUnderFaults(seed, cluster, ...clients) {
   const [random, told] = [randomOf(seed), new Map()];
