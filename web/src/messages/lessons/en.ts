@@ -254,7 +254,7 @@ export const words: LessonWords = {
         {
           say: "Twenty nodes on a slow network. Each probes one other node at a time, and adds what it suspects to its messages: that is gossip. Now b loses power.",
           ask: "How do most nodes learn that b is silent?",
-          choices: ["They never do", "By their own probe", "From other nodes"],
+          choices: ["Never", "By probing", "From others"],
           close: "{seconds} s after the first failed probe, all knew, with no central monitor. {heard} nodes had only heard of it from others. Nodes that hear it check for themselves, and two reports declare b down.",
         },
       ],
@@ -288,7 +288,7 @@ export const words: LessonWords = {
         {
           say: "Time is paused. b still has the old value, and no hint is left. Now time goes on, and nobody reads this key.",
           ask: "Who notices that b lacks the last write?",
-          choices: ["Nobody", "The next reader", "The nodes themselves"],
+          choices: ["Nobody", "A reader", "The owners"],
           during: "Time passes. The owners compare their trees.",
           close: "b has “{value}”, though nobody read it. Owners compare their trees from the root down and send only what differs: that is anti-entropy. The roots are equal again.",
         },
@@ -382,7 +382,7 @@ export const words: LessonWords = {
         {
           say: "Memory is limited. So a full memtable is flushed: it is written to an SSTable, a sorted file that never changes. Here the memtable is tiny. A client writes cart:42, and then many more carts.",
           ask: "Where is cart:42 in the end?",
-          choices: ["In the memtable", "In an SSTable", "Nowhere"],
+          choices: ["Memtable", "SSTable", "Nowhere"],
           during: "A client writes one cart after another.",
           close: "The memtable filled up, and its {entries} entries became an SSTable, cart:42 among them. Their part of the log is no longer needed. A new memtable takes the next writes.",
         },
