@@ -41,7 +41,8 @@ export function keyNotes(scene: Scene, picture: ClusterPicture): Note[] {
     const ownerRole = isHandedTo ? (isProposed ? "proposer" : "coordinator") : slowMs > 0 ? "slowOwner" : "owner";
     const role = hintFor !== null ? w("hintFor", { node: nameIn(scene, hintFor) }) : isOwner ? w(ownerRole) : stoodIn ? w("stoodIn") : "";
     const body = !isRunning ? stoppedWord(scene, node) : copy !== undefined ? valueOf(scene, copy) : isOwner ? w("noValue") : "";
-    const ownerTone = copy === undefined ? "empty" : copy.isCurrent ? "owner" : "conflict";
+    const isNewest = picture.keyspace.mode === "strong" ? body === `“${key?.siblings[0]?.value ?? ""}”` : copy?.isCurrent;
+    const ownerTone = copy === undefined ? "empty" : isNewest === true ? "owner" : "conflict";
     return { role, body, tone: !isRunning ? "down" : hintFor !== null || stoodIn ? "hint" : isOwner ? ownerTone : "plain" };
   });
 }
