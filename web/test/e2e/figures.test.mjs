@@ -60,6 +60,7 @@ describe("a figure", { timeout: HANG_MS }, () => {
     ["nodes", "copies", 0, "d", /d owner declared down/],
     ["probes", "failure", 0, "e", /reports e/],
     ["gossip", "gossip", 0, "k", /18 \/ 18/],
+    ["queue", "queue", 0, "b", /b owner declared down/],
     ["tables", "bloom", 0, "a", /lost with the process[^]*SSTable/],
   ];
 

@@ -82,7 +82,7 @@
     {/each}
   {/each}
   {#each broken as { id, place } (id)}
-    <path class="cut-link" d="M-2.6-8V8M2.6-8V8" stroke="var(--down)" stroke-width="1.6" transform={place} />
+    <path class="cut-link" d="M-2.6-8V8M2.6-8V8" stroke="var(--down)" stroke-width="1.6" transform="{place} scale({figure === null ? 1 : short(layout.nodeRadius / 15)})" />
   {/each}
   {#each suspicions as one (one.id)}
     <path d={one.path} stroke="var(--down)" stroke-width="1.2" stroke-dasharray="1.5 3.5" stroke-linecap="round" />

@@ -77,7 +77,7 @@
     {:else if down}
       {#if !isTiny}<circle r={isCompact ? 7 : 9} fill="var(--bg)" />{/if}
       <Glyph name="down" role="down" scale={isCompact ? 0.8 : 1} />
-    {:else if node.state === "suspect"}
+    {:else if node.state === "suspect" && !isFilled}
       <circle r="8" fill="var(--bg)" stroke="var(--down)" stroke-width="1.6" />
       <text class="mid-a w7 c-down" y="4" font-size="11">{node.reporters.length}</text>
     {:else if paused}
