@@ -23,7 +23,7 @@ export const english = {
   "poke.skipSetup": "Skip the setup",
 
   "first.owner": "owner",
-  "first.standsIn": "stand-in",
+  "first.standsIn": "stands in:",
   "first.hasCopy": "has a copy",
   "first.copyFor": "copy for {node}",
   "first.dead": "dead",

@@ -243,7 +243,7 @@ export const words: LessonWords = {
           close: "After {seconds} seconds b still counts as up. When its own probe fails, a asks others to try, and {nodes} still reach b.",
         },
         {
-          say: "The link is mended. Now b really dies.",
+          say: "All links work, and now b dies.",
           close: "After {seconds} s b was declared down, because {nodes} had reported it. One report alone is not enough.",
         },
       ],
@@ -282,7 +282,7 @@ export const words: LessonWords = {
           close: "{nodes} keeps the hint for b.",
         },
         {
-          say: "Now c loses its whole disk, and the hint with it. Then b comes back. Each owner keeps a tree of hashes over the keys of a partition, a Merkle tree.",
+          say: "Node c loses its disk, and with it the hint for b. Then b comes back. Each owner keeps a tree of hashes over the keys of a partition, a Merkle tree.",
           close: "The trees of b and {other} differ at the root, in {branches} of {all} branches, and there in {leaves} of {all} leaves. That leaf holds the cart.",
         },
         {

@@ -63,7 +63,7 @@
     <div class="controls m">
       <button type="button" onclick={() => (isPaused = !isPaused)}>{t(isPaused ? "time.play" : "time.pause")}</button>
       {#if wasPoked}<button type="button" onclick={() => cluster.reset()}>{t("first.reset")}</button>{/if}
-      <span class="grow r">{t("first.real")}</span>
+      <span class="grow r">{t(cluster.dead.length > 0 ? "first.revive" : "first.real")}</span>
     </div>
     <div class="hidden-text" role="status">{announced}</div>
   </div>

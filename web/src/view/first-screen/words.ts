@@ -27,11 +27,11 @@ export function damageOf({ scene, dead }: FirstScreen): string {
 
 /** What becomes of writes. */
 export function consequenceOf(cluster: FirstScreen): string {
-  const { scene, dead, writes: [last] } = cluster;
+  const { scene, writes: [last] } = cluster;
   if (scene.picture === null || last === undefined) return "";
   const { keyspace: { n, w }, nodes } = scene.picture;
   if (cluster.isSettling) return t("first.needs", { w });
-  if (last.outcome !== "done") return `${t(last.outcome === "notDone" ? "first.failing" : "first.unconfirmed", { w })} ${dead.length > 0 ? t("first.revive") : ""}`;
+  if (last.outcome !== "done") return t(last.outcome === "notDone" ? "first.failing" : "first.unconfirmed", { w });
   if (damageOf(cluster) === "") return cluster.hadHints && nodes.every(({ hints }) => hints === 0) ? t("first.handedOver") : t("first.healthy", { n, w });
   const [hinted = ""] = last.copies.flatMap(({ node, hintFor }) => (hintFor === null ? [] : [t("first.hinted", { node: nameIn(scene, node), owner: nameIn(scene, hintFor) })]));
   return `${t("first.goOn", { w })} ${hinted}`;
