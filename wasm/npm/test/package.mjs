@@ -14,7 +14,7 @@ import { gzipSync } from "node:zlib";
 import { native } from "./native.mjs";
 
 /** Against accidents: raise a limit when a feature reaches it. */
-const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 980_000, "store.wasm": 160_000 };
+const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 1_060_000, "store.wasm": 160_000 };
 const FILES = [
   "LICENSE-APACHE",
   "LICENSE-MIT",
@@ -27,6 +27,7 @@ const FILES = [
   "index.js",
   "level.d.ts",
   "lib/background.js",
+  "lib/calls.js",
   "lib/candidate.js",
   "lib/changes.js",
   "lib/check.js",
@@ -53,6 +54,7 @@ const FILES = [
   "lib/reader.js",
   "lib/receipts.js",
   "lib/remote.js",
+  "lib/resp.js",
   "lib/small.js",
   "lib/store.js",
   "lib/sublevel.js",

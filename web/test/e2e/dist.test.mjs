@@ -8,7 +8,7 @@ import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
 import { DIST } from "./harness.mjs";
 
 /** Of the optimized build, which only the long run has. */
-const OPTIMIZED = { firstJsBytesMax: 90_000 };
+const OPTIMIZED = { firstJsBytesMax: 98_000 };
 const FONT_BYTES_MAX = 50_000;
 
 describe("the built page", () => {
