@@ -46,7 +46,7 @@ pub fn listing_call(args: Args<'_>) -> Option<Call> {
 }
 
 /// Routes such a command of a client of `keyspace`.
-pub fn route(
+pub fn route_all_keys(
     command: AllKeys,
     args: Args<'_>,
     keyspace: KeyspaceId,

@@ -9,7 +9,7 @@ mod args;
 pub mod matching;
 mod reply;
 
-pub mod error;
+mod error;
 
 mod answer;
 mod publication;
@@ -20,12 +20,17 @@ mod task;
 
 mod route;
 
-pub mod keyspace;
+mod keyspace;
 
 mod transaction;
 
 pub use answer::{Answer, Moment, in_protocol, is_unacknowledged, refusal_message, refuse, reply_bytes};
 pub use args::{Args, OwnedArgs};
+pub use error::{
+    CommandError, err, integer, is, no_member, not_in_transaction, syntax, unknown_command,
+    unknown_subcommand, wrong_arity,
+};
+pub use keyspace::{AllKeys, listing_call, route_all_keys, select};
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;
 pub use reply::{Encoded, Protocol, Replies, double_text};

@@ -16,8 +16,7 @@ use super::script::{Action, CALL_LINES_MAX, ConnectionNumber, NodeIndex, Script}
 use super::world::{Event, World};
 use crate::base::trace::{Kind, push_string};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Micros, Random};
-use crate::command::error::err;
-use crate::command::{Caller, Interruption, Moment, Multi, OwnedArgs, Protocol, Replies, Scope};
+use crate::command::{Caller, Interruption, Moment, Multi, OwnedArgs, Protocol, Replies, Scope, err};
 use crate::data::{Op, Reply, Request, RequestId};
 use crate::node::Input;
 use crate::ring::ClusterView;

@@ -1,18 +1,17 @@
 //! Reads the arguments of a command as the table describes it.
 
-pub use kvorum_core::command::error::{
+pub use kvorum_core::command::{
     CommandError, err, integer, is, no_member, syntax, unknown_command, wrong_arity,
 };
 
 use super::table::Spec;
 use crate::resp::Args;
-use kvorum_core::command::error;
 use kvorum_core::value::Call;
 use std::sync::Arc;
 
 /// What Redis says to an unknown word behind a command.
 pub fn unknown_subcommand(spec: &Spec, args: Args<'_>) -> CommandError {
-    error::unknown_subcommand(spec.name, args)
+    kvorum_core::command::unknown_subcommand(spec.name, args)
 }
 
 /// What Redis says to a subcommand with too few or too many arguments.

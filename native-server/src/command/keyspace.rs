@@ -6,7 +6,7 @@ use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use crate::resp::Args;
-use kvorum_core::command::keyspace::{AllKeys, route};
+use kvorum_core::command::{AllKeys, route_all_keys};
 
 /// Plans one of them, or `CLUSTER COUNTKEYSINSLOT`.
 pub fn plan(
@@ -25,7 +25,7 @@ pub fn plan(
         Verb::FlushAll => AllKeys::FlushAll,
         _ => AllKeys::CountInSlot,
     };
-    let route = route(command, args, session.keyspace, node.view().map(|view| &**view))?;
+    let route = route_all_keys(command, args, session.keyspace, node.view().map(|view| &**view))?;
     // In a transaction it is planned when it is queued, and again at EXEC.
     if matches!(command, AllKeys::FlushDb | AllKeys::FlushAll) && !session.multi.is_open() {
         let name = spec.name.to_ascii_uppercase();

@@ -17,7 +17,7 @@ use super::node::NodeFacts;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use crate::resp::{Args, Protocol, Replies};
-use kvorum_core::command::keyspace::select;
+use kvorum_core::command::select;
 
 /// Whether a connection goes on after an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,8 +8,7 @@ use super::session::Session;
 use super::table::{Spec, Verb, find};
 use super::{notifications, pubsub, route};
 use crate::resp::{Args, OwnedArgs, Replies};
-use kvorum_core::command::error::not_in_transaction;
-use kvorum_core::command::{Queued, Route};
+use kvorum_core::command::{Queued, Route, not_in_transaction};
 
 /// Whether a command is carried out at once also behind a `MULTI`.
 pub fn is_never_queued(spec: &Spec) -> bool {

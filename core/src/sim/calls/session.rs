@@ -1,11 +1,10 @@
 //! Which commands a simulated node takes, and the state that they leave in a connection. [`crate::command`] routes them, as for the server.
 
 use crate::base::{KeyspaceId, Random};
-use crate::command::error::{
-    CommandError, err, is, not_in_transaction, unknown_command, unknown_subcommand, wrong_arity,
+use crate::command::{
+    AllKeys, Answer, Args, Caller, CommandError, Multi, OwnedArgs, Queued, Replies, Route, call_of, err, is,
+    not_in_transaction, route, route_all_keys, select, unknown_command, unknown_subcommand, wrong_arity,
 };
-use crate::command::keyspace::{self, AllKeys};
-use crate::command::{Answer, Args, Caller, Multi, OwnedArgs, Queued, Replies, Route, call_of, route};
 use crate::data::Op;
 use crate::ring::ClusterView;
 use crate::value::{Call, Definition};
@@ -125,7 +124,7 @@ impl Session {
                 })?;
                 return Ok(Some(Route::Run(task)));
             }
-            Parsed::Other("select") => self.keyspace = keyspace::select(args.get(1), node.view)?,
+            Parsed::Other("select") => self.keyspace = select(args.get(1), node.view)?,
             parsed => return route_stateless(parsed, args, node, out),
         }
         out.ok();
@@ -167,7 +166,7 @@ fn route_stateless(
         Parsed::Other("flushall") => AllKeys::FlushAll,
         Parsed::Other(name) => return answer(name, args, node.caller.now_ms, out).map(|()| None),
     };
-    keyspace::route(command, args, node.caller.keyspace, node.view).map(Some)
+    route_all_keys(command, args, node.caller.keyspace, node.view).map(Some)
 }
 
 fn answer(name: &str, args: Args<'_>, now_ms: u64, out: &mut Replies<'_>) -> Result<(), CommandError> {
