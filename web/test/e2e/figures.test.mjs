@@ -28,6 +28,8 @@ describe("the first screen", { timeout: HANG_MS }, () => {
     await says(top, "[data-status]", /Node b is dead\. Writes go on.*keeps the copy for b/);
     assert.match(await top.locator("[data-write]").first().innerText(), /for b\s+stored/);
     assert.deepEqual([...(await crowded(page)), ...(await violations(page))], []);
+    await button(top, "Cut the link between a and e").press("Enter");
+    await says(top, "[data-status]", "Node b is dead. 1 link is cut.");
     await close();
   });
 
@@ -102,6 +104,8 @@ describe("a figure", { timeout: HANG_MS }, () => {
     await button(page, "get").click();
     await says(page, ".came-out", /get via a\s*refused/);
     assert.deepEqual(await violations(page), []);
+    await page.setViewportSize({ width: 375, height: 700 });
+    await page.waitForFunction(() => document.querySelector(".came-out").getBoundingClientRect().top < innerHeight);
     await button(page, "Once more").click();
     await page.locator("[data-phase=asked]").waitFor();
     assert.deepEqual(await page.evaluate(() => window.kvorum.reproduction()), question);

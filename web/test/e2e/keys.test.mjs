@@ -93,6 +93,8 @@ describe("the Keys view", { timeout: HANG_MS, concurrency: 1 }, () => {
     const { page, close, sees, press } = await visit("#keys?db=1&q=cart&key=cart%FF", { width: 320, height: 844 });
     await sees("found", "1 key;");
     await press("Set expiry");
+    await page.keyboard.type("1,5\n");
+    await page.locator("input:invalid").selectText();
     await page.keyboard.type("240\n");
     await sees("found", "in 10 days");
     assert.equal(Math.round(Number(redis(1, `ttl ${key}`)) / 3_600), 240);

@@ -27,8 +27,8 @@ describe("a line", () => {
 
   it("is masked if it may hold a password", () => {
     const shown = (line: string): string | null => masked(namesOf(parseLine(line) ?? []));
-    for (const line of ["auth pw", String.raw`"\x41uth" ann pw`, "hello 3 auth ann pw", "acl setuser ann >pw", "config set requirepass pw", "migrate h 1 k 0 1 auth2 ann pw"]) {
-      expect(shown(line), line).toMatch(/^(AUTH|HELLO|ACL SETUSER|CONFIG SET|MIGRATE) ••••$/);
+    for (const line of ["auth pw", "redis-cli -a pw ping", String.raw`"\x41uth" ann pw`, "hello 3 auth ann pw", "acl setuser ann >pw", "config set requirepass pw", "migrate h 1 k 0 1 auth2 ann pw"]) {
+      expect(shown(line), line).toMatch(/^(AUTH|REDIS-CLI|HELLO|ACL SETUSER|CONFIG SET|MIGRATE) ••••$/);
     }
     expect(["get auth", "hello 3", "acl whoami"].map(shown)).toEqual([null, null, null]);
   });

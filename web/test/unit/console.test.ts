@@ -41,6 +41,22 @@ describe("the simulated console", { timeout: PATIENCE_MS }, () => {
     expect((await app.reproduction())?.script.match(/ SET /g)).toHaveLength(1);
   });
 
+  it("stops a paste at a mistyped SELECT", async () => {
+    const { run } = await opened();
+    await run("SET k 1", "SELCT 1", "DEL k");
+    expect(await run("GET k")).toBe('"1"');
+  });
+
+  it("calls a command behind MULTI not done if it is cancelled", async () => {
+    const { actions, model, run } = await opened();
+    await run("MULTI");
+    actions.pause();
+    const ended = run("SET k 1");
+    model.client.cancel();
+    await ended;
+    expect(model.entries[1]?.state).toBe("notDone");
+  });
+
   it("leaves a link with the same run, commands and key, and without a password", async () => {
     const { app, scene, actions, shown, run } = await opened();
     await run("AUTH hunter2");

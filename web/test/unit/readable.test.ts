@@ -19,6 +19,10 @@ describe("text with escapes", () => {
     expect(shown({ hex: "c0afeda080efbbbf" })).toBe(String.raw`\xc0\xaf\xed\xa0\x80\xef\xbb\xbf`);
   });
 
+  it("shows a space at either end of a key", () => {
+    expect([shown(" a b "), shown("a b", 2)]).toEqual([String.raw`\x20a b\x20`, "a "]);
+  });
+
   it("can be read back to the same bytes", () => {
     const named: Record<string, string> = { "\\n": "0a", "\\r": "0d", "\\t": "09", "\\\\": "5c" };
     for (const hex of ANY_BYTES) expect(shown({ hex }).replace(/\\x(..)|\\.|./gu, (one, digits?: string) => digits ?? named[one] ?? hexOf(one))).toBe(hex);

@@ -16,7 +16,7 @@ export interface Typed {
   names: readonly string[];
 }
 
-/** If one of these fails, the commands after it would mean something else. */
+/** If one of these fails, the commands after it would mean something else. An unknown command may be one of them, mistyped. */
 const PREPARING = ["SELECT", "MULTI", "WATCH", "AUTH", "HELLO"];
 /** Published messages are shown in batches, so that a busy channel does not freeze the page. */
 const PUSH_BATCH_MS = 200;
@@ -107,7 +107,8 @@ export class Client {
     entry.state = "running";
     const { outcome, reply, cause, other } = await this.#call(typed);
     const error = reply?.kind === "error" ? reply.text : null;
-    entry.state = outcome;
+    // Behind MULTI a command is only queued, and a lost connection discards the queue.
+    entry.state = outcome === "unknown" && this.isInMulti && name !== "EXEC" ? "notDone" : outcome;
     entry.reply = reply === null ? null : printReply(reply, names);
     entry.isError = error !== null;
     entry.note ??= cause ?? adviceOf(error ?? "");
@@ -121,7 +122,8 @@ export class Client {
     this.#running = null;
     this.state = isSubscribed ? "subscribed" : "idle";
     this.checkConnection();
-    if (outcome === "unknown" || (!isDone && PREPARING.includes(name))) this.#dropWaiting();
+    const mayPrepare = PREPARING.includes(name) || (!this.isInMulti && error?.startsWith("ERR unknown command") === true);
+    if (outcome === "unknown" || (!isDone && mayPrepare)) this.#dropWaiting();
     if (!isSubscribed) this.#next();
   }
 

@@ -39,6 +39,6 @@ export function namesOf(words: readonly Uint8Array[]): string[] {
 /** What is shown instead of a command that may hold a password; `null` if it holds none. */
 export function masked([name = "", ...rest]: readonly string[]): string | null {
   const command = `${name} ${rest[0] ?? ""}`;
-  if (name === "AUTH" || (["HELLO", "MIGRATE"].includes(name) && rest.some((word) => word.startsWith("AUTH")))) return `${name} ••••`;
+  if (name === "AUTH" || name.endsWith("-CLI") || (["HELLO", "MIGRATE"].includes(name) && rest.some((word) => word.startsWith("AUTH")))) return `${name} ••••`;
   return command === "ACL SETUSER" || (["CONFIG", "SENTINEL"].includes(name) && rest.includes("SET") && rest.some((word) => /PASS|AUTH/.test(word))) ? `${command} ••••` : null;
 }

@@ -36,6 +36,8 @@ export function readable(word: Word, lengthMax = Infinity, hasLines = false): Re
     if (characters.push(character) > lengthMax) break;
   }
   const isCut = characters.splice(lengthMax).length > 0;
+  // Otherwise "cart:1 " would look like "cart:1".
+  for (const at of hasLines ? [] : isCut ? [0] : [0, characters.length - 1]) if (characters[at] === " ") characters[at] = 0x20;
   const isPlain = (one: string | number): boolean => typeof one === "string" && (!INVISIBLE.test(one) || (hasLines && "\n\t".includes(one)));
   if (characters.every(isPlain)) return { pieces: [{ text: characters.join(""), isEscape: false }], isCut };
 

@@ -20,9 +20,9 @@ export function notesOf(scene: Scene, { copies }: FirstScreen): Note[] {
 
 /** What is broken; empty if nothing is. */
 export function damageOf({ scene, dead }: FirstScreen): string {
-  if (dead.length > 0) return tn("first.deadNodes", dead.length, { nodes: list(namesIn(scene, dead)) });
+  const deaths = dead.length > 0 ? tn("first.deadNodes", dead.length, { nodes: list(namesIn(scene, dead)) }) : "";
   const cutCount = scene.picture?.cuts.filter(([from, to]) => from < to).length ?? 0;
-  return cutCount > 0 ? tn("first.cut", cutCount) : "";
+  return `${deaths} ${cutCount > 0 ? tn("first.cut", cutCount) : ""}`.trim();
 }
 
 /** What becomes of writes. */

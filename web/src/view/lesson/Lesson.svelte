@@ -21,8 +21,10 @@
   const step = $derived(lesson === null ? undefined : text.stepOf(lesson));
   const phase = $derived(lesson?.phase);
   let stageHeight = $state(0);
+  let boxWidth = $state(0);
   /** On a phone the text below changes its length at a poke. The figure keeps its size, so that no node moves away under the finger. */
-  const heldHeight = $derived(phase === "poked" ? `${String(untrack(() => stageHeight))}px` : undefined);
+  const held = $derived(phase === "poked" ? untrack(() => ({ stageHeight, boxWidth })) : null);
+  const heldHeight = $derived(held?.boxWidth === boxWidth ? `${String(held.stageHeight)}px` : undefined);
   const caption = $derived.by(() => {
     if (phase !== "running") return phase === "opening" ? w("opening") : "";
     const now = lesson?.run?.captions.findLast(({ fromUs }) => fromUs <= scene.nowUs);
@@ -34,11 +36,11 @@
   });
 </script>
 
-<div class="box">
+<div class="box" bind:offsetWidth={boxWidth}>
   {#if text.isMissing}
     <p class="c-down" role="alert">{t("error.part")}</p>
   {:else if lesson !== null && step !== undefined}
-    <section class="lesson" class:figure={isFigure} aria-label={text.titleOf(lesson.name)} data-lesson={lesson.name} data-step={lesson.step} data-phase={lesson.phase} data-truth={lesson.result?.truth}>
+    <section class="lesson" class:figure={isFigure} class:held={heldHeight !== undefined} aria-label={text.titleOf(lesson.name)} data-lesson={lesson.name} data-step={lesson.step} data-phase={lesson.phase} data-truth={lesson.result?.truth}>
       <div class="title">
         {#if !isFigure}<h1>{text.titleOf(lesson.name)}</h1>{/if}
         {#if lesson.steps > 1}<span class="m">{w("step", { step: lesson.step + 1, steps: lesson.steps })}</span>{/if}
@@ -119,7 +121,7 @@
     grid-area: pokes;
   }
   @container lesson (width < 600px) {
-    .lesson[data-phase="poked"] {
+    .lesson.held {
       grid-template-rows: auto auto auto 1fr auto;
     }
     .stage {

@@ -5,10 +5,10 @@
 
   let { database, hasExpiry, isBusy, onchange }: { database: number; hasExpiry: boolean; isBusy: boolean; onchange: (change: Change) => void } = $props();
   const UNITS = [["seconds", 1_000], ["minutes", 60_000], ["hours", 3_600_000], ["days", 86_400_000]] as const;
-  /** So many days are still an exact number of milliseconds. */
-  const COUNT_MAX = 99_999_999;
+  /** So many days are still an exact number of milliseconds. The field is text, because a number field reads "1,5" as 15. */
+  const COUNT = "[1-9][0-9]{0,7}";
   let asked = $state.raw<{ kind: "delete" | "expire"; by: HTMLElement } | null>(null);
-  let count = $state(1);
+  let count = $state("1");
   let unitMs = $state(3_600_000);
 
   function focus(element: HTMLElement): void {
@@ -46,8 +46,8 @@
     <button type="button" class="ul" onclick={cancel} use:focus>{t("keys.cancel")}</button>
   </div>
 {:else if asked !== null}
-  <form class="controls question" onsubmit={(event) => send(event, { kind: "expire", ttlMs: count * unitMs })}>
-    <label class="chk">{t("keys.expire.in")}<input class="field-in" type="number" required min="1" max={COUNT_MAX} bind:value={count} use:focus /></label>
+  <form class="controls question" onsubmit={(event) => send(event, { kind: "expire", ttlMs: Number(count) * unitMs })}>
+    <label class="chk">{t("keys.expire.in")}<input class="field-in" inputmode="numeric" required pattern={COUNT} title={t("keys.expire.count")} bind:value={count} use:focus /></label>
     <select class="field-in" aria-label={t("keys.unit")} bind:value={unitMs}>
       {#each UNITS as [name, ms] (name)}<option value={ms}>{t(`keys.unit.${name}`)}</option>{/each}
     </select>

@@ -1,4 +1,4 @@
-<!-- The three lists of a job queue as the replies tell them, and the last command with its reply. -->
+<!-- The three lists of a job queue as the replies tell them, and the command that runs, or else the last one with its reply. -->
 <script lang="ts">
   import { STAGES, jobsOf } from "../../../model/lessons/jobs.ts";
   import { useView } from "../../context.ts";
@@ -8,7 +8,8 @@
   const SHOWN_MAX = 3;
   const { scene } = useView();
   const jobs = $derived(jobsOf(scene.calls));
-  const last = $derived(scene.calls.findLast(({ outcome }) => outcome !== "replayed"));
+  const running = $derived(scene.calls.filter(({ outcome }) => outcome === "running"));
+  const last = $derived(running[0] ?? scene.calls.findLast(({ outcome }) => outcome !== "replayed"));
 </script>
 
 <div class="queue" data-figure="queue">
@@ -19,10 +20,10 @@
       {#if list === null || list.length === 0}
         <span class="none m">{w(list === null ? "notRead" : "noJobs")}</span>
       {:else}
-        {@const shown = list.length > SHOWN_MAX ? list.slice(1 - SHOWN_MAX) : list}
+        {@const shown = list.length > SHOWN_MAX ? list.slice(0, SHOWN_MAX - 1) : list}
         <ol>
-          {#if shown.length < list.length}<li>+{list.length - shown.length}</li>{/if}
           {#each shown as job, index (index)}<li>{job}</li>{/each}
+          {#if shown.length < list.length}<li>+{list.length - shown.length}</li>{/if}
         </ol>
       {/if}
     </div>
@@ -33,7 +34,7 @@
       {#if last.outcome === "done"}
         <b class="b c-owner">{Array.isArray(last.reply) ? last.reply.join(", ") || w("noJobs") : (last.reply ?? w("noJobs"))}</b>
       {:else if last.outcome === "running"}
-        <b class="b c-flight">…</b>
+        <b class="b c-flight">…{running.length > 1 ? ` +${String(running.length - 1)}` : ""}</b>
       {:else}
         <b class="b c-down">{w(last.outcome === "notDone" ? "refused" : "inDoubt")}</b>
       {/if}
