@@ -73,6 +73,8 @@ interface Tracked {
   keyWord: number | null;
   /** It began as a read. */
   isRead: boolean;
+  /** The R of its latest request, if that is a read. */
+  readNeeded?: number | undefined;
   /** What was last shown of it: another object whenever something changes. */
   shown: RequestModel;
 }
@@ -287,6 +289,12 @@ export class Requests {
     const tracked = this.#clients.get(clientOf(event.node, BigInt(event.op)));
     if (tracked === undefined) return;
     tracked.isAnswered = true;
+    // A write that finds nothing to change ends with its read.
+    if (event.outcome === "done" && tracked.readNeeded !== undefined) {
+      tracked.model.needed = tracked.readNeeded;
+      if (tracked.course !== null) tracked.course.needed = tracked.readNeeded;
+      this.#mark(tracked);
+    }
     if (tracked.model.endedUs === null) this.#end(tracked, event.us, event.outcome);
   }
 
@@ -316,6 +324,7 @@ export class Requests {
   #onBegun(tracked: Tracked, node: number, event: Of<"requestStarted">): void {
     const { model } = tracked;
     tracked.isRead ||= event.verb === "read";
+    tracked.readNeeded = event.verb === "read" ? event.needed : undefined;
     tracked.keyWord = event.key;
     model.partition = event.partition;
     if (event.handedBy === null) {
@@ -332,7 +341,7 @@ export class Requests {
       model.needed = event.needed;
     } else {
       // A write may first read what it replaces. The R of that read is not its W.
-      const needed = event.verb === "read" && model.verb !== "get" ? model.needed : event.needed;
+      const needed = event.verb === "read" && model.verb !== "get" && !tracked.isAnswered ? model.needed : event.needed;
       const course = { coordinator: node, needed, ballot: null, decidedUs: null, votes: [], legs: [] };
       this.#begin(tracked, event, course);
       // An owner that begins after the end changes nothing of what led to it.
