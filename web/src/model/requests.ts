@@ -467,6 +467,8 @@ export class Requests {
     if (tracked.course !== null) tracked.model.decidedUs = tracked.course.decidedUs;
     // The owner's end is not the client's: the answer still has to travel to the entry. If that was not heard, it is all that is known.
     if (this.#around.placeOf(event.node) !== tracked.model.entry && tracked.client !== null) return this.#mark(tracked);
+    // A write can be refused after its read is done. What its client was told stands.
+    if (tracked.isAnswered && tracked.readNeeded !== undefined) return this.#mark(tracked);
     this.#end(tracked, event.us, event.outcome);
   }
 
