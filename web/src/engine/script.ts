@@ -5,6 +5,7 @@
  */
 import type { ScriptFault, ScriptProblem } from "kvorum";
 import type { Reason } from "./protocol.ts";
+import { bytesOf, percentDecoded } from "./words.ts";
 
 /** By what is wrong. */
 const REASONS: Readonly<Record<ScriptProblem, Reason["code"]>> = {
@@ -82,15 +83,10 @@ export function sentOf(script: string): Sent[] {
     const [, , action = "", target = "", connection = "", ...words] = line.trim().split(/\s+/);
     const node = Number(target.slice(1));
     if (atUs === null) return [];
-    if (action === "call") return [{ atUs, node, connection, words: words.map(bytesOf) }];
+    if (action === "call") return [{ atUs, node, connection, words: words.map((word) => bytesOf(word === "''" ? "" : percentDecoded(word))) }];
     if (action === "disconnect") return [{ atUs, node: -1, connection: target, words: [] }];
     return ["put", "get", "del", "expire"].includes(action) ? [{ atUs, node, connection: null, words: [] }] : [];
   });
-}
-
-function bytesOf(word: string): Uint8Array {
-  const parts = word === "''" ? [] : word.split(/%([0-9a-f]{2})/i);
-  return Uint8Array.from(parts.flatMap((part, index) => (index % 2 === 1 ? parseInt(part, 16) : [...new TextEncoder().encode(part)])));
 }
 
 /** Seconds with up to six decimals, as text: no floating point, so that it is the very microsecond. */
