@@ -19,7 +19,7 @@ pub(super) enum Event {
     OperatorAsks(NodeIndex),
     /// An operator looks at the lists of problems.
     OperatorLooks,
-    /// Servers look who is down.
+    /// Nodes check which members are down.
     Watch,
     /// A client begins its next operation.
     ClientBegins(u16),
@@ -46,7 +46,7 @@ pub(super) enum Event {
 }
 
 impl Event {
-    /// What it is, for whoever wonders why there are so many.
+    /// Its kind, for the report of a run with too many events.
     pub(super) fn name(&self) -> String {
         match self {
             Event::Arrives { what: Arrival::Message { message, .. }, .. } => {

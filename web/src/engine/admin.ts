@@ -185,7 +185,7 @@ async function ask<T>(path: string, read: Read<T>, timeoutMs = ANSWER_MS_MAX): P
 /** The routes whose last answer was late, or did not come in time. */
 const slowPaths = new Set<string>();
 
-/** For what is asked again and again: a node that stops is noticed soon, and one that is always slow still shows its figures. */
+/** Polls with a short timeout, to notice a stopped node soon. After a slow answer the timeout is longer, so that figures still come. */
 async function askStatus<T>(path: string, read: Read<T>): Promise<Answer<T>> {
   const began = performance.now();
   const answer = await ask(path, read, slowPaths.has(path) ? SLOW_STATUS_MS_MAX : STATUS_MS_MAX);

@@ -44,7 +44,7 @@ export class Connections {
     client?.disconnect();
   }
 
-  /** Before a replay, in which nobody could cancel them: they would take the next element that is pushed. */
+  /** Closes blocked connections before a replay. They cannot be cancelled there, and would take the next element that is pushed. */
   disconnectBlocked(): void {
     for (const { connection, words } of this.#pending.keys()) {
       if (canBlock(new TextDecoder().decode(words[0]).toUpperCase())) this.disconnect(connection);

@@ -149,7 +149,7 @@ export interface Ask {
 /** One Redis command. The first with a new `connection` opens it, to the node `through`. */
 export interface Call {
   kind: "call";
-  /** 0 if nobody waits for the reply. */
+  /** 0 if the caller needs no reply. */
   id: number;
   connection: number;
   through: number;
