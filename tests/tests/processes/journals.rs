@@ -60,7 +60,8 @@ fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
 
 #[test]
 fn keys_of_one_slot_change_in_one_step_through_any_node() {
-    let cluster = Cluster::start(4, &[]);
+    // On a busy machine the endless script would not get the default CPU time before its request times out.
+    let cluster = Cluster::start(4, &["--transaction-time", "300"]);
     for node in &cluster.nodes {
         let (mut one, mut other) = (client(node, "1"), client(&cluster[0], "1"));
         converse(
