@@ -16,7 +16,7 @@ pub use rename::Rename;
 pub use step::{LocalJob, LocalScript, Next, OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk};
 
-use super::answer::{Answer, LISTED_KEY_BYTES, Moment, is_unacknowledged, refuse};
+use super::answer::{Answer, LISTED_KEY_BYTES, Moment, is_unacknowledged, refusal_message, refuse};
 use super::matching::{Matching, TOO_COSTLY, TooCostly};
 use crate::base::{KeyspaceId, PartitionId};
 use crate::command::publication::Publication;
@@ -26,7 +26,7 @@ use crate::ring::ClusterView;
 use crate::value::{Command, Kind, Transaction};
 use crate::version::Sibling;
 use alloc::collections::VecDeque;
-use alloc::{boxed::Box, string::ToString, vec, vec::Vec};
+use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
 
 /// Most requests of one command in flight: enough to fill a batch, too few to crowd others out.
@@ -56,6 +56,8 @@ pub struct Task {
     /// It is an `EXEC` that changes subscriptions. No later command is planned before its end.
     pub is_subscribing: bool,
     has_failed: bool,
+    /// One of its writes is done, so a refusal of another must not say that nothing was done.
+    has_written: bool,
 }
 
 /// Makes the task that takes the place of a step that is too large or too long.
@@ -174,6 +176,7 @@ impl Task {
             fallback: None,
             is_subscribing: false,
             has_failed: false,
+            has_written: false,
         }
     }
     /// Whether the cluster has failed to acknowledge one of its requests.
@@ -454,6 +457,7 @@ impl Task {
             }
             reply => reply,
         };
+        self.has_written |= matches!(reply, Reply::Written(_));
         match &mut self.kind {
             TaskKind::KeyByKey(parts) => {
                 if let Err(refusal) = parts.on_reply(number, &reply, moment) {
@@ -533,6 +537,10 @@ impl Task {
     /// Appends the answer.
     pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
         if let Some(refusal) = self.refusal.as_ref().filter(|_| !matches!(self.kind, TaskKind::Rename(_))) {
+            if self.has_written && !refusal.is_in_doubt() {
+                let why = refusal_message(refusal, view);
+                return out.error("INDOUBT", &format!("done for some keys only. Another key: {why}"));
+            }
             return refuse(refusal, view, out);
         }
         match &self.kind {
@@ -591,14 +599,11 @@ mod tests {
                 asked.push((number, op));
             }
             assert!(asked.len() <= WINDOW);
+            if asked.is_empty() && task.is_finished() {
+                break;
+            }
             for (number, op) in asked.into_iter().rev() {
                 task.on_reply(number, reply_to(op), MOMENT);
-            }
-            // As the driver does: ask again before believing that it is finished.
-            match task.pull() {
-                Some((number, op)) => task.on_reply(number, reply_to(op), MOMENT),
-                None if task.is_finished() => break,
-                None => {}
             }
         }
         let mut out = Vec::new();
@@ -659,5 +664,35 @@ mod tests {
             })
         });
         assert!(said.starts_with("-INDOUBT"), "{said}");
+    }
+
+    #[test]
+    fn a_refusal_says_not_done_only_if_no_key_was_written() {
+        let kind_of = |name| match name {
+            "flushdb" => TaskKind::Flush {
+                deleting: Vec::new(),
+                walk: Walk::new(1),
+                keys: VecDeque::new(),
+                rest: Vec::new(),
+            },
+            _ => TaskKind::KeyByKey(KeyByKey::new(Call::of(name, &[b"a", b"a", b"b", b"b"]).into(), false)),
+        };
+        let entry = |key: &'static str| PageEntry { hash: 0, key: key.into(), kind: Kind::String };
+        for name in ["mset", "del", "unlink", "flushdb"] {
+            for (reachable_key, code) in [("a", "-INDOUBT"), ("b", "-INDOUBT"), ("c", "-CLUSTERDOWN")] {
+                let said = run(Task::new(kind_of(name)), |op| match op.key() {
+                    None => Reply::Page(Page {
+                        entries: vec![entry("b"), entry("a")],
+                        next_hash: None,
+                        looked_at: 2,
+                    }),
+                    Some(key) if key == reachable_key => {
+                        Reply::Written(WriteReply { existed: true, acks: 2, hinted: 0, stamp: None })
+                    }
+                    Some(_) => Reply::Refused(Refusal::ClusterDown { reachable: 1, needed: 2 }),
+                });
+                assert!(said.starts_with(code) && said.contains("1 of 2"), "{name} {reachable_key}: {said}");
+            }
+        }
     }
 }

@@ -77,8 +77,6 @@ struct Connection {
     running: Option<(CallNumber, Running)>,
     /// The running command has sent a request that may write.
     has_written: bool,
-    /// One of its writes is done. If it runs key by key, it can still be refused for another key.
-    has_changed: bool,
     waiting: VecDeque<CallNumber>,
     /// It has lost a `MULTI` or a `WATCH`, and its client does not know yet.
     is_broken: bool,
@@ -241,7 +239,6 @@ impl World {
             None => Moment { now_ms: now.wall.as_millis(), lineage: 0 },
         };
         let connection = self.calls.connection(number);
-        connection.has_changed |= matches!(reply, Reply::Written(_));
         connection.running.as_mut()?.1.on_reply(self.now, request, reply, moment);
         self.serve(number);
         None
@@ -267,19 +264,8 @@ impl World {
                 self.calls.connection(number).running = Some((call, running));
                 return;
             }
-            let end = match &answer[..] {
-                [] => CallEnd::NotDone(CLOSED.into()),
-                [b'-', error @ ..]
-                    if self.calls.connection(number).has_changed && !error.starts_with(b"INDOUBT") =>
-                {
-                    let error = String::from_utf8_lossy(error);
-                    CallEnd::InDoubt(format!(
-                        "some of its keys were changed, and another was refused with {}",
-                        error.trim_end()
-                    ))
-                }
-                _ => CallEnd::Answered(answer),
-            };
+            let end =
+                if answer.is_empty() { CallEnd::NotDone(CLOSED.into()) } else { CallEnd::Answered(answer) };
             self.calls.end(call, end);
         }
     }
@@ -297,7 +283,7 @@ impl World {
                 false => format!("{node} does not run: the connection was refused"),
             }));
         }
-        (connection.node, connection.has_written, connection.has_changed) = (Some(*node), false, false);
+        (connection.node, connection.has_written) = (Some(*node), false);
         let (args, keyspace) =
             (OwnedArgs::of_words(words.iter().map(|word| &word[..])), connection.session.keyspace);
         let mut parsed = session::parse(args.as_args());

@@ -111,7 +111,9 @@ fn wait_for_room(node: &Node, database: &str) {
 /// `Err` if the deletion outlasted the request time, as one may that waits for compaction.
 fn try_to_delete(client: &mut Client, command: &[&str]) -> Result<Reply, String> {
     match client.ask(command).unwrap() {
-        Reply::Error(text) if text.starts_with("TRYAGAIN") || text.ends_with("answered in time") => Err(text),
+        Reply::Error(text) if text.contains("not done, try again") || text.ends_with("answered in time") => {
+            Err(text)
+        }
         reply => Ok(reply),
     }
 }

@@ -66,7 +66,7 @@ export class ConsoleSocket implements Connection {
     if (pending.first !== undefined) this.#events.onPush(reply);
     pending.first ??= reply;
     if ("items" in reply && --pending.repliesLeft > 0) return;
-    this.#end({ outcome: reply.kind === "error" ? outcomeOf(pending.name, pending.words.length - 1, reply.text) : "done", reply: pending.first });
+    this.#end({ outcome: reply.kind === "error" ? outcomeOf(pending.name, reply.text) : "done", reply: pending.first });
   }
 
   async #onClose({ code, reason }: CloseEvent): Promise<void> {
@@ -99,12 +99,10 @@ function errorOf(text: string): Reply | null {
   return text === "" ? null : { kind: "error", text };
 }
 
-/** What an error says about the effect of a command with so many arguments. */
-export function outcomeOf(command: string, argumentCount: number, error: string): CallResult["outcome"] {
+/** What an error says about the effect of a command. */
+export function outcomeOf(command: string, error: string): CallResult["outcome"] {
   const isUnavailable = /^(TRYAGAIN|CLUSTERDOWN|NOQUORUM|OOM) /.test(error);
-  // These may run key by key, and be refused after some keys were changed.
-  const hasSteps = /^(FLUSHDB|FLUSHALL|RENAME)$/.test(command) || (/^(DEL|UNLINK)$/.test(command) && argumentCount > 1) || (command === "MSET" && argumentCount > 2);
-  if (error.startsWith("INDOUBT") || (hasSteps && isUnavailable)) return "unknown";
+  if (error.startsWith("INDOUBT")) return "unknown";
   // A script that fails keeps what it has written until then, so its error must not be called "not done".
   return command.startsWith("EVAL") && !isUnavailable && !/^(LOADING|NOAPSAFE|NOSCRIPT) /.test(error) ? "done" : "notDone";
 }

@@ -63,12 +63,11 @@ describe("a reply", () => {
   });
 
   it.each([
-    ["SET", 2, "INDOUBT", "unknown"],
-    ["DEL", 1, "CLUSTERDOWN", "notDone"],
-    ["DEL", 2, "CLUSTERDOWN", "unknown"],
-    ["DEL", 2, "NOPERM", "notDone"],
-    ["EVAL", 2, "ERR", "done"],
-  ])("to %s with %i arguments that is %s means %s", (command, count, code, outcome) => expect(outcomeOf(command, count, `${code} why`)).toBe(outcome));
+    ["SET", "INDOUBT", "unknown"],
+    ["DEL", "CLUSTERDOWN", "notDone"],
+    ["DEL", "NOPERM", "notDone"],
+    ["EVAL", "ERR", "done"],
+  ])("to %s that is %s means %s", (command, code, outcome) => expect(outcomeOf(command, `${code} why`)).toBe(outcome));
 
   it("that is not RESP is refused", () => expect(() => printed("HTTP/1.1 200\r\n")).toThrow("not RESP"));
 });
