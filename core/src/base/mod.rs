@@ -7,6 +7,7 @@ mod ids;
 mod time;
 
 mod codec;
+pub(crate) mod filter;
 mod format;
 mod glob;
 mod hash;
@@ -26,6 +27,7 @@ pub(crate) mod tests;
 
 pub use alloc::collections::{BTreeMap, BTreeSet};
 pub use codec::{DecodeError, Reader, Writer, varint_len};
+pub(crate) use filter::Filter;
 pub use format::{Format, TooNew};
 pub use glob::{glob_matches, glob_matches_charged};
 pub use hash::{checksum, checksum_seeded, hash_key, hash_tag, hash128, hash128_seeded};

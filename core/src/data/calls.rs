@@ -131,11 +131,11 @@ pub fn call_from_script(
     let key_bytes = call.keys().map(Bytes::len).max().unwrap_or(0);
     let checked = check_size("key", key_bytes, draft.key_bytes_max)
         .and_then(|()| check_size("value", call.value_bytes(), draft.value_bytes_max));
-    let is_declared =
-        script.keys.first().map_or(call.key().is_none(), |first| is_of_slot(call.keys(), first));
+    let is_allowed = draft.has_all_keys
+        || script.keys.first().map_or(call.key().is_none(), |first| is_of_slot(call.keys(), first));
     draft.note_reads(&call);
     match checked {
-        Ok(()) if draft.has_all_keys || is_declared => Command::from(call).run(draft, None).map(Ok),
+        Ok(()) if is_allowed => Command::from(call).run(draft, None).map(Ok),
         Ok(()) => Ok(call.wrong_argument(draft.keyspace, draft.now_ms()).ok_or(Refusal::CrossSlot)),
         Err(refusal) => Ok(Err(refusal)),
     }

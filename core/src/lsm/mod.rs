@@ -42,7 +42,6 @@ mod ranges;
 mod rows;
 
 mod block;
-mod filter;
 mod table;
 
 mod compaction;

@@ -27,10 +27,9 @@ use super::{
     block::Block,
     cache::{Cache, CacheKey, Cached},
     entry::{Kind, key_hash},
-    filter,
     ranges::Ranges,
 };
-use crate::base::{DecodeError, Format, Reader, Writer, checksum_seeded};
+use crate::base::{DecodeError, Format, Reader, Writer, checksum_seeded, filter};
 use crate::storage::{FileId, FileKind, Storage, StorageErrorKind};
 use alloc::vec::Vec;
 use bytes::Bytes;

@@ -11,10 +11,10 @@
 
 use super::{
     entry::{TOUCH_COUNT, compare, key_hash},
-    filter,
     ranges::Ranges,
     table::{Table, table_file},
 };
+use crate::base::filter;
 use crate::storage::FileId;
 use alloc::{sync::Arc, vec::Vec};
 

@@ -1,13 +1,16 @@
 //! The changes of records that commands have made: what becomes a step.
 
 use super::{Span, Totals};
-use crate::base::BTreeMap;
-use alloc::vec::Vec;
+use crate::base::{BTreeMap, Filter, checksum};
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
 
 /// What a change takes in a step beside its key and its value, at most.
 pub(super) const CHANGE_BYTES: u64 = 8;
+/// From so many changes on, a lookup asks a Bloom filter first. In a large map most comparisons miss the CPU's caches.
+const FILTERED_COUNT_MIN: usize = 1_024;
+const FILTER_BITS_PER_KEY: u32 = 10;
 
 /// Changes of records.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +33,16 @@ pub struct WriteSet {
     pub removed_end_ms: u64,
     /// The earliest end of a key that is timed from now on.
     pub timed_end_ms: Option<u64>,
+    /// Has all keys of `changes`.
+    pub(super) filter: Option<Box<KeyFilter>>,
+}
+
+/// A Bloom filter of record keys.
+#[derive(Debug, Clone)]
+pub(super) struct KeyFilter {
+    bits: Filter,
+    /// With so many changes it is built again, larger.
+    capacity: usize,
 }
 
 impl WriteSet {
@@ -37,10 +50,23 @@ impl WriteSet {
         let size = |record: &Option<Bytes>| record.as_ref().map_or(0, |bytes| bytes.len() as u64);
         let (key_bytes, record_bytes) = (CHANGE_BYTES + record_key.len() as u64, size(&record));
         self.bytes += record_bytes;
+        if self.changes.len() >= self.filter.as_ref().map_or(FILTERED_COUNT_MIN, |filter| filter.capacity) {
+            self.build_filter();
+        }
+        if let Some(filter) = &mut self.filter {
+            filter.bits.insert(checksum(&record_key));
+        }
         match self.changes.insert(record_key, record) {
             Some(replaced) => self.bytes -= size(&replaced),
             None => self.bytes += key_bytes,
         }
+    }
+    #[cold]
+    fn build_filter(&mut self) {
+        let capacity = 4 * self.changes.len();
+        let mut bits = Filter::with_capacity(capacity, FILTER_BITS_PER_KEY);
+        self.changes.keys().for_each(|record_key| bits.insert(checksum(record_key)));
+        self.filter = Some(Box::new(KeyFilter { bits, capacity }));
     }
     pub(super) fn remove(&mut self, span: Span) {
         let covered: Vec<Bytes> = self.within(&span).map(|(record_key, _)| record_key.clone()).collect();
@@ -71,7 +97,9 @@ impl WriteSet {
     /// What it makes of a record, if it changes that.
     #[inline]
     pub(super) fn get(&self, record_key: &[u8]) -> Option<Option<Bytes>> {
-        self.changes.get(record_key).cloned().or_else(|| self.removes(record_key).then_some(None))
+        let may_hold = self.filter.as_ref().is_none_or(|filter| filter.bits.may_hold(checksum(record_key)));
+        let change = if may_hold { self.changes.get(record_key) } else { None };
+        change.cloned().or_else(|| self.removes(record_key).then_some(None))
     }
     /// Its changes of single records in a span that is not reversed.
     pub(super) fn within(&self, span: &Span) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> {
@@ -85,6 +113,7 @@ impl WriteSet {
     pub(super) fn append(&mut self, later: WriteSet) {
         if self.bytes == 0 {
             (self.removed, self.changes, self.bytes) = (later.removed, later.changes, later.bytes);
+            self.filter = later.filter;
         } else {
             later.removed.into_iter().for_each(|span| self.remove(span));
             later.changes.into_iter().for_each(|(record_key, record)| self.insert(record_key, record));
@@ -95,5 +124,36 @@ impl WriteSet {
         self.freed_bytes += later.freed_bytes;
         self.removed_end_ms = self.removed_end_ms.max(later.removed_end_ms);
         self.timed_end_ms = self.timed_end_ms.into_iter().chain(later.timed_end_ms).min();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use core::ops::Range;
+
+    fn key(number: u32) -> Bytes {
+        Bytes::copy_from_slice(&number.to_be_bytes())
+    }
+
+    fn set_of(numbers: Range<u32>) -> WriteSet {
+        let mut set = WriteSet::default();
+        numbers.for_each(|number| set.insert(key(number), Some(key(number))));
+        set
+    }
+
+    #[test]
+    fn a_large_set_finds_all_its_changes_after_it_has_shrunk_and_grown() {
+        let mut set = WriteSet::default();
+        set.append(set_of(0..5_000));
+        set.remove(Span { from: key(10), to: key(5_000) });
+        for numbers in [5_000..5_010, 5_010..30_000] {
+            let end = numbers.end;
+            set.append(set_of(numbers));
+            for number in 0..40_000 {
+                let record = (!(10..5_000).contains(&number)).then(|| key(number));
+                assert_eq!(set.get(&key(number)), (number < end).then_some(record), "{number} of {end}");
+            }
+        }
     }
 }

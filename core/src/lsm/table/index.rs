@@ -2,7 +2,8 @@
 //! it room. A look-up then asks the cache for one block instead of four.
 
 use super::{Handle, Loader, Table, top_handles};
-use crate::lsm::{Error, block::Block, cache::Loan, filter};
+use crate::base::filter;
+use crate::lsm::{Error, block::Block, cache::Loan};
 use alloc::{borrow::Cow, boxed::Box, vec::Vec};
 use bytes::Bytes;
 use once_cell::race::OnceBox;

@@ -1,13 +1,12 @@
 //! Writes a new table in one pass over sorted records. `table.rs` shows the format.
 
 use super::{CODEC_LZ4, CODEC_RAW, COMPRESS_BYTES_MAX, Handle, MAGIC, MARK, Table, block_seed, table_file};
-use crate::base::{Writer, checksum_seeded};
+use crate::base::{Writer, checksum_seeded, filter};
 use crate::lsm::{
     Options,
     block::BlockBuilder,
     entry::{Kind, LARGE_BYTES, key_hash},
     error::final_failure,
-    filter,
     ranges::Ranges,
     v0,
 };

@@ -12,28 +12,44 @@ use alloc::vec::Vec;
 const LINE_BYTES: usize = 64;
 const PROBE_STEP: u32 = 0x9e37_79b9;
 
-/// The filter of these keys.
-pub(super) fn build(hashes: &[u64], bits_per_key: u32) -> Vec<u8> {
-    let line_count = (hashes.len() * bits_per_key as usize).div_ceil(LINE_BYTES * 8).max(1);
-    // ln 2 × bits per key, rounded down, as many as a line of 512 bits still profits from.
-    let probes = (bits_per_key * 69 / 100).clamp(1, 12) as u8;
-    let mut filter = alloc::vec![0; 1 + line_count * LINE_BYTES];
-    filter[0] = probes;
-    for hash in hashes {
-        let line = &mut filter[line_start(*hash, line_count)..][..LINE_BYTES];
-        let mut bits = *hash as u32;
+/// A filter that still takes keys.
+#[derive(Debug, Clone)]
+pub(crate) struct Filter(Vec<u8>);
+
+impl Filter {
+    pub(crate) fn with_capacity(key_count: usize, bits_per_key: u32) -> Filter {
+        let line_count = (key_count * bits_per_key as usize).div_ceil(LINE_BYTES * 8).max(1);
+        let mut filter = alloc::vec![0; 1 + line_count * LINE_BYTES];
+        // ln 2 × bits per key, rounded down, as many as a line of 512 bits still profits from.
+        filter[0] = (bits_per_key * 69 / 100).clamp(1, 12) as u8;
+        Filter(filter)
+    }
+    #[inline]
+    pub(crate) fn insert(&mut self, hash: u64) {
+        let (probes, line_count) = (self.0[0], self.0.len() / LINE_BYTES);
+        let line = &mut self.0[line_start(hash, line_count)..][..LINE_BYTES];
+        let mut bits = hash as u32;
         for _ in 0..probes {
             let bit = bits >> 23;
             line[(bit >> 3) as usize] |= 1 << (bit & 7);
             bits = bits.wrapping_mul(PROBE_STEP);
         }
     }
-    filter
+    pub(crate) fn may_hold(&self, hash: u64) -> bool {
+        may_hold(&self.0, hash)
+    }
+}
+
+/// The filter of these keys.
+pub(crate) fn build(hashes: &[u64], bits_per_key: u32) -> Vec<u8> {
+    let mut filter = Filter::with_capacity(hashes.len(), bits_per_key);
+    hashes.iter().for_each(|hash| filter.insert(*hash));
+    filter.0
 }
 
 /// Whether the key may be there. A damaged filter says yes.
 #[inline]
-pub(super) fn may_hold(filter: &[u8], hash: u64) -> bool {
+pub(crate) fn may_hold(filter: &[u8], hash: u64) -> bool {
     let line_count = filter.len().saturating_sub(1) / LINE_BYTES;
     if line_count == 0 {
         return true;
@@ -53,7 +69,7 @@ pub(super) fn may_hold(filter: &[u8], hash: u64) -> bool {
 
 /// Loads what [`may_hold`] will read. The number means nothing.
 #[inline]
-pub(super) fn touch(filter: &[u8], hash: u64) -> u8 {
+pub(crate) fn touch(filter: &[u8], hash: u64) -> u8 {
     let start = line_start(hash, filter.len().saturating_sub(1) / LINE_BYTES);
     let byte = |at: usize| filter.get(at).copied().unwrap_or(0);
     byte(0) ^ byte(start) ^ byte(start + LINE_BYTES - 1)
@@ -68,14 +84,14 @@ fn line_start(hash: u64, line_count: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lsm::entry::key_hash;
+    use crate::base::checksum;
 
     #[test]
     fn keys_are_held_and_others_mostly_not() {
-        let hashes: Vec<u64> = (0..20_000u64).map(|key| key_hash(&key.to_le_bytes())).collect();
+        let hashes: Vec<u64> = (0..20_000u64).map(|key| checksum(&key.to_le_bytes())).collect();
         let filter = build(&hashes, 10);
         assert!(hashes.iter().all(|hash| may_hold(&filter, *hash)));
-        let others = (20_000..120_000u64).map(|key| key_hash(&key.to_le_bytes()));
+        let others = (20_000..120_000u64).map(|key| checksum(&key.to_le_bytes()));
         let false_positives = others.filter(|hash| may_hold(&filter, *hash)).count();
         assert!(false_positives < 1_800, "{false_positives} of 100000 at 10 bits a key");
         for damaged in [&[][..], &[9], &[255; 30], &[255; 65]] {
