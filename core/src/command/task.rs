@@ -377,7 +377,7 @@ impl Task {
             return None;
         }
         let next = match &mut self.kind {
-            TaskKind::KeyByKey(parts) => parts.pull(),
+            TaskKind::KeyByKey(parts) => parts.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?,
             TaskKind::GetThenExpire { key, expiry, is_stored, step, .. } => match (*step, *is_stored) {
                 (0, _) => {
                     *step = 1;

@@ -10,6 +10,11 @@ use bytes::Bytes;
 use core::fmt;
 use smallvec::SmallVec;
 
+/// The longest key that a node takes.
+pub const KEY_BYTES_MAX: u32 = 64 << 10;
+/// The largest value.
+pub const VALUE_BYTES_MAX: u32 = 16 << 20;
+
 /// A write takes a newer stamp at most this long after it began. Clients wait longer before they give up.
 pub(super) const RESTAMP_WITHIN: Micros = Micros::from_millis(500);
 /// The refusal of a strong change that waited longer than that while the node was paused.
@@ -151,7 +156,7 @@ pub struct Waiter {
 
 /// Refuses a key or a value beyond its limit.
 #[inline]
-pub(super) fn check_size(what: &'static str, bytes: usize, bytes_max: u32) -> Result<(), Refusal> {
+pub(crate) fn check_size(what: &'static str, bytes: usize, bytes_max: u32) -> Result<(), Refusal> {
     let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
     if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
 }

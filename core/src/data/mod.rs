@@ -53,8 +53,10 @@ pub use crate::value::Expiry;
 pub use crate::version::ExpireWhen;
 pub use blocked::{Blocked, Ending};
 pub use calls::call_from_script;
+pub(crate) use client::check_size;
 pub use client::{
-    Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId, Wait, Waiter, WriteReply,
+    KEY_BYTES_MAX, Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId,
+    VALUE_BYTES_MAX, Wait, Waiter, WriteReply,
 };
 pub use gc::Unconfirmed;
 pub use inspect::Inspected;

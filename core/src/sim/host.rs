@@ -163,8 +163,8 @@ impl Host {
                 shard: ShardIndex(index as u8),
                 shard_count,
                 entropy: self.random.next_u64(),
-                key_bytes_max: 64 << 10,
-                value_bytes_max: 16 << 20,
+                key_bytes_max: data::KEY_BYTES_MAX,
+                value_bytes_max: data::VALUE_BYTES_MAX,
                 page_cells_max: options.page_cells,
                 cells_at_open: options.cells_at_open,
                 // An interactive simulation has no checkpoints, so that its tables show only keys.

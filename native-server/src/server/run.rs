@@ -26,6 +26,7 @@ use crate::unusable::Unusable;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
+pub use kvorum_core::data::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
@@ -35,12 +36,8 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Longest key. The engine takes a little more, for what stands before it.
-pub const KEY_BYTES_MAX: u32 = 64 << 10;
 const _: () =
     assert!(KEY_BYTES_MAX as usize + 64 <= kvorum_core::lsm::KEY_BYTES_MAX, "a hint's key must fit");
-/// Longest value.
-pub const VALUE_BYTES_MAX: u32 = 16 << 20;
 /// Most bytes of hints that a node keeps for others, all shards together.
 const HINT_BYTES_MAX: u64 = 4 << 30;
 /// Cells that a start reads before the node serves. Those of further ones are read while it does.

@@ -2,6 +2,7 @@
 //!
 //! Tier: quick
 
+use crate::journals::{client, converse};
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{ControlMessage, Frame, Hello, Introduction, PeerMessage, Protocols};
 use kvorum_tests::cluster::{Cluster, Status};
@@ -99,6 +100,28 @@ fn commands_that_cannot_be_are_refused_in_the_words_of_redis() {
         assert!(client.ask(args).unwrap().error().starts_with("NOAPSAFE "), "{args:?}");
     }
     assert_eq!(client.ask(&["GET", "k"]).unwrap(), Reply::Null);
+}
+
+#[test]
+fn a_key_that_is_too_long_keeps_the_other_keys_of_its_command_unchanged() {
+    let (cluster, long) = (Cluster::start(1, &[]), "k".repeat(65_537));
+    for database in ["0", "1"] {
+        let mut client = client(&cluster[0], database);
+        converse(&mut client, "MSET a old b old => OK");
+        for command in [format!("MSET a 1 {long} 1 b 1"), format!("DEL a {long} b")] {
+            converse(
+                &mut client,
+                &format!(
+                    "{command} => -ERR
+                     MULTI => OK
+                     {command} => QUEUED
+                     EXEC => [-ERR]
+                     MGET a b => [old old]"
+                ),
+            );
+        }
+        converse(&mut client, &format!("MSET a 1 {} 1 => OK", &long[1..]));
+    }
 }
 
 #[test]
