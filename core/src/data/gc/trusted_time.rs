@@ -40,7 +40,10 @@ impl TrustedTime {
     /// An operator says that this time has come. It counts only as far as the wall clock agrees.
     pub fn confirm(&mut self, now: Now, time: Micros) {
         self.advance(now);
-        *self = TrustedTime::new(self.wall.max(time.min(now.wall)), now.mono);
+        self.wall = self.wall.max(time.min(now.wall));
+        // A clock that is behind the operator's time will return. What was reached beyond that time was wrong.
+        self.reached =
+            self.reached.filter(|_| time > now.wall).map(|(reached, since)| (reached.min(time), since));
     }
     pub fn wall(&self) -> Micros {
         self.wall
@@ -72,6 +75,18 @@ mod tests {
             [seconds(at(80, 1_180)), seconds(at(130, 1_230)), seconds(at(140, 1_240))],
             [1_130, 1_230, 1_240]
         );
+    }
+
+    #[test]
+    fn a_confirmation_while_the_clock_is_set_back_keeps_what_it_vouches_for() {
+        let at = |mono, wall| Now { mono: Micros::from_secs(mono), wall: Micros::from_secs(wall) };
+        for (confirmed, kept) in [(20_001, 20_000), (15_000, 15_000), (2_000, 2_000), (1_000, 2_000)] {
+            let mut trusted = TrustedTime::new(Micros::from_secs(20_000), Micros(0));
+            trusted.confirm(at(1, 2_000), Micros::from_secs(confirmed));
+            assert_eq!([trusted.wall(), trusted.to_keep()], [2_000, kept].map(Micros::from_secs));
+            trusted.advance(at(2, 20_002));
+            assert_eq!(trusted.wall(), Micros::from_secs(kept + 2), "{confirmed}");
+        }
     }
 
     #[test]
