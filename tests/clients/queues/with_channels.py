@@ -23,6 +23,8 @@ async def main() -> None:
             await layers[number % len(layers)].group_send("room", message)
             received = await asyncio.gather(*(layer.receive(channel) for layer, channel in members))
             assert received == [message] * len(members), received
+        # Channels acknowledges in the background. If the next kill interrupts that, it delivers the message again.
+        await asyncio.gather(*(cleaner for layer in layers for cleaner in layer.receive_cleaners))
         orders.record("round")
 
 
