@@ -173,8 +173,9 @@ fn rules_about_channels_count() {
     assert!(app.is_closed());
 }
 
+/// Probes wait behind the published messages, so it races the failure detector.
 #[test]
-fn a_subscriber_that_does_not_read_is_cut_off_and_holds_up_nobody() {
+fn a_subscriber_that_does_not_read_is_cut_off_and_holds_up_nobody_on_a_quiet_machine() {
     let cluster = Cluster::start(2, &["--memory", "64M"]);
     let [mut slow, mut fast] = [(); 2].map(|()| subscriber(&cluster[1], "SUBSCRIBE news"));
     let mut publisher = cluster[0].client();
