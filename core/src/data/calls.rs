@@ -128,9 +128,7 @@ pub fn call_from_script(
     draft: &mut Draft<'_>,
     call: Call,
 ) -> Result<Result<Response, Refusal>, Stop> {
-    let key_bytes = call.keys().map(Bytes::len).max().unwrap_or(0);
-    let checked = check_size("key", key_bytes, draft.key_bytes_max)
-        .and_then(|()| check_size("value", call.value_bytes(), draft.value_bytes_max));
+    let checked = check_call_sizes(&call, draft.key_bytes_max, draft.value_bytes_max);
     let is_allowed = draft.has_all_keys
         || script.keys.first().map_or(call.key().is_none(), |first| is_of_slot(call.keys(), first));
     draft.note_reads(&call);
@@ -139,4 +137,10 @@ pub fn call_from_script(
         Ok(()) => Ok(call.wrong_argument(draft.keyspace, draft.now_ms()).ok_or(Refusal::CrossSlot)),
         Err(refusal) => Ok(Err(refusal)),
     }
+}
+
+/// Refuses a call with a key or a value beyond its limit.
+pub(crate) fn check_call_sizes(call: &Call, key_bytes_max: u32, value_bytes_max: u32) -> Result<(), Refusal> {
+    check_size("key", call.keys().map(Bytes::len).max().unwrap_or(0), key_bytes_max)?;
+    check_size("value", call.value_bytes(), value_bytes_max)
 }

@@ -156,7 +156,7 @@ pub struct Waiter {
 
 /// Refuses a key or a value beyond its limit.
 #[inline]
-pub(crate) fn check_size(what: &'static str, bytes: usize, bytes_max: u32) -> Result<(), Refusal> {
+pub(super) fn check_size(what: &'static str, bytes: usize, bytes_max: u32) -> Result<(), Refusal> {
     let (bytes, bytes_max) = (bytes as u64, u64::from(bytes_max));
     if bytes > bytes_max { Err(Refusal::TooLarge { what, bytes, bytes_max }) } else { Ok(()) }
 }

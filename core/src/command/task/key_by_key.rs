@@ -4,7 +4,7 @@ use super::GET_BYTES_MAX;
 use crate::base::BTreeSet;
 use crate::command::answer::{Moment, run_on};
 use crate::command::reply::Replies;
-use crate::data::{KEY_BYTES_MAX, Op, Refusal, Reply, VALUE_BYTES_MAX, check_size};
+use crate::data::{KEY_BYTES_MAX, Op, Refusal, Reply, VALUE_BYTES_MAX, check_call_sizes};
 use crate::value::{Available, Call, Kind, Response, Split};
 use crate::version::Sibling;
 use alloc::sync::Arc;
@@ -52,8 +52,7 @@ impl KeyByKey {
     /// `Err`: a key or value is too large. A shard would say so only after other keys have changed.
     pub(super) fn pull(&mut self) -> Result<Option<(u32, Op)>, Refusal> {
         if self.left.is_none() {
-            check_size("key", self.call.keys().map(Bytes::len).max().unwrap_or(0), KEY_BYTES_MAX)?;
-            check_size("value", self.call.value_bytes(), VALUE_BYTES_MAX)?;
+            check_call_sizes(&self.call, KEY_BYTES_MAX, VALUE_BYTES_MAX)?;
             self.left = Some(self.begin());
         }
         Ok(self.next_request())
