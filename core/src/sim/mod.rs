@@ -58,6 +58,7 @@ mod steady;
 mod workers;
 
 mod checkers;
+mod digest;
 mod judge;
 mod rest;
 mod run;
@@ -74,6 +75,7 @@ pub use checkers::{
     Act, Call, ControlChecker, FinalKey, HeldChecker, Needed, Order, QuorumChecker, inventions, lost_acks,
     order_of, zombies,
 };
+pub use digest::Digest;
 pub use guest::{Guest, GuestAnswer, SubmitError};
 pub use history::{Asked, Ends, History, OpNumber, Outcome, Record, Seen, value_of, writer_of};
 pub use nemesis::{calm_script, default_script};
@@ -81,7 +83,8 @@ pub use picture::Flight;
 pub use profile::Profile;
 pub use rest::Rest;
 pub use run::{
-    LAST_ANSWERS, RunReport, run, run_options, run_script_twice, run_twice, trace_of, trace_of_script,
+    LAST_ANSWERS, RunReport, digest_of, run, run_options, run_script_twice, run_twice, trace_of,
+    trace_of_script,
 };
 pub use script::{
     Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex,

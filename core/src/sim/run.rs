@@ -1,6 +1,7 @@
 //! Runs a simulation from its options to its report, for tests and the command line. A second run with the same options
 //! must give the same trace (C11).
 
+use super::digest::Digest;
 use super::history::History;
 use super::nemesis::default_script;
 use super::script::Script;
@@ -53,6 +54,18 @@ pub fn run(options: Options, script: Script) -> RunReport {
         operations: world.history.len(),
         virtual_time: world.now(),
     }
+}
+
+/// Makes the same run as [`run`], and hashes its messages and its final disks.
+pub fn digest_of(options: Options, script: Script) -> Digest {
+    let end = script.end();
+    let mut world = World::new(options, script);
+    world.digest = Some(Digest::default());
+    world.run_until(end + LAST_ANSWERS);
+    world.judge();
+    let mut digest = world.digest.unwrap_or_default();
+    world.hosts.iter().flat_map(|host| &host.disks).for_each(|disk| digest.add_disk(disk));
+    digest
 }
 
 /// Runs options with the script that their seed draws.
@@ -108,6 +121,18 @@ mod tests {
         let (options, script) = crate::sim::Profile::named("queues").unwrap().draw(606_912);
         let violations = run(options, script).violations;
         assert!(violations.is_empty(), "{violations:?}");
+    }
+
+    #[test]
+    fn a_digest_repeats_and_shows_one_changed_byte_of_a_value() {
+        let digest = |value: &str| {
+            let text = format!("at 0s start n0\nat 0s start n1\nat 2s put n0 key {value}");
+            digest_of(Options::calm(1, 2), Script::parse(&text).unwrap())
+        };
+        let (one, other) = (digest("milk"), digest("silk"));
+        assert_eq!(one, digest("milk"));
+        assert_ne!(one.messages, other.messages);
+        assert_ne!(one.disks, other.disks);
     }
 
     #[test]

@@ -23,6 +23,7 @@ use super::checkers::{
 };
 use super::client::{Client, Habits};
 use super::clocks::ClocksAhead;
+use super::digest::Digest;
 pub(super) use super::event::Event;
 use super::folders::Folders;
 use super::guest::Guest;
@@ -122,6 +123,8 @@ pub struct World {
     /// How many of them were taken already.
     words_taken: usize,
     hash: TraceHash,
+    /// It is made only on request, because each message has to be encoded for it.
+    pub(super) digest: Option<Digest>,
     kept_trace: Vec<u32>,
     pub(super) events: u64,
     /// Wakes at one and the same time: a machine that is never content stops the clock.
@@ -206,6 +209,7 @@ impl World {
             words: Vec::new(),
             words_taken: 0,
             hash: TraceHash::default(),
+            digest: None,
             kept_trace: Vec::new(),
             events: 0,
             wakes: 0,
@@ -640,6 +644,7 @@ impl World {
         };
         self.next_message += 1;
         let id = self.next_message;
+        self.digest.iter_mut().for_each(|digest| digest.add_message(self.now, [from, to], &message));
         self.held_checker.on_sent(from, to, &message, self.now);
         self.judge_vote(from, &message);
         self.violations.extend(self.control_checker.on_sent(from, &message, self.now));

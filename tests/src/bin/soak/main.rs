@@ -3,6 +3,7 @@
 //! ```text
 //! soak seeds A..B [--twice EVERY] [--only-progress] [KIND]
 //!                                       seeds from A up to B (B excluded), judged by all checkers or by `Progress` alone
+//! soak digest A..B [KIND]               hashes of the messages and the final disks of each of those runs
 //! soak seed S [BUG | KIND]              one seed, what happened in it, and how long it took
 //! soak story S KEY [KIND]               what befell one key in a seed, by all members
 //! soak timeline S [KIND]                what each node believed about its cluster in a seed
@@ -21,18 +22,19 @@
 
 mod away;
 mod sabotage;
+mod seeds;
 mod timeline;
 mod traffic;
 
 use kvorum_core::base::Bug;
-use kvorum_core::sim::{
-    Checker, OpNumber, Options, Profile, RunReport, Script, default_script, run, run_script_twice,
-    trace_of_script,
-};
+use kvorum_core::sim::{OpNumber, Options, Profile, Script, default_script, run, trace_of_script};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
+
+const USAGE: &str = "usage: soak seeds A..B | soak digest A..B | soak sabotage [NAME…] [--within N] | \
+                     soak recorded FILE | soak record FILE";
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -40,31 +42,23 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let outcome =
-        match words.as_slice() {
-            ["seeds", range, rest @ ..] => {
-                let judged_by = rest.contains(&"--only-progress").then_some(Checker::Progress);
-                parse_range(range).and_then(|range| soak(range, rest, judged_by))
-            }
-            ["seed", seed, rest @ ..] => one(seed, rest),
-            ["story", seed, key, rest @ ..] => {
-                draw(seed, rest).and_then(|run| story(run, key))
-            }
-            ["timeline", seed, rest @ ..] => {
-                draw(seed, rest).map(timeline::print)
-            }
-            ["traffic"] => traffic::print(),
-            ["sabotage", rest @ ..] => sabotage::search(rest),
-            ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
-            ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", sabotage::WITHIN)),
-            ["away", rest @ ..] => {
-                let days = rest.first().map_or(Ok(2), |days| days.parse());
-                let days = days.map_err(|_| "DAYS is a number".to_string());
-                days.and_then(|days| away::soak_away(days, option(rest, "--running", days).min(days)))
-            }
-            _ => Err("usage: soak seeds A..B | soak sabotage [NAME…] [--within N] | soak recorded FILE | soak record FILE"
-                .to_string()),
-        };
+    let outcome = match words.as_slice() {
+        ["seeds", range, rest @ ..] => parse_range(range).and_then(|range| seeds::soak(range, rest)),
+        ["digest", range, rest @ ..] => parse_range(range).and_then(|range| seeds::digest(range, rest)),
+        ["seed", seed, rest @ ..] => one(seed, rest),
+        ["story", seed, key, rest @ ..] => draw(seed, rest).and_then(|run| story(run, key)),
+        ["timeline", seed, rest @ ..] => draw(seed, rest).map(timeline::print),
+        ["traffic"] => traffic::print(),
+        ["sabotage", rest @ ..] => sabotage::search(rest),
+        ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
+        ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", sabotage::WITHIN)),
+        ["away", rest @ ..] => {
+            let days = rest.first().map_or(Ok(2), |days| days.parse());
+            let days = days.map_err(|_| "DAYS is a number".to_string());
+            days.and_then(|days| away::soak_away(days, option(rest, "--running", days).min(days)))
+        }
+        _ => Err(USAGE.to_string()),
+    };
     match outcome {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -219,46 +213,13 @@ fn on_all_cores(range: std::ops::Range<u64>, each: impl Fn(u64) -> bool + Sync) 
     });
 }
 
-fn soak(range: std::ops::Range<u64>, words: &[&str], judged_by: Option<Checker>) -> Result<bool, String> {
-    let (mut profiles, nodes, twice_every) =
-        (profiles(words).to_vec(), nodes(words)?, option(words, "--twice", 50));
-    if let Some(nodes) = nodes {
-        profiles[0].check_size(nodes)?;
-        profiles.retain(|profile| profile.check_size(nodes).is_ok());
-    }
-    let size = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
-    let begun = Instant::now();
-    let failed: Mutex<Vec<RunReport>> = Mutex::new(Vec::new());
-    let (events, operations, micros) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
-    let count = range.end.saturating_sub(range.start);
-    on_all_cores(range, |seed| {
-        let count = profiles.len() as u64;
-        let (profile, seed) = (profiles[(seed % count) as usize], seed / count);
-        let (options, script) = profile.draw_sized(seed, nodes).expect("the size was checked");
-        let options = Options { judged_by, ..options };
-        let report =
-            if seed % twice_every == 0 { run_script_twice(options, script) } else { run(options, script) };
-        events.fetch_add(report.events, Ordering::Relaxed);
-        operations.fetch_add(u64::from(report.operations), Ordering::Relaxed);
-        micros.fetch_add(report.virtual_time.0, Ordering::Relaxed);
-        if let Some(violation) = report.violations.first() {
-            println!(
-                "seed {seed}: {violation}\n  repeat with: kvorum sim --seed {seed} --profile {}{size}",
-                profile.name
-            );
-            if let Ok(mut failed) = failed.lock() {
-                failed.push(report);
-            }
-        }
+/// Runs `each` for all numbers on all cores, and returns the results in the order of the numbers.
+fn map_on_all_cores<T: Send>(range: std::ops::Range<u64>, each: impl Fn(u64) -> T + Sync) -> Vec<T> {
+    let results = Mutex::new(std::collections::BTreeMap::new());
+    on_all_cores(range, |number| {
+        let result = each(number);
+        results.lock().expect("no thread panics with the lock").insert(number, result);
         true
     });
-    let (real, failed) =
-        (begun.elapsed().as_secs_f64(), failed.into_inner().map_or(1, |failed| failed.len()));
-    let virtual_seconds = micros.into_inner() as f64 / 1e6;
-    println!(
-        "{count} seeds, {failed} failed; {} operations, {} events, {virtual_seconds:.0} virtual s in {real:.1} s",
-        operations.into_inner(),
-        events.into_inner(),
-    );
-    Ok(failed == 0)
+    results.into_inner().expect("no thread panics with the lock").into_values().collect()
 }

@@ -1,6 +1,7 @@
 //! Proves that the simulator's checkers catch the named bugs, and keeps the file with a seed for each of them.
 
-use super::{on_all_cores, option, soak};
+use super::seeds::soak;
+use super::{on_all_cores, option};
 use kvorum_core::base::Bug;
 use kvorum_core::base::sabotage::IS_BUILT_IN;
 use kvorum_core::sim::{Options, checker_of, run_options, run_twice};
@@ -114,7 +115,7 @@ pub fn recorded(file: &str, more: u64) -> Result<bool, String> {
     if let Some(name) = seeds.keys().find(|name| Bug::named(name).is_none()) {
         return Err(format!("{file}: there is no bug `{name}`"));
     }
-    let is_clean = soak(0..more, &[], None)?;
+    let is_clean = soak(0..more, &[])?;
     prepare()?;
     let mut missed = 0;
     for &bug in Bug::ALL {
