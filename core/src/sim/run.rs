@@ -1,16 +1,15 @@
 //! Runs a simulation from its options to its report, for tests and the command line. A second run with the same options
 //! must give the same trace (C11).
 
-use super::digest::Digest;
-use super::history::History;
-use super::nemesis::default_script;
+use super::checkers::History;
+use super::cluster::Digest;
+use super::faults::default_script;
+use super::options::Options;
 use super::script::Script;
-use super::swarm::Options;
 use super::verdict::{Checker, Violation};
 use super::world::World;
 use crate::base::Micros;
-use alloc::format;
-use alloc::vec::Vec;
+use alloc::{format, vec::Vec};
 use serde::Serialize;
 
 /// How long after the script's end clients that were told to rest still wait for their last answers. Only then is a run
@@ -49,9 +48,9 @@ pub fn run(options: Options, script: Script) -> RunReport {
     RunReport {
         seed,
         trace_hash: world.trace_hash(),
-        violations: world.violations.clone(),
+        violations: world.violations().to_vec(),
         events: world.event_count(),
-        operations: world.history.len(),
+        operations: world.history().len(),
         virtual_time: world.now(),
     }
 }
@@ -60,11 +59,11 @@ pub fn run(options: Options, script: Script) -> RunReport {
 pub fn digest_of(options: Options, script: Script) -> Digest {
     let end = script.end();
     let mut world = World::new(options, script);
-    world.digest = Some(Digest::default());
+    world.cluster.digest = Some(Digest::default());
     world.run_until(end + LAST_ANSWERS);
     world.judge();
-    let mut digest = world.digest.unwrap_or_default();
-    world.hosts.iter().flat_map(|host| &host.disks).for_each(|disk| digest.add_disk(disk));
+    let mut digest = world.cluster.digest.unwrap_or_default();
+    world.cluster.hosts.iter().flat_map(|host| &host.disks).for_each(|disk| digest.add_disk(disk));
     digest
 }
 
@@ -88,7 +87,7 @@ pub fn trace_of_script(options: Options, script: Script) -> (Vec<u32>, History) 
     let mut world = World::new(options, script);
     world.run_until(end);
     world.seal();
-    (world.take_trace(), world.history)
+    (world.take_trace(), world.history().clone())
 }
 
 /// Runs the same options twice: C11.

@@ -12,7 +12,7 @@
 //! at TIME snapshot NODE                  its disk is copied
 //! at TIME restore NODE                   power loss, and its disk is put back from that copy
 //! at TIME mount NODE NUMBER|empty        power loss, and it gets its copy of that number, counted from 0, or an empty folder.
-//!                                        A run with this line is judged by the checkers of `folders.rs`
+//!                                        A run with this line is judged by `Told`, `Kept` and `Exit`
 //! at TIME bootstrap NODE                 it starts with `--bootstrap`
 //! at TIME pause NODE | resume NODE       as SIGSTOP and SIGCONT
 //! at TIME cut NODE NODE                  messages from the first to the second vanish
@@ -51,12 +51,16 @@
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
 //! ```
 
-use super::strain::Strain;
-use super::word::{bytes_of, word_of};
+mod strain;
+mod word;
+
+pub use strain::Strain;
+
 use crate::base::{Micros, Order};
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
+use word::{bytes_of, word_of};
 
 /// A node of the world by its index; its name is `n` and the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -210,7 +214,7 @@ pub enum Action {
 
 impl Action {
     /// Nodes that do not hear everything for a while, or hear again, by it.
-    pub(super) fn troubles(&self) -> impl Iterator<Item = NodeIndex> + use<> {
+    pub(crate) fn troubles(&self) -> impl Iterator<Item = NodeIndex> + use<> {
         let [one, other] = match self {
             Action::Start(node)
             | Action::Kill(node)
@@ -331,7 +335,7 @@ impl core::error::Error for ScriptError {}
 
 impl ScriptError {
     /// Its sentence for a run that can have so many nodes.
-    pub(super) fn among(&self, node_count: u8) -> String {
+    pub(crate) fn among(&self, node_count: u8) -> String {
         let (ScriptError { line, kind, found }, last) = (self, NodeIndex(node_count - 1));
         match kind {
             ScriptProblem::NoNode => format!(
@@ -346,13 +350,18 @@ impl ScriptError {
 /// Most lines of a script: far beyond any run, so that a wrong file is refused before it fills memory.
 pub const SCRIPT_LINES_MAX: usize = 10_000;
 /// Most calls of a script. They do not count toward [`SCRIPT_LINES_MAX`].
-pub(super) const CALL_LINES_MAX: usize = 200_000;
+pub(crate) const CALL_LINES_MAX: usize = 200_000;
 /// Most nodes of a world.
 pub const NODE_COUNT_MAX: u8 = 128;
 /// Most nodes for [`Script::parse`]: those that the page and the npm package can have.
 const PARSED_COUNT_MAX: u8 = 50;
 
 impl Script {
+    /// Whether any line has such an action.
+    pub(crate) fn has(&self, is_such: impl Fn(&Action) -> bool) -> bool {
+        self.lines.iter().any(|line| is_such(&line.action))
+    }
+
     /// Whether it breaks something and does not heal it afterwards. Told from the script alone, so that a replay is judged
     /// like the run that it repeats.
     pub fn leaves_faults(&self) -> bool {
@@ -407,7 +416,7 @@ impl Script {
         Script::parse_among(text, PARSED_COUNT_MAX)
     }
     /// The same for a world of so many nodes.
-    pub(super) fn parse_among(text: &str, node_count: u8) -> Result<Script, ScriptError> {
+    pub(crate) fn parse_among(text: &str, node_count: u8) -> Result<Script, ScriptError> {
         let (mut script, mut call_count) = (Script::default(), 0);
         for (index, raw) in text.lines().enumerate() {
             let error = |Wrong(kind, found)| ScriptError { line: index as u32 + 1, kind, found };
@@ -432,7 +441,7 @@ impl Script {
 }
 
 /// What is wrong, and with which words.
-pub(super) struct Wrong(ScriptProblem, String);
+pub(crate) struct Wrong(ScriptProblem, String);
 
 fn wrong(kind: ScriptProblem, found: &str) -> Wrong {
     Wrong(kind, found.into())
@@ -516,7 +525,7 @@ const PERMILLE_MAX: u16 = 1000;
 /// Longest that a message can be held back by [`Action::Slow`]: beyond any patience already.
 pub const SLOW_MS_MAX: u32 = 60_000;
 
-pub(super) fn parse_bounded<T>(text: &str, max: T) -> Result<T, Wrong>
+pub(crate) fn parse_bounded<T>(text: &str, max: T) -> Result<T, Wrong>
 where
     T: core::str::FromStr + PartialOrd + Copy + Into<u32>,
 {
@@ -553,7 +562,7 @@ fn parse_options(words: &[&str], known: &[&str]) -> Result<AskOptions, Wrong> {
     Ok(options)
 }
 
-pub(super) fn parse_node(text: &str, node_count: u8) -> Result<NodeIndex, Wrong> {
+pub(crate) fn parse_node(text: &str, node_count: u8) -> Result<NodeIndex, Wrong> {
     let index = text.strip_prefix('n').and_then(|index| index.parse().ok());
     match index {
         Some(index) if index < node_count => Ok(NodeIndex(index)),

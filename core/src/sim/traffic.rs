@@ -1,8 +1,8 @@
 //! Counts the messages of a cluster without clients: while nothing happens, and while one node joins.
 
-use super::nemesis::starts;
+use super::faults::starts;
+use super::options::Options;
 use super::script::{Action, NODE_COUNT_MAX, NodeIndex};
-use super::swarm::Options;
 use super::world::World;
 use crate::base::Micros;
 use crate::ring::Mode;
@@ -40,26 +40,26 @@ impl Traffic {
     }
     /// Messages that a node sends in a second, on average.
     pub fn idle(&mut self) -> u64 {
-        let before = self.0.next_message;
+        let before = self.0.cluster.next_message;
         self.pass(Micros::from_secs(IDLE_SECONDS));
         self.sent_since(before) / IDLE_SECONDS
     }
     /// Starts one more node. Returns the messages for each member until the cluster is at rest again, and how long that takes.
     pub fn join(mut self) -> Result<(u64, Micros), String> {
-        let (before, began) = (self.0.next_message, self.0.now);
-        self.0.act(Action::Start(NodeIndex(self.0.options.nodes)));
+        let (before, began) = (self.0.cluster.next_message, self.0.now());
+        self.0.act(Action::Start(NodeIndex(self.0.cluster.options.nodes)));
         self.settle()?;
-        Ok((self.sent_since(before), self.0.now.since(began)))
+        Ok((self.sent_since(before), self.0.now().since(began)))
     }
     fn sent_since(&self, before: u64) -> u64 {
-        (self.0.next_message - before) / u64::from(self.0.options.nodes)
+        (self.0.cluster.next_message - before) / u64::from(self.0.cluster.options.nodes)
     }
     fn pass(&mut self, time: Micros) {
-        self.0.run_until(self.0.now + time);
+        self.0.run_until(self.0.now() + time);
     }
     fn settle(&mut self) -> Result<(), String> {
         self.0.settle();
-        let broken = self.0.violations.first().map(|violation| format!("{violation}"));
+        let broken = self.0.violations().first().map(|violation| format!("{violation}"));
         broken.or_else(|| self.0.unsettled()).map_or(Ok(()), Err)
     }
 }

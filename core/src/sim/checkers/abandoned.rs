@@ -5,8 +5,8 @@
 //! after a node has started again, because its clock then runs ahead for a while.
 
 use super::FinalKey;
+use super::history::{History, OpNumber, Record};
 use crate::base::{BTreeMap, Micros};
-use crate::sim::history::{History, OpNumber, Record};
 use crate::sim::verdict::{Checker, Violation};
 use alloc::{format, vec::Vec};
 

@@ -1,8 +1,8 @@
 //! Checks C2 for reads that find nothing: the key must have no write that was acknowledged before the read began.
 //! Deleted and expired values leave cells, so this holds whatever was written since.
 
+use super::history::{OpNumber, Outcome, Record};
 use crate::base::{BTreeMap, Micros};
-use crate::sim::history::{OpNumber, Outcome, Record};
 use crate::sim::verdict::{Checker, Violation};
 use alloc::format;
 
@@ -39,7 +39,7 @@ impl AbsentChecker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::history::Asked;
+    use crate::sim::checkers::Asked;
     use crate::sim::script::NodeIndex;
 
     #[test]

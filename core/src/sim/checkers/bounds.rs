@@ -1,9 +1,9 @@
 //! Checks C10, that everything stays within its bound, and C12, that every operation ends in time and succeeds after
 //! healing.
 
+use super::history::{OpNumber, Record};
 use crate::base::Micros;
 use crate::data::{Refusal, Reply};
-use crate::sim::history::{OpNumber, Record};
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::{Cell, SIBLING_COUNT_MAX, Sibling};

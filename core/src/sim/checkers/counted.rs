@@ -4,9 +4,9 @@
 //! Nothing is claimed of keys on which writes overlap, have no known end, or may have expired, nor where somebody stood in
 //! for an owner. Neither is it of deletes with a context: an owner cannot tell what their coordinator has seen itself.
 
-use super::Quorum;
+use super::history::{Asked, Ends, History, OpNumber, Outcome, Record};
+use super::stale::Quorum;
 use crate::base::Micros;
-use crate::sim::history::{Asked, Ends, History, OpNumber, Outcome, Record};
 use crate::sim::verdict::{Checker, Violation};
 use alloc::format;
 

@@ -2,7 +2,8 @@
 //!
 //! A read whose outcome is unknown excuses nothing: all that the group has passed must be pending or acknowledged.
 
-use super::jobs::{Heard, Judged};
+use super::findings::Judged;
+use super::jobs::Heard;
 use crate::base::{BTreeMap, BTreeSet};
 use crate::sim::verdict::Checker;
 use alloc::format;

@@ -6,9 +6,10 @@
 //! - C3: nothing comes back or changes by itself, and no field outlives its end.
 //! - C10: the values fit into the size.
 
+use super::findings::Judged;
 use crate::base::BTreeMap;
 use crate::sim::verdict::Checker;
-use alloc::{format, string::String};
+use alloc::format;
 
 pub const CACHE_KEY_COUNT: usize = 18;
 pub const FIELD_COUNT: usize = 6;
@@ -17,8 +18,6 @@ const ABSENT: i64 = -2;
 const NEVER: i64 = -1;
 /// The readings of a peer's clock may be off by so much.
 const READING_MS: i64 = 200;
-
-type Judged = Result<(), (Checker, String)>;
 
 /// What a transaction does, to the key or the field of that number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,17 +3,15 @@
 //!
 //! A pop whose outcome is unknown excuses one missing job of its list, but only if the hash still has that job.
 
+use super::findings::Judged;
 use crate::base::Micros;
 use crate::sim::verdict::Checker;
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, vec::Vec};
 
 /// The lists that jobs are pushed onto.
 pub const LIST_COUNT: usize = 6;
 /// How long a blocked client may wait beside a job in a healed cluster. It looks once a second, also if nobody wakes it.
 const WAIT_MAX: Micros = Micros::from_millis(2_000);
-
-/// A broken promise.
-pub type Judged = Result<(), (Checker, String)>;
 
 /// What a client has heard of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

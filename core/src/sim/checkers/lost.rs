@@ -9,9 +9,9 @@
 //! write that covered the value had read it or had no context. A put that is sent again with the same value and context
 //! is the same write: what covered it once covers it still. Where members collect what is dead, it may have ended, too.
 
+use super::history::{Asked, History, OpNumber, Record};
 use super::{FinalKey, Voters, by_key, may_have_ended, superseder};
 use crate::base::Micros;
-use crate::sim::history::{Asked, History, OpNumber, Record};
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::Resolve;
 use alloc::{format, string::String, vec::Vec};

@@ -1,21 +1,31 @@
 //! The checkers, one file for each promise. `Checker` in `verdict.rs` says what C1 to C12 mean.
 //!
 //! They judge by what clients were told, what the trace says and what lies on the owners' disks, never by what a node
-//! believes of itself.
+//! believes of itself. `all` hands them what happens, `keys` does that for the `history` of single keys, and
+//! `findings` has the result. A workload with keys of its own feeds its checker itself.
+
+mod all;
+mod findings;
+mod history;
+mod keys;
 
 mod abandoned;
 mod absent;
+mod clocks;
 mod counted;
 mod deliveries;
 mod forgotten;
 mod jobs;
+mod kept;
 mod ledger;
 mod linear;
 mod lost;
 mod notified;
 mod progress;
 mod quorum;
+mod salvage;
 mod stale;
+mod told;
 mod voters;
 
 pub(super) mod bounds;
@@ -23,25 +33,27 @@ mod control;
 mod held;
 mod zombie;
 
-pub use abandoned::AbandonedChecker;
-pub use absent::AbsentChecker;
+pub(super) use all::Checkers;
 pub use control::ControlChecker;
-pub use counted::miscounted;
+
 pub(super) use deliveries::{Deliveries, EntryId};
+pub(super) use findings::{Findings, Judged};
 pub(super) use forgotten::{CACHE_KEY_COUNT, Change, Contents, FIELD_COUNT, Forgotten, Observed};
 pub use held::HeldChecker;
-pub(super) use jobs::{Heard, Interval, Jobs, Judged, LIST_COUNT, Places, Taking};
+pub(super) use history::outcome_of;
+pub use history::{Asked, Ends, History, OpNumber, Outcome, Record, Seen, value_of, writer_of};
+pub(super) use jobs::{Heard, Interval, Jobs, LIST_COUNT, Places, Taking};
+pub(super) use kept::{KeyState, place_of};
 pub(super) use ledger::{ACCOUNT_COUNT, Ledger, Transfer};
 pub use linear::{Act, Call, Order, order_of};
 pub use lost::lost_acks;
 pub(super) use notified::{Notified, Writes};
-pub(super) use progress::Progress;
+
 pub use quorum::{Needed, QuorumChecker};
-pub use stale::{Quorum, StaleChecker};
+
 pub use voters::Voters;
 pub use zombie::{inventions, zombies};
 
-use super::history::{Asked, Ends, History, OpNumber, Outcome, Record};
 use crate::version::{Cell, Dot};
 use alloc::vec::Vec;
 

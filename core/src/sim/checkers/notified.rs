@@ -4,14 +4,13 @@
 //! - C2: a write that begins while a feed is live is told before later ones, and within [`TOLD_WITHIN`] unless that feed breaks.
 //! - C3: no write is told twice, and none that was refused.
 
+use super::findings::Judged;
 use crate::base::{BTreeMap, Micros};
 use crate::sim::verdict::Checker;
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, vec::Vec};
 
 /// As `docs/changes.md` promises.
 const TOLD_WITHIN: Micros = Micros::from_secs(6);
-
-type Judged = Result<(), (Checker, String)>;
 
 /// What clients have written, by the index of each write.
 #[derive(Debug, Clone, Default)]

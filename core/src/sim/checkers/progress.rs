@@ -6,14 +6,12 @@
 //! Two more promises are judged here. A request without a majority of sound owners is refused in about its request time. And while
 //! one node crashes and nothing else fails, no change through another node loses its answer.
 
-use crate::base::{BTreeMap, KeyspaceId, Micros};
+use crate::base::{BTreeMap, Micros};
 use crate::data::{Op, Refusal, Reply, Request, RequestId};
-use crate::sim::script::{Action, DiskMood, NodeIndex, Script};
-use crate::sim::strain::Strain;
-use crate::sim::verdict::{Checker, Violation};
-use crate::sim::world::World;
+use crate::sim::cluster::Cluster;
+use crate::sim::script::{Action, DiskMood, NodeIndex, Script, Strain};
 use crate::value::Command;
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, string::String};
 
 /// So many of a hundred requests have to succeed.
 const SHARE_MIN: usize = 95;
@@ -84,6 +82,36 @@ impl Progress {
     pub fn demand(&mut self, now: Micros, patience: Micros) {
         self.window = Some((now, patience));
     }
+    /// Shows the checker a request that reaches a node.
+    pub fn on_request(&mut self, cluster: &Cluster, node: NodeIndex, id: RequestId, request: &Request) {
+        let Some((_, patience)) = self.window else { return };
+        let host = |node: NodeIndex| &cluster.hosts[usize::from(node.0)];
+        let is_sound =
+            |node| host(node).node.is_some() && !host(node).is_paused && !host(node).strains.hangs();
+        let is_asked = is_sound(node) && host(node).strains.started_at + START_TAKES <= cluster.now;
+        let Some(key) = request.op.key().filter(|_| is_asked && !matches!(request.op, Op::Wait(_))) else {
+            return;
+        };
+        let owners = cluster.owners_of(request.keyspace, key);
+        let talk = |one, other| !cluster.network.is_cut(one, other) && !cluster.network.is_cut(other, one);
+        let has_majority = |counts: &dyn Fn(NodeIndex) -> bool| {
+            let near = |node| owners.iter().copied().filter(move |it| counts(*it) && talk(node, *it));
+            near(node).any(|owner| near(owner).count() * 2 > owners.len())
+        };
+        let adds = may_add(&request.op);
+        let can_succeed = has_majority(&|it| is_sound(it) && !(adds && host(it).mood == DiskMood::Full));
+        // An owner that is cut one way, or whose disk hangs, may still be of some use. Then nothing is promised.
+        let is_gone = |it: NodeIndex| {
+            let is_alone = owners.iter().all(|other| *other == it || cluster.network.is_cut(it, *other));
+            host(it).node.is_none() || host(it).is_paused || is_alone
+        };
+        if !can_succeed && owners.iter().filter(|it| !is_gone(**it)).count() * 2 > owners.len() {
+            return;
+        }
+        let due = if can_succeed { cluster.now + patience } else { request.deadline + REFUSAL_SLACK };
+        let judged = Judged { node, began: cluster.now, due, has_majority: can_succeed, ended: None };
+        self.requests.insert(id, judged);
+    }
     /// Takes an answer of any node.
     pub fn on_reply(&mut self, id: RequestId, reply: &Reply, now: Micros) {
         if let Some(request) = self.requests.get_mut(&id) {
@@ -142,56 +170,6 @@ fn may_add(op: &Op) -> bool {
             op.transactions().iter().flat_map(|it| &it.commands).any(|it| it.may_write() && !removes(it))
         }
         op => matches!(op, Op::Put { .. }),
-    }
-}
-
-impl World {
-    /// The hosts that own a key, in their order.
-    pub(in crate::sim) fn owners_of(&self, keyspace: KeyspaceId, key: &[u8]) -> Vec<NodeIndex> {
-        let Some((_, view)) = self.best_view() else { return Vec::new() };
-        let owners = view.partition(view.partition_of(keyspace, key)).into_iter().flat_map(|it| &it.owners);
-        let host = |id| {
-            self.hosts.iter().find(|host| view.topology.member(id).is_some_and(|it| it.name == host.name))
-        };
-        owners.filter_map(|id| Some(host(*id)?.index)).collect()
-    }
-    /// Shows the checker a request that reaches a node.
-    pub(in crate::sim) fn watch_progress(&mut self, node: NodeIndex, id: RequestId, request: &Request) {
-        let Some((_, patience)) = self.progress.as_ref().and_then(|it| it.window) else { return };
-        let host = |node: NodeIndex| &self.hosts[usize::from(node.0)];
-        let is_sound =
-            |node| host(node).node.is_some() && !host(node).is_paused && !host(node).strains.hangs();
-        let is_asked = is_sound(node) && host(node).strains.started_at + START_TAKES <= self.now;
-        let Some(key) = request.op.key().filter(|_| is_asked && !matches!(request.op, Op::Wait(_))) else {
-            return;
-        };
-        let owners = self.owners_of(request.keyspace, key);
-        let talk = |one, other| !self.network.is_cut(one, other) && !self.network.is_cut(other, one);
-        let has_majority = |counts: &dyn Fn(NodeIndex) -> bool| {
-            let near = |node| owners.iter().copied().filter(move |it| counts(*it) && talk(node, *it));
-            near(node).any(|owner| near(owner).count() * 2 > owners.len())
-        };
-        let adds = may_add(&request.op);
-        let can_succeed = has_majority(&|it| is_sound(it) && !(adds && host(it).mood == DiskMood::Full));
-        // An owner that is cut one way, or whose disk hangs, may still be of some use. Then nothing is promised.
-        let is_gone = |it: NodeIndex| {
-            let is_alone = owners.iter().all(|other| *other == it || self.network.is_cut(it, *other));
-            host(it).node.is_none() || host(it).is_paused || is_alone
-        };
-        if !can_succeed && owners.iter().filter(|it| !is_gone(**it)).count() * 2 > owners.len() {
-            return;
-        }
-        let due = if can_succeed { self.now + patience } else { request.deadline + REFUSAL_SLACK };
-        let judged = Judged { node, began: self.now, due, has_majority: can_succeed, ended: None };
-        if let Some(progress) = &mut self.progress {
-            progress.requests.insert(id, judged);
-        }
-    }
-    /// The faults end.
-    pub(in crate::sim) fn judge_progress(&mut self) {
-        if let Some(Err(text)) = self.progress.as_mut().map(|it| it.judge(self.now)) {
-            self.violations.push(Violation { checker: Checker::Progress, at: self.now, text });
-        }
     }
 }
 

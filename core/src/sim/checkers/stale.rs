@@ -4,12 +4,11 @@
 //! This is claimed only for `lww`, in runs without other faults than kills, while at most one node has been in trouble
 //! since the write began, and where the quorums meet without that node.
 
+use super::history::{OpNumber, Outcome, Record};
 use crate::base::{BTreeMap, Micros};
-use crate::sim::history::{OpNumber, Outcome, Record};
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::{Hlc, Stamp};
-use alloc::collections::VecDeque;
-use alloc::format;
+use alloc::{collections::VecDeque, format};
 
 /// Writes remembered of each key: a read is held against those that ended before it.
 const WRITES_MAX: usize = 8;
@@ -86,7 +85,7 @@ impl StaleChecker {
 mod tests {
     use super::*;
     use crate::base::MemberId;
-    use crate::sim::history::Asked;
+    use crate::sim::checkers::Asked;
     use crate::sim::script::NodeIndex;
 
     #[test]

@@ -1,9 +1,9 @@
 //! Each checker against hand-made histories: one that it must pass, one that it must not.
 
+use super::abandoned::AbandonedChecker;
 use super::*;
 use crate::base::trace::{Kind, Record as TraceRecord, split};
 use crate::base::{MemberId, Micros, Sabotage};
-use crate::sim::history::{Outcome, Seen, value_of};
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::{Actor, Body, Hlc, Resolve, Sibling, Stamp, VersionVector};

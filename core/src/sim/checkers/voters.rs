@@ -5,8 +5,8 @@
 //! the earlier one, and the greater stamp wins, whichever it is. With 2W ≤ N that may happen to any two quorums. All others
 //! have a member in common, and there the later write must win.
 
+use super::history::{Outcome, Record};
 use crate::base::{BTreeMap, VecSet};
-use crate::sim::history::{Outcome, Record};
 use crate::version::Stamp;
 
 /// See the module.

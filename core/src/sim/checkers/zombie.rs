@@ -1,8 +1,8 @@
 //! Checks C3: deleted and expired values do not come back, and nothing is read that nobody wrote.
 
+use super::history::{Asked, History, OpNumber, Record};
 use super::{FinalKey, Voters, by_key, must_have_ended, superseder};
 use crate::base::Micros;
-use crate::sim::history::{Asked, History, OpNumber, Record};
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::Resolve;
 use alloc::{format, string::String, vec::Vec};

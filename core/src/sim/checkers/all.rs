@@ -1,0 +1,155 @@
+//! The checkers that watch every run, and what each of them is shown.
+
+use super::bounds;
+use super::clocks::{ClocksAhead, judge_removals};
+use super::control::ControlChecker;
+use super::findings::Findings;
+use super::held::HeldChecker;
+use super::kept::Kept;
+use super::keys::KeyCheckers;
+use super::progress::Progress;
+use super::quorum::Needed;
+use super::told::{Told, judge_false_alarm};
+use crate::base::trace::{Kind, records};
+use crate::base::{Epoch, MemberId, Micros, PartitionId};
+use crate::control::Destination;
+use crate::message::{DataMessage, JournalWord as Word, PeerMessage};
+use crate::sim::cluster::Cluster;
+use crate::sim::options::Options;
+use crate::sim::script::{Action, NodeIndex, Script};
+use crate::sim::verdict::Checker;
+use alloc::{format, vec, vec::Vec};
+
+/// A node checks its own structures after one in so many turns, because that is slow.
+const SELF_CHECK_EVERY: u64 = 256;
+
+#[derive(Debug)]
+pub(crate) struct Checkers {
+    pub keys: KeyCheckers,
+    pub control: ControlChecker,
+    pub held: HeldChecker,
+    pub clocks_ahead: ClocksAhead,
+    /// Only a script that demands progress has this checker.
+    pub progress: Option<Progress>,
+    /// Only a script that mounts folders has these.
+    pub folders: Option<(Told, Kept)>,
+    /// By host: the epoch under which it was last looked at.
+    seen_epochs: Vec<Epoch>,
+    turn_count: u64,
+}
+
+impl Checkers {
+    pub fn new(options: &Options, script: &Script) -> Checkers {
+        let mounts_folders = script.has(|action| matches!(action, Action::Mount(..)));
+        Checkers {
+            keys: KeyCheckers::new(options),
+            control: ControlChecker::default(),
+            held: HeldChecker::default(),
+            clocks_ahead: ClocksAhead::default(),
+            progress: Progress::of(script),
+            folders: mounts_folders.then(|| (Told::new(options), Kept::default())),
+            seen_epochs: vec![Epoch(0); usize::from(options.node_count())],
+            turn_count: 0,
+        }
+    }
+
+    pub fn on_sent(
+        &mut self,
+        cluster: &Cluster,
+        findings: &mut Findings,
+        [from, to]: [NodeIndex; 2],
+        message: &PeerMessage,
+    ) {
+        self.held.on_sent(from, to, message, cluster.now);
+        judge_vote(cluster, findings, from, message);
+        findings.extend(self.control.on_sent(from, message, cluster.now));
+    }
+
+    /// Judges the events of a node's turn. Returns the hosts that it has marked down.
+    pub fn on_trace(
+        &mut self,
+        cluster: &Cluster,
+        findings: &mut Findings,
+        at: NodeIndex,
+        words: &[u32],
+    ) -> Vec<NodeIndex> {
+        let Some(node) = cluster.node(at) else { return Vec::new() };
+        let members = node.view().map_or(0, |view| view.topology.members.len() as u32);
+        let (r, w) = self.keys.needed_least;
+        let epoch = node.view().map_or(Epoch(0), |view| view.topology.epoch);
+        let seen = core::mem::replace(&mut self.seen_epochs[usize::from(at.0)], epoch);
+        let needed = |partition| {
+            // What ended in the very turn that brought a new topology was judged under the old one.
+            if seen != epoch {
+                return None;
+            }
+            let state = node.view()?.partition(partition)?;
+            let numbers = |ids: &[MemberId]| ids.iter().map(|id| u32::from(id.0)).collect();
+            Some(Needed { r, w, owners: numbers(&state.owners), next: numbers(&state.next) })
+        };
+        let mut gone = Vec::new();
+        for record in records(words) {
+            if let (Kind::WentDown, [target, ..]) = (record.kind, record.payload) {
+                gone.push(Destination::Member(MemberId(*target as u16)));
+            }
+            self.control.feed(&record, members);
+            findings.extend(self.keys.quorum.feed(&record, needed));
+            if record.kind == Kind::PartitionDropped
+                && let Some(partition) = record.payload.first()
+            {
+                self.held.on_dropped(at, PartitionId(*partition as u16));
+            }
+        }
+
+        findings.extend(self.control.take());
+        gone.iter().filter_map(|member| cluster.resolve(at, member)).collect()
+    }
+
+    /// Judges the state in which a turn has left a node.
+    pub fn after_turn(&mut self, cluster: &Cluster, findings: &mut Findings, at: NodeIndex) {
+        let Some(node) = cluster.node(at) else { return };
+        match &mut self.folders {
+            Some((told, _)) => told.after_turn(cluster, findings, at),
+            None => judge_false_alarm(cluster, findings, at),
+        }
+        self.turn_count += 1;
+        if self.turn_count.is_multiple_of(SELF_CHECK_EVERY)
+            && let Err(broken) = node.check()
+        {
+            findings.report(Checker::Invariant, cluster.now, format!("{at}: not so: {broken}"));
+        }
+        findings.extend(node.shards().iter().find_map(|shard| bounds::load(at, shard.load(), cluster.now)));
+        judge_removals(cluster, findings, at);
+        self.clocks_ahead.after_turn(cluster, at, self.keys.needed_least.1);
+    }
+
+    pub fn on_crash(&mut self, node: NodeIndex, now: Micros) {
+        self.folders.iter_mut().for_each(|(told, _)| told.on_crash(node, now));
+        self.progress.iter_mut().for_each(|progress| progress.on_crash(node));
+    }
+
+    /// The operator goes on without some members. With `merges_old_data`, deleted keys may return.
+    pub fn release_kept(&mut self, merges_old_data: bool) {
+        self.folders.iter_mut().for_each(|(_, kept)| kept.release(merges_old_data));
+    }
+}
+
+/// No strong key is voted on while its partition is merged: the voters may lack its newest value. No step is proposed that sorts
+/// before the one that it follows: if it were decided, owners would take it for old news.
+fn judge_vote(cluster: &Cluster, findings: &mut Findings, from: NodeIndex, message: &PeerMessage) {
+    let PeerMessage::Data { partition, message: DataMessage::Journal(vote) } = message else { return };
+    if let Word::Accept { step, .. } = &vote.word
+        && step.id < step.before()
+    {
+        let text = format!("{from} proposes {:?} after {:?} in {partition}", step.id, step.before());
+        findings.report(Checker::C1, cluster.now, text);
+    }
+    if matches!(vote.word, Word::Prepare { .. } | Word::Accept { .. })
+        && let Some(view) = cluster.node(from).and_then(|node| node.view())
+        && view.extension.is_merging(*partition)
+        && view.partition(*partition).is_some_and(|state| state.since == vote.since)
+    {
+        let text = format!("{from} proposes for a key of {partition} before that is merged");
+        findings.report(Checker::C1, cluster.now, text);
+    }
+}

@@ -1,0 +1,225 @@
+//! The conditions under which each named bug can show.
+
+use super::hazards::Hazard;
+use crate::base::{Bug, Micros, Sabotage};
+use crate::sim::options::{FaultLevels, Level, Options};
+use crate::sim::verdict::checker_of;
+use crate::version::Resolve;
+
+impl Options {
+    /// The options of a seed with a bug built in, and the conditions under which it can show: a bug in the transfer of
+    /// partitions needs joins. `None` in a build that cannot break.
+    pub fn sabotaged(seed: u64, bug: Bug) -> Option<Options> {
+        let mut options = match Hazard::of(bug) {
+            Some((hazard, step, first)) => hazard.options(seed.wrapping_mul(step).wrapping_add(first)),
+            None => Options::drawn(seed),
+        };
+        options.sabotage = Sabotage::with(bug)?;
+        options.judged_by = Some(checker_of(bug));
+        options.focus(bug);
+        Some(options)
+    }
+
+    fn focus(&mut self, bug: Bug) {
+        let faults = &mut self.faults;
+        let strict_quorum = |options: &mut Options| (options.n, options.r, options.w) = (3, 2, 2);
+        match bug {
+            Bug::AckBeforeSync => self.power_cut = true,
+            Bug::TornMiddleSkipped => {
+                // Much in the log, and each write the last one of its key.
+                faults.wipes = Level::High;
+                (self.keys, self.memtable_bytes) = (200, 1 << 20);
+                strict_quorum(self);
+            }
+            Bug::HintAckBeforeSync => {
+                (faults.kills, faults.power, faults.slow_disks) = (Level::High, Level::High, Level::High);
+                self.nodes = self.nodes.max(5);
+                strict_quorum(self);
+            }
+            Bug::ReplyCountedTwice => {
+                faults.duplication = Level::High;
+                strict_quorum(self);
+            }
+            Bug::ActorReusedAfterWipe => {
+                faults.wipes = Level::High;
+                strict_quorum(self);
+            }
+            Bug::OldOwnerDropsEarly => {
+                (faults.joins, self.joiners) = (Level::High, 2);
+                (self.n, self.r, self.w) = (1, 1, 1);
+            }
+            Bug::JointSetSkipped => {
+                (faults.joins, self.joiners) = (Level::High, 2);
+                faults.delay = Level::High;
+                strict_quorum(self);
+            }
+            Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => {
+                // Many epochs, and voters that lose power in the midst of deciding them.
+                (faults.joins, self.joiners) = (Level::High, 4);
+                (faults.loss, faults.delay) = (Level::High, Level::High);
+            }
+            Bug::ReporterCountedTwice => faults.loss = Level::High,
+            Bug::MergeDropsSibling | Bug::SiblingBoundIgnored | Bug::RepeatedPutAddsSibling => {
+                self.resolve = Resolve::Siblings;
+            }
+            Bug::LostWriteNotRestamped => {
+                faults.skew = Level::High;
+                (self.resolve, self.keys) = (Resolve::Lww, 6);
+                strict_quorum(self);
+            }
+            Bug::StandInSpeaksForOwner => {
+                // Two owners of three away at once, and members that stand in for them.
+                (faults.kills, faults.power, self.nodes) = (Level::High, Level::High, 6);
+                strict_quorum(self);
+            }
+            Bug::ReturnedOwnerCountsEarly => {
+                // One owner away at a time, keys that are new, and reads that believe a single owner.
+                *faults = FaultLevels { kills: Level::Low, ..FaultLevels::NONE };
+                (self.nodes, self.keys, self.power_cut, self.resolve) = (5, 120, false, Resolve::Lww);
+                (self.n, self.r, self.w) = (3, 1, 3);
+            }
+            Bug::AbandonedPutRestamped => {
+                // Nodes that are cut off with a put in their hands, and clocks that run on.
+                *faults = FaultLevels { cuts: Level::High, ..FaultLevels::NONE };
+                (self.resolve, self.keys, self.power_cut) = (Resolve::Lww, 12, false);
+                strict_quorum(self);
+            }
+            Bug::DeleteCountedAlone => {
+                *faults = FaultLevels { kills: Level::High, ..FaultLevels::NONE };
+                (self.resolve, self.keys, self.joiners) = (Resolve::Lww, 60, 0);
+                self.power_cut = false;
+                strict_quorum(self);
+            }
+            Bug::WaitingPutTakenForNew => {
+                *faults = FaultLevels { pauses: Level::High, ..FaultLevels::NONE };
+                (self.resolve, self.keys, self.power_cut) = (Resolve::Lww, 12, false);
+                strict_quorum(self);
+            }
+            Bug::TombstoneDroppedEarly => {
+                (self.memtable_bytes, self.keys, self.resolve) = (4 << 10, 40, Resolve::Lww);
+                faults.kills = Level::High;
+                strict_quorum(self);
+            }
+            Bug::VoidDataKept => {
+                // Nodes that are away for longer than they are waited for.
+                *faults = FaultLevels { kills: Level::Low, ..FaultLevels::NONE };
+                (self.nodes, self.keys, self.resolve) = (5, 40, Resolve::Lww);
+                (self.joiners, self.power_cut) = (0, false);
+                strict_quorum(self);
+                self.collect_after = Some(Micros::from_millis(100));
+                self.away_max = Some(Micros::from_millis(200));
+            }
+            Bug::CollectedWithoutProof
+            | Bug::RoundWithoutComparison
+            | Bug::FenceSkipped
+            | Bug::PromiseForgotten
+            | Bug::HintsOverlooked
+            | Bug::AbsentMemberSkipped
+            | Bug::SeenForgottenEarly
+            | Bug::DeletionNotKept => {
+                // Late messages, and owners that were cut off meanwhile.
+                *faults = FaultLevels { kills: faults.kills, cuts: Level::High, ..FaultLevels::NONE };
+                (faults.delay, faults.duplication, faults.reordering) =
+                    (Level::High, Level::High, Level::High);
+                (self.nodes, self.keys, self.resolve) = (5, 12, Resolve::Lww);
+                strict_quorum(self);
+                self.collect_after = Some(Micros::from_millis(100));
+                match bug {
+                    // Clocks that are behind.
+                    Bug::PromiseForgotten => {
+                        (self.faults.skew, self.faults.jumps) = (Level::High, Level::High);
+                    }
+                    Bug::SeenForgottenEarly => self.resolve = Resolve::Siblings,
+                    Bug::DeletionNotKept => self.faults.kills = Level::High,
+                    Bug::HintsOverlooked | Bug::AbsentMemberSkipped => {
+                        // Each key has one owner. While that is down, the node that stands in has the only copy.
+                        (self.faults.kills, self.n, self.r, self.w) = (Level::High, 1, 1, 1);
+                        self.keys = 60;
+                    }
+                    _ => {}
+                }
+            }
+            Bug::PullForgetsKeyspace => {
+                (faults.joins, self.joiners) = (Level::High, 2);
+                self.crowd();
+            }
+            Bug::OnlyFirstKeyspaceCompared => {
+                (faults.loss, faults.cuts) = (Level::High, Level::High);
+                self.crowd();
+            }
+            Bug::HintsLeftBehind => {
+                // Writes that nobody has but who stands in for the one owner.
+                (self.faults, self.nodes, self.joiners, self.keys) = (FaultLevels::NONE, 5, 1, 200);
+                self.resolve = Resolve::Siblings; // So that no later write hides the loss.
+                (self.n, self.r, self.w) = (1, 1, 1);
+            }
+            Bug::LogNotRewritten => {
+                (faults.kills, faults.power) = (Level::High, Level::High);
+                strict_quorum(self);
+            }
+            Bug::RequestStampedAgain
+            | Bug::BatchPassesRefusal
+            | Bug::RequestNotRemembered
+            | Bug::AnsweredBeforeDecision
+            | Bug::VersionIsIndex
+            | Bug::ReadIgnoresAccepted
+            | Bug::OnlyOwnStepsRecovered
+            | Bug::LowestBallotRecovered
+            | Bug::ProposerDoesNotCatchUp
+            | Bug::StepUnderOlderBallot
+            | Bug::AppliedByIndex
+            | Bug::OnlyLastStepKept => {
+                // Proposers that lose messages, stand still or die with a vote under way.
+                (faults.loss, faults.delay, faults.kills) = (Level::High, Level::High, Level::High);
+                strict_quorum(self);
+                self.decide();
+            }
+            Bug::VoteBeforeSync | Bug::PromiseBroken | Bug::ReadBelievesOneOwner => {
+                (faults.loss, faults.power, faults.slow_disks) = (Level::High, Level::High, Level::High);
+                strict_quorum(self);
+                self.decide();
+            }
+            Bug::MoveDecidedByOldOwners | Bug::VotesNotInherited => {
+                (faults.joins, self.joiners) = (Level::High, 2);
+                (faults.delay, faults.cuts) = (Level::High, Level::High);
+                strict_quorum(self);
+                self.decide();
+            }
+            Bug::CopyWithoutSteps | Bug::LostStoreVotes | Bug::OwnRegistersImported => {
+                (faults.wipes, faults.cuts, faults.loss) = (Level::High, Level::High, Level::High);
+                strict_quorum(self);
+                self.decide();
+                (self.page_cells, self.upgrades) = (1, bug == Bug::OwnRegistersImported);
+                if bug == Bug::CopyWithoutSteps {
+                    // A copy of many keys takes long enough for steps to come between its pages.
+                    (self.keys, self.faults.delay, self.faults.kills) = (1_000, Level::High, Level::High);
+                }
+            }
+            Bug::IdleRequestForgotten
+            | Bug::WaiterDoesNotPoll
+            | Bug::TimeoutDropsPop
+            | Bug::WokenConsumerNotPending => {
+                // Few pops are in doubt, for each of those excuses a lost job. Half of the nodes own no copy of a list, and must be woken.
+                *faults = match bug {
+                    Bug::WaiterDoesNotPoll => FaultLevels { loss: Level::High, ..FaultLevels::NONE },
+                    _ => FaultLevels {
+                        delay: Level::High,
+                        duplication: Level::High,
+                        reordering: Level::High,
+                        ..FaultLevels::NONE
+                    },
+                };
+                (self.nodes, self.joiners, self.power_cut) = (6, 0, false);
+                strict_quorum(self);
+                self.decide();
+                self.use_queues();
+            }
+            Bug::LowDiskRefusesAll | Bug::PartlyStoredCalledNotDone => {
+                strict_quorum(self);
+                self.nodes = 3;
+                self.fill();
+            }
+            _ => {} // They show in any run, or in those of their hazard.
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Draws the script of a seed: which faults come, and when.
+//!
+//! A `profile` names a kind of run. `nemesis` draws the usual faults, `hazards` adds those that destroy data,
+//! and the other files have the scenes of one profile each. `size` fits a run to a chosen number of nodes.
+
+mod profile;
+
+mod hazards;
+mod nemesis;
+mod size;
+
+mod bug_scenes;
+mod caches;
+mod folders;
+mod joins;
+mod slow;
+
+pub(super) use nemesis::starts;
+pub use nemesis::{calm_script, default_script};
+pub use profile::Profile;

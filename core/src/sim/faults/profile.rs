@@ -1,0 +1,155 @@
+//! Profiles: the kinds of runs. Each turns a seed into options and a script that stress one part of the store.
+
+use super::hazards::Hazard;
+use super::nemesis::default_script;
+use super::size::wait_for_forming;
+use crate::sim::options::Options;
+use crate::sim::script::{NODE_COUNT_MAX, Script};
+use alloc::{format, string::String};
+
+/// A kind of run.
+#[derive(Debug, Clone, Copy)]
+pub struct Profile {
+    /// What command lines call it.
+    pub name: &'static str,
+    /// What its runs have, for help texts.
+    pub summary: &'static str,
+    source: Source,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Source {
+    /// The options say it all.
+    Options(fn(u64) -> Options),
+    /// The script has faults that options cannot name.
+    Hazard(Hazard),
+    /// Some seeds have such faults.
+    Queues,
+}
+
+impl Profile {
+    /// All profiles, the default one first.
+    pub const ALL: &[Profile] = &[
+        Profile::of("default", "an available keyspace under crashes, cuts and lost messages", Options::drawn),
+        Profile::of(
+            "many-pages",
+            "two keyspaces with many pages of keys, and rolling restarts",
+            Options::many_pages,
+        ),
+        Profile::of("late-trees", "nodes that build their trees while they serve", Options::late_trees),
+        Profile::of("collecting", "garbage collection, far sooner than on a server", Options::collecting),
+        Profile::of("leaving", "nodes that leave, are replaced, or get zones", Options::leaving),
+        Profile::of("strong", "a strong keyspace", Options::strong),
+        Profile::of("filling", "disks that are down to their reserve, often all at once", Options::filling),
+        Profile::with(
+            "joins",
+            "new nodes that are unreachable, die, or have too small a disk",
+            Hazard::Joins,
+        ),
+        Profile::with("clocks", "clocks that jump by hours, either way", Hazard::Clocks),
+        Profile::with("away", "members that are away while others fail", Hazard::Away),
+        Profile::with("old-folders", "data folders that are put back from snapshots", Hazard::OldFolders),
+        Profile::with(
+            "lost-disks",
+            "two lost disks, and an operator who follows the list of problems",
+            Hazard::LostDisks,
+        ),
+        Profile {
+            name: "queues",
+            summary: "job queues of lists and hashes, with blocking pops",
+            source: Source::Queues,
+        },
+        Profile::with(
+            "slow",
+            "a strong keyspace that has to make progress under lasting faults",
+            Hazard::Slow,
+        ),
+        Profile::with(
+            "folders",
+            "nodes that start with any folder that they ever had, in any order",
+            Hazard::Folders,
+        ),
+        Profile::with(
+            "caches",
+            "a keyspace that evicts, fields of hashes that expire, and clients that follow changes",
+            Hazard::Caches,
+        ),
+    ];
+
+    const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {
+        Profile { name, summary, source: Source::Options(options) }
+    }
+    const fn with(name: &'static str, summary: &'static str, hazard: Hazard) -> Profile {
+        Profile { name, summary, source: Source::Hazard(hazard) }
+    }
+    /// The profile of that name.
+    pub fn named(name: &str) -> Option<Profile> {
+        Profile::ALL.iter().copied().find(|profile| profile.name == name)
+    }
+    /// The options and the script of a seed.
+    pub fn draw(&self, seed: u64) -> (Options, Script) {
+        let (options, hazard) = self.options(seed);
+        let script = script_of(&options, hazard);
+        (options, script)
+    }
+    /// Says why its runs cannot have so many nodes, if they cannot.
+    pub fn check_size(&self, nodes: u8) -> Result<(), String> {
+        let count_min = match self.source {
+            Source::Hazard(Hazard::Folders) => {
+                return Err(
+                    "the profile folders adds and removes its nodes itself, so their number cannot be chosen"
+                        .into(),
+                );
+            }
+            // Three owners, and two nodes that only ask.
+            Source::Hazard(Hazard::Slow) => 5,
+            _ => 3,
+        };
+        match (count_min..=NODE_COUNT_MAX).contains(&nodes) {
+            true => Ok(()),
+            false => {
+                Err(format!("the profile {} runs with {count_min} to {NODE_COUNT_MAX} nodes", self.name))
+            }
+        }
+    }
+    /// As [`Profile::draw`], with a chosen number of nodes if there is one.
+    pub fn draw_sized(&self, seed: u64, nodes: Option<u8>) -> Result<(Options, Script), String> {
+        let Some(nodes) = nodes else { return Ok(self.draw(seed)) };
+        self.check_size(nodes)?;
+        let (options, hazard) = self.options(seed);
+        let options = options.resized(nodes);
+        let mut script = script_of(&options, hazard);
+        // That profile waits by itself.
+        if hazard != Some(Hazard::Slow) {
+            wait_for_forming(&options, &mut script);
+        }
+        Ok((options, script))
+    }
+    fn options(&self, seed: u64) -> (Options, Option<Hazard>) {
+        match self.source {
+            Source::Options(options) => (options(seed), None),
+            Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
+            Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
+        }
+    }
+}
+
+fn script_of(options: &Options, hazard: Option<Hazard>) -> Script {
+    hazard.map_or_else(|| default_script(options), |hazard| hazard.script(options))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::string::ToString;
+
+    #[test]
+    fn the_script_of_every_profile_reads_back() {
+        for (profile, seed) in
+            Profile::ALL.iter().flat_map(|profile| (0..12).map(move |seed| (profile, seed)))
+        {
+            let (_, script) = profile.draw(seed);
+            assert_eq!(Script::parse(&script.to_string()), Ok(script), "{} {seed}", profile.name);
+        }
+    }
+}

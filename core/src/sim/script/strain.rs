@@ -1,0 +1,94 @@
+//! The lines of a script that put a lasting strain on a cluster and demand progress under it. `script.rs` lists their words.
+
+use super::{NodeIndex, SLOW_MS_MAX, Wrong, parse_bounded, parse_node};
+use core::fmt;
+
+/// Most writes of a burst, and most journals of the steady clients.
+const COUNT_MAX: u32 = 10_000;
+
+/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single`, `Journals`, `Cache` and `Listen`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Strain {
+    /// Each sync of a node takes so many milliseconds longer.
+    Sync(NodeIndex, u32),
+    /// No write or sync of a node ends.
+    HungLog(NodeIndex),
+    /// No read of a node's tables ends.
+    HungReads(NodeIndex),
+    /// A node's disk has little more than three quarters of its reserve left.
+    Low(NodeIndex),
+    /// A node's disk has half of its reserve left, so no partition with data can move to it.
+    Small(NodeIndex),
+    /// Each node receives so many bytes a millisecond; 0 for any number.
+    Narrow(u32),
+    /// The steady clients send so many writes at once.
+    Burst(u32),
+    /// One of them runs scripts that work for so many milliseconds.
+    Work(u32),
+    /// They spread their keys over so many hash tags.
+    Journals(u32),
+    /// The cluster is founded with a single keyspace.
+    Single,
+    /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.
+    Progress(u32),
+    /// No partition moves now, and from now on requests have their quorums. This is for any keyspace.
+    Settled,
+    /// Further clients use a cache of so many bytes.
+    Cache(u32),
+    /// Further clients follow the changes of a strong keyspace, at every node.
+    Listen,
+}
+
+impl Strain {
+    /// `None` if the words are those of no strain.
+    pub(crate) fn parse(verb: &str, arguments: &[&str], node_count: u8) -> Result<Option<Strain>, Wrong> {
+        let parse_node = |text| parse_node(text, node_count);
+        Ok(Some(match (verb, arguments) {
+            ("sync", [node, ms]) => Strain::Sync(parse_node(node)?, parse_bounded(ms, SLOW_MS_MAX)?),
+            ("hang", [node, "log"]) => Strain::HungLog(parse_node(node)?),
+            ("hang", [node, "reads"]) => Strain::HungReads(parse_node(node)?),
+            ("disk", [node, "low"]) => Strain::Low(parse_node(node)?),
+            ("disk", [node, "small"]) => Strain::Small(parse_node(node)?),
+            ("settled", []) => Strain::Settled,
+            ("narrow", [rate]) => Strain::Narrow(parse_bounded(rate, u32::MAX)?),
+            ("burst", [count]) => Strain::Burst(parse_bounded(count, COUNT_MAX)?),
+            ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
+            ("journals", [count]) => Strain::Journals(parse_bounded(count, COUNT_MAX)?),
+            ("cache", [bytes]) => Strain::Cache(parse_bounded(bytes, u32::MAX)?.max(1)),
+            ("listen", []) => Strain::Listen,
+            ("single", []) => Strain::Single,
+            ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
+            _ => return Ok(None),
+        }))
+    }
+    /// Whether it leaves something to heal.
+    pub(crate) fn is_fault(self) -> bool {
+        match self {
+            Strain::Sync(_, amount) | Strain::Narrow(amount) => amount > 0,
+            Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) | Strain::Small(_) => true,
+            _ => false,
+        }
+    }
+}
+
+impl fmt::Display for Strain {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Strain::Sync(node, ms) => write!(f, "sync {node} {ms}"),
+            Strain::HungLog(node) => write!(f, "hang {node} log"),
+            Strain::HungReads(node) => write!(f, "hang {node} reads"),
+            Strain::Low(node) => write!(f, "disk {node} low"),
+            Strain::Small(node) => write!(f, "disk {node} small"),
+            Strain::Settled => f.write_str("settled"),
+            Strain::Narrow(rate) => write!(f, "narrow {rate}"),
+            Strain::Burst(count) => write!(f, "burst {count}"),
+            Strain::Work(ms) => write!(f, "work {ms}"),
+            Strain::Journals(count) => write!(f, "journals {count}"),
+            Strain::Cache(bytes) => write!(f, "cache {bytes}"),
+            Strain::Listen => f.write_str("listen"),
+            Strain::Single => f.write_str("single"),
+            Strain::Progress(ms) => write!(f, "progress {ms}"),
+        }
+    }
+}

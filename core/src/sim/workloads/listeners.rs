@@ -1,0 +1,141 @@
+//! Clients that follow changes at every node, as subscribers and tracking clients do, and a client that writes for them.
+//!
+//! `checkers/notified.rs` judges what they are told. Some time after healing, the feed of each member has to be live (C12).
+
+use super::Workload;
+use super::context::Context;
+use crate::base::{KeyspaceId, Micros, Random, ShardIndex, VecSet};
+use crate::data::{Feed, Op, Reply};
+use crate::node::Input;
+use crate::ring::{Durability, Mode};
+use crate::sim::checkers::{Notified, Writes};
+use crate::sim::cluster::Timer;
+use crate::sim::options::Options;
+use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::verdict::Checker;
+use crate::value::{Call, Change, Command, Response, Transaction};
+use alloc::{boxed::Box, format, vec::Vec};
+
+const ACT_EVERY: Micros = Micros::from_millis(40);
+const TAG_COUNT: usize = 3;
+/// A feed that has stalled before healing takes 6 seconds to break, and then begins again.
+const LIVE_AFTER: Micros = Micros::from_secs(8);
+
+#[derive(Debug, Clone)]
+pub(crate) struct Listeners {
+    random: Random,
+    writes: Writes,
+    /// By host.
+    all: Vec<Listener>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Listener {
+    /// The start of its host that it is connected to.
+    life: u32,
+    live_shards: VecSet<ShardIndex>,
+    /// While all shards are live.
+    notified: Option<Notified>,
+}
+
+impl Listeners {
+    /// `None` unless the script has a line `listen`, and the keyspace is strong and keeps what it acknowledges.
+    pub fn of(options: &Options, script: &Script) -> Option<Listeners> {
+        let is_wanted = script.lines.iter().any(|line| line.action == Action::Strain(Strain::Listen));
+        (is_wanted && (options.mode, options.durability) == (Mode::Strong, Durability::Always)).then(|| {
+            Listeners {
+                random: Random::named(options.seed, "listeners"),
+                writes: Writes::default(),
+                all: alloc::vec![Listener::default(); usize::from(options.node_count())],
+            }
+        })
+    }
+}
+
+impl Listener {
+    fn connect(&mut self, life: u32) -> &mut Listener {
+        if self.life != life {
+            *self = Listener { life, ..Listener::default() };
+        }
+        self
+    }
+}
+
+fn transaction(write: usize) -> Op {
+    let [counter, key] =
+        ["n", &format!("told {write}")].map(|name| format!("{{f{}}}{name}", write % TAG_COUNT));
+    let calls = [Call::of("incr", &[counter.as_bytes()]), Call::of("set", &[key.as_bytes(), b""])];
+    Op::Run(Box::new(Transaction::of(calls.map(Command::from))))
+}
+
+/// The write that has made a change, if it is one of the writer's.
+fn write_of(change: Change<'_>) -> Option<usize> {
+    let Change::Key { key, .. } = change else { return None };
+    core::str::from_utf8(key).ok()?.split_once("}told ")?.1.parse().ok()
+}
+
+impl Workload for Listeners {
+    /// Each node is asked for its feed, one of them gets a write and is judged, and the next turn is planned.
+    fn tick(&mut self, cx: &mut Context<'_>, _: Timer) {
+        if cx.cluster.load == 0 {
+            return;
+        }
+        cx.tick_after(ACT_EVERY);
+        let now = cx.cluster.now;
+        for (index, listener) in self.all.iter_mut().enumerate() {
+            match cx.cluster.hosts[index].is_paused {
+                true => listener.notified.iter_mut().for_each(|it| it.awake_at = now + ACT_EVERY),
+                false => cx.cluster.deliver(now, NodeIndex(index as u8), Input::WantFeed),
+            }
+        }
+        let host = &cx.cluster.hosts[self.random.below(cx.cluster.hosts.len() as u64) as usize];
+        if host.node.as_ref().and_then(|node| node.view()).is_none() {
+            return;
+        }
+        let write = self.writes.begin(cx.cluster.now);
+        let (at, life) = (host.index, host.life);
+        cx.submit(at, write as u32, KeyspaceId(0), transaction(write));
+        let is_due = cx.cluster.healed_at.is_some_and(|at| at + LIVE_AFTER <= now);
+        let judged = match &self.all[usize::from(at.0)].connect(life).notified {
+            Some(notified) => notified.judge(&self.writes, cx.cluster.now),
+            None if is_due => Err((Checker::C12, "is not live after healing".into())),
+            None => Ok(()),
+        };
+        if let Err((checker, text)) = judged {
+            cx.report(checker, format!("the feed of {at} {text}"));
+        }
+    }
+
+    fn on_feed(&mut self, cx: &mut Context<'_>, at: NodeIndex, shard: ShardIndex, feed: &Feed) {
+        let listener = self.all[usize::from(at.0)].connect(cx.cluster.hosts[usize::from(at.0)].life);
+        match feed {
+            Feed::Live => {
+                listener.live_shards.insert(shard);
+                let is_live = listener.live_shards.len() == usize::from(cx.cluster.options.shards);
+                listener.notified = is_live.then(|| Notified::new(cx.cluster.now));
+            }
+            Feed::Broken => {
+                listener.live_shards.remove(&shard);
+                listener.notified = None;
+            }
+            Feed::Changes(_, bytes) => {
+                if let Some(notified) = &mut listener.notified
+                    && let Err((checker, text)) = notified.on_step(Change::all_in(bytes).filter_map(write_of))
+                {
+                    cx.report(checker, format!("the feed of {at} {text}"));
+                }
+            }
+        }
+    }
+
+    fn on_reply(&mut self, cx: &mut Context<'_>, number: u32, reply: Reply) {
+        let (writes, write) = (&mut self.writes, number as usize);
+        match &reply {
+            Reply::Ran(responses) if let Some(Response::Integer(number)) = responses.first() => {
+                writes.on_done(write, (write % TAG_COUNT, *number), cx.cluster.now)
+            }
+            Reply::Refused(refusal) if !refusal.is_in_doubt() => writes.on_refused(write),
+            _ => {}
+        }
+    }
+}
