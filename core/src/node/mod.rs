@@ -18,11 +18,11 @@ pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
 pub use remedy::Remedy;
 pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};
 
-use crate::base::{MemberId, Micros, Now, ShardIndex};
+use crate::base::{MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
 use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
 use crate::lsm;
-use crate::message::PeerMessage;
+use crate::message::{JournalMessage, PeerMessage};
 use crate::ring::ClusterView;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
@@ -312,6 +312,10 @@ impl Node {
         for shard in &mut self.shards {
             shard.take_trace_into(words);
         }
+    }
+    /// See [`Shard::tap_journals`].
+    pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalMessage)> {
+        self.shards.iter_mut().flat_map(Shard::tap_journals).collect()
     }
     /// Whether the invariants of all machines hold.
     pub fn check(&self) -> Result<(), &'static str> {

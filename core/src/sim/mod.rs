@@ -27,15 +27,16 @@ mod run;
 mod traffic;
 
 pub use checkers::{
-    Act, Asked, Call, ControlChecker, Ends, FinalKey, HeldChecker, History, Needed, OpNumber, Order, Outcome,
-    QuorumChecker, Record, Seen, inventions, lost_acks, order_of, value_of, writer_of, zombies,
+    Act, Asked, Call, Check, ControlChecker, Counts, Ends, FinalKey, HeldChecker, History, Needed, OpNumber,
+    Order, Outcome, QuorumChecker, Record, Seen, inventions, lost_acks, order_of, value_of, writer_of,
+    zombies,
 };
 pub use cluster::Digest;
 pub use faults::{Profile, calm_script, default_script};
 pub use options::{FaultLevels, Level, Options};
 pub use run::{
-    LAST_ANSWERS, RunReport, digest_of, run, run_options, run_script_twice, run_twice, trace_of,
-    trace_of_script,
+    LAST_ANSWERS, RunReport, digest_of, run, run_counted, run_counted_twice, run_options, run_twice,
+    trace_of, trace_of_script,
 };
 pub use script::{
     Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex,

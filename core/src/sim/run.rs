@@ -1,7 +1,7 @@
 //! Runs a simulation from its options to its report, for tests and the command line. A second run with the same options
 //! must give the same trace (C11).
 
-use super::checkers::History;
+use super::checkers::{Check, Counts, History};
 use super::cluster::Digest;
 use super::faults::default_script;
 use super::options::Options;
@@ -40,28 +40,34 @@ fn hex<S: serde::Serializer>(value: &u128, serializer: S) -> Result<S::Ok, S::Er
 
 /// Runs a script to its end, lets the cluster settle and judges it.
 pub fn run(options: Options, script: Script) -> RunReport {
-    let seed = options.seed;
-    let end = script.end();
+    run_counted(options, script).0
+}
+
+/// Makes the same run as [`run`], and also returns how much each checker has judged.
+pub fn run_counted(options: Options, script: Script) -> (RunReport, Counts) {
     let mut world = World::new(options, script);
-    world.run_until(end + LAST_ANSWERS);
-    world.judge();
-    RunReport {
-        seed,
+    finish(&mut world);
+    let report = RunReport {
+        seed: world.cluster.options.seed,
         trace_hash: world.trace_hash(),
         violations: world.violations().to_vec(),
         events: world.event_count(),
         operations: world.history().len(),
         virtual_time: world.now(),
-    }
+    };
+    (report, world.counts().clone())
+}
+
+fn finish(world: &mut World) {
+    world.run_until(world.script().end() + LAST_ANSWERS);
+    world.judge();
 }
 
 /// Makes the same run as [`run`], and hashes its messages and its final disks.
 pub fn digest_of(options: Options, script: Script) -> Digest {
-    let end = script.end();
     let mut world = World::new(options, script);
     world.cluster.digest = Some(Digest::default());
-    world.run_until(end + LAST_ANSWERS);
-    world.judge();
+    finish(&mut world);
     let mut digest = world.cluster.digest.unwrap_or_default();
     world.cluster.hosts.iter().flat_map(|host| &host.disks).for_each(|disk| digest.add_disk(disk));
     digest
@@ -93,19 +99,20 @@ pub fn trace_of_script(options: Options, script: Script) -> (Vec<u32>, History) 
 /// Runs the same options twice: C11.
 pub fn run_twice(options: Options) -> RunReport {
     let script = default_script(&options);
-    run_script_twice(options, script)
+    run_counted_twice(options, script).0
 }
 
-/// The same with any script.
-pub fn run_script_twice(options: Options, script: Script) -> RunReport {
-    let mut report = run(options.clone(), script.clone());
+/// Makes the run of [`run_counted`] twice, and compares the traces.
+pub fn run_counted_twice(options: Options, script: Script) -> (RunReport, Counts) {
+    let (mut report, mut counts) = run_counted(options.clone(), script.clone());
+    counts.add(Check::Determinism, 1);
     let again = run(options, script);
     if report.violations.is_empty() && again.trace_hash != report.trace_hash {
         let text =
             format!("the trace hash is {:032x}, and again {:032x}", report.trace_hash, again.trace_hash);
         report.violations.push(Violation { checker: Checker::C11, at: report.virtual_time, text });
     }
-    report
+    (report, counts)
 }
 
 #[cfg(test)]

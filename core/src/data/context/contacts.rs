@@ -167,6 +167,9 @@ impl Context {
         let (JournalId { partition, keyspace }, now) = (id, self.now.mono);
         let (since, shard_count) = (self.partition(partition).since, self.config.shard_count);
         let mut message = JournalMessage { op, since, keyspace, is_unfit: false, shard_count, word };
+        if let Some(tap) = &mut self.tap {
+            tap.push((partition, message.clone()));
+        }
         if to != self.me {
             let lane = self.lane(to, partition);
             let is_overdue = self.contacts.all.get(&lane).is_some_and(|it| self.overdue(to, it).is_some());

@@ -28,9 +28,10 @@ use super::store::{JournalId, Miss, PageRange, PageResult, Paging, ReadResult, S
 use super::timers::{Timer, Timers};
 use crate::base::trace::Trace;
 use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Random};
-use crate::message::{DataMessage, OpId, PAGE_COUNT_MAX};
+use crate::message::{DataMessage, JournalMessage, OpId, PAGE_COUNT_MAX};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
+use alloc::vec::Vec;
 use alloc::{collections::VecDeque, sync::Arc};
 use bytes::Bytes;
 use contacts::Contacts;
@@ -104,6 +105,8 @@ pub struct Context {
     last_op: OpId,
     /// Messages of this shard to itself.
     loopback: VecDeque<(PartitionId, DataMessage)>,
+    /// Copies of the journal messages that were sent, if the simulator has asked for them.
+    pub tap: Option<Vec<(PartitionId, JournalMessage)>>,
 }
 
 impl Context {

@@ -62,6 +62,7 @@ impl Context {
             view: None,
             me: MemberId(u16::MAX),
             loopback: VecDeque::new(),
+            tap: None,
         };
         [Timer::SyncLog, Timer::Tick, Timer::Census].into_iter().for_each(|timer| cx.repeat(timer));
         cx.plan_rebuild();

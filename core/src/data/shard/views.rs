@@ -9,6 +9,7 @@ use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
 use crate::data::io::{Counters, DiskReport, Snapshot};
 use crate::data::parts::IN_FLIGHT_MAX;
 use crate::lsm::{self, BlockCache};
+use crate::message::JournalMessage;
 use crate::message::TreeSums;
 use crate::storage::Storage;
 use crate::version::Hlc;
@@ -93,6 +94,11 @@ impl Shard {
     /// Whether the records of a journal show only some slices of a step.
     pub fn is_applying(&self) -> bool {
         self.cx.store.journals().iter().any(|(_, journal)| journal.applying.is_some())
+    }
+    /// Returns the journal messages that were sent since the last call. The first call switches that on.
+    /// Unlike the outputs, they include those to this shard itself, and none is cut into pieces.
+    pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalMessage)> {
+        self.cx.tap.replace(Vec::new()).unwrap_or_default()
     }
     /// What is in flight is bounded, and the engine's invariants hold.
     pub fn check(&self) -> Result<(), &'static str> {

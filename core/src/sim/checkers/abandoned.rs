@@ -19,6 +19,10 @@ impl AbandonedChecker {
     pub fn on_given_up(&mut self, number: OpNumber, at: Micros) {
         self.0.insert(number, at);
     }
+    /// Returns how many writes were given up on.
+    pub fn write_count(&self, history: &History) -> usize {
+        self.0.keys().filter(|number| history.get(**number).is_some_and(Record::is_write)).count()
+    }
     /// Judges what a read has found that began at `read.started`: the value that `writer` wrote.
     pub fn on_read(
         &self,

@@ -3,17 +3,20 @@
 use super::bounds;
 use super::clocks::{ClocksAhead, judge_removals};
 use super::control::ControlChecker;
+use super::counts::Check;
 use super::findings::Findings;
 use super::held::HeldChecker;
 use super::kept::Kept;
 use super::keys::KeyCheckers;
+use super::paxos::PaxosChecker;
 use super::progress::Progress;
 use super::quorum::Needed;
-use super::told::{Told, judge_false_alarm};
+use super::told::{Told, judge_false_alarm, may_cause_alarm};
 use crate::base::trace::{Kind, records};
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
 use crate::control::Destination;
-use crate::message::{DataMessage, JournalWord as Word, PeerMessage};
+use crate::message::{JournalMessage, PeerMessage};
+use crate::node::Node;
 use crate::sim::cluster::Cluster;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script};
@@ -28,6 +31,7 @@ pub(crate) struct Checkers {
     pub keys: KeyCheckers,
     pub control: ControlChecker,
     pub held: HeldChecker,
+    pub paxos: PaxosChecker,
     pub clocks_ahead: ClocksAhead,
     /// Only a script that demands progress has this checker.
     pub progress: Option<Progress>,
@@ -35,6 +39,7 @@ pub(crate) struct Checkers {
     pub folders: Option<(Told, Kept)>,
     /// By host: the epoch under which it was last looked at.
     seen_epochs: Vec<Epoch>,
+    expects_alarms: bool,
     turn_count: u64,
 }
 
@@ -45,12 +50,19 @@ impl Checkers {
             keys: KeyCheckers::new(options),
             control: ControlChecker::default(),
             held: HeldChecker::default(),
+            paxos: PaxosChecker::default(),
             clocks_ahead: ClocksAhead::default(),
             progress: Progress::of(script),
             folders: mounts_folders.then(|| (Told::new(options), Kept::default())),
             seen_epochs: vec![Epoch(0); usize::from(options.node_count())],
+            expects_alarms: script.has(may_cause_alarm),
             turn_count: 0,
         }
+    }
+
+    /// The world is about to carry out a line, which a guest may have added.
+    pub fn on_line(&mut self, action: &Action) {
+        self.expects_alarms |= may_cause_alarm(action);
     }
 
     pub fn on_sent(
@@ -61,8 +73,24 @@ impl Checkers {
         message: &PeerMessage,
     ) {
         self.held.on_sent(from, to, message, cluster.now);
-        judge_vote(cluster, findings, from, message);
+
         findings.extend(self.control.on_sent(from, message, cluster.now));
+    }
+
+    /// Judges what a node has said about journals during its turn.
+    pub fn on_journal_messages(
+        &mut self,
+        cluster: &Cluster,
+        findings: &mut Findings,
+        at: NodeIndex,
+        messages: &[(PartitionId, JournalMessage)],
+    ) {
+        let Some(view) = cluster.node(at).and_then(Node::view) else { return };
+        for (partition, message) in messages {
+            let verdict = self.paxos.on_sent(view, *partition, message);
+            let verdict = verdict.map(|it| it.map_err(|what| format!("in {partition}, {at} {what}")));
+            findings.judge(Check::Paxos, cluster.now, verdict);
+        }
     }
 
     /// Judges the events of a node's turn. Returns the hosts that it has marked down.
@@ -92,6 +120,11 @@ impl Checkers {
             if let (Kind::WentDown, [target, ..]) = (record.kind, record.payload) {
                 gone.push(Destination::Member(MemberId(*target as u16)));
             }
+            match record.kind {
+                Kind::WentDown => findings.count(Check::Reporters, 1),
+                Kind::TopologyAdopted => findings.count(Check::Topologies, 1),
+                _ => {}
+            }
             self.control.feed(&record, members);
             findings.extend(self.keys.quorum.feed(&record, needed));
             if record.kind == Kind::PartitionDropped
@@ -102,6 +135,8 @@ impl Checkers {
         }
 
         findings.extend(self.control.take());
+        findings.count(Check::Quorums, self.keys.quorum.take_judged_count());
+        self.keys.judge_reads(cluster, findings);
         gone.iter().filter_map(|member| cluster.resolve(at, member)).collect()
     }
 
@@ -110,14 +145,17 @@ impl Checkers {
         let Some(node) = cluster.node(at) else { return };
         match &mut self.folders {
             Some((told, _)) => told.after_turn(cluster, findings, at),
+            None if self.expects_alarms => {}
             None => judge_false_alarm(cluster, findings, at),
         }
         self.turn_count += 1;
-        if self.turn_count.is_multiple_of(SELF_CHECK_EVERY)
-            && let Err(broken) = node.check()
-        {
-            findings.report(Checker::Invariant, cluster.now, format!("{at}: not so: {broken}"));
+        if self.turn_count.is_multiple_of(SELF_CHECK_EVERY) {
+            findings.count(Check::Invariants, 1);
+            if let Err(broken) = node.check() {
+                findings.report(Checker::Invariant, cluster.now, format!("{at}: not so: {broken}"));
+            }
         }
+        findings.count(Check::Bounds, 1);
         findings.extend(node.shards().iter().find_map(|shard| bounds::load(at, shard.load(), cluster.now)));
         judge_removals(cluster, findings, at);
         self.clocks_ahead.after_turn(cluster, at, self.keys.needed_least.1);
@@ -131,25 +169,5 @@ impl Checkers {
     /// The operator goes on without some members. With `merges_old_data`, deleted keys may return.
     pub fn release_kept(&mut self, merges_old_data: bool) {
         self.folders.iter_mut().for_each(|(_, kept)| kept.release(merges_old_data));
-    }
-}
-
-/// No strong key is voted on while its partition is merged: the voters may lack its newest value. No step is proposed that sorts
-/// before the one that it follows: if it were decided, owners would take it for old news.
-fn judge_vote(cluster: &Cluster, findings: &mut Findings, from: NodeIndex, message: &PeerMessage) {
-    let PeerMessage::Data { partition, message: DataMessage::Journal(vote) } = message else { return };
-    if let Word::Accept { step, .. } = &vote.word
-        && step.id < step.before()
-    {
-        let text = format!("{from} proposes {:?} after {:?} in {partition}", step.id, step.before());
-        findings.report(Checker::C1, cluster.now, text);
-    }
-    if matches!(vote.word, Word::Prepare { .. } | Word::Accept { .. })
-        && let Some(view) = cluster.node(from).and_then(|node| node.view())
-        && view.extension.is_merging(*partition)
-        && view.partition(*partition).is_some_and(|state| state.since == vote.since)
-    {
-        let text = format!("{from} proposes for a key of {partition} before that is merged");
-        findings.report(Checker::C1, cluster.now, text);
     }
 }

@@ -1,6 +1,7 @@
 //! Judges what nodes do under clocks that are wrong by hours.
 
 use super::CLOCK_SLACK_MS;
+use super::counts::Check;
 use super::findings::Findings;
 use crate::ring::CLOCK_TOLERANCE_MS;
 use crate::sim::cluster::Cluster;
@@ -43,6 +44,7 @@ impl ClocksAhead {
 pub fn judge_removals(cluster: &Cluster, findings: &mut Findings, at: NodeIndex) {
     let Some(node) = cluster.node(at) else { return };
     let end_ms = node.shards().iter().map(|shard| shard.removed_end_ms()).max().unwrap_or(0);
+    findings.count(Check::Expiry, usize::from(end_ms > 0 && cluster.options.clients > 0));
     let Some(early_ms) = end_ms.checked_sub(cluster.true_ms() + CLOCK_SLACK_MS) else { return };
     let is_ahead = |line: &&Line| matches!(line.action, Action::Clock(node, ms) if node == at && ms > 0);
     let is_excused = match node.view().map_or(0, |view| view.topology.members.len()) {

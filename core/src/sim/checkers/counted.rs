@@ -6,18 +6,15 @@
 
 use super::history::{Asked, Ends, History, OpNumber, Outcome, Record};
 use super::stale::Quorum;
-use crate::base::Micros;
-use crate::sim::verdict::{Checker, Violation};
-use alloc::format;
+use alloc::{format, string::String};
 
-/// Judges a delete that was just answered.
-pub fn miscounted(
+/// Judges a delete that was just answered. Returns `None` if the history leaves its count open.
+pub fn judge_count(
     history: &History,
     number: OpNumber,
     existed: bool,
     quorum: Quorum,
-    at: Micros,
-) -> Option<Violation> {
+) -> Option<Result<(), String>> {
     let delete = history.get(number).filter(|record| matches!(record.asked, Asked::Delete { seen: None }))?;
     let others = || {
         let is_other = |(other, record): &(OpNumber, &Record)| {
@@ -46,5 +43,5 @@ pub fn miscounted(
         if existed { "a" } else { "no" },
         last.0,
     );
-    (existed != was_there).then_some(Violation { checker: Checker::C2, at, text })
+    Some(if existed == was_there { Ok(()) } else { Err(text) })
 }

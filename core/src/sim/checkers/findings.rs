@@ -1,5 +1,6 @@
 //! What the checkers of a run have found.
 
+use super::counts::{Check, Counts};
 use crate::base::Micros;
 use crate::sim::verdict::{Checker, Violation};
 use alloc::{string::String, vec::Vec};
@@ -10,6 +11,7 @@ pub type Judged = Result<(), (Checker, String)>;
 #[derive(Debug)]
 pub struct Findings {
     violations: Vec<Violation>,
+    counts: Counts,
     judged_by: Option<Checker>,
     /// A run that mounts other folders keeps only a few of the usual promises.
     mounts_folders: bool,
@@ -17,11 +19,22 @@ pub struct Findings {
 
 impl Findings {
     pub fn new(judged_by: Option<Checker>, mounts_folders: bool) -> Findings {
-        Findings { violations: Vec::new(), judged_by, mounts_folders }
+        Findings { violations: Vec::new(), counts: Counts::NONE, judged_by, mounts_folders }
     }
 
     pub fn violations(&self) -> &[Violation] {
         &self.violations
+    }
+
+    pub fn counts(&self) -> &Counts {
+        &self.counts
+    }
+
+    /// A checker has judged so many more things. That does not count if its reports would be dropped.
+    pub fn count(&mut self, check: Check, count: usize) {
+        if self.heeds(check.promise()) {
+            self.counts.add(check, count);
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -31,6 +44,14 @@ impl Findings {
     pub fn report(&mut self, checker: Checker, at: Micros, text: String) {
         if self.heeds(checker) {
             self.violations.push(Violation { checker, at, text });
+        }
+    }
+
+    /// Counts one judgement, and reports its error. `None` says that nothing could be judged.
+    pub fn judge(&mut self, check: Check, at: Micros, verdict: Option<Result<(), String>>) {
+        self.count(check, usize::from(verdict.is_some()));
+        if let Some(Err(text)) = verdict {
+            self.report(check.promise(), at, text);
         }
     }
 

@@ -78,6 +78,10 @@ impl HeldChecker {
         times.order();
         self.sent.retain(|_, (_, at)| *at >= times[times.len() / 2]);
     }
+    /// Returns how many writes a node has to hold.
+    pub(crate) fn count_of(&self, node: NodeIndex) -> usize {
+        self.acknowledged.get(&node).map_or(0, Vec::len)
+    }
     /// A node lost its disk.
     pub fn on_wiped(&mut self, node: NodeIndex) {
         self.acknowledged.remove(&node);

@@ -5,7 +5,7 @@ use crate::base::{BTreeMap, KeyspaceId, Micros, checksum};
 use crate::data::Reply;
 use crate::sim::options::Options;
 use crate::sim::script::NodeIndex;
-use crate::version::{Stamp, VersionVector};
+use crate::version::{Dot, Stamp, VersionVector};
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
 
@@ -105,6 +105,11 @@ impl Record {
     /// Whether the client was told that it is done.
     pub fn is_done(&self) -> bool {
         matches!(self.outcome, Outcome::Done { .. })
+    }
+    /// Whether it is a write whose context covers that dot.
+    pub(crate) fn had_seen(&self, dot: Dot) -> bool {
+        let (Asked::Put { seen, .. } | Asked::Delete { seen }) = &self.asked else { return false };
+        seen.as_ref().is_some_and(|seen| seen.vector.covers(dot))
     }
     /// Whether it may have had an effect.
     pub fn may_count(&self) -> bool {
@@ -257,7 +262,7 @@ impl History {
         self.records.get(number.0 as usize)
     }
     /// All of them, in order of their beginning.
-    pub fn iter(&self) -> impl Iterator<Item = (OpNumber, &Record)> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (OpNumber, &Record)> {
         self.records.iter().enumerate().map(|(index, record)| (OpNumber(index as u32), record))
     }
     /// Those on one key.

@@ -4,6 +4,7 @@
 //! - So does a later one that a member holds when the operator accepts the loss, unless the command has named its branch.
 //! - A key that was deleted from all disks stays so, unless a command has warned of that, or an old copy has spread it unnoticed.
 
+use super::counts::Check;
 use super::findings::Findings;
 use super::told::Told;
 use crate::base::{BTreeMap, KeyspaceId, PartitionId};
@@ -149,6 +150,9 @@ impl Kept {
             format!("{:?} is lost, although {} held it {how}", place(*key), vouching[0])
         });
         let is_unnoticed = told.has_spread || told.hosts.iter().any(|known| known.is_unnoticed());
+        let vouched =
+            self.early.iter().flatten().chain(self.late.iter()).filter(|(_, nodes)| !nodes.is_empty());
+        findings.count(Check::Kept, vouched.count() + if is_unnoticed { 0 } else { self.gone.len() });
         let back =
             self.gone.iter().find(|key| !is_unnoticed && !holders_of(cluster, &audits, **key).is_empty());
         if let Some(text) = lost.or(back.map(|key| format!("{:?} was deleted and is back", place(*key)))) {

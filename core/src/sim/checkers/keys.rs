@@ -2,14 +2,15 @@
 
 use super::abandoned::AbandonedChecker;
 use super::absent::AbsentChecker;
-use super::counted::miscounted;
+use super::counted::judge_count;
+use super::counts::Check;
 use super::findings::Findings;
-use super::history::{Asked, History, OpNumber, outcome_of};
+use super::history::{Asked, History, OpNumber, Record, outcome_of};
 use super::linear::{Order, order_of};
-use super::lost::lost_acks;
+use super::lost::{is_among_siblings, lost_acks};
 use super::quorum::QuorumChecker;
 use super::salvage::Salvage;
-use super::stale::{Quorum, StaleChecker};
+use super::stale::{Quorum, StaleChecker, Written};
 use super::zombie::{inventions, zombies};
 use super::{FinalKey, bounds, may_be_gone};
 use crate::base::{BTreeSet, KeyspaceId, Micros, Sabotage};
@@ -20,7 +21,7 @@ use crate::sim::options::{FaultLevels, ONLY_FULL_DISKS, Options};
 use crate::sim::script::{Action, DiskMood, NodeIndex};
 use crate::sim::verdict::Checker;
 use crate::value::Response;
-use crate::version::{Cell, Hlc, Resolve};
+use crate::version::{Cell, Resolve};
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 
@@ -42,6 +43,8 @@ pub(crate) struct KeyCheckers {
     absent: AbsentChecker,
     stale: StaleChecker,
     salvage: Salvage,
+    /// The reads of this turn wait for its events, which tell whether fallbacks have answered.
+    unjudged_reads: Vec<(OpNumber, FinalKey)>,
     /// Since when the script demands that requests have their quorums.
     settled_at: Option<Micros>,
 }
@@ -58,6 +61,7 @@ impl KeyCheckers {
             absent: AbsentChecker::default(),
             stale: StaleChecker::default(),
             salvage: Salvage::default(),
+            unjudged_reads: Vec::new(),
             settled_at: None,
         }
     }
@@ -71,7 +75,14 @@ impl KeyCheckers {
             let told = told_by(reply, cluster.true_ms(), key, &self.history).filter(|_| !is_put);
             self.history.note_told(number, told);
         } else if self.knows_writes_of(key) {
-            self.watch_reads(cluster, findings, number, reply);
+            match reply {
+                Reply::Read(read) => {
+                    let found = FinalKey { key, cell: read.cell.clone(), read_ms: cluster.true_ms() };
+                    self.unjudged_reads.push((number, found));
+                }
+                Reply::Written(written) => self.on_written(cluster, findings, number, written),
+                _ => {}
+            }
         }
         if let Reply::Read(ReadReply { cell: Some(cell), .. }) = reply {
             let members = cluster.hosts.len();
@@ -123,59 +134,87 @@ impl KeyCheckers {
             && !done.iter().any(|line| is_lost(&line.action))
     }
 
-    /// Shows an answer to the checkers of what reads see.
-    fn watch_reads(&mut self, cluster: &Cluster, findings: &mut Findings, number: OpNumber, reply: &Reply) {
+    fn on_written(
+        &mut self,
+        cluster: &Cluster,
+        findings: &mut Findings,
+        number: OpNumber,
+        reply: &WriteReply,
+    ) {
         let Some(record) = self.history.get(number) else { return };
-        let Reply::Read(read) = reply else {
-            let (r, w) = self.needed_least;
-            let quorum = Quorum { n: cluster.options.n, r, w };
-            self.absent.on_ended(number, record, cluster.now);
-            // Where owners answer late, and with `siblings`, a put may be told another stamp than the one it has.
-            let faults = cluster.options.faults;
-            let is_prompt = faults == FaultLevels { kills: faults.kills, ..FaultLevels::NONE }
-                && !cluster.is_beyond_quorums()
-                && !cluster.script.lines.iter().any(|line| matches!(line.action, Action::Slow(..)));
-            if cluster.options.resolve == Resolve::Lww && is_prompt {
-                self.stale.on_ended(number, record, quorum, cluster.now);
-                // If an owner crashes or a partition begins to move in the midst of a delete, nobody may know any more.
-                let is_steady = cluster.hosts.iter().all(|host| host.troubled_at < record.started)
-                    && cluster.options.joiners + cluster.options.leavers == 0;
-                if let Reply::Written(WriteReply { existed, .. }) = reply
-                    && is_steady
-                {
-                    let found = miscounted(&self.history, number, *existed, quorum, cluster.now);
-                    findings.extend(found);
-                }
+        let ((r, w), options) = (self.needed_least, &cluster.options);
+        let quorum = Quorum { n: options.n, r, w };
+        self.absent.on_ended(number, record, cluster.now);
+        self.stale.on_ended(number, record, quorum, cluster.now);
+        // A delete that is sent again, or meets a crash or a move, may find its own tombstone.
+        let is_steady = cluster.hosts.iter().all(|host| host.troubled_at < record.started)
+            && options.joiners + options.leavers == 0;
+        if options.resolve == Resolve::Lww && is_steady && has_only_kills(cluster) {
+            findings.judge(
+                Check::DeleteCounts,
+                cluster.now,
+                judge_count(&self.history, number, reply.existed, quorum),
+            );
+        }
+    }
+
+    /// Judges the reads that were answered in this turn.
+    pub fn judge_reads(&mut self, cluster: &Cluster, findings: &mut Findings) {
+        for (number, found) in core::mem::take(&mut self.unjudged_reads) {
+            if let Some(read) = self.history.get(number).filter(|_| self.promises_reads(cluster)) {
+                self.judge_read(cluster, findings, (number, read), &found);
             }
-            return;
-        };
-        if !self.promises_reads(cluster) {
-            return;
         }
-        let troubled = |since| cluster.troubled_since(since);
-        let found = read.cell.as_ref().map_or(Hlc(0), |cell| cell.hlc_max());
-        let top = read.cell.as_ref().and_then(|cell| cell.top().value());
-        let writer = top.and_then(|value| self.history.writer(record.key, value));
-        let is_collected = read.cell.is_none()
-            && cluster.options.collect_after.is_some()
-            && may_be_gone(&self.history, self.quorum.voters(), record, cluster.true_ms());
-        let mut broken = None;
-        if !is_collected {
-            broken = self.stale.on_read(number, record, (found, writer), troubled, cluster.now);
+    }
+
+    fn judge_read(
+        &self,
+        cluster: &Cluster,
+        findings: &mut Findings,
+        (number, read): (OpNumber, &Record),
+        found: &FinalKey,
+    ) {
+        let (history, options, now) = (&self.history, &cluster.options, cluster.now);
+        if found.cell.is_none() {
+            if options.collect_after.is_some()
+                && may_be_gone(history, self.quorum.voters(), read, found.read_ms)
+            {
+                return;
+            }
+            findings.count(Check::AbsentReads, 1);
+            findings.extend(self.absent.on_absent(number, read, now));
         }
-        if read.cell.is_none() && !is_collected {
-            broken = broken.or(self.absent.on_absent(number, record, cluster.now));
-        }
-        if let Some(value) = read.cell.as_ref().and_then(|cell| cell.top().value())
-            && cluster.options.resolve == Resolve::Lww
+        let has_only_kills = has_only_kills(cluster);
+        let is_calm_since = |since| has_only_kills && cluster.troubled_since(since) <= 1;
+        let is_seen = |write: &Written| self.is_seen(options, write, found);
+        let verdict =
+            self.stale.on_read((number, read), self.quorum.is_sloppy(number), is_calm_since, is_seen);
+        findings.judge(Check::StaleReads, now, verdict);
+        if options.resolve == Resolve::Lww
+            && let Some(writer) =
+                found.cell.as_ref().and_then(|cell| history.writer(read.key, cell.top().value()?))
         {
-            let writer = self.history.writer(record.key, value);
-            let replaced = writer.and_then(|writer| {
-                self.abandoned.on_read(&self.history, writer, record, cluster.clocks_apart(), cluster.now)
-            });
-            broken = broken.or(replaced.filter(|_| cluster.troubled_since(record.started - QUIET) == 0));
+            let replaced = self.abandoned.on_read(history, writer, read, cluster.clocks_apart(), now);
+            findings.extend(replaced.filter(|_| cluster.troubled_since(read.started - QUIET) == 0));
         }
-        findings.extend(broken);
+    }
+
+    /// Whether a read has found a write, or what has replaced it.
+    fn is_seen(&self, options: &Options, write: &Written, found: &FinalKey) -> bool {
+        let (history, Some(cell)) = (&self.history, &found.cell) else { return false };
+        let values = found.found(history);
+        match options.resolve {
+            // A put that two owners were asked for may have been told the stamp that it had for the other one.
+            Resolve::Lww => {
+                write.stamp.hlc <= cell.hlc_max() || values.iter().any(|it| it.writer == write.number)
+            }
+            Resolve::Siblings => {
+                let (voters, is_collected) = (self.quorum.voters(), options.collect_after.is_some());
+                let is_replaced = |dot| history.get(write.number).is_some_and(|write| write.had_seen(dot));
+                !values.iter().any(|value| is_replaced(value.dot))
+                    && is_among_siblings(history, voters, found, write.number, is_collected)
+            }
+        }
     }
 
     /// C12 of an answer while disks are low and nothing else is wrong.
@@ -192,6 +231,7 @@ impl KeyCheckers {
         {
             return;
         }
+        findings.count(Check::LowDisks, 1);
         let adds_data = matches!(record.asked, Asked::Put { .. } | Asked::PutIfAbsent | Asked::Add);
         let is_wrong = match refusal {
             Refusal::DiskFull(_) => !adds_data,
@@ -238,6 +278,7 @@ impl KeyCheckers {
 
     /// Holds an answer against that demand.
     fn judge_settled(&mut self, cluster: &Cluster, findings: &mut Findings, number: OpNumber, reply: &Reply) {
+        findings.count(Check::Settled, usize::from(self.settled_at > cluster.healed_at));
         if let Reply::Refused(refusal @ (Refusal::ClusterDown { .. } | Refusal::NoQuorum { .. })) = reply
             && self.settled_at > cluster.healed_at
         {
@@ -257,7 +298,15 @@ impl KeyCheckers {
                 continue;
             }
             let (numbers, calls) = self.history.calls(key);
-            let Order::None(stuck) = order_of(&calls) else { continue };
+            findings.count(Check::Order, calls.len());
+            let stuck = match order_of(&calls) {
+                Order::Found => continue,
+                Order::None(stuck) => stuck,
+                Order::Unknown => {
+                    let text = format!("the search for an order of the operations on k{key} was given up");
+                    return findings.report(Checker::C1, cluster.now, text);
+                }
+            };
             let (number, call) = (numbers[stuck], calls[stuck]);
             let ms = |at: Micros| at.as_millis();
             let told = call.ended.map_or(0, |(at, _)| ms(at));
@@ -329,12 +378,17 @@ impl KeyCheckers {
         let (resolve, now, voters) = (cluster.options.resolve, cluster.now, self.quorum.voters());
         let reads: Vec<_> =
             self.reads.iter().copied().filter(|(key, ..)| self.knows_writes_of(*key)).collect();
+        findings.count(Check::Inventions, reads.len());
         let mut found = inventions(&self.history, &reads);
         if self.promises_acks(cluster) {
+            let writes = self.history.iter().filter(|(_, record)| record.is_write() && record.is_done());
+            findings.count(Check::LostWrites, writes.count());
+            findings.count(Check::Zombies, finals.len());
             let rules = (resolve, cluster.options.collect_after.is_some());
             found.extend(lost_acks(&self.history, voters, finals, rules, cluster.power_cut_at, now));
             found.extend(zombies(&self.history, voters, finals, resolve, now));
             if resolve == Resolve::Lww {
+                findings.count(Check::Abandoned, self.abandoned.write_count(&self.history));
                 found.extend(self.abandoned.judge(&self.history, finals, cluster.clocks_apart(), now));
             }
         }
@@ -356,4 +410,12 @@ fn told_by(reply: &Reply, now_ms: u64, key: u16, history: &History) -> Option<u6
         Reply::Written(written) => Some(u64::from(written.existed)),
         _ => None,
     }
+}
+
+/// Whether the seed draws no faults but kills, so that every message is answered at once or not at all.
+fn has_only_kills(cluster: &Cluster) -> bool {
+    let faults = cluster.options.faults;
+    faults == FaultLevels { kills: faults.kills, ..FaultLevels::NONE }
+        && !cluster.is_beyond_quorums()
+        && !cluster.script.has(|action| matches!(action, Action::Slow(..)))
 }

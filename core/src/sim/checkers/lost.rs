@@ -116,6 +116,29 @@ fn lost_of_siblings<'a>(
     of_key.iter().filter(is_lost).map(|(number, record)| (*number, *record, why())).collect()
 }
 
+/// Whether the siblings of a read have an acknowledged write, or some write so far may have covered it.
+pub fn is_among_siblings(
+    history: &History,
+    voters: &Voters,
+    found: &FinalKey,
+    number: OpNumber,
+    is_collected: bool,
+) -> bool {
+    let Some(write) = history.get(number).filter(|it| matches!(it.asked, Asked::Put { .. })) else {
+        return true;
+    };
+    let covers = |(other, cover): (OpNumber, &Record)| {
+        cover.key == write.key && other != number && may_cover(cover, number, write, voters, history)
+    };
+    // Nearly every read ends here, without a walk through the whole history.
+    if found.found(history).iter().any(|value| value.writer == number) || history.iter().rev().any(covers) {
+        return true;
+    }
+    let of_key = history.of_key(found.key);
+    (is_collected && may_have_ended(write, &of_key, found.read_ms))
+        || lost_of_siblings(found, &of_key, voters, history).iter().all(|(lost, ..)| *lost != number)
+}
+
 fn may_cover(cover: &Record, number: OpNumber, covered: &Record, voters: &Voters, history: &History) -> bool {
     // Who has seen one of several writes of the same bytes has seen them all.
     let is_it = |seen: &OpNumber| history.is_same_value(*seen, number);

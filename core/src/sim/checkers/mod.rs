@@ -5,6 +5,7 @@
 //! `findings` has the result. A workload with keys of its own feeds its checker itself.
 
 mod all;
+mod counts;
 mod findings;
 mod history;
 mod keys;
@@ -21,6 +22,7 @@ mod ledger;
 mod linear;
 mod lost;
 mod notified;
+mod paxos;
 mod progress;
 mod quorum;
 mod salvage;
@@ -35,6 +37,7 @@ mod zombie;
 
 pub(super) use all::Checkers;
 pub use control::ControlChecker;
+pub use counts::{Check, Counts};
 
 pub(super) use deliveries::{Deliveries, EntryId};
 pub(super) use findings::{Findings, Judged};

@@ -124,8 +124,9 @@ impl Progress {
         self.requests.retain(|_, request| request.node != node || request.ended.is_some());
     }
     /// Ends the judging, because the faults end. Requests that are not due yet are left out, whether they were answered or not.
-    pub fn judge(&mut self, now: Micros) -> Result<(), String> {
-        let Some((since, patience)) = self.window.take() else { return Ok(()) };
+    /// Returns how many were judged.
+    pub fn judge(&mut self, now: Micros) -> Result<usize, String> {
+        let Some((since, patience)) = self.window.take() else { return Ok(0) };
         let all = core::mem::take(&mut self.requests);
         let is_in_doubt = |it: &&Judged| matches!(&it.ended, Some((_, Some(why))) if why.is_in_doubt());
         if let Some(lost) = all.values().filter(|it| it.has_majority && self.keeps_answers).find(is_in_doubt)
@@ -156,7 +157,7 @@ impl Progress {
             _ if due < JUDGED_MIN && now >= since + patience + WINDOW_MIN => {
                 Err(format!("only {due} requests could be judged"))
             }
-            _ => Ok(()),
+            _ => Ok(due),
         }
     }
 }

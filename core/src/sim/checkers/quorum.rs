@@ -2,9 +2,9 @@
 //! answered an operation before it was called done.
 
 use super::Voters;
+use super::history::OpNumber;
 use crate::base::trace::{Answered, Ended, Kind, Record, Verb, join};
-use crate::base::{BTreeMap, VecMap, VecSet};
-use crate::base::{MemberId, Micros, PartitionId};
+use crate::base::{BTreeMap, BTreeSet, MemberId, Micros, PartitionId, VecMap, VecSet};
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::{Hlc, Stamp};
 use alloc::{format, string::String, vec::Vec};
@@ -22,6 +22,8 @@ struct Running {
     stand_ins: VecMap<u32, u32>,
     voters: VecSet<u32>,
     stamp: Option<Stamp>,
+    /// The id of the client's request, if this is a read of its own node.
+    client_read: Option<u64>,
 }
 
 /// How many distinct answers an operation needs at least, and whose.
@@ -43,6 +45,9 @@ pub struct QuorumChecker {
     /// By node and operation.
     running: BTreeMap<(u32, u64), Running>,
     voters: Voters,
+    /// The reads of clients that have ended with the answer of a fallback.
+    sloppy_reads: BTreeSet<u64>,
+    judged_count: usize,
 }
 
 /// Operations in flight; the oldest are forgotten, for their node has died.
@@ -62,6 +67,14 @@ impl QuorumChecker {
     pub fn voters(&self) -> &Voters {
         &self.voters
     }
+    /// Whether a fallback has taken an owner's place in the read of a client.
+    pub(crate) fn is_sloppy(&self, read: OpNumber) -> bool {
+        self.sloppy_reads.contains(&u64::from(read.0))
+    }
+    /// Returns how many requests were judged since the last call.
+    pub(crate) fn take_judged_count(&mut self) -> usize {
+        core::mem::take(&mut self.judged_count)
+    }
     /// Looks at one record; `needed` tells what a partition's operations need as the recording node sees it.
     pub fn feed(
         &mut self,
@@ -78,6 +91,10 @@ impl QuorumChecker {
                     partition: *partition as u16,
                     is_write: *verb != Verb::Read as u32,
                     is_final: *verb == Verb::Final as u32,
+                    client_read: match record.payload {
+                        [.., 0, low, high] if *verb == Verb::Read as u32 => Some(join(*low, *high)),
+                        _ => None,
+                    },
                     ..Running::default()
                 };
                 self.running.insert(name, running);
@@ -105,8 +122,9 @@ impl QuorumChecker {
             (kind @ (Kind::Restamped | Kind::PlannedAgain), [_, _, low, high, ..]) => {
                 let again = join(*low, *high);
                 if again != name.1
-                    && let Some(Running { partition, is_write, is_final, is_outrun, stamp, .. }) =
-                        self.running.remove(&name)
+                    && let Some(Running {
+                        partition, is_write, is_final, is_outrun, stamp, client_read, ..
+                    }) = self.running.remove(&name)
                 {
                     let is_restamped = kind == Kind::Restamped;
                     let running = Running {
@@ -114,6 +132,7 @@ impl QuorumChecker {
                         is_write,
                         is_final: is_final || is_restamped,
                         is_outrun: is_outrun && !is_restamped,
+                        client_read,
                         stamp: stamp.filter(|_| !is_restamped),
                         ..Running::default()
                     };
@@ -131,7 +150,11 @@ impl QuorumChecker {
                 if let Some(stamp) = running.stamp.filter(|_| *outcome == Ended::Done as u32) {
                     self.voters.note(stamp, &running.voters);
                 }
+                if running.voters.iter().any(|voter| running.stand_ins.get(voter).is_some()) {
+                    self.sloppy_reads.extend(running.client_read);
+                }
                 let needed = needed(PartitionId(running.partition))?;
+                self.judged_count += usize::from(*outcome == Ended::Done as u32);
                 return (*outcome == Ended::Done as u32)
                     .then(|| running.judge(record.time, name, needed))
                     .flatten();

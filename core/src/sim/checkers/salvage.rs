@@ -2,6 +2,7 @@
 //! still had after the last one failed.
 
 use super::FinalKey;
+use super::counts::Check;
 use super::findings::Findings;
 use super::history::{Asked, Ends, History, Outcome, Record};
 use crate::base::BTreeMap;
@@ -45,6 +46,7 @@ impl Salvage {
     pub fn judge(&self, history: &History, cluster: &Cluster, findings: &mut Findings, finals: &[FinalKey]) {
         for FinalKey { key, cell, .. } in finals {
             let Some(stamp) = self.0.get(key) else { continue };
+            findings.count(Check::Salvage, 1);
             // A founder that is alone removes at once what was deleted or has expired.
             let may_end = |(_, record): (_, &Record)| {
                 record.key == *key

@@ -1,16 +1,15 @@
-//! Checks C2 for reads that find something: they see what was acknowledged before they began, or something newer, also
-//! when an owner was away meanwhile and has come back.
+//! Checks C2 for reads with R + W > N: a read sees every write that was acknowledged before it began, or one
+//! that has replaced it. That holds under all faults, unless a fallback has taken an owner's place in either.
 //!
-//! This is claimed only for `lww`, in runs without other faults than kills, while at most one node has been in trouble
-//! since the write began, and where the quorums meet without that node.
+//! With a fallback it is still demanded of an owner that was killed and has come back, because that waits for
+//! its hints: while only one node has been in trouble since the write, and the quorums meet without it.
 
 use super::history::{OpNumber, Outcome, Record};
 use crate::base::{BTreeMap, Micros};
-use crate::sim::verdict::{Checker, Violation};
-use crate::version::{Hlc, Stamp};
-use alloc::{collections::VecDeque, format};
+use crate::version::Stamp;
+use alloc::{format, string::String, vec::Vec};
 
-/// Writes remembered of each key: a read is held against those that ended before it.
+/// A read is held against so many of the latest writes of its key.
 const WRITES_MAX: usize = 8;
 
 /// N, R and W.
@@ -26,58 +25,58 @@ pub struct Quorum {
 
 /// An acknowledged write.
 #[derive(Debug, Clone)]
-struct Written {
-    number: OpNumber,
+pub struct Written {
+    pub number: OpNumber,
+    pub stamp: Stamp,
     began: Micros,
     ended: Micros,
-    stamp: Stamp,
+    is_sloppy: bool,
+    /// Its quorum meets that of each read even without any one node.
+    spares_one: bool,
 }
 
-/// Knows the latest acknowledged writes of each key.
+/// Knows the acknowledged writes of each key.
 #[derive(Debug, Clone, Default)]
-pub struct StaleChecker(BTreeMap<u16, VecDeque<Written>>);
+pub struct StaleChecker(BTreeMap<u16, Vec<Written>>);
 
 impl StaleChecker {
-    /// An operation ended.
     pub fn on_ended(&mut self, number: OpNumber, record: &Record, quorum: Quorum, at: Micros) {
-        let Outcome::Done { hinted, stamp: Some(stamp) } = record.outcome else { return };
+        let (Outcome::Done { hinted, stamp: Some(stamp) }, true) = (record.outcome, record.is_write()) else {
+            return;
+        };
         // One of the votes may be that of the node in trouble, or was a hint for it.
         let others = quorum.n.saturating_sub(1);
-        let sure = quorum.w.saturating_sub(hinted.max(1));
-        if !record.is_write() || sure + quorum.r.min(others) <= others {
-            return;
-        }
-        let writes = self.0.entry(record.key).or_default();
-        if writes.len() == WRITES_MAX {
-            writes.pop_front();
-        }
-        writes.push_back(Written { number, began: record.started, ended: at, stamp });
+        let spares_one = quorum.w.saturating_sub(hinted.max(1)) + quorum.r.min(others) > others;
+        let written =
+            Written { number, stamp, began: record.started, ended: at, is_sloppy: hinted > 0, spares_one };
+        self.0.entry(record.key).or_default().push(written);
     }
-    /// A read was told of a cell whose latest write is of the time `found` and by `writer`. `troubled` counts the nodes in trouble since a time.
+
+    /// Judges a read. Returns `None` if no write is promised to it. `is_calm_since` says whether the only fault
+    /// since a time was the kill of one node.
     pub fn on_read(
         &self,
-        number: OpNumber,
-        read: &Record,
-        (found, writer): (Hlc, Option<OpNumber>),
-        troubled: impl Fn(Micros) -> usize,
-        at: Micros,
-    ) -> Option<Violation> {
-        let is_missed = |write: &&Written| {
-            // A put that two owners were asked for may have been told the stamp that it had for the other one.
-            let is_seen = write.stamp.hlc <= found || writer == Some(write.number);
-            write.ended < read.started && !is_seen && troubled(write.began) <= 1
+        (number, read): (OpNumber, &Record),
+        is_sloppy: bool,
+        is_calm_since: impl Fn(Micros) -> bool,
+        is_seen: impl Fn(&Written) -> bool,
+    ) -> Option<Result<(), String>> {
+        let is_promised = |write: &&Written| {
+            !(is_sloppy || write.is_sloppy) || (write.spares_one && is_calm_since(write.began))
         };
-        let missed = self.0.get(&read.key)?.iter().find(is_missed)?;
-        let text = format!(
+        let earlier = self.0.get(&read.key)?.iter().rev().filter(|write| write.ended < read.started);
+        let mut promised = earlier.filter(is_promised).take(WRITES_MAX).peekable();
+        promised.peek()?;
+        let Some(missed) = promised.find(|write| !is_seen(write)) else { return Some(Ok(())) };
+        Some(Err(format!(
             "read {} of k{} through {}, begun at {} ms, did not see write {}, acknowledged at {} ms",
             number.0,
             read.key,
             read.node,
             read.started.as_millis(),
             missed.number.0,
-            missed.ended.as_millis(),
-        );
-        Some(Violation { checker: Checker::C2, at, text })
+            missed.ended.as_millis()
+        )))
     }
 }
 
@@ -85,35 +84,42 @@ impl StaleChecker {
 mod tests {
     use super::*;
     use crate::base::MemberId;
-    use crate::sim::checkers::Asked;
-    use crate::sim::script::NodeIndex;
+    use crate::sim::{Asked, NodeIndex};
+    use crate::version::Hlc;
+
+    fn record(asked: Asked, started: u64, outcome: Outcome) -> Record {
+        Record { key: 3, node: NodeIndex(0), asked, started: Micros(started), ended: None, outcome }
+    }
+
+    /// A write of three owners is acknowledged at the time 20.
+    fn written(r: u8, w: u8, hinted: u8) -> StaleChecker {
+        let mut checker = StaleChecker::default();
+        let outcome = Outcome::Done { hinted, stamp: Some(Stamp { hlc: Hlc(7), member: MemberId(0) }) };
+        let write = record(Asked::Delete { seen: None }, 10, outcome);
+        checker.on_ended(OpNumber(0), &write, Quorum { n: 3, r, w }, Micros(20));
+        checker
+    }
 
     #[test]
-    fn a_read_sees_what_was_acknowledged_before_it() {
-        let stamp = |hlc| Stamp { hlc: Hlc(hlc), member: MemberId(0) };
-        let record = |asked, started, outcome| {
-            let (node, started) = (NodeIndex(0), Micros(started));
-            Record { key: 3, node, asked, started, ended: None, outcome }
-        };
-        let written = |quorum, hinted| {
-            let mut checker = StaleChecker::default();
-            let outcome = Outcome::Done { hinted, stamp: Some(stamp(7)) };
-            checker.on_ended(
-                OpNumber(0),
-                &record(Asked::Delete { seen: None }, 10, outcome),
-                quorum,
-                Micros(20),
-            );
-            checker
-        };
-        let misses = |checker: &StaleChecker, started, found, troubled| {
+    fn a_read_of_owners_sees_what_owners_have_acknowledged_under_any_faults() {
+        let is_right = |started, is_seen| {
             let read = record(Asked::Read, started, Outcome::Unknown);
-            checker.on_read(OpNumber(1), &read, (Hlc(found), None), |_| troubled, Micros(40)).is_some()
+            written(3, 1, 0).on_read((OpNumber(1), &read), false, |_| false, |_| is_seen).map(|it| it.is_ok())
         };
-        let checker = written(Quorum { n: 3, r: 2, w: 2 }, 1);
-        assert!(misses(&checker, 30, 6, 1));
-        assert!(!misses(&checker, 30, 7, 1) && !misses(&checker, 15, 6, 1), "seen, or not yet acknowledged");
-        assert!(!misses(&checker, 30, 6, 2), "who keeps the hint may have been away");
-        assert!(!misses(&written(Quorum { n: 3, r: 3, w: 1 }, 0), 30, 6, 1), "only the one away may have it");
+        assert_eq!(
+            [is_right(30, true), is_right(30, false), is_right(15, false)],
+            [Some(true), Some(false), None]
+        );
+    }
+
+    #[test]
+    fn a_fallback_excuses_a_read_unless_only_one_node_was_away() {
+        let read = record(Asked::Read, 30, Outcome::Unknown);
+        let is_judged = |checker: StaleChecker, is_sloppy, is_calm| {
+            checker.on_read((OpNumber(1), &read), is_sloppy, |_| is_calm, |_| false).is_some()
+        };
+        assert!(is_judged(written(2, 2, 1), false, true));
+        assert!(!is_judged(written(2, 2, 1), false, false), "the node with the hint may have been away");
+        assert!(!is_judged(written(3, 1, 0), true, true), "only the node that is away may have it");
     }
 }

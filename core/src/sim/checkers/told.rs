@@ -3,6 +3,7 @@
 //!
 //! The world knows when each mounted copy was made, and sees in the messages which node has heard of a later state.
 
+use super::counts::Check;
 use super::findings::Findings;
 use crate::base::{BTreeMap, Micros};
 use crate::message::{ControlMessage, PeerMessage, Word};
@@ -137,6 +138,7 @@ impl Told {
             cluster.hosts[usize::from(it.0.0)].life == it.1 && it.2 + STOPPED_WITHIN < cluster.now
         };
         let overdue = known.told_by.iter().filter(is_overdue).count();
+        findings.count(Check::Told, usize::from(overdue > 0));
         let serves = match is_second {
             true => !is_stopped && overdue >= view.topology.members.len(),
             false => !known.is_found && overdue > 0 && view.conflicts.is_empty(),
@@ -173,15 +175,16 @@ fn is_stopped(view: &ClusterView) -> bool {
     !matches!(view.folder, Folder::Current | Folder::Unchecked)
 }
 
-/// Judges a node in a run that mounts no other folder.
+/// Whether a line of the script may give nodes a reason to accuse each other.
+pub fn may_cause_alarm(action: &Action) -> bool {
+    matches!(action, Action::Restore(_) | Action::Rot(_) | Action::Bootstrap(_) | Action::Operator)
+}
+
+/// Judges a node in a run that has had no such line.
 pub(crate) fn judge_false_alarm(cluster: &Cluster, findings: &mut Findings, at: NodeIndex) {
     let Some(view) = cluster.node(at).and_then(|node| node.view()) else { return };
-    let is_excuse = |action: &Action| {
-        matches!(action, Action::Restore(_) | Action::Rot(_) | Action::Bootstrap(_) | Action::Operator)
-    };
-    if (is_stopped(view) || !view.conflicts.is_empty() || !view.extension.forked.is_empty())
-        && !cluster.script.has(is_excuse)
-    {
+    findings.count(Check::FalseAlarms, 1);
+    if is_stopped(view) || !view.conflicts.is_empty() || !view.extension.forked.is_empty() {
         let text = format!(
             "a false alarm at {at}: {:?}, {:?}, forks in {:?}",
             view.folder, view.conflicts, view.extension.forked

@@ -41,12 +41,7 @@ pub fn zombies(
                     }
                 }
                 Resolve::Siblings => {
-                    let had_seen = |killer: &&Record| match &killer.asked {
-                        Asked::Put { seen: Some(seen), .. } | Asked::Delete { seen: Some(seen) } => {
-                            killer.is_done() && seen.vector.covers(value.dot)
-                        }
-                        _ => false,
-                    };
+                    let had_seen = |killer: &&Record| killer.is_done() && killer.had_seen(value.dot);
                     if let Some((number, _)) = of_key.iter().find(|(_, killer)| had_seen(killer)) {
                         report(format!("the acknowledged write {} had seen it", number.0));
                     }

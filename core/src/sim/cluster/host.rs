@@ -224,7 +224,7 @@ impl Host {
                 .handle(now, data::Input::Persist { ticket: 0, slot: founding.slot, bytes: founding.bytes });
         }
         let control = Control::new(now, config, kept);
-        self.node = Some(Node::new(now, control, shards));
+        self.node.insert(Node::new(now, control, shards)).tap_journals();
         self.life += 1;
         self.is_paused = false;
         self.wake = None;

@@ -3,9 +3,13 @@
 use super::hazards::Hazard;
 use super::nemesis::default_script;
 use super::size::wait_for_forming;
+use crate::sim::checkers::Check;
 use crate::sim::options::Options;
 use crate::sim::script::{NODE_COUNT_MAX, Script};
 use alloc::{format, string::String};
+
+/// The main checkers of an available keyspace.
+const AVAILABLE: &[Check] = &[Check::StaleReads, Check::LostWrites, Check::Zombies, Check::Held];
 
 /// A kind of run.
 #[derive(Debug, Clone, Copy)]
@@ -20,7 +24,7 @@ pub struct Profile {
 #[derive(Debug, Clone, Copy)]
 enum Source {
     /// The options say it all.
-    Options(fn(u64) -> Options),
+    Options(fn(u64) -> Options, &'static [Check]),
     /// The script has faults that options cannot name.
     Hazard(Hazard),
     /// Some seeds have such faults.
@@ -30,17 +34,43 @@ enum Source {
 impl Profile {
     /// All profiles, the default one first.
     pub const ALL: &[Profile] = &[
-        Profile::of("default", "an available keyspace under crashes, cuts and lost messages", Options::drawn),
+        Profile::of(
+            "default",
+            "an available keyspace under crashes, cuts and lost messages",
+            Options::drawn,
+            AVAILABLE,
+        ),
         Profile::of(
             "many-pages",
             "two keyspaces with many pages of keys, and rolling restarts",
             Options::many_pages,
+            AVAILABLE,
         ),
-        Profile::of("late-trees", "nodes that build their trees while they serve", Options::late_trees),
-        Profile::of("collecting", "garbage collection, far sooner than on a server", Options::collecting),
-        Profile::of("leaving", "nodes that leave, are replaced, or get zones", Options::leaving),
-        Profile::of("strong", "a strong keyspace", Options::strong),
-        Profile::of("filling", "disks that are down to their reserve, often all at once", Options::filling),
+        Profile::of(
+            "late-trees",
+            "nodes that build their trees while they serve",
+            Options::late_trees,
+            AVAILABLE,
+        ),
+        Profile::of(
+            "collecting",
+            "garbage collection, far sooner than on a server",
+            Options::collecting,
+            AVAILABLE,
+        ),
+        Profile::of("leaving", "nodes that leave, are replaced, or get zones", Options::leaving, AVAILABLE),
+        Profile::of(
+            "strong",
+            "a strong keyspace",
+            Options::strong,
+            &[Check::Order, Check::Paxos, Check::Ledger],
+        ),
+        Profile::of(
+            "filling",
+            "disks that are down to their reserve, often all at once",
+            Options::filling,
+            &[Check::LowDisks],
+        ),
         Profile::with(
             "joins",
             "new nodes that are unreachable, die, or have too small a disk",
@@ -76,8 +106,13 @@ impl Profile {
         ),
     ];
 
-    const fn of(name: &'static str, summary: &'static str, options: fn(u64) -> Options) -> Profile {
-        Profile { name, summary, source: Source::Options(options) }
+    const fn of(
+        name: &'static str,
+        summary: &'static str,
+        options: fn(u64) -> Options,
+        checks: &'static [Check],
+    ) -> Profile {
+        Profile { name, summary, source: Source::Options(options, checks) }
     }
     const fn with(name: &'static str, summary: &'static str, hazard: Hazard) -> Profile {
         Profile { name, summary, source: Source::Hazard(hazard) }
@@ -85,6 +120,21 @@ impl Profile {
     /// The profile of that name.
     pub fn named(name: &str) -> Option<Profile> {
         Profile::ALL.iter().copied().find(|profile| profile.name == name)
+    }
+    /// Returns the checkers that its runs are made for. A soak fails if one of them has judged nothing.
+    pub fn checks(&self) -> &'static [Check] {
+        use Check::*;
+        match self.source {
+            Source::Options(_, checks) => checks,
+            Source::Queues => &[Jobs, Deliveries, Watch],
+            Source::Hazard(Hazard::Joins) => &[Settled],
+            Source::Hazard(Hazard::Clocks) => &[Sessions, Expiry],
+            Source::Hazard(Hazard::Away) => &[LostWrites, Order],
+            Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],
+            Source::Hazard(Hazard::Slow) => &[Progress],
+            Source::Hazard(Hazard::Folders) => &[Told, Kept, Exit],
+            Source::Hazard(Hazard::Caches) => &[Cache, Feed],
+        }
     }
     /// The options and the script of a seed.
     pub fn draw(&self, seed: u64) -> (Options, Script) {
@@ -127,7 +177,7 @@ impl Profile {
     }
     fn options(&self, seed: u64) -> (Options, Option<Hazard>) {
         match self.source {
-            Source::Options(options) => (options(seed), None),
+            Source::Options(options, _) => (options(seed), None),
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
         }

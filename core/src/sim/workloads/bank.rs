@@ -10,7 +10,7 @@ use super::context::{Context, Pending};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::{Audit, Op, Refusal, Reply, call_from_script, read_cell, version_of};
 use crate::ring::ClusterView;
-use crate::sim::checkers::{ACCOUNT_COUNT, Ledger, Transfer};
+use crate::sim::checkers::{ACCOUNT_COUNT, Check, Ledger, Transfer};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::verdict::Checker;
 use crate::value::{Call, Command, Draft, Interpreter, Item, Response, Script, Transaction, Watch};
@@ -227,6 +227,7 @@ impl Banks {
             _ => Ok(()),
         };
         report_bank(cx, bank, judged);
+        cx.findings.count(Check::Ledger, usize::from(lengths.is_some() && !cx.cluster.is_loss_accepted));
         lengths
     }
 

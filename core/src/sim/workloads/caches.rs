@@ -9,7 +9,7 @@ use crate::control::KeyspaceRequest;
 use crate::data::{Op, Reply};
 use crate::node::Input;
 use crate::ring::{CacheLimits, Keyspace};
-use crate::sim::checkers::{CACHE_KEY_COUNT, Change, Contents, FIELD_COUNT, Forgotten, Observed};
+use crate::sim::checkers::{CACHE_KEY_COUNT, Change, Check, Contents, FIELD_COUNT, Forgotten, Observed};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
@@ -129,6 +129,7 @@ impl Workload for Caches {
         let (Some((tag, change)), Reply::Ran(responses)) = (self.open.take(number), reply) else { return };
         let integer = |item| if let Item::Integer(number) = item { Some(number) } else { None };
         let numbers: Vec<i64> = responses.iter().flat_map(|it| it.items()).filter_map(integer).collect();
+        cx.findings.count(Check::Cache, 1);
         let skew_ms = cx.cluster.clocks_apart().as_millis() as i64;
         if let Err((checker, text)) = self.checkers[tag].take(observed(change, &numbers), skew_ms) {
             cx.report(checker, format!("cache {tag}: {text}"));

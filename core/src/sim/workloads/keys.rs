@@ -11,7 +11,7 @@ use crate::control::Leave;
 use crate::data::{ReadReply, Refusal, Reply, Request};
 use crate::node::{Input, Node};
 use crate::ring::Mode;
-use crate::sim::checkers::{Asked, OpNumber, Outcome, bounds, outcome_of, value_of};
+use crate::sim::checkers::{Asked, Check, OpNumber, Outcome, bounds, outcome_of, value_of};
 use crate::sim::cluster::{Audits, Host, Leaving, Timer, Way};
 use crate::sim::options::Options;
 use crate::sim::script::{Action, GuestNumber, NodeIndex, Script};
@@ -85,6 +85,8 @@ impl Workload for KeyClients {
         if let (Requester::Client(_), Some(record), false) =
             (open.requester, cx.checkers.keys.history.get(number), is_sent_away)
         {
+            let is_due = cx.cluster.healed_at.is_some_and(|at| record.started > at + bounds::HEALED_GRACE);
+            cx.findings.count(Check::Healed, usize::from(is_due));
             cx.findings.extend(bounds::success(number, record, &reply, cx.cluster.healed_at, cx.cluster.now));
         }
         self.end(cx, open.requester, number, Some(reply));

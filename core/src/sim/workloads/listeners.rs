@@ -8,7 +8,7 @@ use crate::base::{KeyspaceId, Micros, Random, ShardIndex, VecSet};
 use crate::data::{Feed, Op, Reply};
 use crate::node::Input;
 use crate::ring::{Durability, Mode};
-use crate::sim::checkers::{Notified, Writes};
+use crate::sim::checkers::{Check, Notified, Writes};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
@@ -119,8 +119,10 @@ impl Workload for Listeners {
                 listener.notified = None;
             }
             Feed::Changes(_, bytes) => {
-                if let Some(notified) = &mut listener.notified
-                    && let Err((checker, text)) = notified.on_step(Change::all_in(bytes).filter_map(write_of))
+                let Some(notified) = &mut listener.notified else { return };
+                let writes = Change::all_in(bytes).filter_map(write_of);
+                if let Err((checker, text)) =
+                    notified.on_step(writes.inspect(|_| cx.findings.count(Check::Feed, 1)))
                 {
                     cx.report(checker, format!("the feed of {at} {text}"));
                 }

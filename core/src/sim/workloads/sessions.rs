@@ -8,6 +8,7 @@ use super::context::{Context, Pending};
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::data::{ExpireWhen, Expiry, Op, Reply, read_cell};
 use crate::ring::{ClusterView, Durability, Mode};
+use crate::sim::checkers::Check;
 use crate::sim::cluster::{Audits, Event, Timer};
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::Checker;
@@ -118,6 +119,7 @@ impl Workload for Sessions {
         }
         for (number, promise) in self.promises.iter().enumerate() {
             let key = key_of(number);
+            cx.findings.count(Check::Sessions, usize::from(*promise != Promise::None));
             let stored = audit.cells.get(&(view.partition_of(KEYSPACE, &key), KEYSPACE, key));
             let cell = stored.and_then(|bytes| read_cell(bytes).ok()?);
             let (checker, what) =

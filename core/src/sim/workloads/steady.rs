@@ -11,10 +11,10 @@ use super::context::{Context, Pending};
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::data::{Op, Reply, Request};
 use crate::ring::Mode;
+use crate::sim::checkers::Check;
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, Strain};
-use crate::sim::verdict::Checker;
 use crate::value::{Call, Command, Item, Response, Transaction, Watch};
 use alloc::{format, vec};
 use bytes::Bytes;
@@ -134,10 +134,11 @@ impl Steady {
                 }
             }
             (Asked::Go(key, watch), _) => self.commit(cx, key, watch, 500),
-            (Asked::Commit(key), Reply::Ran(_)) if !cx.cluster.is_loss_accepted => {
+            (Asked::Commit(key), _) if !cx.cluster.is_loss_accepted => {
                 let text =
                     format!("a transaction was done although {key:?} was written after it was watched");
-                cx.report(Checker::C1, text);
+                let verdict = if matches!(reply, Reply::Ran(_)) { Err(text) } else { Ok(()) };
+                cx.findings.judge(Check::Watch, cx.cluster.now, Some(verdict));
             }
             _ => return None,
         }

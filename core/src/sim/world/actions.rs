@@ -4,12 +4,14 @@ use super::World;
 use crate::base::Micros;
 use crate::base::trace::Kind;
 use crate::control::Leave;
+use crate::sim::checkers::Check;
 use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little};
 use crate::sim::script::{Action, DiskMood, NodeIndex, Strain};
 use crate::sim::verdict::Checker;
 
 impl World {
     pub(crate) fn act(&mut self, action: Action) {
+        self.checkers.on_line(&action);
         action.troubles().for_each(|node| self.cluster.trouble(node));
         if let Action::Disk(..) = action {
             // Others keep hints for a node that can write nothing, and yet it answers reads.
@@ -96,8 +98,9 @@ impl World {
 
     fn heal(&mut self) {
         self.cluster.healed_at = Some(self.cluster.now);
-        if let Some(Err(text)) = self.checkers.progress.as_mut().map(|it| it.judge(self.cluster.now)) {
-            self.report(Checker::Progress, text);
+        match self.checkers.progress.as_mut().map_or(Ok(0), |it| it.judge(self.cluster.now)) {
+            Ok(count) => self.findings.count(Check::Progress, count),
+            Err(text) => self.report(Checker::Progress, text),
         }
         for host in &mut self.cluster.hosts {
             for what in host.strains.heal().into_iter().map(Arrival::Disk) {

@@ -6,6 +6,7 @@ use crate::base::{Micros, PartitionId};
 use crate::data::Audit;
 use crate::node::{Code, Problem};
 use crate::ring::{ClusterView, Liveness};
+use crate::sim::checkers::Check;
 use crate::sim::cluster::Leaving;
 use crate::sim::script::{Action, Line, NodeIndex};
 use crate::sim::verdict::{Checker, Verdict, Violation, ViolationPicture};
@@ -49,6 +50,7 @@ impl World {
             self.run_until(next);
             return false;
         }
+        self.findings.count(Check::Exit, usize::from(checker == Checker::Exit));
         if self.findings.is_empty()
             && let Some(why) = why
         {
@@ -234,6 +236,7 @@ impl World {
                 }
             }
         }
+        self.findings.count(Check::Convergence, audits.len());
         let mut found = Vec::new();
         for (index, view, audit) in &audits {
             let own = audit.roots.iter().find(|(partition, _)| !view.owns(**partition));

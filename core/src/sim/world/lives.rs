@@ -7,6 +7,7 @@ use crate::base::{Bug, Micros};
 use crate::control::{self, Birth, Start};
 use crate::lsm;
 use crate::node::Input;
+use crate::sim::checkers::Check;
 use crate::sim::cluster::{Arrival, Cluster, Event, FolderCopy, Host};
 use crate::sim::script::{Action, Line, NodeIndex};
 use crate::sim::verdict::Checker;
@@ -99,6 +100,8 @@ impl World {
                     self.judge_damaged(node, &audit);
                 }
                 let (resolve, now) = (self.cluster.options.resolve, self.cluster.now);
+                self.findings
+                    .count(Check::Held, if is_rotten { 0 } else { self.checkers.held.count_of(node) });
                 let found = self.checkers.held.on_restart(node, &audit, resolve, is_rotten, now);
                 self.findings.extend(found);
                 true

@@ -35,7 +35,7 @@ use crate::control::{Destination, Notice};
 use crate::data::Work;
 use crate::message::PeerMessage;
 use crate::node::{Input, Node, Output, Remedy};
-use crate::sim::checkers::{Checkers, Findings, History};
+use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure, lost, received};
 use crate::sim::options::Options;
 use crate::sim::script::{NodeIndex, Script};
@@ -99,6 +99,10 @@ impl World {
     /// Promises broken so far.
     pub fn violations(&self) -> &[Violation] {
         self.findings.violations()
+    }
+    /// How much each checker has judged so far.
+    pub fn counts(&self) -> &Counts {
+        self.findings.counts()
     }
     /// Events that have happened.
     pub fn event_count(&self) -> u64 {
@@ -356,6 +360,8 @@ impl World {
         let Some(node) = &mut hosts[usize::from(at.0)].node else { return };
         let start = trace.words.len();
         node.take_trace(&mut trace.words);
+        let messages = node.tap_journals();
+        self.checkers.on_journal_messages(&self.cluster, &mut self.findings, at, &messages);
         let words = &self.cluster.trace.words[start..];
         for down in self.checkers.on_trace(&self.cluster, &mut self.findings, at, words) {
             self.cluster.trouble(down);

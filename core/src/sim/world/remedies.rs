@@ -208,5 +208,6 @@ impl World {
         self.cluster.healed_at = Some(self.cluster.now);
         // Old copies vote again, and have forgotten what they promised.
         self.checkers.control.forget_votes();
+        self.checkers.paxos.allow_loss();
     }
 }

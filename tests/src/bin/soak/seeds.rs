@@ -1,9 +1,15 @@
 //! Runs a range of seeds, and prints their verdicts or their digests.
 
 use super::{map_on_all_cores, nodes, option, profiles};
-use kvorum_core::sim::{Checker, Options, Profile, Script, digest_of, run, run_script_twice};
+use kvorum_core::ring::Mode;
+use kvorum_core::sim::{
+    Check, Checker, Counts, Options, Profile, Script, digest_of, run_counted, run_counted_twice,
+};
 use std::ops::Range;
 use std::time::Instant;
+
+/// A shorter soak may leave a checker without work by chance.
+const COUNTED_RUNS_MIN: usize = 100;
 
 /// The runs that a command line names. Their profiles take turns.
 struct Runs {
@@ -19,6 +25,12 @@ impl Runs {
             profiles.retain(|profile| profile.check_size(nodes).is_ok());
         }
         Ok(Runs { profiles, nodes })
+    }
+
+    /// Whether a checker must find work in these runs.
+    fn needs(&self, check: Check) -> bool {
+        self.profiles.len() == Profile::ALL.len()
+            || self.profiles.iter().any(|it| it.checks().contains(&check))
     }
 
     /// Returns the run of a number, with the flags that repeat it in `kvorum sim`.
@@ -48,15 +60,29 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
     let (runs, twice_every) = (Runs::named(words)?, option(words, "--twice", 50));
     let judged_by = words.contains(&"--only-progress").then_some(Checker::Progress);
     let begun = Instant::now();
-    let reports = map_on_all_cores(range, |number| {
+    let results = map_on_all_cores(range.clone(), |number| {
         let (options, script, flags) = runs.draw(number);
-        let run = if options.seed.is_multiple_of(twice_every) { run_script_twice } else { run };
-        let report = run(Options { judged_by, ..options }, script);
+        let is_repeated = (number - range.start).is_multiple_of(twice_every);
+        let run = if is_repeated { run_counted_twice } else { run_counted };
+        let promises_reads = options.mode == Mode::Available && options.r + options.w > options.n;
+        let (report, counts) = run(Options { judged_by, ..options }, script);
         if let Some(violation) = report.violations.first() {
             println!("seed {}: {violation}\n  repeat with: kvorum sim {flags}", report.seed);
         }
-        report
+        (report, counts, promises_reads)
     });
+    let reports: Vec<_> = results.iter().map(|(report, ..)| report).collect();
+    let counts: Vec<_> = results.iter().map(|(_, counts, _)| counts).collect();
+    let idle = if counts.len() < COUNTED_RUNS_MIN { Vec::new() } else { print_counts(&counts) };
+    let is_needed =
+        |check: &&Check| runs.needs(**check) && judged_by.is_none_or(|only| only == check.promise());
+    let idle: Vec<_> = idle.iter().filter(is_needed).collect();
+    idle.iter().for_each(|check| println!("FAILED: the checker {check:?} has judged nothing"));
+    println!(
+        "stale reads were judged in {} of the {} runs with an available keyspace and R + W > N",
+        counts.iter().filter(|it| it.of(Check::StaleReads) > 0).count(),
+        results.iter().filter(|(.., promises_reads)| *promises_reads).count()
+    );
     let failed = reports.iter().filter(|report| !report.violations.is_empty()).count();
     println!(
         "{} seeds, {failed} failed; {} operations, {} events, {} virtual s in {:.1} s",
@@ -66,5 +92,19 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
         reports.iter().map(|report| report.virtual_time.as_millis()).sum::<u64>() / 1_000,
         begun.elapsed().as_secs_f64(),
     );
-    Ok(failed == 0)
+    Ok(failed == 0 && idle.is_empty() && !reports.is_empty())
+}
+
+/// Prints how much each checker has judged, and in how many runs. Returns those that have judged nothing.
+fn print_counts(runs: &[&Counts]) -> Vec<Check> {
+    println!("{:<10}{:<13}{:>6}{:>11}", "promise", "checker", "runs", "judged");
+    let mut idle = Vec::new();
+    for &check in Check::ALL {
+        let counts = runs.iter().map(|counts| counts.of(check)).filter(|count| *count > 0);
+        let (run_count, sum) = (counts.clone().count(), counts.sum::<u64>());
+        let (promise, name) = (check.promise().to_string(), format!("{check:?}"));
+        println!("{promise:<10}{name:<13}{run_count:>6}{sum:>11} {}", check.unit());
+        idle.extend((sum == 0).then_some(check));
+    }
+    idle
 }

@@ -52,6 +52,10 @@ fn ids_in(words: &[Bytes]) -> Vec<EntryId> {
 }
 
 impl Consumers {
+    pub fn entry_count(&self) -> usize {
+        self.added.len()
+    }
+
     pub fn judge(&self, journal: &Journal) -> Judged {
         let ids = |name, words: String| read(journal, &call(name, &words)).map(|words| ids_in(&words));
         let (entries, lasts) =

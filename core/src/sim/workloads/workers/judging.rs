@@ -4,7 +4,7 @@ use super::Workers;
 use super::keys::{QUEUE_COUNT, call, key, list_key, queue_of, word};
 use crate::base::{BTreeMap, KeyspaceId, Micros};
 use crate::sim::checkers::bounds::HEALED_GRACE;
-use crate::sim::checkers::{Judged, LIST_COUNT, Places};
+use crate::sim::checkers::{Check, Judged, LIST_COUNT, Places};
 use crate::sim::cluster::Audits;
 use crate::sim::verdict::Checker;
 use crate::sim::workloads::context::Context;
@@ -37,7 +37,7 @@ pub(super) fn read(mut journal: &Journal, call: &Call) -> Result<Vec<Bytes>, (Ch
 }
 
 impl Workers {
-    pub(super) fn judge(&mut self, cx: &Context<'_>, audits: &Audits) -> Judged {
+    pub(super) fn judge(&mut self, cx: &mut Context<'_>, audits: &Audits) -> Judged {
         self.forget_the_dead(cx);
         let journals: Vec<Journal> =
             (0..QUEUE_COUNT).map(|queue| journal_of(queue, audits)).collect::<Result<_, _>>()?;
@@ -48,6 +48,8 @@ impl Workers {
         if cx.cluster.is_loss_accepted {
             return Ok(());
         }
+        cx.findings.count(Check::Jobs, self.jobs.count());
+        cx.findings.count(Check::Deliveries, self.consumers.entry_count());
         self.consumers.judge(&journals[0])?;
         let places = self.places(&journals)?;
         let since = cx.cluster.healed_at.map_or(Micros(u64::MAX), |at| at + HEALED_GRACE);
