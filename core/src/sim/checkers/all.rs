@@ -17,6 +17,7 @@ use crate::base::{Epoch, MemberId, Micros, PartitionId};
 use crate::control::Destination;
 use crate::message::{JournalMessage, PeerMessage};
 use crate::node::Node;
+use crate::ring::Mode;
 use crate::sim::cluster::Cluster;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script};
@@ -113,7 +114,8 @@ impl Checkers {
             }
             let state = node.view()?.partition(partition)?;
             let numbers = |ids: &[MemberId]| ids.iter().map(|id| u32::from(id.0)).collect();
-            Some(Needed { r, w, owners: numbers(&state.owners), next: numbers(&state.next) })
+            let is_majority = cluster.options.mode == Mode::Strong;
+            Some(Needed { r, w, is_majority, owners: numbers(&state.owners), next: numbers(&state.next) })
         };
         let mut gone = Vec::new();
         for record in records(words) {

@@ -33,6 +33,8 @@ pub struct Needed {
     pub r: u8,
     /// Of a write.
     pub w: u8,
+    /// A majority of each set of owners is enough, as in a strong keyspace.
+    pub is_majority: bool,
     /// Owners of the partition: with fewer members than N, those there are decide.
     pub owners: Vec<u32>,
     /// Owners to be, while it moves.
@@ -168,6 +170,10 @@ impl QuorumChecker {
 impl Running {
     fn judge(&self, at: Micros, (node, op): (u32, u64), needed: Needed) -> Option<Violation> {
         let wanted = if self.is_write { needed.w } else { needed.r };
+        let most_of = |set: &[u32]| {
+            let enough = if needed.is_majority { set.len() / 2 + 1 } else { set.len() };
+            usize::from(wanted).min(set.len()).min(enough)
+        };
         let what = if self.is_write { "write" } else { "read" };
         let report = |why: String| {
             let text = format!("member {node} called {what} {op} of p{} done {why}", self.partition);
@@ -177,7 +183,7 @@ impl Running {
             return report("although it had lost to a write that it had not seen".into());
         }
         let count = self.voters.len();
-        let most = usize::from(wanted).min(needed.owners.len());
+        let most = most_of(&needed.owners);
         if count < most {
             return report(format!("with the word of {count} of {most} members"));
         }
@@ -190,7 +196,7 @@ impl Running {
         }
         for set in [&needed.owners, &needed.next] {
             let votes = set.iter().filter(|member| spoken.contains(member)).count();
-            let most = usize::from(wanted).min(set.len());
+            let most = most_of(set);
             if votes < most {
                 return report(format!("with {votes} of {most} votes of {set:?}"));
             }
@@ -205,7 +211,9 @@ mod tests {
 
     fn end_of(answers: &[u32]) -> Option<Violation> {
         let mut checker = QuorumChecker::default();
-        let needed = |_| Some(Needed { r: 2, w: 2, owners: alloc::vec![1, 2, 3], next: Vec::new() });
+        let needed = |_| {
+            Some(Needed { r: 2, w: 2, is_majority: false, owners: alloc::vec![1, 2, 3], next: Vec::new() })
+        };
         let mut feed = |kind, payload: &[u32]| {
             let record = Record { kind, node: 0, time: Micros(1), payload };
             checker.feed(&record, needed)
