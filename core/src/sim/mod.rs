@@ -39,8 +39,8 @@ pub use run::{
     trace_of, trace_of_script,
 };
 pub use script::{
-    Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Line, NODE_COUNT_MAX, NetworkRates, NodeIndex,
-    SCRIPT_LINES_MAX, SLOW_MS_MAX, Script, ScriptError, ScriptProblem, Strain,
+    Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, Line, NODE_COUNT_MAX, NetworkRates,
+    NodeIndex, SCRIPT_LINES_MAX, SLOW_MS_MAX, Script, ScriptError, ScriptProblem, Strain,
 };
 pub use traffic::Traffic;
 pub use verdict::{Checker, Verdict, Violation, ViolationPicture, checker_of};

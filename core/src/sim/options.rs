@@ -115,7 +115,7 @@ pub struct Options {
     pub w: u8,
     /// What happens to concurrent values.
     pub resolve: Resolve,
-    /// When a replica acknowledges. C2 and C7 are judged under `always` alone.
+    /// When a replica acknowledges.
     pub durability: Durability,
     /// What the keyspaces promise.
     #[serde(skip)]
@@ -181,6 +181,29 @@ pub struct Options {
 impl Options {
     /// The options of a seed.
     pub fn drawn(seed: u64) -> Options {
+        Options::plain(seed).varied()
+    }
+    /// Gives some seeds five copies, another durability, or values that the log stores by reference.
+    pub(crate) fn varied(mut self) -> Options {
+        let mut random = Random::named(self.seed, "variation");
+        if self.n == 3 && self.nodes >= 5 && random.chance(1, 2) {
+            let (r, w) = [(3, 3), (3, 3), (2, 4), (4, 2)][random.below(4) as usize];
+            (self.n, self.r, self.w) = if self.mode == Mode::Strong { (5, 3, 3) } else { (5, r, w) };
+        }
+        if random.chance(1, 4) {
+            self.durability = if random.chance(1, 2) { Durability::Interval } else { Durability::Memory };
+            // A power cut ends most promises of such a run, so half of them have none.
+            if random.chance(1, 2) {
+                (self.faults.power, self.power_cut) = (Level::Off, false);
+            }
+        }
+        if self.value_bytes_max > 1_000 && random.chance(1, 2) {
+            self.value_bytes_max = 4_000;
+        }
+        self
+    }
+    /// Draws options with at most three copies and `always`, on which scenes can build.
+    pub(crate) fn plain(seed: u64) -> Options {
         let mut random = Random::named(seed, "swarm");
         let nodes = [3, 3, 3, 4, 5, 5, 5, 6][random.below(8) as usize];
         let n = [3, 3, 3, 3, 3, 2, 1][random.below(7) as usize];
@@ -359,7 +382,7 @@ impl Options {
             memtable_bytes: 64 << 10,
             row_bytes: 0,
             events_max: None,
-            ..Options::drawn(seed)
+            ..Options::plain(seed)
         }
     }
     /// Nodes there may ever be.
@@ -384,6 +407,10 @@ mod tests {
         }
         assert!(all.iter().any(|o| o.shards == 2) && all.iter().any(|o| o.shards == 1));
         assert!(all.iter().any(|o| o.n == 1) && all.iter().any(|o| o.n == 2));
+        assert!(all.iter().any(|o| o.n == 5) && all.iter().any(|o| o.value_bytes_max > 2_048));
+        for durability in [Durability::Always, Durability::Interval, Durability::Memory] {
+            assert!(all.iter().any(|o| o.durability == durability));
+        }
         assert!(all.iter().any(|o| o.power_cut) && all.iter().any(|o| o.joiners == 2));
         assert!(all.iter().any(|o| o.resolve == Resolve::Siblings));
     }

@@ -47,6 +47,8 @@
 //! at TIME journals N                     the steady clients spread their keys over so many hash tags
 //! at TIME burst N                        they send so many writes at once
 //! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
+//! at TIME turns MICROSECONDS             nodes gather their inputs for up to so long; 0 ends it
+//! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting
 //! at 0s single                           the cluster is founded with a single keyspace
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
 //! ```
@@ -54,7 +56,7 @@
 mod strain;
 mod word;
 
-pub use strain::Strain;
+pub use strain::{Habit, Strain};
 
 use crate::base::{Micros, Order};
 use alloc::{format, string::String, vec::Vec};

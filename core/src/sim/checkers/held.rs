@@ -3,10 +3,10 @@
 //! The evidence is the messages on the network (which writes the node was sent and acknowledged) and what its disk
 //! holds when it starts again.
 
-use crate::base::{BTreeMap, VecMap};
-use crate::base::{KeyspaceId, MemberId, Micros, Order, PartitionId};
+use crate::base::{BTreeMap, KeyspaceId, MemberId, Micros, Order, PartitionId, VecMap};
 use crate::data::Audit;
 use crate::message::{DataMessage, PeerMessage, Reason, Write, WriteAnswer};
+use crate::ring::Durability;
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::{Checker, Violation};
 use crate::value::RECORD_MARK;
@@ -23,13 +23,15 @@ struct Sent {
     cell: Bytes,
     /// For whom, if it is a hint.
     target: Option<MemberId>,
+    /// When it was last sent, and then when it was acknowledged.
+    at: Micros,
 }
 
 /// What each node has acknowledged since its disk was new.
 #[derive(Debug, Clone, Default)]
 pub struct HeldChecker {
-    /// By sender, receiver and operation, with the time of the last copy.
-    sent: BTreeMap<(NodeIndex, NodeIndex, u64), (Sent, Micros)>,
+    /// By sender, receiver and operation.
+    sent: BTreeMap<(NodeIndex, NodeIndex, u64), Sent>,
     acknowledged: VecMap<NodeIndex, Vec<Sent>>,
     /// By node, keyspace and key: all that it sent to owners and that is held there, merged.
     delivered: BTreeMap<(NodeIndex, KeyspaceId, Bytes), Bytes>,
@@ -37,6 +39,8 @@ pub struct HeldChecker {
 
 /// Writes that may be on their way. Beyond that the older half is forgotten: their operations are over.
 const SENT_MAX: usize = 4_096;
+/// `interval` syncs once a second, and a slow disk takes its time for that.
+const SYNCED_WITHIN: Micros = Micros::from_millis(1_500);
 
 impl HeldChecker {
     /// A message leaves.
@@ -54,33 +58,49 @@ impl HeldChecker {
                     _ => None,
                 };
                 let (partition, keyspace) = (*partition, *keyspace);
-                let sent = Sent { partition, keyspace, key: key.clone(), cell: cell.clone(), target };
-                self.sent.insert((from, to, *op), (sent, now));
+                let sent =
+                    Sent { partition, keyspace, key: key.clone(), cell: cell.clone(), target, at: now };
+                self.sent.insert((from, to, *op), sent);
             }
             DataMessage::WriteAnswer {
                 op,
                 answer: WriteAnswer::Held | WriteAnswer::HeldAfter(..) | WriteAnswer::Outrun(_),
             } => {
-                if let Some((sent, _)) = self.sent.remove(&(to, from, *op)) {
+                if let Some(sent) = self.sent.remove(&(to, from, *op)) {
                     if sent.target.is_none() {
                         // Hints of it that this covers have done their work.
                         let known = self.delivered.entry((to, sent.keyspace, sent.key.clone())).or_default();
                         *known = joined(known, &sent.cell);
                     }
-                    self.acknowledged.entry(from).or_default().push(sent);
+                    self.acknowledged.entry(from).or_default().push(Sent { at: now, ..sent });
                 }
             }
             _ => {}
         }
     }
     fn forget_older_half(&mut self) {
-        let mut times: Vec<Micros> = self.sent.values().map(|(_, at)| *at).collect();
+        let mut times: Vec<Micros> = self.sent.values().map(|sent| sent.at).collect();
         times.order();
-        self.sent.retain(|_, (_, at)| *at >= times[times.len() / 2]);
+        self.sent.retain(|_, sent| sent.at >= times[times.len() / 2]);
     }
     /// Returns how many writes a node has to hold.
     pub(crate) fn count_of(&self, node: NodeIndex) -> usize {
         self.acknowledged.get(&node).map_or(0, Vec::len)
+    }
+    /// A node that has not stalled for so long loses power, and with it what it did not have to sync.
+    pub(crate) fn on_power_cut(
+        &mut self,
+        node: NodeIndex,
+        durability: Durability,
+        steady_for: Micros,
+        now: Micros,
+    ) {
+        let Some(acknowledged) = self.acknowledged.get_mut(&node) else { return };
+        acknowledged.retain(|sent| match durability {
+            Durability::Always => true,
+            Durability::Interval => SYNCED_WITHIN < now.since(sent.at).min(steady_for),
+            Durability::Memory => false,
+        });
     }
     /// A node lost its disk.
     pub fn on_wiped(&mut self, node: NodeIndex) {
@@ -92,7 +112,7 @@ impl HeldChecker {
         if let Some(acknowledged) = self.acknowledged.get_mut(&node) {
             acknowledged.retain(|sent| sent.partition != partition);
         }
-        self.sent.retain(|(_, to, _), (sent, _)| *to != node || sent.partition != partition);
+        self.sent.retain(|(_, to, _), sent| *to != node || sent.partition != partition);
     }
     /// A node starts again with this on its disk. With `is_rotten` its disk was damaged: it may have lost the end of its
     /// log, which nothing can tell from a torn tail. How much of it the world judges: acknowledgements do not come in
@@ -185,7 +205,14 @@ mod tests {
     #[test]
     fn a_hint_is_found_whatever_the_number_of_its_member() {
         let (partition, keyspace, target) = (PartitionId(1), KeyspaceId(0), MemberId(130));
-        let sent = Sent { partition, keyspace, key: "k".into(), cell: "v".into(), target: Some(target) };
+        let sent = Sent {
+            partition,
+            keyspace,
+            key: "k".into(),
+            cell: "v".into(),
+            target: Some(target),
+            at: Micros(0),
+        };
         let mut audit = Audit::default();
         assert!(!holds(&audit, &sent, Resolve::Lww));
         audit.hints.insert((target, partition, keyspace, sent.key.clone()), sent.cell.clone());

@@ -2,6 +2,7 @@
 
 use super::abandoned::AbandonedChecker;
 use super::absent::AbsentChecker;
+use super::boundary::{has_lost_unsynced, promises_reads, promises_writes};
 use super::counted::judge_count;
 use super::counts::Check;
 use super::findings::Findings;
@@ -15,7 +16,7 @@ use super::zombie::{inventions, zombies};
 use super::{FinalKey, bounds, may_be_gone};
 use crate::base::{BTreeSet, KeyspaceId, Micros, Sabotage};
 use crate::data::{ReadReply, Refusal, Reply, WriteReply, read_cell};
-use crate::ring::{Durability, Mode};
+use crate::ring::Mode;
 use crate::sim::cluster::{Audits, Cluster};
 use crate::sim::options::{FaultLevels, ONLY_FULL_DISKS, Options};
 use crate::sim::script::{Action, DiskMood, NodeIndex};
@@ -110,30 +111,6 @@ impl KeyCheckers {
         written.is_empty() || !written.contains(&(self.history.keyspace_of(key), self.history.key_name(key)))
     }
 
-    /// Whether C2 and C7 are promised: under `always`, and for a last write that wins only where majorities meet.
-    pub fn promises_acks(&self, cluster: &Cluster) -> bool {
-        cluster.options.durability == Durability::Always
-            && !cluster.is_beyond_quorums()
-            && (2 * self.needed_least.1 > cluster.options.n || cluster.options.resolve == Resolve::Siblings)
-    }
-
-    /// Whether a read hears of what was acknowledged before it: under `always`, where the quorums of reads and writes meet,
-    /// and until a node takes its damaged log for a torn one and goes on without the end of it.
-    fn promises_reads(&self, cluster: &Cluster) -> bool {
-        let (r, w) = self.needed_least;
-        let done = &cluster.script.lines[..cluster.next_line];
-        // One copy and one lost disk: nothing promises more.
-        let is_lost = |action: &Action| match action {
-            Action::Rot(_) => true,
-            Action::Wipe(_) | Action::Remove(_) => w < 2,
-            _ => false,
-        };
-        cluster.options.durability == Durability::Always
-            && r + w > cluster.options.n
-            && !cluster.is_beyond_quorums()
-            && !done.iter().any(|line| is_lost(&line.action))
-    }
-
     fn on_written(
         &mut self,
         cluster: &Cluster,
@@ -149,7 +126,11 @@ impl KeyCheckers {
         // A delete that is sent again, or meets a crash or a move, may find its own tombstone.
         let is_steady = cluster.hosts.iter().all(|host| host.troubled_at < record.started)
             && options.joiners + options.leavers == 0;
-        if options.resolve == Resolve::Lww && is_steady && has_only_kills(cluster) {
+        if options.resolve == Resolve::Lww
+            && is_steady
+            && has_only_kills(cluster)
+            && !has_lost_unsynced(cluster)
+        {
             findings.judge(
                 Check::DeleteCounts,
                 cluster.now,
@@ -161,7 +142,9 @@ impl KeyCheckers {
     /// Judges the reads that were answered in this turn.
     pub fn judge_reads(&mut self, cluster: &Cluster, findings: &mut Findings) {
         for (number, found) in core::mem::take(&mut self.unjudged_reads) {
-            if let Some(read) = self.history.get(number).filter(|_| self.promises_reads(cluster)) {
+            if let Some(read) =
+                self.history.get(number).filter(|_| promises_reads(cluster, self.needed_least))
+            {
                 self.judge_read(cluster, findings, (number, read), &found);
             }
         }
@@ -369,7 +352,7 @@ impl KeyCheckers {
     fn judge_history(&mut self, cluster: &Cluster, findings: &mut Findings, finals: &[FinalKey]) {
         if cluster.options.mode == Mode::Strong {
             // Else the order was judged up to that moment.
-            if !cluster.is_loss_accepted {
+            if !cluster.is_loss_allowed {
                 self.judge_order(cluster, findings);
             }
             return;
@@ -380,7 +363,7 @@ impl KeyCheckers {
             self.reads.iter().copied().filter(|(key, ..)| self.knows_writes_of(*key)).collect();
         findings.count(Check::Inventions, reads.len());
         let mut found = inventions(&self.history, &reads);
-        if self.promises_acks(cluster) {
+        if promises_writes(cluster, self.needed_least.1) {
             let writes = self.history.iter().filter(|(_, record)| record.is_write() && record.is_done());
             findings.count(Check::LostWrites, writes.count());
             findings.count(Check::Zombies, finals.len());

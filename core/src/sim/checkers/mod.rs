@@ -5,6 +5,7 @@
 //! `findings` has the result. A workload with keys of its own feeds its checker itself.
 
 mod all;
+mod boundary;
 mod counts;
 mod findings;
 mod history;
@@ -36,6 +37,7 @@ mod held;
 mod zombie;
 
 pub(super) use all::Checkers;
+pub(super) use boundary::{ends_order, has_lost_unsynced, promises_writes};
 pub use control::ControlChecker;
 pub use counts::{Check, Counts};
 

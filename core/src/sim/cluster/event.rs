@@ -9,6 +9,8 @@ use alloc::{format, string::String};
 pub(crate) enum Event {
     /// Something reaches a host, if it still lives the life that it was meant for.
     Arrives { at: NodeIndex, life: u32, what: Arrival },
+    /// A node takes the inputs that it has gathered.
+    Turn(NodeIndex),
     /// A node wants to be woken.
     Wake { node: NodeIndex, life: u32 },
     /// A node that found no space to start with is started again.

@@ -21,7 +21,7 @@ pub(crate) const WALL_AT_START_MS: u64 = 1_750_000_000_000;
 /// Bytes of a node's block cache.
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// Something on its way to a host, kept while it is paused.
+/// Something on its way to a host, kept until its next turn.
 #[derive(Debug, Clone)]
 pub(crate) enum Arrival {
     /// For its machines.

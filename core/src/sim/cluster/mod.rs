@@ -61,8 +61,8 @@ pub(crate) struct Cluster {
     /// When faults ended, if they have.
     pub healed_at: Option<Micros>,
     has_operator: bool,
-    /// An operator has accepted the loss of data.
-    pub is_loss_accepted: bool,
+    /// Acknowledged changes of strong keys may be gone, by an operator's word or by what the script has done.
+    pub is_loss_allowed: bool,
     /// The cluster was recovered from one node.
     pub was_alone: bool,
 }
@@ -82,11 +82,16 @@ impl Cluster {
             power_cut_at: None,
             healed_at: None,
             has_operator: script.has(|action| *action == Action::Operator),
-            is_loss_accepted: false,
+            is_loss_allowed: false,
             was_alone: false,
             options,
             script,
         }
+    }
+
+    /// The actions of the script so far.
+    pub fn done(&self) -> impl Iterator<Item = &Action> + Clone {
+        self.script.lines[..self.next_line].iter().map(|line| &line.action)
     }
 
     /// The hosts whose nodes run.

@@ -1,23 +1,65 @@
-//! The conditions under which each named bug can show.
+//! The conditions under which each named bug can show. The profile `bug-scenes` runs them without the bug, so
+//! that the sound core meets them too.
 
 use super::hazards::Hazard;
+use super::nemesis::{Aim, aimed_script, usual_script};
 use crate::base::{Bug, Micros, Sabotage};
 use crate::sim::options::{FaultLevels, Level, Options};
+use crate::sim::script::{Action, Habit, Script, Strain};
 use crate::sim::verdict::checker_of;
 use crate::version::Resolve;
+use alloc::vec::Vec;
+
+/// Returns the bug in whose scene a seed of the profile plays. The scenes of hazards have their own profiles.
+pub(super) fn bug_of(seed: u64) -> Bug {
+    let bugs: Vec<Bug> = Bug::ALL.iter().copied().filter(|bug| Hazard::of(*bug).is_none()).collect();
+    bugs[(seed % bugs.len() as u64) as usize]
+}
+
+pub(super) fn options_for(bug: Bug, seed: u64) -> Options {
+    let mut options = match Hazard::of(bug) {
+        Some((hazard, step, first)) => hazard.options(seed.wrapping_mul(step).wrapping_add(first)),
+        None => Options::plain(seed),
+    };
+    options.focus(bug);
+    if options.w < 2 {
+        // Nothing is promised of a single copy on a lost disk.
+        options.faults.wipes = Level::Off;
+    }
+    options
+}
+
+pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
+    let with_habit = |habit| {
+        let mut script = usual_script(options);
+        script.push(Micros(0), Action::Strain(Strain::Clients(habit)));
+        script.sort();
+        script
+    };
+    match bug {
+        _ if let Some((hazard, ..)) = Hazard::of(bug) => hazard.script(options),
+        Bug::TornMiddleSkipped => aimed_script(options, Some(Aim::Rot)),
+        Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => aimed_script(options, Some(Aim::Blink)),
+        Bug::HintsLeftBehind => aimed_script(options, Some(Aim::Fallback)),
+        Bug::SiblingBoundIgnored => with_habit(Habit::Stubborn),
+        Bug::AbandonedPutRestamped | Bug::WaitingPutTakenForNew => with_habit(Habit::Hasty),
+        Bug::RepeatedPutAddsSibling => with_habit(Habit::Repeating),
+        Bug::TombstoneDroppedEarly | Bug::DeleteCountedAlone | Bug::VoidDataKept | Bug::DeletionNotKept => {
+            with_habit(Habit::Deleting)
+        }
+        _ => usual_script(options),
+    }
+}
 
 impl Options {
     /// The options of a seed with a bug built in, and the conditions under which it can show: a bug in the transfer of
     /// partitions needs joins. `None` in a build that cannot break.
     pub fn sabotaged(seed: u64, bug: Bug) -> Option<Options> {
-        let mut options = match Hazard::of(bug) {
-            Some((hazard, step, first)) => hazard.options(seed.wrapping_mul(step).wrapping_add(first)),
-            None => Options::drawn(seed),
-        };
-        options.sabotage = Sabotage::with(bug)?;
-        options.judged_by = Some(checker_of(bug));
-        options.focus(bug);
-        Some(options)
+        Some(Options {
+            sabotage: Sabotage::with(bug)?,
+            judged_by: Some(checker_of(bug)),
+            ..options_for(bug, seed)
+        })
     }
 
     fn focus(&mut self, bug: Bug) {

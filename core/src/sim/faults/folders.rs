@@ -16,8 +16,8 @@ fn is_ordinary(seed: u64) -> bool {
 }
 
 pub(crate) fn options(seed: u64) -> Options {
-    let mut options = if seed.is_multiple_of(8) { Options::strong(seed) } else { Options::drawn(seed) };
     if is_ordinary(seed) {
+        let mut options = if seed.is_multiple_of(8) { Options::strong(seed) } else { Options::drawn(seed) };
         (options.faults.kills, options.faults.power, options.faults.wipes) =
             (Level::High, Level::High, Level::Off);
         return options;
@@ -36,7 +36,7 @@ pub(crate) fn options(seed: u64) -> Options {
         faults: FaultLevels::NONE,
         power_cut: false,
         collect_after: Some(Micros::from_millis(400)),
-        ..options
+        ..Options::plain(seed)
     }
 }
 

@@ -87,7 +87,7 @@ impl Hazard {
     }
     /// The options of a seed. Odd seeds have a strong keyspace.
     pub fn options(self, seed: u64) -> Options {
-        let mut options = Options { n: 3, r: 2, w: 2, ..Options::drawn(seed) };
+        let mut options = Options { n: 3, r: 2, w: 2, ..Options::plain(seed) };
         options.faults.wipes = Level::Off;
         if seed % 2 == 1 {
             options.mode = Mode::Strong;
@@ -103,7 +103,7 @@ impl Hazard {
             }
             Hazard::Clocks => {
                 options.faults.jumps = Level::Off;
-                Options { collect_after, ..options }
+                Options { collect_after, ..options.varied() }
             }
             Hazard::Folders => super::folders::options(seed),
             Hazard::Joins => super::joins::options(Options { collect_after, ..options }),

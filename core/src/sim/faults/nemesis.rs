@@ -1,13 +1,13 @@
 //! Draws the default script of a run: when nodes start, when clients begin, which faults come and go, and when
 //! everything heals.
 
-use super::hazards::Hazard;
+use super::bug_scenes::script_for;
 use super::size::DRAWN_COUNT_MAX;
 use crate::base::{Bug, Micros, Random};
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{Level, ONLY_FULL_DISKS, Options};
-use crate::sim::script::{Action, DiskMood, NetworkRates, NodeIndex, Script};
+use crate::sim::script::{Action, DiskMood, Line, NetworkRates, NodeIndex, Script, Strain};
 
 /// Between the starts of two nodes: so close that the first put to a calm cluster, which waits for all, can be taken after
 /// about half a second.
@@ -23,14 +23,41 @@ const HEALED_LOAD: Micros = Micros::from_millis(3_000);
 /// rest.
 pub fn default_script(options: &Options) -> Script {
     let bug = Bug::ALL.iter().copied().find(|bug| options.sabotage.is(*bug));
-    bug.and_then(Hazard::of).map_or_else(|| usual_script(options), |(hazard, ..)| hazard.script(options))
+    bug.map_or_else(|| with_turns(options, usual_script(options)), |bug| script_for(bug, options))
 }
 
-/// The same without what a named bug needs.
-pub(crate) fn usual_script(options: &Options) -> Script {
+/// In half of the seeds nodes take several inputs in one turn, as servers do under load.
+pub(super) fn with_turns(options: &Options, mut script: Script) -> Script {
+    let load = script.lines.iter().position(|line| matches!(line.action, Action::Load(_)));
+    if let Some(index) = load.filter(|_| Random::named(options.seed, "turns").chance(1, 2)) {
+        script
+            .lines
+            .insert(index, Line { at: script.lines[index].at, action: Action::Strain(Strain::Turns(1_000)) });
+    }
+    script
+}
+
+/// Faults that are aimed at one moment, which random times would seldom meet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Aim {
+    /// The disk that fails has a damaged log.
+    Rot,
+    /// Voters lose power while a join is being decided.
+    Blink,
+    /// A member is replaced while it keeps hints.
+    Fallback,
+}
+
+/// Draws the faults that the options name.
+pub(super) fn usual_script(options: &Options) -> Script {
+    aimed_script(options, None)
+}
+
+pub(super) fn aimed_script(options: &Options, aim: Option<Aim>) -> Script {
     let mut nemesis = Nemesis {
         random: Random::named(options.seed, "nemesis"),
         options,
+        aim,
         script: Script::default(),
         until: FAULTS_AT + options.safety,
     };
@@ -40,7 +67,7 @@ pub(crate) fn usual_script(options: &Options) -> Script {
     nemesis.processes();
     nemesis.cuts();
     nemesis.disks();
-    if options.sabotage.is(Bug::HintsLeftBehind) {
+    if aim == Some(Aim::Fallback) {
         nemesis.replace_fallback();
     } else {
         nemesis.joiners();
@@ -78,6 +105,7 @@ pub(crate) fn starts(options: &Options) -> Script {
 struct Nemesis<'a> {
     random: Random,
     options: &'a Options,
+    aim: Option<Aim>,
     script: Script,
     until: Micros,
 }
@@ -147,7 +175,7 @@ impl Nemesis<'_> {
         if faults.wipes != Level::Off {
             let at = FAULTS_AT + Micros(self.random.below(self.options.safety.0 / 2));
             let node = self.node();
-            let is_rot = self.options.sabotage.is(Bug::TornMiddleSkipped) || self.random.chance(1, 3);
+            let is_rot = self.aim == Some(Aim::Rot) || self.random.chance(1, 3);
             // A voter must not forget what it has promised, as one does that takes a damaged log for a torn one.
             let is_rot = is_rot && self.options.mode == Mode::Available;
             let how = if is_rot { Action::Rot(node) } else { Action::Wipe(node) };
@@ -204,9 +232,7 @@ impl Nemesis<'_> {
         for index in self.options.nodes..self.options.node_count() {
             let at = FAULTS_AT + Micros(self.random.below(self.options.safety.0 * 2 / 3));
             self.script.push(at, Action::Start(NodeIndex(index)));
-            if self.options.sabotage.is(Bug::PromiseNotSynced)
-                || self.options.sabotage.is(Bug::ProposerPrefersOwn)
-            {
+            if self.aim == Some(Aim::Blink) {
                 self.blink(at);
             }
         }

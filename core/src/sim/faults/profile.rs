@@ -1,7 +1,8 @@
 //! Profiles: the kinds of runs. Each turns a seed into options and a script that stress one part of the store.
 
+use super::bug_scenes::{bug_of, options_for, script_for};
 use super::hazards::Hazard;
-use super::nemesis::default_script;
+use super::nemesis::{usual_script, with_turns};
 use super::size::wait_for_forming;
 use crate::sim::checkers::Check;
 use crate::sim::options::Options;
@@ -29,6 +30,8 @@ enum Source {
     Hazard(Hazard),
     /// Some seeds have such faults.
     Queues,
+    /// The scenes of the named bugs take turns.
+    BugScenes,
 }
 
 impl Profile {
@@ -104,6 +107,11 @@ impl Profile {
             "a keyspace that evicts, fields of hashes that expire, and clients that follow changes",
             Hazard::Caches,
         ),
+        Profile {
+            name: "bug-scenes",
+            summary: "the faults and clients that each named bug needs, without the bug",
+            source: Source::BugScenes,
+        },
     ];
 
     const fn of(
@@ -126,6 +134,7 @@ impl Profile {
         use Check::*;
         match self.source {
             Source::Options(_, checks) => checks,
+            Source::BugScenes => &[DeleteCounts, Abandoned],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Clocks) => &[Sessions, Expiry],
@@ -139,7 +148,7 @@ impl Profile {
     /// The options and the script of a seed.
     pub fn draw(&self, seed: u64) -> (Options, Script) {
         let (options, hazard) = self.options(seed);
-        let script = script_of(&options, hazard);
+        let script = self.script(&options, hazard);
         (options, script)
     }
     /// Says why its runs cannot have so many nodes, if they cannot.
@@ -168,7 +177,7 @@ impl Profile {
         self.check_size(nodes)?;
         let (options, hazard) = self.options(seed);
         let options = options.resized(nodes);
-        let mut script = script_of(&options, hazard);
+        let mut script = self.script(&options, hazard);
         // That profile waits by itself.
         if hazard != Some(Hazard::Slow) {
             wait_for_forming(&options, &mut script);
@@ -180,12 +189,17 @@ impl Profile {
             Source::Options(options, _) => (options(seed), None),
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
+            Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
-}
-
-fn script_of(options: &Options, hazard: Option<Hazard>) -> Script {
-    hazard.map_or_else(|| default_script(options), |hazard| hazard.script(options))
+    fn script(&self, options: &Options, hazard: Option<Hazard>) -> Script {
+        let script = match (self.source, hazard) {
+            (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
+            (_, Some(hazard)) => hazard.script(options),
+            (_, None) => usual_script(options),
+        };
+        with_turns(options, script)
+    }
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ pub(crate) fn options(seed: u64) -> Options {
         // Slow disks are not meant to fill the memtables.
         memtable_bytes: 1 << 20,
         has_queues: random.chance(1, 6) && !has(Part::LongJobs),
-        ..Options::drawn(seed)
+        ..Options::plain(seed)
     };
     if has(Part::HungReads) {
         (options.memtable_bytes, options.row_bytes) = (4 << 10, 0);

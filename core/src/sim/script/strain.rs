@@ -5,8 +5,10 @@ use core::fmt;
 
 /// Most writes of a burst, and most journals of the steady clients.
 const COUNT_MAX: u32 = 10_000;
+/// Healing does not end long turns, so they must stay well below the timeouts of a node.
+const TURN_MICROS_MAX: u32 = 5_000;
 
-/// A lasting condition, or a demand on a strong keyspace. Healing ends all but `Single`, `Journals`, `Cache` and `Listen`.
+/// A lasting condition, or a demand on a strong keyspace. Healing ends the faults and the demands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Strain {
@@ -38,6 +40,32 @@ pub enum Strain {
     Cache(u32),
     /// Further clients follow the changes of a strong keyspace, at every node.
     Listen,
+    /// Each node gathers its inputs for up to so many microseconds, and takes them in one turn.
+    Turns(u32),
+    /// The clients of single keys have this habit.
+    Clients(Habit),
+}
+
+/// A way of clients that random draws would seldom give.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Habit {
+    /// They write with the first context that they have read, so siblings pile up.
+    Stubborn,
+    /// They give up before their node does.
+    Hasty,
+    /// They send the same put again and again.
+    Repeating,
+    /// They delete much.
+    Deleting,
+}
+
+impl Habit {
+    const ALL: [Habit; 4] = [Habit::Stubborn, Habit::Hasty, Habit::Repeating, Habit::Deleting];
+
+    fn name(self) -> &'static str {
+        ["stubborn", "hasty", "repeating", "deleting"][self as usize]
+    }
 }
 
 impl Strain {
@@ -56,6 +84,10 @@ impl Strain {
             ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
             ("journals", [count]) => Strain::Journals(parse_bounded(count, COUNT_MAX)?),
             ("cache", [bytes]) => Strain::Cache(parse_bounded(bytes, u32::MAX)?.max(1)),
+            ("turns", [micros]) => Strain::Turns(parse_bounded(micros, TURN_MICROS_MAX)?),
+            ("clients", [name]) if let Some(habit) = Habit::ALL.iter().find(|it| it.name() == *name) => {
+                Strain::Clients(*habit)
+            }
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
             ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
@@ -86,6 +118,8 @@ impl fmt::Display for Strain {
             Strain::Work(ms) => write!(f, "work {ms}"),
             Strain::Journals(count) => write!(f, "journals {count}"),
             Strain::Cache(bytes) => write!(f, "cache {bytes}"),
+            Strain::Turns(micros) => write!(f, "turns {micros}"),
+            Strain::Clients(habit) => write!(f, "clients {}", habit.name()),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
             Strain::Progress(ms) => write!(f, "progress {ms}"),

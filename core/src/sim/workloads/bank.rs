@@ -227,7 +227,7 @@ impl Banks {
             _ => Ok(()),
         };
         report_bank(cx, bank, judged);
-        cx.findings.count(Check::Ledger, usize::from(lengths.is_some() && !cx.cluster.is_loss_accepted));
+        cx.findings.count(Check::Ledger, usize::from(lengths.is_some() && !cx.cluster.is_loss_allowed));
         lengths
     }
 
@@ -294,7 +294,7 @@ impl Workload for Banks {
 
 fn report_bank(cx: &mut Context<'_>, bank: usize, judged: Result<(), &str>) {
     if let Err(why) = judged
-        && !cx.cluster.is_loss_accepted
+        && !cx.cluster.is_loss_allowed
     {
         cx.report(Checker::C1, format!("in bank {bank} {why}"));
     }

@@ -1,12 +1,12 @@
 //! Simulated clients: they draw what to ask next, with which context, and when to give up.
 
-use crate::base::{BTreeMap, Bug, Micros, Random};
+use crate::base::{BTreeMap, Micros, Random};
 use crate::data::{ExpireWhen, Expiry, Op, ReadReply, Request};
 use crate::ring::Mode;
 use crate::sim::checkers::{Asked, Ends, History, OpNumber, Seen, value_of};
 use crate::sim::cluster::WALL_AT_START_MS;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, Script, Strain};
+use crate::sim::script::{Action, Habit, Script, Strain};
 use crate::value::Call;
 use crate::version::{Cell, Resolve, encode_context};
 use alloc::format;
@@ -42,25 +42,20 @@ pub(crate) struct Habits {
 impl Habits {
     pub fn of(options: &Options, script: &Script) -> Habits {
         let habits = Habits::drawn(options);
-        let is_stubborn = options.sabotage.is(Bug::SiblingBoundIgnored);
-        let is_any = |bugs: &[Bug]| bugs.iter().any(|bug| options.sabotage.is(*bug));
-        let is_hasty = is_any(&[Bug::AbandonedPutRestamped, Bug::WaitingPutTakenForNew]);
-        let is_deleting = is_any(&[
-            Bug::TombstoneDroppedEarly,
-            Bug::DeleteCountedAlone,
-            Bug::VoidDataKept,
-            Bug::DeletionNotKept,
-        ]);
-        match () {
-            () if script.has(|action| matches!(action, Action::Strain(Strain::Progress(_)))) => {
+        let habit = script.lines.iter().find_map(|line| match line.action {
+            Action::Strain(Strain::Clients(habit)) => Some(habit),
+            _ => None,
+        });
+        match habit {
+            _ if script.has(|action| matches!(action, Action::Strain(Strain::Progress(_)))) => {
                 habits.patient()
             }
-            () if is_stubborn => habits.stubborn(),
-            () if is_hasty => habits.hasty(),
-            () if options.sabotage.is(Bug::RepeatedPutAddsSibling) => habits.repeating(),
-            () if has_wild_clocks(script) => habits.expiring(),
-            () if is_deleting => habits.deleting(),
-            () => habits,
+            Some(Habit::Stubborn) => habits.stubborn(),
+            Some(Habit::Hasty) => habits.hasty(),
+            Some(Habit::Repeating) => habits.repeating(),
+            Some(Habit::Deleting) => habits.deleting(),
+            None if has_wild_clocks(script) => habits.expiring(),
+            None => habits,
         }
     }
 

@@ -7,7 +7,7 @@ use super::context::Context;
 use crate::base::{KeyspaceId, Micros, Random, ShardIndex, VecSet};
 use crate::data::{Feed, Op, Reply};
 use crate::node::Input;
-use crate::ring::{Durability, Mode};
+use crate::ring::Mode;
 use crate::sim::checkers::{Check, Notified, Writes};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
@@ -39,15 +39,13 @@ struct Listener {
 }
 
 impl Listeners {
-    /// `None` unless the script has a line `listen`, and the keyspace is strong and keeps what it acknowledges.
+    /// `None` unless the script has a line `listen`, and the keyspace is strong.
     pub fn of(options: &Options, script: &Script) -> Option<Listeners> {
         let is_wanted = script.lines.iter().any(|line| line.action == Action::Strain(Strain::Listen));
-        (is_wanted && (options.mode, options.durability) == (Mode::Strong, Durability::Always)).then(|| {
-            Listeners {
-                random: Random::named(options.seed, "listeners"),
-                writes: Writes::default(),
-                all: alloc::vec![Listener::default(); usize::from(options.node_count())],
-            }
+        (is_wanted && options.mode == Mode::Strong).then(|| Listeners {
+            random: Random::named(options.seed, "listeners"),
+            writes: Writes::default(),
+            all: alloc::vec![Listener::default(); usize::from(options.node_count())],
         })
     }
 }
@@ -97,6 +95,7 @@ impl Workload for Listeners {
         cx.submit(at, write as u32, KeyspaceId(0), transaction(write));
         let is_due = cx.cluster.healed_at.is_some_and(|at| at + LIVE_AFTER <= now);
         let judged = match &self.all[usize::from(at.0)].connect(life).notified {
+            Some(_) if cx.cluster.is_loss_allowed => Ok(()),
             Some(notified) => notified.judge(&self.writes, cx.cluster.now),
             None if is_due => Err((Checker::C12, "is not live after healing".into())),
             None => Ok(()),
@@ -118,6 +117,7 @@ impl Workload for Listeners {
                 listener.live_shards.remove(&shard);
                 listener.notified = None;
             }
+            Feed::Changes(..) if cx.cluster.is_loss_allowed => {}
             Feed::Changes(_, bytes) => {
                 let Some(notified) = &mut listener.notified else { return };
                 let writes = Change::all_in(bytes).filter_map(write_of);

@@ -7,8 +7,8 @@ use super::Workload;
 use super::context::{Context, Pending};
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::data::{ExpireWhen, Expiry, Op, Reply, read_cell};
-use crate::ring::{ClusterView, Durability, Mode};
-use crate::sim::checkers::Check;
+use crate::ring::{ClusterView, Mode};
+use crate::sim::checkers::{Check, has_lost_unsynced};
 use crate::sim::cluster::{Audits, Event, Timer};
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::Checker;
@@ -114,7 +114,7 @@ impl Workload for Sessions {
 
     fn check(&mut self, cx: &mut Context<'_>, audits: &Audits) {
         let [(_, view, audit)] = audits else { return };
-        if cx.cluster.options.durability != Durability::Always {
+        if has_lost_unsynced(cx.cluster) {
             return;
         }
         for (number, promise) in self.promises.iter().enumerate() {

@@ -134,7 +134,7 @@ impl Steady {
                 }
             }
             (Asked::Go(key, watch), _) => self.commit(cx, key, watch, 500),
-            (Asked::Commit(key), _) if !cx.cluster.is_loss_accepted => {
+            (Asked::Commit(key), _) if !cx.cluster.is_loss_allowed => {
                 let text =
                     format!("a transaction was done although {key:?} was written after it was watched");
                 let verdict = if matches!(reply, Reply::Ran(_)) { Err(text) } else { Ok(()) };

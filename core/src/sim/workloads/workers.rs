@@ -114,7 +114,7 @@ impl Workload for Workers {
 
 fn report(judged: Judged, cx: &mut Context<'_>) {
     if let Err((checker, text)) = judged
-        && !(cx.cluster.is_loss_accepted && matches!(checker, Checker::C1 | Checker::C2))
+        && !(cx.cluster.is_loss_allowed && matches!(checker, Checker::C1 | Checker::C2))
     {
         cx.report(checker, text);
     }

@@ -4,7 +4,8 @@ use super::World;
 use crate::base::Micros;
 use crate::base::trace::Kind;
 use crate::control::Leave;
-use crate::sim::checkers::Check;
+use crate::ring::Mode;
+use crate::sim::checkers::{Check, ends_order};
 use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little};
 use crate::sim::script::{Action, DiskMood, NodeIndex, Strain};
 use crate::sim::verdict::Checker;
@@ -12,6 +13,9 @@ use crate::sim::verdict::Checker;
 impl World {
     pub(crate) fn act(&mut self, action: Action) {
         self.checkers.on_line(&action);
+        if self.cluster.options.mode == Mode::Strong && ends_order(&self.cluster, &action) {
+            self.allow_loss();
+        }
         action.troubles().for_each(|node| self.cluster.trouble(node));
         if let Action::Disk(..) = action {
             // Others keep hints for a node that can write nothing, and yet it answers reads.
@@ -141,6 +145,7 @@ impl World {
                 leave_little(&mut host.disks, if strain == Strain::Low(node) { 25 } else { 16 });
             }
             Strain::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
+            Strain::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Strain::Narrow(rate) => self.cluster.network.rate = rate,
 
             Strain::Progress(ms) if let Some(progress) = &mut self.checkers.progress => {

@@ -5,8 +5,8 @@ use super::World;
 use crate::base::{Micros, PartitionId};
 use crate::data::Audit;
 use crate::node::{Code, Problem};
-use crate::ring::{ClusterView, Liveness};
-use crate::sim::checkers::Check;
+use crate::ring::{ClusterView, Liveness, Mode};
+use crate::sim::checkers::{Check, promises_writes};
 use crate::sim::cluster::Leaving;
 use crate::sim::script::{Action, Line, NodeIndex};
 use crate::sim::verdict::{Checker, Verdict, Violation, ViolationPicture};
@@ -63,6 +63,15 @@ impl World {
         self.is_judged = true;
         true
     }
+    /// Judges the order of strong keys up to now, because changes may be taken back from here on.
+    pub(super) fn allow_loss(&mut self) {
+        if !core::mem::replace(&mut self.cluster.is_loss_allowed, true)
+            && self.cluster.options.mode == Mode::Strong
+        {
+            self.checkers.keys.judge_order(&self.cluster, &mut self.findings);
+        }
+        self.checkers.paxos.allow_loss();
+    }
     /// Whether the run was judged.
     pub fn is_judged(&self) -> bool {
         self.is_judged
@@ -87,7 +96,8 @@ impl World {
             is_final: self.is_judged(),
             is_loss_judged: self.is_judged()
                 && self.findings.is_empty()
-                && self.checkers.keys.promises_acks(&self.cluster)
+                && promises_writes(&self.cluster, self.checkers.keys.needed_least.1)
+                && !self.cluster.is_loss_allowed
                 && (0..self.checkers.keys.history.key_count())
                     .all(|key| self.checkers.keys.knows_writes_of(key)),
         }

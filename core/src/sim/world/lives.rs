@@ -132,8 +132,18 @@ impl World {
         if host.node.is_none() {
             return;
         }
-        let was_paused = host.is_paused;
+        let (was_paused, unsteady_at) = (host.is_paused, host.unsteady_at);
+        let is_stalled = was_paused || host.strains.hangs() || host.strains.sync > Micros(0);
         host.crash(is_power_cut);
+        if is_power_cut {
+            let steady_for = if is_stalled { Micros(0) } else { self.cluster.now.since(unsteady_at) };
+            self.checkers.held.on_power_cut(
+                node,
+                self.cluster.options.durability,
+                steady_for,
+                self.cluster.now,
+            );
+        }
         self.each_workload(|workload, cx| workload.on_crash(cx, node));
         self.checkers.on_crash(node, self.cluster.now);
         self.cluster.emit(node, Kind::Crashed, &[u32::from(is_power_cut)]);
@@ -157,6 +167,7 @@ impl World {
         self.cluster.emit(node, Kind::Crashed, &[3]);
     }
     pub(super) fn pause(&mut self, node: NodeIndex, is_paused: bool) {
+        let notices_pause = !self.cluster.options.sabotage.is(Bug::WaitingPutTakenForNew);
         let now = self.cluster.now;
         let Some(host) = self.cluster.host(node) else { return };
         if host.node.is_none() || host.is_paused == is_paused {
@@ -168,15 +179,11 @@ impl World {
         if is_paused {
             return self.cluster.emit(node, Kind::Crashed, &[2]);
         }
-        let arrivals = core::mem::take(&mut host.inbox);
         host.wake = None;
-        for mut arrival in arrivals {
-            if let Arrival::Input(Input::Request { request, .. }) = &mut arrival
-                && !self.cluster.options.sabotage.is(Bug::WaitingPutTakenForNew)
-            {
+        for arrival in host.inbox.iter_mut().filter(|_| notices_pause) {
+            if let Arrival::Input(Input::Request { request, .. }) = arrival {
                 request.since = Some(since);
             }
-            self.arrive(node, arrival);
         }
         self.wake(node);
     }

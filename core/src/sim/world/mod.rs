@@ -60,6 +60,8 @@ pub struct World {
     advice: Vec<(NodeIndex, Remedy, Micros)>,
     /// Hosts whose disk was damaged since their last start.
     rotten: Vec<NodeIndex>,
+    /// The longest time for which a node gathers inputs. With 0 each input has a turn of its own.
+    gathering: Micros,
     events: u64,
     /// Wakes at one and the same time: a machine that is never content stops the clock.
     wakes: u32,
@@ -79,6 +81,7 @@ impl World {
             is_judged: false,
             advice: Vec::new(),
             rotten: Vec::new(),
+            gathering: Micros(0),
             events: 0,
             wakes: 0,
             woken_at: Micros(0),
@@ -188,8 +191,21 @@ impl World {
                     }
                 } else if host.is_paused {
                     host.inbox.push(what);
-                } else {
+                } else if self.gathering == Micros(0) && host.inbox.is_empty() {
                     self.arrive(at, what);
+                    self.drive(at);
+                } else {
+                    host.inbox.push(what);
+                    if host.inbox.len() == 1 {
+                        let wait = Micros(host.entropy() % self.gathering.0);
+                        self.cluster.queue.add(self.cluster.now + wait, Event::Turn(at));
+                    }
+                }
+            }
+            Event::Turn(node) => {
+                if self.cluster.host(node).is_some_and(|host| !host.is_paused && !host.inbox.is_empty()) {
+                    self.take_inbox(node);
+                    self.drive(node);
                 }
             }
             Event::Wake { node, life } => {
@@ -217,9 +233,21 @@ impl World {
             self.report(Checker::C12, text);
             return;
         }
+        self.take_inbox(node);
         self.handle(node, Input::Wake);
         self.drive(node);
     }
+
+    /// Hands a node all that has waited for it, through a pause or for its turn.
+    fn take_inbox(&mut self, node: NodeIndex) {
+        for arrival in core::mem::take(&mut self.cluster.hosts[usize::from(node.0)].inbox) {
+            self.arrive(node, arrival);
+            if self.gathering == Micros(0) {
+                self.drive(node);
+            }
+        }
+    }
+
     fn arrive(&mut self, at: NodeIndex, what: Arrival) {
         match what {
             Arrival::Input(input) => {
@@ -255,7 +283,6 @@ impl World {
                 self.handle(at, Input::Message { from: known, message });
             }
         }
-        self.drive(at);
     }
     fn handle(&mut self, at: NodeIndex, input: Input) {
         if let Input::Work(_, _, done) = &input

@@ -6,7 +6,7 @@ use super::World;
 use crate::base::Micros;
 use crate::control::{Departure, Leave};
 use crate::node::{Input, Remedy};
-use crate::ring::{ClusterView, Member, Mode};
+use crate::ring::{ClusterView, Member};
 use crate::sim::cluster::{Event, Host, Way};
 use crate::sim::script::NodeIndex;
 use alloc::vec::Vec;
@@ -200,14 +200,9 @@ impl World {
     }
 
     fn accept_loss(&mut self) {
-        if !core::mem::replace(&mut self.cluster.is_loss_accepted, true)
-            && self.cluster.options.mode == Mode::Strong
-        {
-            self.checkers.keys.judge_order(&self.cluster, &mut self.findings);
-        }
+        self.allow_loss();
         self.cluster.healed_at = Some(self.cluster.now);
         // Old copies vote again, and have forgotten what they promised.
         self.checkers.control.forget_votes();
-        self.checkers.paxos.allow_loss();
     }
 }

@@ -8,7 +8,7 @@
 //! soak story S KEY [KIND]               what befell one key in a seed, by all members
 //! soak timeline S [KIND]                what each node believed about its cluster in a seed
 //! soak sabotage [NAME…] [--within N]   each bug (all without names): the first seed of 0..N whose checker catches it
-//! soak recorded FILE [--more N]        each bug at its recorded seed, and N seeds without it
+//! soak recorded FILE                   each bug at its recorded seed, and the same run without it
 //! soak record FILE [--within N]        a new seed of 0..N into FILE for each bug that its recorded seed does not show
 //! soak away [DAYS] [--running N]        one node of five is down for so many days, 2 if not said; the others run for N of them
 //! soak traffic                         the messages of a node among 10 and among 100, idle and at a join
@@ -50,7 +50,7 @@ fn main() -> ExitCode {
         ["timeline", seed, rest @ ..] => draw(seed, rest).map(timeline::print),
         ["traffic"] => traffic::print(),
         ["sabotage", rest @ ..] => sabotage::search(rest),
-        ["recorded", file, rest @ ..] => sabotage::recorded(file, option(rest, "--more", 50)),
+        ["recorded", file] => sabotage::recorded(file),
         ["record", file, rest @ ..] => sabotage::record(file, option(rest, "--within", sabotage::WITHIN)),
         ["away", rest @ ..] => {
             let days = rest.first().map_or(Ok(2), |days| days.parse());

@@ -1,12 +1,12 @@
 //! Proves that the simulator's checkers catch the named bugs, and keeps the file with a seed for each of them.
 
-use super::seeds::soak;
-use super::{on_all_cores, option};
-use kvorum_core::base::Bug;
+use super::{map_on_all_cores, on_all_cores, option};
 use kvorum_core::base::sabotage::IS_BUILT_IN;
-use kvorum_core::sim::{Options, checker_of, run_options, run_twice};
+use kvorum_core::base::{Bug, Sabotage};
+use kvorum_core::sim::{Options, checker_of, default_script, run_counted, run_counted_twice};
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::panic::AssertUnwindSafe;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -18,22 +18,30 @@ pub const WITHIN: u64 = 1_000;
 /// How a run with a bug ended.
 #[derive(PartialEq)]
 enum Verdict {
-    /// By the checker that is named for it.
+    /// The checker that is named for it fails, and the same run is clean without the bug.
     Caught,
+    /// The run fails without the bug too, so it proves nothing.
+    ControlFails(String),
     /// Only by this other checker, or by a panic.
     Other(String),
     Unnoticed,
 }
 
 fn try_bug(bug: Bug, seed: u64) -> Verdict {
-    let run = || {
-        let options = Options::sabotaged(seed, bug).expect("`prepare` has checked the build");
-        if bug == Bug::ProcessDependentOrder { run_twice(options) } else { run_options(options) }
-    };
+    let options = Options::sabotaged(seed, bug).expect("`prepare` has checked the build");
+    let script = default_script(&options);
+    let run = if bug == Bug::ProcessDependentOrder { run_counted_twice } else { run_counted };
+    let run =
+        |options: Options| std::panic::catch_unwind(AssertUnwindSafe(|| run(options, script.clone()).0));
     // A broken machine may stop its process: that is a catch too, but not by the checker named for it.
-    let Ok(report) = std::panic::catch_unwind(run) else { return Verdict::Other("panic".into()) };
+    let Ok(report) = run(options.clone()) else { return Verdict::Other("panic".into()) };
     if report.violations.iter().any(|violation| violation.checker == checker_of(bug)) {
-        return Verdict::Caught;
+        return match run(Options { sabotage: Sabotage::NONE, judged_by: None, ..options }) {
+            Ok(control) => {
+                control.violations.first().map_or(Verdict::Caught, |it| Verdict::ControlFails(it.to_string()))
+            }
+            Err(_) => Verdict::ControlFails("a panic".into()),
+        };
     }
     report.violations.first().map_or(Verdict::Unnoticed, |other| Verdict::Other(other.checker.to_string()))
 }
@@ -61,6 +69,7 @@ fn first_seed(bug: Bug, within: u64) -> (Option<u64>, BTreeMap<String, u64>) {
                     *others.entry(checker).or_default() += 1;
                 }
             }
+            Verdict::ControlFails(why) => println!("{bug}: seed {seed} FAILS WITHOUT THE BUG: {why}"),
             Verdict::Unnoticed => {}
         }
         true
@@ -109,31 +118,39 @@ fn read_seeds(file: &str) -> Result<BTreeMap<String, u64>, String> {
     lines.map(entry).collect()
 }
 
-/// `soak recorded`: each bug is caught at its recorded seed, and `more` seeds without a bug are clean.
-pub fn recorded(file: &str, more: u64) -> Result<bool, String> {
+/// Runs each bug at its recorded seed.
+fn try_recorded(seeds: &BTreeMap<String, u64>) -> Vec<Verdict> {
+    map_on_all_cores(0..Bug::ALL.len() as u64, |index| {
+        let bug = Bug::ALL[index as usize];
+        seeds.get(bug.name()).map_or(Verdict::Unnoticed, |seed| try_bug(bug, *seed))
+    })
+}
+
+/// `soak recorded`: each bug is caught at its recorded seed, and the same run is clean without it.
+pub fn recorded(file: &str) -> Result<bool, String> {
     let seeds = read_seeds(file)?;
     if let Some(name) = seeds.keys().find(|name| Bug::named(name).is_none()) {
         return Err(format!("{file}: there is no bug `{name}`"));
     }
-    let is_clean = soak(0..more, &[])?;
+
     prepare()?;
-    let mut missed = 0;
-    for &bug in Bug::ALL {
-        let seed = seeds.get(bug.name());
-        let is_caught = seed.is_some_and(|seed| try_bug(bug, *seed) == Verdict::Caught);
-        match seed {
-            Some(seed) => {
-                println!("{bug} at seed {seed}: {}", if is_caught { "caught" } else { "NOT CAUGHT" })
+    let verdicts = try_recorded(&seeds);
+    for (bug, verdict) in Bug::ALL.iter().zip(&verdicts) {
+        match (seeds.get(bug.name()), verdict) {
+            (None, _) => println!("{bug}: no recorded seed"),
+            (Some(seed), Verdict::Caught) => println!("{bug} at seed {seed}: caught, and clean without it"),
+            (Some(seed), Verdict::ControlFails(why)) => {
+                println!("{bug} at seed {seed}: FAILS WITHOUT THE BUG: {why}")
             }
-            None => println!("{bug}: no recorded seed"),
+            (Some(seed), _) => println!("{bug} at seed {seed}: NOT CAUGHT"),
         }
-        missed += usize::from(!is_caught);
     }
+    let missed = verdicts.iter().filter(|verdict| **verdict != Verdict::Caught).count();
     if missed > 0 {
         println!("seeds move when the core changes: `make sabotage-record` finds new ones");
     }
     println!("{} passed, {missed} failed", Bug::ALL.len() - missed);
-    Ok(is_clean && missed == 0)
+    Ok(missed == 0)
 }
 
 /// `soak record`: keeps the seeds that still show their bugs, and searches new ones for the others.
@@ -141,9 +158,12 @@ pub fn record(file: &str, within: u64) -> Result<bool, String> {
     let seeds = read_seeds(file)?;
     prepare()?;
     let (mut text, mut all_caught) = (HEAD.to_string(), true);
-    for &bug in Bug::ALL {
+    for (&bug, verdict) in Bug::ALL.iter().zip(try_recorded(&seeds)) {
         let mut seed = seeds.get(bug.name()).copied();
-        if seed.is_none_or(|seed| try_bug(bug, seed) != Verdict::Caught) {
+        if let Verdict::ControlFails(why) = &verdict {
+            println!("{bug}: its recorded seed FAILS WITHOUT THE BUG: {why}");
+            all_caught = false;
+        } else if verdict != Verdict::Caught {
             let (first, _) = first_seed(bug, within);
             match first {
                 Some(first) => println!("{bug}: now at seed {first}"),

@@ -45,7 +45,7 @@ impl Workers {
             let text = format!("{} has not answered a request of {} ms", open.node.0, open.began.as_millis());
             return Err((Checker::C12, text));
         }
-        if cx.cluster.is_loss_accepted {
+        if cx.cluster.is_loss_allowed {
             return Ok(());
         }
         cx.findings.count(Check::Jobs, self.jobs.count());
