@@ -1,11 +1,18 @@
 //! Where the promises end, as `docs/promises.md` states it. Only the options and the script decide that, and
 //! never what a node reports.
+//!
+//! No quorum can promise anything once old folders make a quorum of their own. Nodes still notice that where
+//! evidence is left, and the checkers demand it. [`lacks_evidence`] names the scripts that leave none.
 
+use crate::base::VecSet;
 use crate::ring::Durability;
 use crate::sim::cluster::Cluster;
 use crate::sim::options::Options;
 use crate::sim::script::Action;
 use crate::version::Resolve;
+
+/// A node tells each state of its folder to so many members.
+const WITNESS_COUNT: usize = 16;
 
 /// Whether an action may take writes from a disk that its node had acknowledged before their sync.
 fn loses_unsynced(options: &Options, action: &Action) -> bool {
@@ -20,6 +27,24 @@ pub(crate) fn has_lost_unsynced(cluster: &Cluster) -> bool {
 /// Whether strong keys are linearizable only up to this action, which the script is carrying out.
 pub(crate) fn ends_order(cluster: &Cluster, action: &Action) -> bool {
     loses_unsynced(&cluster.options, action)
+        || (matches!(action, Action::Restore(_)) && lacks_evidence(&cluster.options, cluster.done()))
+}
+
+/// Whether these actions put folders back, and also remove what would show which ones are old:
+///
+/// - all folders go back, in a cluster so large that the newest copy is no witness of all others; or
+/// - folders go back with their clocks, and one of those copies is then swapped again.
+pub(crate) fn lacks_evidence<'a>(options: &Options, actions: impl Iterator<Item = &'a Action>) -> bool {
+    let (mut old, mut has_old_clock) = (VecSet::new(), false);
+    for action in actions {
+        match action {
+            Action::Clock(node, offset_ms) => has_old_clock |= *offset_ms < 0 && old.contains(node),
+            Action::Mount(node, _) if has_old_clock && old.contains(node) => return true,
+            Action::Mount(node, Some(_)) | Action::Restore(node) => _ = old.insert(*node),
+            _ => {}
+        }
+    }
+    old.len() >= usize::from(options.nodes) && old.len() > WITNESS_COUNT + 1
 }
 
 /// Whether the acknowledged writes of an available keyspace survive. The last write wins only where write
@@ -44,4 +69,29 @@ pub(crate) fn promises_reads(cluster: &Cluster, (r, w): (u8, u8)) -> bool {
         action => loses_unsynced(&cluster.options, action),
     };
     r + w > cluster.options.n && !cluster.is_beyond_quorums() && !cluster.done().any(is_loss)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::{NodeIndex, Profile};
+    use alloc::vec::Vec;
+
+    #[test]
+    fn only_all_folders_of_a_large_cluster_leave_no_evidence() {
+        let lacks = |(nodes, count)| {
+            let actions: Vec<Action> = (0..count).map(|node| Action::Restore(NodeIndex(node))).collect();
+            lacks_evidence(&Options::calm(1, nodes), actions.iter())
+        };
+        assert_eq!([(100, 100), (100, 99), (17, 17)].map(lacks), [true, false, false]);
+    }
+
+    #[test]
+    fn old_clocks_or_a_second_swap_alone_leave_evidence() {
+        let (options, script) = Profile::named("folders").unwrap().draw(801_563);
+        let actions = || script.lines.iter().map(|line| &line.action);
+        assert!(lacks_evidence(&options, actions()));
+        assert!(!lacks_evidence(&options, actions().filter(|it| !matches!(it, Action::Clock(..)))));
+        assert!(!lacks_evidence(&options, actions().take_while(|it| !matches!(it, Action::Clock(_, 0)))));
+    }
 }

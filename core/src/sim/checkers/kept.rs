@@ -4,6 +4,7 @@
 //! - So does a later one that a member holds when the operator accepts the loss, unless the command has named its branch.
 //! - A key that was deleted from all disks stays so, unless a command has warned of that, or an old copy has spread it unnoticed.
 
+use super::boundary::lacks_evidence;
 use super::counts::Check;
 use super::findings::Findings;
 use super::told::Told;
@@ -136,6 +137,9 @@ impl Kept {
 
     /// The cluster has settled.
     pub fn judge(&self, told: &Told, cluster: &Cluster, findings: &mut Findings) {
+        if lacks_evidence(&cluster.options, cluster.done()) {
+            return;
+        }
         let audits = audits(cluster);
         let is_lost = |(key, vouching): &(&usize, &Vec<NodeIndex>)| {
             !vouching.is_empty()

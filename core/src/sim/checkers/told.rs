@@ -26,8 +26,6 @@ pub(crate) struct Told {
     marks: BTreeMap<(u64, u64), Micros>,
     /// An old copy has sent data to a node that did not know better.
     pub has_spread: bool,
-    /// The script has swapped an old copy again.
-    pub has_lost_copy: bool,
 }
 
 /// What the world knows of a host's folder.
@@ -58,7 +56,6 @@ impl Told {
             hosts: vec![Known::default(); usize::from(options.node_count())],
             marks: BTreeMap::new(),
             has_spread: false,
-            has_lost_copy: false,
         }
     }
 

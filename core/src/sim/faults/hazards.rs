@@ -258,8 +258,7 @@ impl Draft<'_> {
         let count = match self.options.seed % 8 {
             0..5 => 1,
             5 | 6 => 2,
-            // All owners of a key. A node tells each state of its folder to 16 members only, so one newer copy cannot expose all others.
-            _ if self.options.is_large() => 3,
+
             _ => self.nodes.len(),
         };
         let fails = FAULTS_AT + SNAPSHOTS_TAKE + self.span(1_500, 4_000);

@@ -213,7 +213,7 @@ impl World {
         self.crash(node, true);
         if let Some((told, kept)) = &mut self.checkers.folders {
             kept.review(told, &self.cluster, Some(node));
-            told.has_lost_copy |= told.hosts[usize::from(node.0)].copied_at.is_some();
+
             told.on_folder(node, copy.as_ref().map(|copy| copy.at));
         }
         // A drain that was under way is not asked for again.
@@ -228,9 +228,9 @@ impl World {
     /// The operator stops a node, keeps its folder elsewhere, and gives it an empty one.
     pub(super) fn move_aside(&mut self, node: NodeIndex) {
         self.crash(node, false);
-        // Without the old copies that have made a fork, the advice may be for the wrong branch. The folder is not erased.
+
         if let Some((told, kept)) = &mut self.checkers.folders {
-            kept.review(told, &self.cluster, Some(node).filter(|_| told.has_lost_copy));
+            kept.review(told, &self.cluster, None);
         }
         self.wipe(node);
     }
