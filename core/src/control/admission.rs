@@ -279,6 +279,14 @@ impl Admission {
         self.pending.retain(|_, pending| !is_in(&pending.request));
         granted
     }
+
+    /// Drops the requests of folders that are not in the topology, because their nodes may lack the protocol
+    /// that it has raised. Those that still get a connection ask again, and are called under a new nonce.
+    pub fn on_protocol_raised(&mut self, topology: &Topology) {
+        let is_member = |store| topology.members.iter().any(|member| member.store == store);
+        self.pending.retain(|_, pending| is_member(pending.request.store));
+    }
+
     /// Names that wait.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.pending.keys().map(String::as_str)

@@ -46,10 +46,10 @@ pub struct Birth {
 }
 
 impl Birth {
-    /// What goes with the first topology.
-    pub fn extension(self) -> Extension {
+    /// What goes with the first topology, whose founder speaks up to that peer protocol.
+    pub fn extension(self, protocol: u16) -> Extension {
         Extension {
-            protocol: super::PROTOCOL,
+            protocol,
             single: if self.is_standalone { u16::MAX } else { u16::from(self.is_single) },
             settings: Settings { standalone: self.is_standalone, ..Settings::default() },
             ..Extension::default()
@@ -95,6 +95,9 @@ pub struct Config {
     pub start: Start,
     /// A random number of the host, another one at every start.
     pub entropy: u64,
+    /// The newest peer protocol that it speaks. A server gives that of [`crate::message::Protocols::ALL`];
+    /// with the oldest one there, a simulated node plays the release before.
+    pub newest_protocol: u16,
     /// Which bug is built in.
     pub sabotage: Sabotage,
     /// Whether anybody listens to events.

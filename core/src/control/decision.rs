@@ -145,6 +145,12 @@ impl Control {
     pub(super) fn consider(&mut self, now: Micros) {
         self.watch_adoption();
         self.watch_newcomers(now);
+        if self.gate.is_closed() {
+            let is_current = self.folder.state() == Folder::Current && self.conflict_verdict().is_none();
+            if self.gate.review(now, is_current, |id| !self.folder.awaits(id)) {
+                self.schedule.look_again(now);
+            }
+        }
         if self.schedule.take_look(now) {
             self.look(now);
         }
@@ -253,6 +259,7 @@ impl Control {
             misled: &self.misled.requested(now),
             forked: &self.forked,
             accepts_loss: !self.accepted_loss.requested(now).is_empty(),
+            raise: self.gate.raise(),
             sabotage: self.config.sabotage,
         };
         Some(judge(&current.topology, &requests))
@@ -540,6 +547,11 @@ impl Control {
                 () => Notice::StoreLost,
             });
         }
+        if before.as_ref().is_some_and(|before| before.extension.protocol < extension.protocol) {
+            self.out.notice(Notice::ProtocolRaised(extension.protocol));
+            self.admission.on_protocol_raised(&topology);
+        }
+        self.gate.follow(now, &topology, &extension, me);
         self.ledger.follow(&topology, me);
         self.prober.follow(&self.ledger);
         let ledger = &self.ledger;

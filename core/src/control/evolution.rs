@@ -61,6 +61,8 @@ pub(super) struct Requests<'a> {
     pub accepts_loss: bool,
     /// Later settings than those that the recovered cluster has.
     pub inheritance: Option<&'a Inheritance>,
+    /// A newer peer protocol that all members speak.
+    pub raise: Option<u16>,
     /// Which bug is built in.
     pub sabotage: Sabotage,
 }
@@ -188,7 +190,10 @@ impl Requests<'_> {
     }
     /// Whether this request would change anything now.
     fn is_admissible(&self, topology: &Topology, request: &JoinRequest) -> bool {
+        let inherits_raise = self.inheritance.is_some_and(|it| it.protocol > self.extension.protocol);
         match topology.member_named(&request.name) {
+            // Nobody knows whether a new folder's node speaks that protocol.
+            member if inherits_raise && member.is_none_or(|member| member.store != request.store) => false,
             // Under the name of one that leaves another store comes in once it has left.
             Some(member) if member.leaving && member.store != request.store => false,
             Some(member) => !request.describes(member),
@@ -238,6 +243,7 @@ pub(super) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         || requests.users.iter().any(|request| request.is_open(topology))
         || requests.keyspace_events.is_some_and(|it| it != requests.extension.settings.keyspace_events)
         || requests.changes_extension(topology)
+        || requests.raise.is_some()
     {
         amount = Amount::All;
     }
@@ -286,7 +292,11 @@ pub(super) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
         || next.keyspaces != topology.keyspaces
         || next.users != topology.users
         || extension != *requests.extension;
-    (is_changed && next.check().is_ok()).then_some((next, extension))
+    // The raise is a decision of its own, so it neither admits nor takes back a node that nobody has asked.
+    if !is_changed {
+        extension.protocol = requests.raise?;
+    }
+    next.check().is_ok().then_some((next, extension))
 }
 
 fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
@@ -526,6 +536,7 @@ mod tests {
                 misled: &[],
                 forked: &[],
                 accepts_loss: false,
+                raise: None,
                 sabotage: Sabotage::NONE,
             };
             evolve(&topology, &requests).is_some_and(|(next, _)| next.members[1].is_given_up())

@@ -145,7 +145,7 @@ impl Control {
         let old_owners: Vec<Vec<MemberId>> =
             old.partitions.iter().map(|state| state.owners.clone()).collect();
         let mut extension = Extension {
-            protocol: PROTOCOL,
+            protocol: before.protocol.max(PROTOCOL),
             single: before.single,
             settings: before.settings.clone(),
             ..Extension::default()

@@ -5,7 +5,7 @@
 //! probes, and reports when a member goes Down or comes back.
 
 use super::ledger::{Change, REPORTERS_NEEDED};
-use super::{Control, Notice};
+use super::{Control, Greeted, Notice};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, Writer};
 use crate::control::keeper::SLOT_INCARNATION;
@@ -191,11 +191,12 @@ impl Control {
             self.prober.on_probe_for(now, asker, target, &self.ledger, &mut self.out);
         }
     }
-    pub(super) fn on_link(&mut self, now: Micros, member: MemberId, up: bool) {
+    pub(super) fn on_link(&mut self, now: Micros, member: MemberId, up: Option<Greeted>) {
         if !self.ledger.members().any(|id| id == member) {
             return;
         }
-        if up {
+        if let Some(greeted) = up {
+            self.gate.on_hello(greeted);
             self.broken.remove(&member);
             // A machine that was restored with its memory does not start, but it connects again.
             self.folder.ask(now, member, &mut self.out);

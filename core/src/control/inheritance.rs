@@ -18,6 +18,8 @@ pub(super) struct Inheritance {
     /// See [`Extension::single`].
     pub single: u16,
     pub settings: Settings,
+    /// The founder may have missed a raise, on which these settings and this node's journals rely.
+    pub protocol: u16,
 }
 
 impl Inheritance {
@@ -31,6 +33,7 @@ impl Inheritance {
             users: topology.users,
             single: extension.single,
             settings: extension.settings,
+            protocol: extension.protocol,
         })
     }
     /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.

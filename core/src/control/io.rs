@@ -2,7 +2,7 @@
 
 use super::{Assignment, Departure, KeyspaceRequest, UsersRequest};
 use crate::base::{Epoch, MemberId, PartitionId};
-use crate::message::ControlMessage;
+use crate::message::{ControlMessage, Protocols};
 use crate::ring::{ClusterView, Conflict, Report};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -25,8 +25,8 @@ pub enum Input {
     Link {
         /// Whose.
         member: MemberId,
-        /// Whether it works.
-        up: bool,
+        /// What its hello has said, if it works.
+        up: Option<Greeted>,
     },
     /// A message named a newer epoch than this node knows.
     SawEpoch {
@@ -65,6 +65,15 @@ pub enum Input {
     },
     /// Time passed.
     Wake,
+}
+
+/// What a member has said in the hello of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Greeted {
+    /// The random number of its data folder.
+    pub store: u64,
+    /// The protocols that it speaks.
+    pub protocols: Protocols,
 }
 
 /// Whom a message is for.
@@ -152,4 +161,6 @@ pub enum Notice {
     LossAccepted,
     /// This node has changed over to the lineage that `kvorum recover --keep` founded.
     Recovered,
+    /// The cluster has switched to this peer protocol, and refuses nodes that lack it.
+    ProtocolRaised(u16),
 }

@@ -24,6 +24,7 @@
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
 //!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
 //!   `newcomers` (joins that cannot finish), `voter_list` (who votes),
+//!   `protocol_gate` (when all members speak the newest protocol),
 //!   `repeated` (requests of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
@@ -54,6 +55,7 @@ mod evolution;
 mod keyspaces;
 mod loss;
 mod newcomers;
+mod protocol_gate;
 mod repeated;
 mod reports;
 mod round_trips;
@@ -77,7 +79,7 @@ pub use config::{Birth, Config, Start};
 pub use departure::{Departure, DeparturePlan, Leave, Obstacle};
 pub use first_start::FirstStart;
 pub use founding::{Founding, FoundingError};
-pub use io::{Destination, Input, Notice, Output};
+pub use io::{Destination, Greeted, Input, Notice, Output};
 pub use keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
 pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::{Dropped, Histories, Loss};
@@ -104,6 +106,7 @@ use keeper::{Keeper, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT
 use ledger::Ledger;
 use outbox::Outbox;
 use prober::Prober;
+use protocol_gate::ProtocolGate;
 use repeated::Repeated;
 use reports::Reports;
 use round_trips::RoundTrips;
@@ -111,7 +114,8 @@ use schedule::Schedule;
 use starts::Starts;
 use voter::Voter;
 
-/// What each decision notes as [`Extension::protocol`]. A majority may do that for all, for no older node is listened to.
+/// The least that each decision notes as [`Extension::protocol`]. A majority may do that for all, because no
+/// older node is listened to. A newer protocol needs all members: see `protocol_gate`.
 const PROTOCOL: u16 = Protocols::ALL.oldest;
 /// Shortest pause of a proposer of topologies that another one was faster than.
 const PROPOSER_PAUSE: Micros = Micros::from_millis(60);
@@ -156,6 +160,7 @@ pub struct Control {
     accepted_loss: Repeated<()>,
     folder: FolderCheck,
     away: AwayCheck,
+    gate: ProtocolGate,
     /// Settings that the recovered cluster has yet to take over from this node.
     inheritance: Option<Inheritance>,
     conflicts: Conflicts,
@@ -244,6 +249,7 @@ impl Control {
             accepted_loss: Repeated::default(),
             folder,
             away: AwayCheck::default(),
+            gate: ProtocolGate::new(config.newest_protocol),
             inheritance: kept[usize::from(SLOT_FORMER_TOPOLOGY)].as_deref().and_then(Inheritance::read),
             conflicts: Conflicts::default(),
             introduce_at: now.mono + introductions::INTRODUCE_SOON,
@@ -332,7 +338,7 @@ impl Control {
             Start::Join { .. } => self.join_at = Some(now),
             Start::Bootstrap(birth) => {
                 let topology = birth.topology(vec![self.request().member(MemberId(0))]);
-                let extension = birth.extension();
+                let extension = birth.extension(self.config.newest_protocol);
                 match topology.check() {
                     Ok(()) => self.learn(topology, extension),
                     Err(error) => self.refuse(format!("a cluster cannot be born like this: {error}")),

@@ -5,8 +5,9 @@
 
 use super::decision::encoded;
 use super::keeper::SLOT_TOPOLOGY;
-use super::{Config, Control, PROTOCOL};
+use super::{Config, Control};
 use crate::base::{Epoch, Kept, MemberId, Reader};
+use crate::message::Protocols;
 use crate::ring::{Extension, Member, PartitionState, Topology, TopologyError};
 use alloc::{string::String, vec, vec::Vec};
 
@@ -33,7 +34,7 @@ impl Control {
         new.check()?;
         let mut kept = Kept::default();
         // Its strong keys are loaded into journals.
-        keep(&mut kept, &new, &Extension { protocol: PROTOCOL, ..extension });
+        keep(&mut kept, &new, &Extension { protocol: Protocols::ALL.newest, ..extension });
         Ok(kept)
     }
     /// Fills in the name and the addresses if `kept` holds such a topology, and says whether it does.

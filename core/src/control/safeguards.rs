@@ -86,6 +86,7 @@ pub(super) fn extend(
         request.extend(next, &mut extension);
     }
     if let Some(inheritance) = requests.inheritance {
+        extension.protocol = extension.protocol.max(inheritance.protocol);
         extension.single = inheritance.single;
         extension.settings.clone_from(&inheritance.settings);
         next.keyspaces.clone_from(&inheritance.keyspaces);

@@ -27,6 +27,9 @@ pub struct Snapshot {
     pub joining: Vec<String>,
     /// Who decides the next epoch.
     pub voters: Vec<MemberId>,
+    /// The members that hold the cluster at its peer protocol: this node has not heard them say a newer one.
+    #[serde(skip)]
+    pub protocol_waits_for: Vec<MemberId>,
     /// Partitions on their way to other owners.
     pub moving_count: u32,
     /// Partitions that former owners still hold.
@@ -115,6 +118,7 @@ impl super::Control {
             members: topology.map_or_else(Vec::new, |topology| topology.members.iter().map(member).collect()),
             joining: self.admission.names().map(String::from).collect(),
             voters: self.current.as_ref().map_or_else(Vec::new, |it| it.extension.voters_of(&it.topology)),
+            protocol_waits_for: self.gate.awaited().collect(),
             moving_count: partitions().filter(|state| !state.next.is_empty()).count() as u32,
             releasing_count: partitions().filter(|state| !state.releasing.is_empty()).count() as u32,
             refused: self.refused.clone(),

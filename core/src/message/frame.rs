@@ -10,6 +10,7 @@
 //! in both directions, carries a [`Hello`]; all others a [`super::PeerMessage`].
 
 use crate::base::{DecodeError, MemberId, Reader, Writer, checksum};
+use crate::ring::ClusterView;
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
@@ -25,7 +26,15 @@ pub struct Protocols {
 
 impl Protocols {
     /// What this build speaks.
-    pub const ALL: Protocols = Protocols { oldest: 5, newest: 5 };
+    pub const ALL: Protocols = Protocols { oldest: 5, newest: 6 };
+
+    /// What the hello of a node says, whose build speaks up to `newest`. It leaves out the protocols that its
+    /// cluster has left behind. A connection lasts only while this has one in [common](Protocols::common)
+    /// with the other end's hello.
+    pub fn offered(newest: u16, view: Option<&ClusterView>) -> Protocols {
+        let decided = view.map_or(0, |view| view.extension.protocol);
+        Protocols { oldest: decided.max(Protocols::ALL.oldest).min(newest), newest }
+    }
 
     /// The newest that both speak; `None` if there is none.
     pub fn common(self, other: Protocols) -> Option<u16> {

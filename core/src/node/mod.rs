@@ -55,8 +55,8 @@ pub enum Input {
     Link {
         /// Whose.
         member: MemberId,
-        /// Whether it works.
-        up: bool,
+        /// What its hello has said, if it works.
+        up: Option<control::Greeted>,
     },
     /// An operator requests that a member leaves. To be repeated until the topology shows it.
     Depart(Departure),

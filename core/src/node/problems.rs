@@ -227,6 +227,9 @@ pub struct Facts {
     pub is_unreachable: bool,
     /// The members that run, and are refused for their older version.
     pub older: Vec<MemberId>,
+    /// The members that run the release before, and are refused because the protocol was raised without them.
+    /// Unlike `older` they do not split the cluster, so they count as down.
+    pub left_behind: Vec<MemberId>,
     /// What was wrong with each file that its last reload left out.
     pub reload_failures: Vec<String>,
 }
@@ -246,6 +249,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
                 // The ways out of a lost quorum, to remove members or to recover without them, would lose their writes.
                 list.of_versions(view, facts);
             }
+            list.of_protocol(view, facts);
             list.of_folders(view);
             list.of_members(view, facts);
             list.of_clocks(now, view, &facts.name);
@@ -375,6 +379,19 @@ impl List {
             Remedy::FinishUpgrade,
         );
     }
+
+    fn of_protocol(&mut self, view: &ClusterView, facts: &Facts) {
+        let refused = names(view, |member| facts.left_behind.contains(&member.id) && !member.is_given_up());
+        if !refused.is_empty() {
+            let protocol = view.extension.protocol;
+            self.warning(
+                Code::OlderMember,
+                format!("an older kvorum runs on {refused}: it is refused without peer protocol {protocol}"),
+                Remedy::FinishUpgrade,
+            );
+        }
+    }
+
     fn of_quorum(&mut self, view: &ClusterView) {
         let topology = &*view.topology;
         let voters = view.voters();

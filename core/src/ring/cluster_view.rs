@@ -126,6 +126,15 @@ impl ClusterView {
             comparison: None,
         }
     }
+
+    /// Whether this node may produce what is new in peer protocol 6: a message, a note, a field, a kind of
+    /// step or record, or a new meaning of a command. It must understand all that whatever this says, because
+    /// another member may have the later view.
+    #[inline]
+    pub fn allows_protocol_6(&self) -> bool {
+        self.extension.allows_protocol_6()
+    }
+
     /// The members that vote on the next topology.
     pub fn voters(&self) -> Vec<MemberId> {
         self.extension.voters_of(&self.topology)

@@ -81,6 +81,13 @@ impl Extension {
     pub fn is_in_force(&self) -> bool {
         self.protocol >= EXTENSION_PROTOCOL
     }
+
+    /// Whether the gate is open: every member understands peer protocol 6, and older nodes are refused.
+    #[inline]
+    pub fn allows_protocol_6(&self) -> bool {
+        self.protocol >= 6
+    }
+
     /// The members that vote on what follows `topology`. Without a list the formula of the released formats holds, because a
     /// vote may be open across the upgrade.
     pub fn voters_of(&self, topology: &Topology) -> Vec<MemberId> {

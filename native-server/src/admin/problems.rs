@@ -54,6 +54,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
             .map(|(member, why)| Unanswering { member, why })
             .collect(),
         older: answers.older,
+        left_behind: answers.left_behind,
         reload_failures: crate::reloads::so_far().failures.into_iter().map(|(_, why)| why).collect(),
         is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
     };

@@ -7,6 +7,8 @@ use super::usage::Usage;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::Method;
+use kvorum_core::base::Format;
+use kvorum_core::message::Protocols;
 use kvorum_core::ring::{ClusterView, Liveness, Topology};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -52,6 +54,12 @@ pub struct Local {
     /// Of its build; older builds do not say it.
     #[serde(default)]
     version: Option<String>,
+    /// The format of its data folder; builds before format 4 do not say it.
+    #[serde(default)]
+    format: Option<u32>,
+    /// The newest peer protocol of its build; builds before protocol 6 do not say it.
+    #[serde(default)]
+    newest_protocol: Option<u16>,
     #[serde(default)]
     usage: Usage,
     /// Of the trees of the partitions that it holds.
@@ -66,6 +74,8 @@ struct Cluster {
     partition_count: u16,
     /// The oldest peer protocol that a member may speak; `None` until a cluster of format 0 or 1 has switched to journals.
     protocol: Option<u16>,
+    /// The members that the asked node has not heard say its newest protocol, while `protocol` is below that.
+    protocol_waits_for: Vec<String>,
     /// Those that somebody has made or changed, and 0.
     keyspaces: Vec<kvorum_core::ring::Keyspace>,
     /// All of them.
@@ -95,6 +105,8 @@ struct Node {
     name: String,
     state: Liveness,
     version: Option<String>,
+    format: Option<u32>,
+    newest_protocol: Option<u16>,
     listen: String,
     admin: String,
     peer: String,
@@ -191,6 +203,8 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
         free_bytes: None,
         version: Some(env!("CARGO_PKG_VERSION").into()),
+        format: Some(Format::LATEST.0),
+        newest_protocol: Some(Protocols::ALL.newest),
         usage: Usage::of(admin),
         roots: BTreeMap::new(),
     };
@@ -221,7 +235,11 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             Err(why) => silences.extend([(id, why)]),
         }
     }
-    let seen = admin.control_snapshot().await.map_or_else(Vec::new, |seen| seen.members);
+    let (seen, awaited) = admin
+        .control_snapshot()
+        .await
+        .map(|seen| (seen.members, seen.protocol_waits_for))
+        .unwrap_or_default();
     let clocks: BTreeMap<_, _> = seen.into_iter().map(|member| (member.id, member.clock_ahead_ms)).collect();
     let name = |id| topology.member(id).map_or_else(String::new, |member| member.name.clone());
     let partition = |(index, state): (usize, &kvorum_core::ring::PartitionState)| {
@@ -239,6 +257,8 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             name: member.name.clone(),
             state: view.liveness_of(member.id),
             version: answer.and_then(|local| local.version.clone()),
+            format: answer.and_then(|local| local.format),
+            newest_protocol: answer.and_then(|local| local.newest_protocol),
             listen: member.listen.clone(),
             admin: member.admin.clone(),
             peer: member.peer.clone(),
@@ -262,7 +282,8 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         }
     };
     // Older members take the upgraded ones for dead, and would advise to remove them.
-    let older = admin.shared.reach.answers(view, std::time::Instant::now()).older;
+    let reached = admin.shared.reach.answers(view, std::time::Instant::now());
+    let older = [reached.older, reached.left_behind].concat();
     let current = answers.values().filter(|local| older.iter().all(|id| name(*id) != local.name));
     Cluster {
         epoch: topology.epoch.0,
@@ -270,6 +291,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         node: name(view.me),
         partition_count: topology.partition_count(),
         protocol: view.extension.is_in_force().then_some(view.extension.protocol),
+        protocol_waits_for: awaited.into_iter().map(name).collect(),
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),
         single_databases: topology

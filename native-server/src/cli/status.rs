@@ -26,6 +26,9 @@ pub struct Status {
     #[serde(default)]
     pub node: String,
     epoch: u64,
+    protocol: Option<u16>,
+    #[serde(default)]
+    protocol_waits_for: Vec<String>,
     /// The members.
     pub nodes: Vec<Node>,
     /// Who holds what.
@@ -117,6 +120,8 @@ pub struct Node {
     pub bytes: Option<u64>,
     #[serde(default)]
     free_bytes: Option<u64>,
+    format: Option<u32>,
+    newest_protocol: Option<u16>,
     answers: bool,
     #[serde(default)]
     why_no_answer: Option<String>,
@@ -235,12 +240,26 @@ fn table(status: &Status) -> String {
         status.moving
     );
     let _ = writeln!(text, "hints waiting for their owners: {}", status.hints);
+    let _ = writeln!(text, "{}", versions(status));
     for node in status.nodes.iter().filter(|node| node.state != "down") {
         if let Some(why) = &node.why_no_answer {
             let _ = writeln!(text, "no answer from the admin port of {} ({}): {why}", node.name, node.admin);
         }
     }
     text + &problem_lines(status)
+}
+
+/// The format of the asked node, the cluster's protocol, and the members that hold up a newer one.
+fn versions(status: &Status) -> String {
+    let protocol = status.protocol.map_or_else(|| "3 or older".into(), |number| number.to_string());
+    let asked = status.nodes.iter().find(|node| node.name == status.node);
+    let Some((format, newest)) = asked.and_then(|node| node.format.zip(node.newest_protocol)) else {
+        return format!("format 3 or older, protocol {protocol}");
+    };
+    match status.protocol_waits_for.join(", ").as_str() {
+        "" => format!("format {format}, protocol {protocol}"),
+        names => format!("format {format}, protocol {protocol}; protocol {newest} waits for {names}"),
+    }
 }
 
 /// The list of problems, after an empty line; nothing if it is empty.

@@ -48,7 +48,7 @@ impl Greeting {
     /// The hello to send, under a view.
     pub fn hello(&self, view: Option<&ClusterView>) -> Hello {
         Hello {
-            protocols: Protocols::ALL,
+            protocols: offered(view),
             lineage: view.map_or(0, |view| view.topology.lineage),
             member: view.map(|view| view.me),
             name: self.name.clone(),
@@ -66,10 +66,10 @@ impl Greeting {
     }
     /// Judges a hello; `Err` says why the connection cannot be.
     pub fn judge(&self, hello: &Hello, view: Option<&ClusterView>) -> Result<Sender, String> {
-        let (Hello { name, protocols: theirs, .. }, own) = (hello, Protocols::ALL);
+        let (Hello { name, protocols: theirs, .. }, own) = (hello, offered(view));
         if theirs.newest < own.oldest {
             if view.is_some_and(|view| sender(hello, view) != Sender::Stranger) {
-                self.reach.on_older(hello.store);
+                self.reach.on_older(hello.store, theirs.newest);
             }
             return Err(format!(
                 "node '{name}' runs an older kvorum, which cannot work with this one (peer protocol {theirs}, here {own}): \
@@ -83,6 +83,16 @@ impl Greeting {
         }
         Ok(view.map_or(Sender::Stranger, |view| sender(hello, view)))
     }
+}
+
+fn offered(view: Option<&ClusterView>) -> Protocols {
+    Protocols::offered(Protocols::ALL.newest, view)
+}
+
+/// Whether the cluster has left the protocols of an accepted hello behind. Its connection must then end, and
+/// the next hello is refused in words.
+pub fn is_outdated(hello: &Hello, view: &ClusterView) -> bool {
+    offered(Some(view)).common(hello.protocols).is_none()
 }
 
 /// Judges a whole frame that does not decode. That of a newer build may be of a kind that this one does not know: it counts as lost, and
@@ -199,7 +209,8 @@ pub(super) mod tests {
             let protocols = Protocols { oldest, newest };
             judge(Hello { protocols, ..hello(7, Some(1), "b", 101) })
         };
-        assert_eq!(speaks(5, 6), Ok(Sender::Member(MemberId(1))), "the next release");
+        assert_eq!(speaks(5, 5), Ok(Sender::Member(MemberId(1))), "the release before");
+        assert_eq!(speaks(6, 7), Ok(Sender::Member(MemberId(1))), "the next release");
         assert!(speaks(1, 4).is_err_and(|said| said.contains("runs an older kvorum")));
         assert!(speaks(98, 99).is_err_and(|said| said.contains("peer protocol 98 to 99")));
         assert_eq!(me.judge(&hello(8, Some(1), "b", 101), None), Ok(Sender::Stranger));

@@ -3,7 +3,7 @@
 
 use super::admission::{Gate, Refusal, Step};
 use super::broadcast::{Broadcast, Heard};
-use super::greeting::{Greeting, pass_over, sender};
+use super::greeting::{Greeting, is_outdated, pass_over, sender};
 use super::note::Note;
 use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
 use super::{Links, Sender};
@@ -99,12 +99,16 @@ impl Inbound {
         }
         self.broadcasts.take()
     }
-    /// The view has changed. Follow it with [`Inbound::take_broadcasts`].
-    pub fn on_view(&mut self, view: &ClusterView) {
+    /// The view has changed. Follow it with [`Inbound::take_broadcasts`]. `Err` says why the connection ends.
+    pub fn on_view(&mut self, view: &ClusterView) -> Result<(), &'static str> {
+        if self.hello.as_ref().is_some_and(|hello| is_outdated(hello, view)) {
+            return Err("it runs an older kvorum");
+        }
         if let Some(Sender::Member(member)) = self.hello.as_ref().map(|hello| sender(hello, view)) {
             self.broadcasts.on_member();
             self.broadcasts.on_liveness(view.liveness_of(member) == Liveness::Down);
         }
+        Ok(())
     }
     /// Called after a read. A member that keeps speaking while this node cannot reach it, or while it does not refute a
     /// suspicion, does not get this node's messages: it is told so, with the problem of the link to it.

@@ -7,7 +7,7 @@
 
 use super::admission::{censor, parties};
 use super::broadcast::Sent;
-use super::greeting::{Greeting, Sender, pass_over};
+use super::greeting::{Greeting, Sender, is_outdated, pass_over};
 use super::note::{Location, Note};
 use super::reach::{Counted, Direction};
 use super::route::Route;
@@ -15,6 +15,7 @@ use crate::access::Challenge;
 use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Standing, Stream};
 use kvorum_core::base::{MemberId, Micros};
+use kvorum_core::control::Greeted;
 use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, split_frame};
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
@@ -169,6 +170,20 @@ impl Link {
     pub fn is_to_member(&self) -> bool {
         self.is_expected && self.is_up()
     }
+
+    /// What the node that answers has said in its hello.
+    pub fn answered(&self) -> Option<Greeted> {
+        self.hello.as_ref().map(|hello| Greeted { store: hello.store, protocols: hello.protocols })
+    }
+
+    /// Ends the connection if the node that answers lacks the protocol of this view.
+    pub fn follow_protocol(&mut self, now: Micros, view: &ClusterView) -> Change {
+        match self.hello.as_ref().is_some_and(|hello| is_outdated(hello, view)) {
+            true => self.fail(now, "it runs an older kvorum"),
+            false => Change::None,
+        }
+    }
+
     /// The expected member is this one now, as the topology names it: judges again who answers there. A node that does
     /// not know yet that it is a member is one all the same; one that lost its store is not.
     pub fn expect(&mut self, member: Option<&Member>) -> Change {

@@ -5,6 +5,7 @@ use super::link::{Change, Link};
 use super::note::Note;
 use super::{Broadcast, Greeting};
 use kvorum_core::base::{MemberId, Micros};
+use kvorum_core::control::Greeted;
 use kvorum_core::message::{ControlMessage, PeerMessage};
 use kvorum_core::ring::ClusterView;
 use mio::{Interest, Registry, Token};
@@ -20,8 +21,8 @@ const IDLE_MAX: Micros = Micros::from_secs(30);
 pub struct LinkEvent {
     /// Whose link.
     pub member: MemberId,
-    /// Whether it works now.
-    pub is_up: bool,
+    /// What its hello has said, if it works now.
+    pub up: Option<Greeted>,
 }
 
 /// The outgoing connections of one data thread.
@@ -82,6 +83,12 @@ impl Links {
         self.me.addresses.follow(&view.topology);
         self.me.reach.follow(&view.topology);
         self.book_version = 0;
+        for place in 0..self.links.len() {
+            if let Some(link) = &mut self.links[place] {
+                let change = link.follow_protocol(now, view);
+                self.note(place, change);
+            }
+        }
         let earlier = std::mem::take(&mut self.members);
         let is_member = |link: &Link| {
             let others = view.topology.members.iter().filter(|member| member.id != view.me);
@@ -167,9 +174,9 @@ impl Links {
         }
     }
     fn note(&mut self, place: usize, change: Change) {
-        let member = self.links[place].as_ref().and_then(|link| link.expected);
-        if let (Some(member), Change::Up | Change::Down) = (member, change) {
-            self.events.push(LinkEvent { member, is_up: change == Change::Up });
+        let Some(link) = &self.links[place] else { return };
+        if let (Some(member), Change::Up | Change::Down) = (link.expected, change) {
+            self.events.push(LinkEvent { member, up: link.answered().filter(|_| change == Change::Up) });
         }
     }
     /// The socket of a link said something.

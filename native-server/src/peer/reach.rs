@@ -2,6 +2,7 @@
 //! can hear a node that it cannot reach, and every request of that node then fails although nobody is down.
 
 use kvorum_core::base::MemberId;
+use kvorum_core::message::Protocols;
 use kvorum_core::ring::{ClusterView, Topology};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -36,8 +37,8 @@ struct Contact {
     /// All its addresses were tried in vain at least once.
     has_failed: bool,
     complaint: Option<(Instant, String)>,
-    /// When it was last refused for its older version, unless it has been connected since.
-    older_at: Option<Instant>,
+    /// When it was last refused for its older version, and its newest protocol, unless it has connected since.
+    older_at: Option<(Instant, u16)>,
 }
 
 /// Who made a connection.
@@ -66,8 +67,10 @@ pub struct Answers {
     pub answering_count: usize,
     /// Members that hear it and cannot answer, each with the reason if it has given one.
     pub unanswering: Vec<(MemberId, Option<String>)>,
-    /// Members that run, and are refused for their older version.
+    /// Members that run, and have no protocol in common with this build.
     pub older: Vec<MemberId>,
+    /// Members that run the release before, and are refused because the protocol was raised without them.
+    pub left_behind: Vec<MemberId>,
 }
 
 impl Answers {
@@ -94,9 +97,9 @@ impl Reach {
     pub fn on_failed(&self, store: u64) {
         self.state().contacts.entry(store).or_default().has_failed = true;
     }
-    /// That member was refused for its older version.
-    pub fn on_older(&self, store: u64) {
-        self.state().contacts.entry(store).or_default().older_at = Some(Instant::now());
+    /// That member was refused for its older version, which speaks up to the protocol `newest`.
+    pub fn on_older(&self, store: u64, newest: u16) {
+        self.state().contacts.entry(store).or_default().older_at = Some((Instant::now(), newest));
     }
     /// That member says that it cannot connect to this node. Its old connection may still look open here.
     pub fn on_complaint(&self, store: u64, why: String) {
@@ -118,7 +121,11 @@ impl Reach {
         let (mut answers, mut is_all_known, unknown) = (Answers::default(), true, Contact::default());
         for member in view.topology.members.iter().filter(|member| member.id != view.me) {
             let contact = state.contacts.get(&member.store).unwrap_or(&unknown);
-            answers.older.extend(contact.older_at.filter(|at| now < *at + OLDER_TIME).map(|_| member.id));
+            match contact.older_at.filter(|(at, _)| now < *at + OLDER_TIME) {
+                Some((_, newest)) if newest < Protocols::ALL.oldest => answers.older.push(member.id),
+                Some(_) => answers.left_behind.push(member.id),
+                None => {}
+            }
             if contact.counts[Direction::Outgoing as usize] == 0 {
                 is_all_known &= contact.has_failed;
                 continue;
@@ -135,7 +142,7 @@ impl Reach {
         }
         if now < start_end {
             if !is_all_known {
-                return Answers { is_starting: true, older: answers.older, ..Answers::default() };
+                return Answers { is_starting: true, answering_count: 0, unanswering: Vec::new(), ..answers };
             }
             state.start_end = Some(now);
         }

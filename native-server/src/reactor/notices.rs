@@ -220,6 +220,9 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
         }
         Notice::CameUp(id) => tracing::info!("member {} answers again", name(*id)),
         Notice::Adopted(epoch) => tracing::info!("topology {epoch} is in force"),
+        Notice::ProtocolRaised(protocol) => {
+            tracing::info!("the cluster speaks peer protocol {protocol} now, and refuses nodes without it");
+        }
         Notice::ClocksApart { member, ahead_ms } => tracing::warn!(
             "the clock of member {} is {:.1} s {} this node's: check both; expired values are removed only when all clocks agree",
             name(*member),

@@ -73,10 +73,11 @@ impl Peers {
                     deliver(cx.shared, &Broadcast::Gap(Duration::ZERO));
                 }
             }
-            for (_, inbound) in &mut self.inbounds {
-                inbound.on_view(view);
-                inbound.take_broadcasts(None).iter().for_each(|broadcast| _ = deliver(cx.shared, broadcast));
-            }
+            self.inbounds.retain(|_, inbound| {
+                let end = inbound.on_view(view).err();
+                inbound.take_broadcasts(end).iter().for_each(|broadcast| _ = deliver(cx.shared, broadcast));
+                end.is_none()
+            });
         }
     }
 
@@ -193,8 +194,8 @@ impl Peers {
 
     /// Tells control of links that went down. Only its own thread also reports those that came up.
     pub fn report_links(&mut self, cx: &mut Context<'_>, has_control: bool) {
-        for event in self.links.take_events().into_iter().filter(|event| has_control || !event.is_up) {
-            cx.out.control.push(ControlInput::Link { member: event.member, up: event.is_up });
+        for event in self.links.take_events().into_iter().filter(|event| has_control || event.up.is_none()) {
+            cx.out.control.push(ControlInput::Link { member: event.member, up: event.up });
         }
     }
 

@@ -28,6 +28,7 @@ use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
 pub use kvorum_core::data::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
+use kvorum_core::message::Protocols;
 use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
 use mio::{Poll, Waker};
@@ -482,6 +483,7 @@ fn control(
         peer: settings.peer.clone(),
         start,
         entropy: random()?,
+        newest_protocol: Protocols::ALL.newest,
         sabotage: Sabotage::NONE,
         trace: false,
     };

@@ -1,5 +1,5 @@
-//! Nodes of other versions at the peer port: those of the released commits are refused in words, and one of the next protocol is taken.
-//! Sockets of the test play them.
+//! Nodes of other versions at the peer port: those of the released commits are refused in words by a new
+//! cluster, and one of the next protocol is taken. Sockets of the test play them.
 
 use super::problems::wait_problem;
 use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, Protocols, split_frame};
@@ -14,8 +14,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 /// The hello of a node without a cluster, as a released commit writes it. That of protocol 1 has no `newest`.
-fn released_hello(name: &str, store: u64, newest: Option<u8>) -> Vec<u8> {
-    let (oldest, lineage_and_member) = ([1, 0], [0; 12]);
+pub fn released_hello(name: &str, store: u64, newest: Option<u8>) -> Vec<u8> {
+    let (oldest, lineage_and_member) = ([if newest == Some(5) { 5 } else { 1 }, 0], [0; 12]);
     let newest = newest.map_or(Vec::new(), |newest| vec![newest, 0]);
     let name = [&[name.len() as u8], name.as_bytes()].concat();
     frame(&[&b"KVOR"[..], &oldest, &lineage_and_member, &store.to_le_bytes(), &name, &newest].concat())
@@ -27,7 +27,7 @@ fn frame(payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn say_to(node: &Node, bytes: &[u8]) -> TcpStream {
+pub fn say_to(node: &Node, bytes: &[u8]) -> TcpStream {
     let mut stream = TcpStream::connect(node.peer).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     stream.write_all(bytes).unwrap();
@@ -37,16 +37,19 @@ fn say_to(node: &Node, bytes: &[u8]) -> TcpStream {
 #[test]
 fn the_hello_of_each_released_commit_is_refused_in_words() {
     let cluster = Cluster::start(1, &["--partitions", "64", "--peer-protocol", "3"]);
-    for (name, newest, spoken) in
-        [("4253a3f", None, "1"), ("8a31f71", Some(3), "1 to 3"), ("d03cecc8", Some(4), "1 to 4")]
-    {
+    for (name, newest, spoken) in [
+        ("4253a3f", None, "1"),
+        ("8a31f71", Some(3), "1 to 3"),
+        ("d03cecc8", Some(4), "1 to 4"),
+        ("44d1c2f9", Some(5), "5"),
+    ] {
         let mut answer = Vec::new();
         say_to(&cluster[0], &released_hello(name, 9, newest)).read_to_end(&mut answer).unwrap();
         // Only a hello, from which the older node makes its own refusal. Each of them reads the first number.
         let (hello, used) = split_frame(&answer).unwrap().unwrap();
-        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x05\x00"[..], answer.len()));
+        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x06\x00"[..], answer.len()));
         let words = format!(
-            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 5)"
+            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 6)"
         );
         until_true(PATIENCE, &words, || cluster[0].log().contains(&words));
     }
@@ -123,7 +126,7 @@ fn a_node_that_must_be_refilled_is_ready_while_older_members_wait_for_their_turn
 #[test]
 fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() {
     let cluster = Cluster::start(1, &["--partitions", "64"]);
-    let (protocols, mut hello) = (Protocols { oldest: 5, newest: 6 }, Vec::new());
+    let (protocols, mut hello) = (Protocols { oldest: 6, newest: 7 }, Vec::new());
     Hello { protocols, lineage: 0, member: None, name: "next".into(), store: 9 }.encode(&mut hello);
     hello.extend_from_slice(b"more");
     let (own, mut question) = (TcpListener::bind(free_address()).unwrap(), Vec::new());
@@ -134,4 +137,11 @@ fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() 
     let _open = say_to(&cluster[0], &frames.concat());
     own.set_nonblocking(true).unwrap();
     until_true(PATIENCE, "it connects to answer the last message", || own.accept().is_ok());
+}
+
+#[test]
+fn a_new_cluster_shows_its_format_and_protocol() {
+    let cluster = Cluster::lone(&[]);
+    let printed = String::from_utf8(kvorum(&["status", "--admin", &cluster[0].url()]).stdout).unwrap();
+    assert!(printed.lines().any(|line| line == "format 4, protocol 6"), "{printed}");
 }

@@ -6,5 +6,6 @@ mod joining;
 mod leaving;
 mod liveness;
 mod settings;
+mod upgrading;
 mod world;
 mod zones;

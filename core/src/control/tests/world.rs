@@ -5,9 +5,10 @@ use crate::base::trace::records;
 use crate::base::{BTreeMap, BTreeSet};
 use crate::base::{Epoch, Kept, MemberId, Micros, Now, PartitionId, Random, Reader, Sabotage};
 use crate::control::{
-    Birth, Config, Control, Departure, Destination, Input, KeyspaceRequest, Leave, Notice, Output, Start,
+    Birth, Config, Control, Departure, Destination, Greeted, Input, KeyspaceRequest, Leave, Notice, Output,
+    Start,
 };
-use crate::message::{ControlMessage, Word};
+use crate::message::{ControlMessage, Protocols, Word};
 use crate::ring::{ClusterView, Durability, Liveness, Mode, Report, View};
 use crate::sim::{ControlChecker, Violation};
 use crate::version::Resolve;
@@ -47,6 +48,7 @@ struct Node {
     life: u64,
     store: u64,
     start: Start,
+    newest_protocol: u16,
     kept: Kept,
     /// Handed out by control, not yet durable.
     pending: VecDeque<(u64, u8, Bytes)>,
@@ -71,6 +73,8 @@ pub(super) struct World {
     pub transfer: Micros,
     pub disk: Micros,
     pub sabotage: Sabotage,
+    /// The newest peer protocol of the nodes that start from now on.
+    pub newest_protocol: u16,
     pub notices: Vec<(Micros, usize, Notice)>,
     pub violations: Vec<Violation>,
     pub sent: u64,
@@ -100,6 +104,7 @@ impl World {
             transfer: Micros(20 * MS),
             disk: Micros(2 * MS),
             sabotage: Sabotage::NONE,
+            newest_protocol: Protocols::ALL.newest,
             notices: Vec::new(),
             violations: Vec::new(),
             sent: 0,
@@ -140,6 +145,7 @@ impl World {
             life: 0,
             store,
             start,
+            newest_protocol: self.newest_protocol,
             kept: Kept::default(),
             pending: VecDeque::new(),
             paused: None,
@@ -187,6 +193,7 @@ impl World {
             return;
         }
         node.life += 1;
+        node.newest_protocol = self.newest_protocol;
         let config = self.config(index, name);
         let node = &mut self.nodes[index];
         let control = Control::new(now, config, node.kept.clone());
@@ -204,6 +211,24 @@ impl World {
         *kept = Control::keeping(&Control::topology_kept(kept).unwrap());
         self.checker = ControlChecker::default(); // The same epoch has other bytes now.
     }
+
+    /// Runs `kvorum recover` on the folder of a stopped node.
+    pub fn recover(&mut self, index: usize, keep: &[String]) {
+        let node = &mut self.nodes[index];
+        let founding = Control::founding(&node.kept, node.store, 78, keep).unwrap();
+        node.kept[usize::from(founding.slot)] = Some(founding.bytes);
+    }
+
+    fn hello(&self, index: usize) -> Greeted {
+        let Node { store, newest_protocol, view, .. } = &self.nodes[index];
+        Greeted { store: *store, protocols: Protocols::offered(*newest_protocol, view.as_deref()) }
+    }
+
+    fn connects(&self, from: usize, to: usize) -> bool {
+        !self.cuts.contains(&(from, to))
+            && self.hello(from).protocols.common(self.hello(to).protocols).is_some()
+    }
+
     fn config(&self, index: usize, name: &str) -> Config {
         let node = &self.nodes[index];
         Config {
@@ -214,6 +239,7 @@ impl World {
             peer: address(index),
             start: node.start.clone(),
             entropy: node.store ^ node.life,
+            newest_protocol: node.newest_protocol,
             sabotage: self.sabotage,
             trace: true,
         }
@@ -351,7 +377,7 @@ impl World {
                 }
             }
             Event::Message { from, to, member, bytes } => {
-                if self.cuts.contains(&(from, to)) {
+                if !self.connects(from, to) {
                     return;
                 }
                 let message = ControlMessage::decode(&mut Reader::new(&bytes)).expect("own bytes decode");
@@ -377,10 +403,13 @@ impl World {
             }
             Event::Link { node, other, up } => {
                 let is_up = self.nodes[other].control.is_some();
+                if up && !self.connects(node, other) {
+                    return;
+                }
                 let Some(view) = self.nodes[node].view.clone() else { return };
                 let member = view.topology.members.iter().find(|member| member.peer == address(other));
                 if let Some(member) = member.filter(|member| is_up == up && member.id != view.me) {
-                    self.feed(node, Input::Link { member: member.id, up });
+                    self.feed(node, Input::Link { member: member.id, up: up.then(|| self.hello(other)) });
                 }
             }
         }
@@ -448,7 +477,19 @@ impl World {
                     let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
                     self.push(at, Event::Report { node: index, life, report });
                 }
-                self.nodes[index].view = Some(view);
+                // A node connects to each member that is new to it. Only a closed gate needs to hear that.
+                let before = self.nodes[index].view.replace(view.clone());
+                if view.allows_protocol_6() {
+                    return;
+                }
+                let has =
+                    |view: &ClusterView, store| view.topology.members.iter().any(|it| it.store == store);
+                for other in 0..self.nodes.len() {
+                    let store = self.nodes[other].store;
+                    if has(&view, store) && !before.as_ref().is_some_and(|before| has(before, store)) {
+                        self.push(self.now + Micros(MS), Event::Link { node: index, other, up: true });
+                    }
+                }
             }
             Output::Send { to, message } => self.send(index, to, &message),
             Output::Persist { ticket, slot, bytes } => {

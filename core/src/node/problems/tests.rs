@@ -43,6 +43,17 @@ fn older_members_are_named_and_nobody_is_told_to_remove_them() {
 }
 
 #[test]
+fn a_member_that_the_gate_has_left_behind_is_named_and_hides_no_other_problem() {
+    let mut view = cluster(3);
+    view.view.liveness = vec![(MemberId(1), Liveness::Down), (MemberId(2), Liveness::Down)];
+    let facts = Facts { left_behind: vec![MemberId(2)], ..Facts::default() };
+    let (older, others): (Vec<_>, Vec<_>) =
+        problems(NOW, Some(&view), &facts).into_iter().partition(|it| it.code == Code::OlderMember);
+    assert!(older[0].message.contains("runs on n2:"));
+    assert_eq!(others.iter().map(|problem| problem.code).collect::<Vec<_>>(), codes(&view));
+}
+
+#[test]
 fn a_keyspace_that_needs_all_owners_has_no_quorum_without_one_unless_another_stands_in() {
     for (members, is_refused) in [(3, true), (4, false)] {
         let mut view = cluster(members);

@@ -6,6 +6,7 @@ use crate::base::trace::Kind;
 use crate::base::{Bug, Micros};
 use crate::control::{self, Birth, Start};
 use crate::lsm;
+use crate::message::Protocols;
 use crate::node::Input;
 use crate::sim::checkers::Check;
 use crate::sim::cluster::{Arrival, Cluster, Event, FolderCopy, Host};
@@ -47,6 +48,7 @@ impl World {
             peer,
             start,
             entropy: host.entropy(),
+            newest_protocol: Protocols::ALL.newest,
             sabotage: options.sabotage,
             trace: true,
         };

@@ -31,9 +31,9 @@ pub use rest::Rest;
 
 use crate::base::Micros;
 use crate::base::trace::Kind;
-use crate::control::{Destination, Notice};
+use crate::control::{Destination, Greeted, Notice};
 use crate::data::Work;
-use crate::message::PeerMessage;
+use crate::message::{PeerMessage, Protocols};
 use crate::node::{Input, Node, Output, Remedy};
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure, lost, received};
@@ -265,6 +265,8 @@ impl World {
             }
             Arrival::Link { about, up } => {
                 if let Some(member) = self.cluster.member(at, about) {
+                    let store = self.cluster.hosts[usize::from(about.0)].store;
+                    let up = up.then_some(Greeted { store, protocols: Protocols::ALL });
                     self.handle(at, Input::Link { member, up });
                 }
             }
