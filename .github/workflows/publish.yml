@@ -6,7 +6,10 @@ on:
 permissions:
   contents: read
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
   server:
+    needs: ci
     strategy:
       matrix:
         include:

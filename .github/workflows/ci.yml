@@ -1,0 +1,38 @@
+# Runs `make ci` on each push and pull request. For a tag `v…`, publish.yml calls it before it publishes.
+name: ci
+on:
+  push:
+    branches: ["**"]
+    tags-ignore: ["v*"]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  ci:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # A skipped test fails `make ci`. So it needs Debian 12's Redis, and a root that may mount disks and make
+    # network namespaces.
+    container:
+      image: rust:1-bookworm
+      options: --privileged --init --shm-size 2g
+    steps:
+      # A released server is built from the history.
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      # The tests get Helm and actionlint with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make ci
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: steps
+          path: target/steps
