@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 /// The server's default, so that a node that stands still leaves some requests in doubt.
@@ -24,8 +24,10 @@ const ANSWER_TIME: Duration = Duration::from_secs(3);
 const CLIENTS: usize = 32;
 /// All clients count there.
 const COUNTER: &str = "hits";
-/// Keys that hold values get new names that often: the search for an order of what was done to one takes longer the more it is.
-const NAMED_FOR: Duration = Duration::from_secs(8);
+/// A group of clients shares a key, and takes a new one after a number of calls. Both numbers bound the
+/// search for an order of those calls, on a machine of any speed.
+const CLIENTS_PER_KEY: usize = 4;
+const CALLS_PER_KEY: u64 = 200;
 /// How long a node is away.
 const AWAY: Duration = Duration::from_secs(2);
 /// Seconds for which the test with a cut goes on instead of one round.
@@ -45,24 +47,29 @@ fn ask(client: &mut Client, line: &str) -> Reply {
 }
 
 /// What a client asks next: half of the time it counts. The key is the second word.
-fn next(index: u64, number: u64, began: Instant) -> (Act, Vec<String>) {
+fn next(index: u64, number: u64, name: &str) -> (Act, Vec<String>) {
     let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
     // Each value is written once.
     let value = index << 32 | number;
-    let name = format!("{}:{}", number / 2 % 4, began.elapsed().as_secs() / NAMED_FOR.as_secs());
     let text = value.to_string();
     match number % 8 {
-        1 => (Act::Write(value), words(&["SET", &name, &text])),
-        3 => (Act::WriteIfAbsent(value), words(&["SETNX", &name, &text])),
-        5 | 7 if number % 40 == 5 => (Act::Delete, words(&["DEL", &name])),
-        5 | 7 => (Act::Read, words(&["GET", &name])),
+        1 => (Act::Write(value), words(&["SET", name, &text])),
+        3 => (Act::WriteIfAbsent(value), words(&["SETNX", name, &text])),
+        5 | 7 if number % 40 == 5 => (Act::Delete, words(&["DEL", name])),
+        5 | 7 => (Act::Read, words(&["GET", name])),
         4 if number % 32 == 4 => (Act::Read, words(&["GET", COUNTER])),
         _ => (Act::Add(1), words(&["INCR", COUNTER])),
     }
 }
 
 /// Asks through one node after the other until it is told to stop, and never repeats what failed.
-fn client(index: usize, nodes: &[SocketAddr], began: Instant, stop: &AtomicBool) -> Vec<(String, Call)> {
+fn client(
+    index: usize,
+    nodes: &[SocketAddr],
+    began: Instant,
+    group_calls: &AtomicU64,
+    stop: &AtomicBool,
+) -> Vec<(String, Call)> {
     let (mut calls, mut at, mut connection) = (Vec::new(), index, None);
     let now = || Micros(began.elapsed().as_micros() as u64);
     for number in 0.. {
@@ -76,7 +83,8 @@ fn client(index: usize, nodes: &[SocketAddr], began: Instant, stop: &AtomicBool)
             continue;
         };
         let mut open = open;
-        let (act, words) = next(index as u64, number, began);
+        let generation = group_calls.fetch_add(1, Ordering::Relaxed) / CALLS_PER_KEY;
+        let (act, words) = next(index as u64, number, &format!("{}:{generation}", index / CLIENTS_PER_KEY));
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let start = now();
         let told = match open.ask(&words) {
@@ -115,9 +123,11 @@ fn count_of_at_least(node: SocketAddr, least: u64) -> u64 {
 fn assert_linearizable(mut cluster: Cluster, ordeal: impl FnOnce(&mut Cluster)) {
     let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.listen).collect();
     let (stop, began) = (Arc::new(AtomicBool::new(false)), Instant::now());
+    let groups: [Arc<AtomicU64>; CLIENTS / CLIENTS_PER_KEY] = Default::default();
     let clients = (0..CLIENTS).map(|index| {
         let (nodes, stop) = (nodes.clone(), stop.clone());
-        std::thread::spawn(move || client(index, &nodes, began, &stop))
+        let group_calls = groups[index / CLIENTS_PER_KEY].clone();
+        std::thread::spawn(move || client(index, &nodes, began, &group_calls, &stop))
     });
     let clients: Vec<_> = clients.collect();
     ordeal(&mut cluster);
@@ -142,9 +152,10 @@ fn assert_linearizable(mut cluster: Cluster, ordeal: impl FnOnce(&mut Cluster)) 
     let mut of_keys: BTreeMap<String, Vec<Call>> = BTreeMap::new();
     calls.into_iter().for_each(|(key, call)| of_keys.entry(key).or_default().push(call));
     of_keys.remove(COUNTER);
+    let has_read_a_value = |call: &Call| call.act == Act::Read && matches!(call.ended, Some((_, Some(_))));
+    assert!(of_keys.values().flatten().any(has_read_a_value), "no read has met a write");
     for (key, calls) in of_keys {
-        let order = order_of(&calls);
-        assert!(!matches!(order, Order::None(_)), "{key}: {order:?} of {} calls", calls.len());
+        assert_eq!(order_of(&calls), Order::Found, "{key}: {calls:?}");
     }
 }
 
