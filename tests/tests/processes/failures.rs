@@ -1,6 +1,7 @@
 //! Nodes that die, stall and return under load.
 
 use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::keys::{for_keys, until_all};
 use kvorum_tests::load::{Load, Outcome, Plan};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::Reply;
@@ -222,4 +223,38 @@ fn what_waited_on_a_node_that_stood_still_replaces_nothing_newer() {
         assert_eq!(other.ask(&["GET", key]).unwrap(), Reply::bulk("newer"), "{key}");
     }
     assert_eq!(known.ask(&["SET", "old", "newest"]).unwrap(), Reply::ok());
+}
+
+/// The quorum that writes and the one that reads have only n3 in common.
+#[test]
+fn five_copies_keep_every_acknowledged_write_when_two_owners_are_killed() {
+    const COUNT: usize = 200;
+    let mut cluster = Cluster::start(5, &["--n", "5", "--r", "3", "--w", "3", "--partitions", "64"]);
+    assert!(cluster.status().unwrap().partitions.iter().all(|partition| partition.owners.len() == 5));
+    let set = |node: &Node, value: &str| {
+        (0..2).for_each(|database| until_all(node, database, COUNT, &["SET", value], &Reply::ok()));
+    };
+    set(&cluster[0], "old");
+    cluster.wait_agreed(PATIENCE);
+    cluster.nodes[3..].iter_mut().for_each(Node::kill);
+    set(&cluster[0], "new");
+
+    cluster.nodes[..2].iter_mut().for_each(Node::kill);
+    (3..5).for_each(|index| cluster.spawn(index));
+    cluster[4].wait_ready();
+    for database in 0..2 {
+        until(PATIENCE, "three owners answer every read", || {
+            let replies = for_keys(&cluster[4], database, COUNT, &["GET"]);
+            let (values, errors): (Vec<_>, Vec<_>) =
+                replies.into_iter().partition(|it| it.error().is_empty());
+            assert!(values.iter().all(|it| *it == Reply::bulk("new")), "database {database}: {values:?}");
+            errors.first().map_or(Ok(()), |error| Err(format!("{error:?}")))
+        });
+    }
+
+    cluster[2].kill();
+    for database in 0..2 {
+        let reply = &for_keys(&cluster[4], database, 1, &["SET", "too few"])[0];
+        assert_ne!(*reply, Reply::ok(), "two of five owners have acknowledged in database {database}");
+    }
 }
