@@ -642,7 +642,7 @@ fn the_records_of_each_type_keep_their_bytes() {
 }
 
 #[test]
-fn a_change_reads_and_writes_few_records_of_a_large_collection() {
+fn a_change_reads_and_writes_no_more_records_in_a_larger_collection() {
     let lines = [
         "rpush list a",
         "lpush list a",
@@ -664,13 +664,16 @@ fn a_change_reads_and_writes_few_records_of_a_large_collection() {
         "del new",
         "del set",
     ];
-    let mut partition = Partition::default();
-    KINDS[1..6].iter().for_each(|kind| partition.fill(*kind, kind.name(), 0..12 * REMOVED_ONE_BY_ONE));
-    for line in lines {
-        let Step { read_count, written_count, .. } = partition.run(line);
-        assert!(
-            read_count <= 20 && (1..=6).contains(&written_count),
-            "{line}: {read_count}, {written_count}"
-        );
-    }
+    let costs = |length| {
+        let mut partition = Partition::default();
+        KINDS[1..6].iter().for_each(|kind| partition.fill(*kind, kind.name(), 0..length));
+        lines.map(|line| {
+            let Step { read_count, written_count, .. } = partition.run(line);
+            (line, read_count, written_count)
+        })
+    };
+    // The trees have the same height at both sizes. Each further level would cost a page.
+    let (small, large) = (costs(3 * REMOVED_ONE_BY_ONE), costs(12 * REMOVED_ONE_BY_ONE));
+    assert_eq!(small, large);
+    assert!(large.iter().all(|(_, read, written)| *read <= 20 && (1..=6).contains(written)), "{large:?}");
 }
