@@ -33,3 +33,9 @@ fn a_step_that_fails_is_counted_with_or_without_tests() {
     assert_eq!(tier(&[], "24 seeds, 2 failed; 78396 operations", 1), (false, "22 passed, 2 failed".into()));
     assert_eq!(tier(&[], "error: could not compile", 1), (false, "0 passed, 1 failed".into()));
 }
+
+#[test]
+fn known_faults_are_counted_apart_and_fail_no_tier() {
+    let counted = tier(&["--no-skips"], "3 passed, 0 failed, 0 skipped, 2 known to fail", 0);
+    assert_eq!(counted, (true, "3 passed, 0 failed, 2 known to fail".into()));
+}

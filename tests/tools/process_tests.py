@@ -5,6 +5,8 @@ Most of them wait for nodes most of the time, so many run at once. tests/data/du
 how much of a core it uses, and durations-long.txt the same with KVORUM_TESTS=long. That decides the order and the number
 at a time, never a result. A test whose name ends in `_on_a_quiet_machine` runs alone, after the others. No test runs
 twice. KVORUM_TESTS selects tiers (tiers.py); a test that is named runs whatever its tier is.
+
+A test in tests/known-faults.txt must exist, and must fail with the text that is listed there.
 """
 
 from __future__ import annotations
@@ -18,16 +20,21 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from enum import Enum
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import IO
 
+import known_faults
 from tiers import TIERS_OF_RUN, tier_of
 
 ROOT = Path(__file__).resolve().parents[2]
 RUN = os.environ.get("KVORUM_TESTS", "short")
 DURATIONS = ROOT / "tests" / "data" / ("durations-long.txt" if RUN == "long" else "durations.txt")
+KNOWN_FAULTS = known_faults.read(ROOT)
 QUIET_SUFFIX = "_on_a_quiet_machine"
 # A test that runs longer than this hangs.
 TIMEOUT_S = 900
@@ -69,6 +76,13 @@ class Running:
     began: float
 
 
+class Verdict(Enum):
+    PASSED = "ok"
+    FAILED = "FAILED"
+    SKIPPED = "skipped"
+    KNOWN = "known fault"
+
+
 @dataclass(frozen=True)
 class Result:
     test: Test
@@ -80,6 +94,15 @@ class Result:
     def was_skipped(self) -> bool:
         """The system lacks what the test needs, such as a network namespace, or the test harness has ignored it."""
         return self.has_passed and ("SKIPPED:" in self.output or "; 1 ignored;" in self.output)
+
+    @property
+    def verdict(self) -> Verdict:
+        if self.was_skipped:
+            return Verdict.SKIPPED
+        if fault := KNOWN_FAULTS.get(self.test.label):
+            has_failed_in_time = not self.has_passed and self.took.seconds <= TIMEOUT_S
+            return Verdict.KNOWN if has_failed_in_time and fault.is_shown_by(self.output) else Verdict.FAILED
+        return Verdict.PASSED if self.has_passed else Verdict.FAILED
 
 
 def read_durations() -> dict[str, Duration]:
@@ -115,6 +138,12 @@ def build(suite: str) -> Iterator[Test]:
                 expected = durations.get(f"{target}::{name}", Duration())
                 tier = tier_of(Path(message["target"]["src_path"]), name)
                 yield Test(target, name, program, Path(message["manifest_path"]).parent, tier, expected)
+
+
+def check_known_faults_exist(built: list[Test], suite: str) -> None:
+    listed = {label for label in KNOWN_FAULTS if fnmatchcase(label.partition("::")[0], suite)}
+    if missing := listed - {test.label for test in built}:
+        sys.exit(f"{known_faults.LIST} names tests that do not exist: {', '.join(sorted(missing))}")
 
 
 def start(test: Test) -> Running:
@@ -166,10 +195,21 @@ def next_test(waiting: list[Test], running: list[Test], cores: int, jobs: int) -
 
 
 def report(result: Result) -> None:
-    word = "skipped" if result.was_skipped else "ok" if result.has_passed else "FAILED"
+    word = result.verdict.value
     # Of a test that passes, only the figures that it prints with `say`.
     figures = [line for line in result.output.splitlines() if line.startswith("    ")] if result.has_passed else []
     print("\n".join([f"{word} {result.took.seconds:5.1f} s {result.test.label}", *figures]), flush=True)
+
+
+def explain_failure(result: Result) -> None:
+    print(f"\n---- {result.test.label} ----\n{result.output.strip()}")
+    if fault := KNOWN_FAULTS.get(result.test.label):
+        print(f"{known_faults.LIST} expects this test to fail with `{fault.text}`")
+        if result.has_passed:
+            print(f"it has passed: if the fault is mended, remove its row and {fault.link}")
+        else:
+            print("it has failed for another reason")
+    print(f"repeat with: make process-test SUITE={result.test.suite} TEST={result.test.name}")
 
 
 def run(tests: list[Test], cores: int, jobs: int) -> list[Result]:
@@ -207,6 +247,7 @@ def main() -> int:
     if options.record and options.suite != "*":
         parser.error("--record needs all suites")
     built = list(build(options.suite))
+    check_known_faults_exist(built, options.suite)
     tests = [test for test in built if any(name in test.label for name in options.names or [""])]
     if options.list:
         print("\n".join(sorted(f"{test.tier} {test.label}" for test in tests)))
@@ -217,15 +258,16 @@ def main() -> int:
         wanted = f"has {' or '.join(options.names)} in its name" if options.names else f"runs with KVORUM_TESTS={RUN}"
         parser.error(f"no test of the suite `{options.suite}` {wanted}")
     results = run(tests, cores, options.jobs)
-    failed = [result for result in results if not result.has_passed]
-    skipped = sum(result.was_skipped for result in results)
-    for result in failed:
-        print(f"\n---- {result.test.label} ----\n{result.output.strip()}")
-        print(f"repeat with: make process-test SUITE={result.test.suite} TEST={result.test.name}")
+    for result in results:
+        if result.verdict is Verdict.FAILED:
+            explain_failure(result)
     if options.record:
         write_durations(built, results)
-    print(f"{len(results) - len(failed) - skipped} passed, {len(failed)} failed, {skipped} skipped")
-    return int(bool(failed))
+    counts = Counter(result.verdict for result in results)
+    passed, failed, skipped = counts[Verdict.PASSED], counts[Verdict.FAILED], counts[Verdict.SKIPPED]
+    known = f", {counts[Verdict.KNOWN]} known to fail" if counts[Verdict.KNOWN] else ""
+    print(f"{passed} passed, {failed} failed, {skipped} skipped{known}")
+    return int(failed > 0)
 
 
 if __name__ == "__main__":

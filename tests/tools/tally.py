@@ -28,7 +28,8 @@ SUMMARIES = [
         # cargo test
         r"^test result: \w+\. (?P<passed>\d+) passed; (?P<failed>\d+) failed; (?P<skipped>\d+) ignored",
         # process_tests.py and others of our own
-        r"^(?P<passed>\d+) passed, (?P<failed>\d+) failed(?:, (?P<skipped>\d+) skipped)?$",
+        r"^(?P<passed>\d+) passed, (?P<failed>\d+) failed(?:, (?P<skipped>\d+) skipped)?"
+        r"(?:, (?P<known>\d+) known to fail)?$",
         # soak
         r"^(?P<total>\d+) seeds, (?P<failed>\d+) failed;",
         # node:test
@@ -52,7 +53,8 @@ def counts_in(output: str) -> Counter[str]:
 
 def line_of(counts: Counter[str]) -> str:
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
-    return f"{counts['passed']} passed, {counts['failed']} failed{skipped}"
+    known = f", {counts['known']} known to fail" if counts["known"] else ""
+    return f"{counts['passed']} passed, {counts['failed']} failed{skipped}{known}"
 
 
 def report(step: str, counts: Counter[str], has_failed: bool) -> None:

@@ -5,6 +5,7 @@ use super::namespace::Namespace;
 use super::{Network, loss, run, try_cut};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// A host's addresses on the two cables.
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +50,13 @@ impl FarHost {
         }
         is_cut
     }
+
+    /// Limits what nodes send to this host to a rate such as `4mbit`. False if the system cannot do that.
+    pub fn narrow(&self, rate: &str) -> bool {
+        let change = format!("qdisc add dev peers root tbf rate {rate} burst 32k latency 50ms");
+        Command::new("tc").args(change.split(' ')).output().is_ok_and(|output| output.status.success())
+    }
+
     /// Packets arrive again.
     pub fn mend(&self) {
         run("tc", &loss("del", "peers"));

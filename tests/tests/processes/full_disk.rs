@@ -354,9 +354,50 @@ fn a_full_folder_of_format_1_says_what_must_be_freed_and_stays_as_it_is() {
     node.spawn(&[]);
     node.wait_ready();
     // The start sweeps the folder's expired keys. A deletion that comes just behind it frees nothing, and so is refused.
+    // The next test shows that known fault in every run. Once it is mended, only `OK` is right here.
     let first = node.client().ask(&["FLUSHALL"]).unwrap();
+    assert!(first == Reply::ok() || first.error().contains("no space"), "{first:?}");
     assert_eq!(node.client().ask(&["DBSIZE"]).unwrap(), Reply::Integer(0), "{first:?}");
     assert_eq!(node.client().ask(&["FLUSHALL"]).unwrap(), Reply::ok());
+}
+
+/// A pop of an empty queue makes a step that frees nothing. That step must not hold up the deletions.
+#[test]
+fn flushall_empties_full_disks_while_workers_poll_empty_queues() {
+    const DATABASES: [&str; 4] = ["0", "1", "2", "3"];
+    let mut cluster = Cluster::start(3, &["--mode", "redis", "--partitions", "64", "--shards", "1"]);
+    for database in DATABASES {
+        let mut client = client_of(&cluster[0], database);
+        for index in 0..24 {
+            let set = client.ask_bytes(&[b"SET", format!("k{index}").as_bytes(), &noise(index, 100_000)]);
+            assert_eq!(set.unwrap(), Reply::ok());
+        }
+    }
+    cluster.wait_agreed(PATIENCE);
+    for node in &mut cluster.nodes {
+        assert!(node.terminate().0.success());
+        node.flags.extend(["--disk-max", "8M"].map(String::from));
+    }
+    (0..3).for_each(|index| cluster.spawn(index));
+    cluster.wait_whole();
+    let mut client = cluster[0].client();
+    let refused = client.ask(&["SET", "new", "x"]).unwrap();
+    assert!(refused.error().contains("no space left"), "{refused:?}");
+
+    for database in DATABASES {
+        let mut worker = client_of(&cluster[1], database);
+        // The thread ends with its node.
+        std::thread::spawn(move || {
+            while worker.ask(&["LPOP", "jobs"]).is_ok() {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        });
+    }
+    std::thread::sleep(Duration::from_millis(500));
+    assert_eq!(client.ask(&["FLUSHALL"]).unwrap(), Reply::ok(), "FLUSHALL has failed beside the workers");
+    for database in DATABASES {
+        assert_eq!(client_of(&cluster[2], database).ask(&["DBSIZE"]).unwrap(), Reply::Integer(0));
+    }
 }
 
 #[test]

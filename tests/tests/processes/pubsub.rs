@@ -173,7 +173,26 @@ fn rules_about_channels_count() {
     assert!(app.is_closed());
 }
 
-/// Probes wait behind the published messages, so it races the failure detector.
+/// The link needs 16 seconds for these messages on a machine of any speed. Probes must not wait behind them.
+#[test]
+fn a_publisher_that_is_faster_than_a_link_disconnects_no_subscriber() {
+    const COUNT: u32 = 200;
+    in_own_network("pubsub::a_publisher_that_is_faster_than_a_link_disconnects_no_subscriber", |network| {
+        let far = FarHost::new(network);
+        let cluster = Cluster::between(&[NEAR, FAR], &far);
+        if !far.narrow("2mbit") {
+            return kvorum_tests::say("SKIPPED: a link cannot be narrowed here, so a flood was not tried");
+        }
+        let (mut publisher, mut reader) = (cluster[0].client(), subscriber(&cluster[1], "SUBSCRIBE news"));
+        publish(&mut publisher, 0..1, 20_000);
+        assert_eq!(receive(&mut reader, 1), 1, "the narrow link carries a single message");
+
+        publish(&mut publisher, 0..COUNT, 20_000);
+        assert_eq!(receive(&mut reader, COUNT), COUNT, "the flood has disconnected the subscriber");
+    });
+}
+
+/// It runs alone because a busy machine can show the known fault of the test above.
 #[test]
 fn a_subscriber_that_does_not_read_is_cut_off_and_holds_up_nobody_on_a_quiet_machine() {
     let cluster = Cluster::start(2, &["--memory", "64M"]);
