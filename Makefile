@@ -36,7 +36,7 @@ help: ## What there is to make
 
 .PHONY: demo dev check test ci test-long
 demo: ## A 5-node cluster on this machine with 171,075 cities in it, and the page that shows it; Ctrl-C ends it
-	@echo "building the server and its page: five to eight minutes the first time"
+	@echo "building the server and its page: 5 to 10 minutes the first time, on two cores"
 	@$(SIDE_BY_SIDE) server demo-tools
 	native-server/demo/demo.sh
 dev: ## The server with its page, into target/debug/kvorum, and both modules of the npm package
@@ -46,7 +46,7 @@ check: fmt tidy unit-$(CRATE) ## Format, house rules, and the unit tests of CRAT
 
 # KVORUM_TESTS tells the runners which tier to take. CONTRIBUTING.md says what belongs in each.
 test: ## The quick tests: the core, real nodes, released folders, the simulator, the package and the page
-	@echo "building the server, its page and the tests, and running the quick ones: 8 to 15 minutes the first time"
+	@echo "building the server, its page and the tests, and running the quick ones: 9 to 18 minutes the first time, on two cores"
 	@$(TALLY) $@ '$(MAKE) KVORUM_TESTS=quick test-steps'
 ci: ## Every kind of check once: `make test`, linters, the other tests, stock clients, named bugs. A skipped test fails
 	@$(TALLY) --no-skips $@ '$(MAKE) test && $(MAKE) KVORUM_TESTS=ci ci-steps'
