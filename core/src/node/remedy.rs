@@ -15,7 +15,7 @@ pub enum Remedy {
     StartOrRecover,
     /// Start members on their own folders; `recover` if those are lost.
     MountOrRecover,
-    /// Recover the cluster from this node, whose branch of the topologies is the original.
+    /// Recover the cluster from this node, whose branch of the topologies seems to be the original.
     RecoverOn(String),
     /// Decide between this node's cluster and another one.
     ChooseCluster {
@@ -93,8 +93,11 @@ impl fmt::Display for Remedy {
             ),
             Remedy::RecoverOn(name) => write!(
                 f,
-                "stop all nodes, run `kvorum recover --data DIR --keep NAME…` on {name} with all of its members that have their folders, and start them; \
-                 move the folders of other nodes aside, and let those --join; keyspaces and users that only the second cluster has are lost"
+                "stop all nodes, copy their folders, and check which machines were restored; if the cluster \
+                 of {name} is the right one, run `kvorum recover --data DIR --keep NAME…` on {name}, \
+                 otherwise on a node of the other; keep all of its members that have their folders, and \
+                 start them; move the folders of other nodes aside, and let those --join; keyspaces, users \
+                 and writes that only the rejected cluster has may be lost"
             ),
             Remedy::ChooseCluster { others, peer } => write!(
                 f,

@@ -55,7 +55,7 @@ pub enum Folder {
     PutBack,
     /// Another folder has taken its place. It waits to be admitted as an old copy, and neither votes nor serves.
     Replaced,
-    /// It belongs to a second cluster beside the real one. The node neither votes nor serves.
+    /// It seems to be in a second cluster beside the real one. The node neither votes nor serves.
     SecondCluster,
 }
 
@@ -77,9 +77,9 @@ pub struct Conflict {
 pub enum ConflictKind {
     /// Its later topology has another folder under this node's name.
     Replacement,
-    /// The topologies have forked, and its branch is the original.
+    /// The topologies have forked, and its branch seems to be the original.
     OriginalBranch,
-    /// They have forked, and the branch of this node is the original.
+    /// They have forked, and the branch of this node seems to be the original.
     SecondBranch,
     /// Its cluster is another one, and has a member of this node's name at this address.
     Namesake,

@@ -89,6 +89,9 @@ fn describe(LossPlan { loss, dropped, not_compared }: &LossPlan) -> String {
             partitions.len()
         );
     }
+    if !dropped.is_empty() {
+        text += ".\nWhich history is the original is a guess: check which machines were restored";
+    }
     match (dropped.is_empty(), not_compared.is_empty()) {
         (true, true) => text += ". No strong write that a member still holds is dropped",
         (false, true) => text += ".\nCopy those data folders first if you may need these writes",

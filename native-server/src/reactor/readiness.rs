@@ -24,7 +24,7 @@ pub fn is_unready(shared: &Shared) -> Option<&'static str> {
         Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
         // A refill or a merge may need the older members, and a rolling update replaces those only while this node is ready.
         _ if !answers.older.is_empty() => return None,
-        Folder::SecondCluster => return Some("it is in a second cluster: see `kvorum status`"),
+        Folder::SecondCluster => return Some("it may be in a second cluster: see `kvorum status`"),
         Folder::PutBack | Folder::Replaced => {
             return Some("its data folder is an old copy: see `kvorum status`");
         }

@@ -111,7 +111,8 @@ fn describe(founding: &Founding, kept: &[&str], newest: Hlc) -> String {
         counts.map(|(owners, count)| format!("{owners} in {count} partitions")).collect();
     let mut text = format!(
         "{name} holds {held} of {partitions} partitions. {members} of a new lineage of its cluster; members no more: \
-         {others}.\n{newest}, and it knows epoch {}: use the survivor with the highest, unless the status has named one.\nOwners left: {}",
+         {others}.\n{newest}, and it knows epoch {}: use the survivor with the highest; of two clusters, \
+         first choose the one to keep.\nOwners left: {}",
         epoch.0,
         counts.join(", ")
     );

@@ -19,7 +19,7 @@ const PUT_BACK: Refusal = Refusal::TryAgain(
     "the data folder of this node is an old copy: ask another node, and see `kvorum status`",
 );
 const SECOND_CLUSTER: Refusal =
-    Refusal::TryAgain("this node has formed a second cluster: ask another node, and see `kvorum status`");
+    Refusal::TryAgain("this node may be in a second cluster: ask another node, and see `kvorum status`");
 const MERGING: Refusal = Refusal::TryAgain(
     "the partition is being merged from all members that were kept, and each of them has to be up",
 );

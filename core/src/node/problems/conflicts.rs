@@ -30,7 +30,10 @@ impl List {
         } else if let Some((first, others)) = find(view, &[OriginalBranch]) {
             self.critical(
                 Code::SecondCluster,
-                format!("{name} is in a second cluster, which old copies of data folders have formed beside that of {others}{effect}"),
+                format!(
+                    "{name} and {others} are in two clusters, one of which old copies of data folders have \
+                     formed; that of {name} seems to be the second, but this is a guess{effect}"
+                ),
                 Remedy::RecoverOn(first.name.clone()),
             );
         } else if let Some((first, _)) = find(view, &[Replacement]) {
@@ -42,7 +45,10 @@ impl List {
         } else if let Some((_, others)) = find(view, &[SecondBranch]) {
             self.critical(
                 Code::SecondCluster,
-                format!("old copies of data folders have formed a second cluster beside that of {name}, with {others}"),
+                format!(
+                    "{name} and {others} are in two clusters, one of which old copies of data folders have \
+                     formed; that of {name} seems to be the original, but this is a guess"
+                ),
                 Remedy::RecoverOn(name.into()),
             );
             return true;
