@@ -14,6 +14,7 @@ pub mod keys;
 pub mod load;
 pub mod wait;
 
+pub mod burst;
 pub mod folders;
 pub mod network;
 

@@ -193,11 +193,8 @@ impl Draft {
             Part::Burst => {
                 let rate = self.random.between(62, 250) as u32;
                 self.strain(Strain::Narrow(rate));
-                // In one journal they are one message, and a peer that takes over 200 ms for that is silent.
-                let is_single =
-                    self.script.lines.iter().any(|line| line.action == Action::Strain(Strain::Single));
-                let count = if is_single { rate / 2 } else { 480 };
-                self.script.push(self.at + ONSET + ONSET, Action::Strain(Strain::Burst(count)));
+
+                self.script.push(self.at + ONSET + ONSET, Action::Strain(Strain::Burst(480)));
                 self.patience_ms += 600_000 / rate;
             }
             Part::LongJobs => {
