@@ -36,6 +36,8 @@ struct Journal {
     promises: BTreeMap<Ballot, Vec<Promise>>,
     /// An acceptor may lose its votes when the owners change, so it begins again with each such epoch.
     acceptors: VecMap<(MemberId, Epoch), Acceptor>,
+    /// A sole owner has found these steps among its votes, and may apply them without a further message.
+    recovered_alone: Vec<StepId>,
 }
 
 #[derive(Debug)]
@@ -104,9 +106,14 @@ impl PaxosChecker {
                 step.before()
             )),
             _ if self.is_loss_allowed => return None,
-            Word::Promise(votes) => journal
-                .on_promise(message.since, Promise::of(view.me, votes))
-                .and(journal.on_decided(votes.head.applied)),
+            Word::Promise(votes) => {
+                if voters().is_some_and(|voters| voters.is_sole_owner()) {
+                    journal.recovered_alone.extend(votes.next.as_ref().map(|(_, step)| step.id));
+                }
+                journal
+                    .on_promise(message.since, Promise::of(view.me, votes))
+                    .and(journal.on_decided(votes.head.applied))
+            }
             Word::Accept { ballot, step, .. } => journal.on_proposal(Proposal {
                 ballot: *ballot,
                 step: step.id,
@@ -121,6 +128,11 @@ impl PaxosChecker {
             Word::Accepted { applied: id, .. } | Word::Decided { id, .. } => journal.on_decided(*id),
             _ => return None,
         })
+    }
+
+    /// The script has taken a member's votes from its disk. Rule 4 shows it if that member is counted again.
+    pub fn on_disk_lost(&mut self, member: MemberId) {
+        self.journals.values_mut().for_each(|journal| journal.acceptors.retain(|(it, _), _| *it != member));
     }
 
     /// The run has lost more than a majority tolerates, so only the rules about a single message still hold.
@@ -170,7 +182,9 @@ impl Journal {
     fn on_decided(&self, step: StepId) -> Verdict {
         let rivals = self.proposals.get(&step.index).map_or(&[][..], Vec::as_slice);
         let own = || rivals.iter().filter(|it| it.step == step);
-        let may_be_chosen = own().next().is_none() || own().any(|it| it.voters.is_none() || it.is_chosen());
+        let may_be_chosen = own().next().is_none()
+            || own().any(|it| it.voters.as_ref().is_none_or(Electorate::is_sole_owner) || it.is_chosen())
+            || self.recovered_alone.contains(&step);
         demand(may_be_chosen, || format!("takes {step:?} for decided, which no majority has accepted"))
     }
 }

@@ -158,6 +158,7 @@ impl World {
         let number =
             (0..self.cluster.hosts.len()).find_map(|at| self.cluster.member(NodeIndex(at as u8), node));
         self.checkers.control.forget(node, number);
+        number.into_iter().for_each(|member| self.checkers.paxos.on_disk_lost(member));
     }
     pub(super) fn wipe(&mut self, node: NodeIndex) {
         if let Some(host) = self.cluster.host(node) {
