@@ -218,7 +218,8 @@ impl Available {
             }
         }
     }
-    /// Stamps again, above what hindered or won, and forwards anew.
+    /// Stamps again, above what hindered or won, and forwards it under a new operation id. An answer to an
+    /// earlier copy must not end the put: the new copy could arrive after that, and replace a later write.
     fn forward_again(
         &mut self,
         cx: &mut Context,
@@ -237,7 +238,10 @@ impl Available {
         op.spec.stamp = cx.stamp();
         op.spec.is_final |= is_final;
         op.spec.may_be_done |= is_final;
-        cx.trace_op(Kind::Restamped, op.id, &split(op.id));
+        let old_id = core::mem::replace(&mut op.id, cx.op_id());
+        cx.arm_deadline(PART, op.id, op.spec.deadline);
+        cx.arm_hedge(PART, op.id, op.next_at);
+        cx.trace_op(Kind::Restamped, old_id, &split(op.id));
         cx.counters.restamped += 1;
         self.forward_to(cx, op, to)
     }

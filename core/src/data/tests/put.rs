@@ -1,7 +1,7 @@
 //! Puts: when one is done, and what becomes of one that meets a newer write.
 
 use super::alone::{Alone, outrun, set, write};
-use super::world::{World, is_done};
+use super::world::{Sent, World, is_done};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Input, Op, Refusal, Reply, WriteReply};
 use crate::message::{DataMessage, Forward, ForwardAnswer, ReadAnswer, RefusedWhy, WriteAnswer};
@@ -25,6 +25,46 @@ fn a_late_answer_votes_for_nobody() {
     world.holds_back = |sent| sent.to != MemberId(0) && matches!(sent.message, DataMessage::Write(_));
     world.run(900);
     assert_eq!(world.reply(second), None, "nobody has answered this one");
+}
+
+#[test]
+fn a_forwarded_put_that_is_stamped_again_replaces_no_later_write() {
+    fn is_answer(sent: &Sent) -> bool {
+        matches!(sent.message, DataMessage::ForwardAnswer { .. })
+    }
+
+    let mut world = World::new(4, 3);
+    let key = world.key_owned_by(0);
+    assert_eq!(world.place(&key).1, [0, 1, 2]);
+    let put = |value: &'static str| Op::Put {
+        key: key.clone().into(),
+        value: value.into(),
+        context: None,
+        expiry: Expiry::Never,
+        w: None,
+    };
+    // Only owner 0 has a write with a stamp that is ahead. It refuses the forwarded put, and owner 1 does it.
+    world.set_ahead(0, Micros::from_millis(400));
+    world.holds_back = |sent| is_answer(sent) || sent.from == MemberId(0);
+    world.ask(0, 0, put("ahead"));
+    let first = world.ask(3, 0, put("first"));
+    world.run(100);
+    world.held_back.retain(is_answer);
+    let answers: vec::Vec<_> = world.held_back.iter().map(|sent| &sent.message).collect();
+    assert!(matches!(answers[0], DataMessage::ForwardAnswer { answer: ForwardAnswer::Behind(_), .. }));
+    assert!(matches!(answers[1], DataMessage::ForwardAnswer { answer: ForwardAnswer::Done { .. }, .. }));
+    // Both answers arrive, and the copy with the new stamp is slow on its way to owner 0.
+    world.let_go();
+    world.holds_back = |sent| !is_answer(sent) && [sent.from, sent.to].contains(&MemberId(0));
+    while world.reply(first).is_none() {
+        world.run(1);
+    }
+    let second = world.ask(1, 0, put("second"));
+    world.run(10);
+    assert!([first, second].iter().all(|put| matches!(world.reply(*put), Some(Reply::Written(_)))));
+    world.let_go();
+    world.run(100);
+    assert_eq!(world.held(1, &key).unwrap(), "second");
 }
 
 #[test]

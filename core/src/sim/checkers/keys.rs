@@ -185,16 +185,13 @@ impl KeyCheckers {
     /// Whether a read has found a write, or what has replaced it.
     fn is_seen(&self, options: &Options, write: &Written, found: &FinalKey) -> bool {
         let (history, Some(cell)) = (&self.history, &found.cell) else { return false };
-        let values = found.found(history);
+
         match options.resolve {
-            // A put that two owners were asked for may have been told the stamp that it had for the other one.
-            Resolve::Lww => {
-                write.stamp.hlc <= cell.hlc_max() || values.iter().any(|it| it.writer == write.number)
-            }
+            Resolve::Lww => write.stamp.hlc <= cell.hlc_max(),
             Resolve::Siblings => {
                 let (voters, is_collected) = (self.quorum.voters(), options.collect_after.is_some());
                 let is_replaced = |dot| history.get(write.number).is_some_and(|write| write.had_seen(dot));
-                !values.iter().any(|value| is_replaced(value.dot))
+                !found.found(history).iter().any(|value| is_replaced(value.dot))
                     && is_among_siblings(history, voters, found, write.number, is_collected)
             }
         }
