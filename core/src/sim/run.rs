@@ -123,10 +123,23 @@ mod tests {
 
     #[test]
     fn disks_are_not_compared_between_the_slices_of_a_step() {
-        // When the clients of this seed have ended, one owner is in the middle of a step in the background.
-        let (options, script) = crate::sim::Profile::named("queues").unwrap().draw(606_912);
-        let violations = run(options, script).violations;
-        assert!(violations.is_empty(), "{violations:?}");
+        // This seed applies two changes in a slice. Owners that follow do that with no request in flight.
+        let options =
+            Options { mode: crate::ring::Mode::Strong, events_max: Some(100_000), ..Options::calm(0, 3) };
+        let members: alloc::string::String = (0..300).map(|number| format!(" {number} {number}")).collect();
+        let text = format!("{}at 3s call n0 c0 zadd key{members}", crate::sim::calm_script(&options));
+        let mut world = World::new(options, Script::parse(&text).unwrap());
+        world.run_until(Micros::from_secs(3));
+        let mut waits_for_slice = false;
+        while world.step(Micros::from_secs(4)) {
+            let mut shards =
+                world.cluster.hosts.iter().flat_map(|host| &host.node).flat_map(|node| node.shards());
+            if shards.any(|shard| shard.is_applying()) {
+                let why = world.unsettled().expect("a cluster in the middle of a step is not settled");
+                waits_for_slice |= why.ends_with("still applies a step");
+            }
+        }
+        assert!(waits_for_slice, "no idle owner was in the middle of a step");
     }
 
     #[test]

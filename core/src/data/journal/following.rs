@@ -326,6 +326,10 @@ impl Journals {
     pub(super) fn revise_follower(&mut self, cx: &mut Context, id: JournalId) {
         let since = cx.partition(id.partition).since;
         if self.live.get_mut(id).follower.since != since || !cx.owns(id.partition) {
+            #[cfg(test)]
+            if let Some(proposer) = self.working_proposer(cx, id) {
+                crate::base::Mark::ViewMeetsProposer.hit_if(proposer != cx.me());
+            }
             let follower = self.end_fetch(id);
             let led_by =
                 follower.led_by.filter(|(member, _)| cx.partition(id.partition).owners.contains(member));

@@ -119,6 +119,10 @@ impl Journals {
         if let Some(&Phase::Making(Making { name, .. })) = self.live.get_mut(id).proposer.phase()
             && self.wanted_job(cx, StepJob { partition: id.partition, keyspace: id.keyspace, name }).is_none()
         {
+            #[cfg(test)]
+            if let Some(lead) = &self.live.get_mut(id).proposer.lead {
+                crate::base::Mark::JobOvertaken.hit_if(lead.ballot < cx.store.journal(id).newest().name);
+            }
             self.begin_phase(cx, id, Phase::Ready);
         }
     }

@@ -257,24 +257,30 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::Mark;
     use crate::sim::{Checker, run};
 
-    fn assert_clean(seed: u64) {
-        let options = options(seed);
-        let script = script(&options);
-        assert_eq!(run(options, script).violations, []);
+    /// Runs the seeds of one scene until two of them have met a case. All of them must be clean.
+    fn assert_clean_in(case: Mark, first_seed: u64) {
+        let meets_case = |seed: &u64| {
+            let options = options(*seed);
+            let script = script(&options);
+            case.is_hit_by(|| assert_eq!(run(options, script).violations, [], "seed {seed}"))
+        };
+        let seeds = (0..100).map(|index| first_seed + index * SCENE_COUNT);
+        assert_eq!(seeds.filter(meets_case).take(2).count(), 2, "too few seeds meet {case:?}");
     }
 
     /// The first owner does not hear the second, which takes over. It fetches that one's steps from the third while its job runs.
     #[test]
     fn a_job_that_another_proposer_has_overtaken_is_not_begun_again_and_again() {
-        assert_clean(54_178);
+        assert_clean_in(Mark::JobOvertaken, 54_178);
     }
 
     /// A member falls under suspicion while an owner takes over on slow disks.
     #[test]
     fn a_new_view_does_not_displace_a_proposer_at_work() {
-        assert_clean(54_352);
+        assert_clean_in(Mark::ViewMeetsProposer, 54_352);
     }
 
     /// Requests that succeed only after healing must not count.

@@ -1,0 +1,30 @@
+//! Coverage marks, with which a regression test proves that it has met its case. Only unit tests have them.
+
+use alloc::vec::Vec;
+use core::cell::RefCell;
+
+/// A rare situation that a test is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mark {
+    /// A proposer ends its job because it has fetched a step of a greater ballot.
+    JobOvertaken,
+    /// An owner resets its state for a new view while another one is at work as the proposer.
+    ViewMeetsProposer,
+}
+
+std::thread_local! {
+    static HITS: RefCell<Vec<Mark>> = const { RefCell::new(Vec::new()) };
+}
+
+impl Mark {
+    pub fn hit_if(self, is_met: bool) {
+        HITS.with_borrow_mut(|hits| hits.extend(is_met.then_some(self)));
+    }
+
+    /// Runs the work, and returns whether it has met this situation.
+    pub fn is_hit_by(self, work: impl FnOnce()) -> bool {
+        HITS.take();
+        work();
+        HITS.take().contains(&self)
+    }
+}
