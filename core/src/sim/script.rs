@@ -48,6 +48,7 @@
 //! at TIME burst N                        they send so many writes at once
 //! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
 //! at TIME turns MICROSECONDS             nodes gather their inputs for up to so long; 0 ends it
+//! at TIME protocol NODE 5|6              from its next start on, that is its newest peer protocol
 //! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting
 //! at 0s single                           the cluster is founded with a single keyspace
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire

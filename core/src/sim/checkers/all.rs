@@ -5,6 +5,7 @@ use super::clocks::{ClocksAhead, judge_removals};
 use super::control::ControlChecker;
 use super::counts::Check;
 use super::findings::Findings;
+use super::gate::GateChecker;
 use super::held::HeldChecker;
 use super::kept::Kept;
 use super::keys::KeyCheckers;
@@ -33,6 +34,7 @@ pub(crate) struct Checkers {
     pub control: ControlChecker,
     pub held: HeldChecker,
     pub paxos: PaxosChecker,
+    gate: GateChecker,
     pub clocks_ahead: ClocksAhead,
     /// Only a script that demands progress has this checker.
     pub progress: Option<Progress>,
@@ -52,6 +54,7 @@ impl Checkers {
             control: ControlChecker::default(),
             held: HeldChecker::default(),
             paxos: PaxosChecker::default(),
+            gate: GateChecker::default(),
             clocks_ahead: ClocksAhead::default(),
             progress: Progress::of(script),
             folders: mounts_folders.then(|| (Told::new(options), Kept::default())),
@@ -150,6 +153,8 @@ impl Checkers {
             None if self.expects_alarms => {}
             None => judge_false_alarm(cluster, findings, at),
         }
+        let verdict = node.view().and_then(|view| self.gate.on_view(view, &cluster.hosts));
+        findings.judge(Check::Gate, cluster.now, verdict);
         self.turn_count += 1;
         if self.turn_count.is_multiple_of(SELF_CHECK_EVERY) {
             findings.count(Check::Invariants, 1);

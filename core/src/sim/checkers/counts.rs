@@ -53,6 +53,7 @@ checks! {
     Held, C7, "acknowledgements held against a disk at its restart";
     Reporters, C8, "members that were marked down";
     Topologies, C9, "topologies that were adopted";
+    Gate, C9, "raises of the peer protocol";
     Bounds, C10, "queues of a node after its turn";
     Determinism, C11, "runs that were repeated";
     Healed, C12, "operations after healing";

@@ -17,6 +17,7 @@ mod clocks;
 mod counted;
 mod deliveries;
 mod forgotten;
+mod gate;
 mod jobs;
 mod kept;
 mod ledger;

@@ -3,11 +3,13 @@
 //! A disk call is performed when it ends, not when it begins, so a crash may find it undone, half done or done.
 
 use super::filling::Filling;
+use super::release::Release;
 use super::strains::Strains;
 use crate::base::{BTreeMap, Micros, Now, Order, Random, ShardIndex};
-use crate::control::{self, Control, Leave};
+use crate::control::{self, Control, Greeted, Leave};
 use crate::data::{self, Shard, Work, WorkDone};
 use crate::lsm::{self, BlockCache};
+use crate::message::Protocols;
 use crate::node::{Input, Node};
 use crate::ring::ClusterView;
 use crate::sim::options::Options;
@@ -29,7 +31,7 @@ pub(crate) enum Arrival {
     /// Its disk has finished.
     Disk(u64),
     /// A message, with what is needed to tell who sent it.
-    Message { from: NodeIndex, from_store: u64, id: u64, sent: Micros, message: crate::message::PeerMessage },
+    Message { from: NodeIndex, hello: Greeted, id: u64, sent: Micros, message: crate::message::PeerMessage },
     /// The connection to another host works or broke.
     Link { about: NodeIndex, up: bool },
 }
@@ -96,6 +98,9 @@ pub(crate) struct Host {
     pub life: u32,
     /// The random number of its data dir.
     pub store: u64,
+    pub release: Release,
+    /// The hello that its node has last got from each host.
+    pub hellos: BTreeMap<NodeIndex, Greeted>,
     pub is_paused: bool,
     /// If it is to leave the cluster, or has.
     pub leaving: Option<Leaving>,
@@ -138,6 +143,8 @@ impl Host {
             caches: (0..shards).map(|_| BlockCache::new(CACHE_BYTES)).collect(),
             life: 0,
             store: random.next_u64() | 1,
+            release: Release::newest(),
+            hellos: BTreeMap::new(),
             is_paused: false,
             leaving: None,
             zone: None,
@@ -158,6 +165,12 @@ impl Host {
     }
     pub fn view(&self) -> Option<&Arc<ClusterView>> {
         self.node.as_ref()?.view()
+    }
+    /// Returns what its node says at the start of a connection.
+    pub fn hello(&self) -> Greeted {
+        let protocols =
+            Protocols::offered(self.release.protocol_on(self.store), self.view().map(|view| &**view));
+        Greeted { store: self.store, protocols }
     }
     /// The two clocks of this host.
     pub fn now(&self, now: Micros) -> Now {
@@ -338,6 +351,7 @@ impl Host {
         self.node = None;
         self.is_paused = false;
         self.inbox.clear();
+        self.hellos.clear();
         self.wake = None;
         self.life += 1;
     }

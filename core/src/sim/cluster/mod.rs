@@ -9,6 +9,7 @@ mod queue;
 mod digest;
 mod filling;
 mod recorder;
+mod release;
 mod strains;
 
 pub use digest::Digest;
@@ -328,11 +329,11 @@ impl Cluster {
             Fate::Cut => self.emit(from, Kind::Lost, &lost(id, from, to, 1)),
             Fate::Lost => self.emit(from, Kind::Lost, &lost(id, from, to, 0)),
             Fate::Arrives(times) => {
-                let from_store = self.hosts[usize::from(from.0)].store;
+                let hello = self.hosts[usize::from(from.0)].hello();
                 let life = self.hosts[usize::from(to.0)].life;
                 for time in times {
                     let sent = self.now;
-                    let what = Arrival::Message { from, from_store, id, sent, message: message.clone() };
+                    let what = Arrival::Message { from, hello, id, sent, message: message.clone() };
                     self.queue.add(time, Event::Arrives { at: to, life, what });
                 }
             }

@@ -4,6 +4,7 @@
 use super::bug_scenes::script_for;
 use super::size::DRAWN_COUNT_MAX;
 use crate::base::{Bug, Micros, Random};
+use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{Level, ONLY_FULL_DISKS, Options};
@@ -23,7 +24,31 @@ const HEALED_LOAD: Micros = Micros::from_millis(3_000);
 /// rest.
 pub fn default_script(options: &Options) -> Script {
     let bug = Bug::ALL.iter().copied().find(|bug| options.sabotage.is(*bug));
-    bug.map_or_else(|| with_turns(options, usual_script(options)), |bug| script_for(bug, options))
+    bug.map_or_else(
+        || with_turns(options, with_upgrade(options, usual_script(options))),
+        |bug| script_for(bug, options),
+    )
+}
+
+/// A third of the seeds that kill nodes begin at the peer protocol of the release before. Among their other
+/// faults, each node is restarted with the newest build.
+fn with_upgrade(options: &Options, mut script: Script) -> Script {
+    let mut random = Random::named(options.seed, "protocol");
+    if options.faults.kills == Level::Off || !random.chance(1, 3) {
+        return script;
+    }
+    for node in (0..options.node_count()).map(NodeIndex) {
+        let install = |protocol| Action::Strain(Strain::Protocol(node, protocol));
+        let at = FAULTS_AT + Micros(random.below(options.safety.0 * 3 / 4));
+        script.lines.insert(0, Line { at: Micros(0), action: install(Protocols::ALL.oldest) });
+        script.push(at, install(Protocols::ALL.newest));
+        if script.lines.iter().any(|line| line.at <= at && line.action == Action::Start(node)) {
+            script.push(at, Action::Kill(node));
+            script.push(at + Micros(random.between(10_000, 300_000)), Action::Start(node));
+        }
+    }
+    script.sort();
+    script
 }
 
 /// In half of the seeds nodes take several inputs in one turn, as servers do under load.

@@ -2,7 +2,7 @@
 
 use super::bug_scenes::{bug_of, options_for, script_for};
 use super::hazards::Hazard;
-use super::nemesis::{usual_script, with_turns};
+use super::nemesis::{default_script, with_turns};
 use super::size::wait_for_forming;
 use crate::sim::checkers::Check;
 use crate::sim::options::Options;
@@ -196,7 +196,7 @@ impl Profile {
         let script = match (self.source, hazard) {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
             (_, Some(hazard)) => hazard.script(options),
-            (_, None) => usual_script(options),
+            (_, None) => return default_script(options),
         };
         with_turns(options, script)
     }

@@ -1,6 +1,7 @@
 //! The lines of a script that put a lasting strain on a cluster and demand progress under it. `script.rs` lists their words.
 
 use super::{NodeIndex, SLOW_MS_MAX, Wrong, parse_bounded, parse_node};
+use crate::message::Protocols;
 use core::fmt;
 
 /// Most writes of a burst, and most journals of the steady clients.
@@ -44,6 +45,8 @@ pub enum Strain {
     Turns(u32),
     /// The clients of single keys have this habit.
     Clients(Habit),
+    /// From its next start on, a node runs a build whose newest peer protocol is this one.
+    Protocol(NodeIndex, u16),
 }
 
 /// A way of clients that random draws would seldom give.
@@ -88,6 +91,12 @@ impl Strain {
             ("clients", [name]) if let Some(habit) = Habit::ALL.iter().find(|it| it.name() == *name) => {
                 Strain::Clients(*habit)
             }
+            ("protocol", [node, number])
+                if let Ok(number) = number.parse()
+                    && (Protocols::ALL.oldest..=Protocols::ALL.newest).contains(&number) =>
+            {
+                Strain::Protocol(parse_node(node)?, number)
+            }
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
             ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
@@ -120,6 +129,7 @@ impl fmt::Display for Strain {
             Strain::Cache(bytes) => write!(f, "cache {bytes}"),
             Strain::Turns(micros) => write!(f, "turns {micros}"),
             Strain::Clients(habit) => write!(f, "clients {}", habit.name()),
+            Strain::Protocol(node, number) => write!(f, "protocol {node} {number}"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
             Strain::Progress(ms) => write!(f, "progress {ms}"),

@@ -146,6 +146,9 @@ impl World {
             }
             Strain::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
             Strain::Turns(micros) => self.gathering = Micros(u64::from(micros)),
+            Strain::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
+                host.release.installed = number
+            }
             Strain::Narrow(rate) => self.cluster.network.rate = rate,
 
             Strain::Progress(ms) if let Some(progress) = &mut self.checkers.progress => {

@@ -136,6 +136,11 @@ impl World {
                 return Some(format!("{} refills", member.name));
             }
         }
+        let is_upgraded = |store| self.cluster.hosts.iter().any(|host| host.release.has_upgraded(store));
+        if !first.allows_protocol_6() && first.topology.members.iter().all(|member| is_upgraded(member.store))
+        {
+            return Some("all members are upgraded, and the protocol is not raised".into());
+        }
         for (number, state) in first.topology.partitions.iter().enumerate() {
             if !state.next.is_empty() || !state.releasing.is_empty() {
                 return Some(format!("partition {number} still moves: {state:?}"));

@@ -6,7 +6,6 @@ use crate::base::trace::Kind;
 use crate::base::{Bug, Micros};
 use crate::control::{self, Birth, Start};
 use crate::lsm;
-use crate::message::Protocols;
 use crate::node::Input;
 use crate::sim::checkers::Check;
 use crate::sim::cluster::{Arrival, Cluster, Event, FolderCopy, Host};
@@ -48,7 +47,7 @@ impl World {
             peer,
             start,
             entropy: host.entropy(),
-            newest_protocol: Protocols::ALL.newest,
+            newest_protocol: host.release.start(host.store),
             sabotage: options.sabotage,
             trace: true,
         };

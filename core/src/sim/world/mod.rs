@@ -33,14 +33,16 @@ use crate::base::Micros;
 use crate::base::trace::Kind;
 use crate::control::{Destination, Greeted, Notice};
 use crate::data::Work;
-use crate::message::{PeerMessage, Protocols};
+use crate::message::PeerMessage;
 use crate::node::{Input, Node, Output, Remedy};
+use crate::ring::ClusterView;
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure, lost, received};
 use crate::sim::options::Options;
 use crate::sim::script::{NodeIndex, Script};
 use crate::sim::verdict::{Checker, Violation};
 use crate::sim::workloads::{Context, Teller, Workload, Workloads, sender_of};
+use alloc::sync::Arc;
 use alloc::{format, string::String, vec::Vec};
 
 /// Most wakes at one time.
@@ -264,15 +266,25 @@ impl World {
                 }
             }
             Arrival::Link { about, up } => {
-                if let Some(member) = self.cluster.member(at, about) {
-                    let store = self.cluster.hosts[usize::from(about.0)].store;
-                    let up = up.then_some(Greeted { store, protocols: Protocols::ALL });
-                    self.handle(at, Input::Link { member, up });
-                }
+                let hello = self.cluster.hosts[usize::from(about.0)].hello();
+                self.link(at, about, Some(hello).filter(|hello| up && self.connects(at, *hello)));
             }
-            Arrival::Message { from, from_store, id, sent, message } => {
+            Arrival::Message { from, hello, id, .. } if !self.connects(at, hello) => {
+                self.cluster.emit(at, Kind::Lost, &lost(id, from, at, 1));
+            }
+            Arrival::Message { from, hello, id, sent, message } => {
+                // A message implies a connection. Its hello matters only until the protocol is raised.
+                let host = &self.cluster.hosts[usize::from(at.0)];
+                let awaits_hello = |view: &Arc<ClusterView>| {
+                    !view.allows_protocol_6()
+                        && view.topology.members.iter().any(|it| it.store == hello.store)
+                };
+                if host.view().is_some_and(awaits_hello) && host.hellos.get(&from) != Some(&hello) {
+                    self.cluster.hosts[usize::from(at.0)].hellos.insert(from, hello);
+                    self.link(at, from, Some(hello));
+                }
                 if let Some((told, _)) = &mut self.checkers.folders {
-                    told.on_message(&self.cluster, (from, from_store), at, sent, &message);
+                    told.on_message(&self.cluster, (from, hello.store), at, sent, &message);
                 }
                 self.cluster.emit(at, Kind::Received, &received(id, from, at, &message));
                 // As the handshake does it: the sender is who it says only with the store that the topology names.
@@ -280,12 +292,24 @@ impl World {
                 let node = self.cluster.hosts[usize::from(at.0)].node.as_ref();
                 let members =
                     node.and_then(|node| node.view()).map_or(&[][..], |view| &view.topology.members);
-                let known = members.iter().find(|member| member.store == from_store && member.name == *name);
+                let known = members.iter().find(|member| member.store == hello.store && member.name == *name);
                 let known = known.map(|member| member.id);
                 self.handle(at, Input::Message { from: known, message });
             }
         }
     }
+
+    /// Whether a node takes a connection that begins with this hello.
+    fn connects(&self, at: NodeIndex, hello: Greeted) -> bool {
+        self.cluster.hosts[usize::from(at.0)].hello().protocols.common(hello.protocols).is_some()
+    }
+
+    fn link(&mut self, at: NodeIndex, about: NodeIndex, up: Option<Greeted>) {
+        if let Some(member) = self.cluster.member(at, about) {
+            self.handle(at, Input::Link { member, up });
+        }
+    }
+
     fn handle(&mut self, at: NodeIndex, input: Input) {
         if let Input::Work(_, _, done) = &input
             && let Some(error) = failure(done)
