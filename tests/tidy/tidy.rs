@@ -207,6 +207,28 @@ fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle()
     fail(&problems);
 }
 
+/// The folders of `core/src/sim`. Each may import only those before it.
+const SIM_PARTS: [&str; 5] = ["cluster", "checkers", "workloads", "world", "faults"];
+
+#[test]
+fn the_folders_of_the_simulator_import_each_other_without_a_circle() {
+    let mut problems = Vec::new();
+    for (rank, part) in SIM_PARTS.into_iter().enumerate() {
+        for file in core_files().iter().filter(|file| file.starts_with(format!("core/src/sim/{part}"))) {
+            for (number, line) in code_lines(&read(file)) {
+                let mut above = SIM_PARTS[rank + 1..].iter().chain(&["run", "traffic"]);
+                let is_reexport =
+                    line.split("sim::").skip(1).any(|path| !path.starts_with(char::is_lowercase));
+                if is_reexport || above.any(|other| line.contains(&format!("::{other}::"))) {
+                    let place = format!("{}:{number}", file.display());
+                    problems.push(format!("{place}: import only folders before `{part}`, each by its name"));
+                }
+            }
+        }
+    }
+    fail(&problems);
+}
+
 #[test]
 fn the_modules_for_commands_import_each_other_without_a_circle() {
     ["core/src/command", "native-server/src/command"].map(Path::new).into_iter().for_each(check_imports);
