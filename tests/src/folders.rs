@@ -10,12 +10,14 @@
 //! stays true when a later build stores the same in another way.
 
 mod collection;
+mod groups;
 mod held;
 mod rows;
 mod users;
 
-pub use collection::{Collection, Elements, Kind};
-pub use held::{About, Held, Keyspace, Place};
+pub use collection::{Collection, Elements, FieldEnd, Kind};
+pub use groups::{Consumer, Group};
+pub use held::{About, Cache, Held, Keyspace, Place};
 pub use rows::{Row, Text, ask, series_pair};
 pub use users::User;
 

@@ -1,8 +1,10 @@
 //! A hash, list, set, sorted set or stream as a list names it, and how a client compares it with what a node serves.
 
+use super::groups::Group;
 use super::rows::{Text, ask};
 use crate::resp::{Client, Reply};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The type of a collection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +64,17 @@ pub enum Elements {
     },
 }
 
+/// The end of some numbered fields of a hash.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct FieldEnd {
+    /// The first number.
+    pub from: usize,
+    /// The number behind the last.
+    pub to: usize,
+    /// When they end, in Unix milliseconds.
+    pub ends_at_ms: u64,
+}
+
 /// What a key must hold.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Collection {
@@ -81,12 +94,27 @@ pub struct Collection {
     /// The greatest id that `XDEL` has removed. Its second number is above 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_id: Option<(u64, u64)>,
+    /// The fields of a hash that expire. Those that are not among the elements any more do not count.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub field_ends: Vec<FieldEnd>,
+    /// The consumer groups of a stream.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<Group>,
 }
 
 impl Collection {
     /// One without an end and without ids.
     pub fn new(key: impl Into<Text>, kind: Kind, elements: Vec<Elements>) -> Collection {
-        Collection { key: key.into(), kind, elements, ends_at_ms: None, last_id: None, deleted_id: None }
+        Collection {
+            key: key.into(),
+            kind,
+            elements,
+            ends_at_ms: None,
+            last_id: None,
+            deleted_id: None,
+            field_ends: Vec::new(),
+            groups: Vec::new(),
+        }
     }
     /// Each of its elements.
     pub fn listed(&self) -> Vec<Element> {
@@ -121,7 +149,28 @@ impl Collection {
             self.look_up(client, index, element);
         }
         self.check_ids(client);
+        match self.kind {
+            Kind::Hash => self.check_field_ends(client, &listed),
+            Kind::Stream => {
+                assert_eq!(Group::all_of(client, &key.bytes()), self.groups, "the groups of {key:?}")
+            }
+            Kind::List | Kind::Set | Kind::Zset => {}
+        }
     }
+
+    fn check_field_ends(&self, client: &mut Client, fields: &[Element]) {
+        let mut ends = BTreeMap::new();
+        for &FieldEnd { from, to, ends_at_ms } in &self.field_ends {
+            ends.extend((from..to).map(|number| (self.kind.numbered(number), ends_at_ms as i64)));
+        }
+        let listed = fields.iter().map(|field| Reply::Integer(ends.get(field).copied().unwrap_or(-1)));
+        let count = fields.len().to_string();
+        let mut args = vec![&b"FIELDS"[..], count.as_bytes()];
+        args.extend(fields.iter().map(|field| &field[0][..]));
+        let found = self.ask(client, "HPEXPIRETIME", &args);
+        assert_eq!(found, Reply::Array(listed.collect()), "the ends of the fields of {:?}", self.key);
+    }
+
     /// All elements, as the node has them.
     pub(super) fn read(&self, client: &mut Client) -> Vec<Element> {
         let (command, args, width): (_, &[&[u8]], _) = match self.kind {
@@ -149,6 +198,10 @@ impl Collection {
             Kind::Stream => (self.ask(client, "XRANGE", &[first, first]), &element[..]),
         };
         assert_eq!(words_in(&[found]), expected, "element {index} of {:?}", self.key);
+        if self.kind == Kind::Zset {
+            let rank = self.ask(client, "ZRANK", &[&element[1]]);
+            assert_eq!(words_in(&[rank]), [index.as_bytes()], "a rank in {:?}", self.key);
+        }
     }
     /// No command tells these ids. They show in what a stream refuses.
     fn check_ids(&self, client: &mut Client) {
@@ -162,6 +215,7 @@ impl Collection {
         }
     }
     /// Adds an element that is made of `text` behind the last one, and removes the first one.
+    /// Each group of a stream advances by one entry.
     pub(super) fn change(&mut self, client: &mut Client, text: &str) {
         let added = match self.kind {
             Kind::Hash => vec![text.to_owned(), "new".into()],
@@ -191,7 +245,15 @@ impl Collection {
         };
         let place = self.elements.len() - self.elements.iter().filter(is_behind).count();
         self.elements.insert(place, Elements::One(added.into_iter().map(Text::Plain).collect()));
+        let key = self.key.bytes();
+        let pending: Vec<_> = self.groups.iter().map(|group| group.advance(client, &key, text)).collect();
         self.remove_first(client);
+        if !self.groups.is_empty() {
+            // Only the node knows the new times.
+            self.groups = Group::all_of(client, &key);
+            let found: Vec<_> = self.groups.iter().map(Group::pending_ids).collect();
+            assert_eq!(found, pending, "the pending entries of {:?}", self.key);
+        }
     }
     fn remove_first(&mut self, client: &mut Client) {
         let first = self.listed().swap_remove(0);

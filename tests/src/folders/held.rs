@@ -56,6 +56,12 @@ pub struct About {
     /// Name and password of a user with all rights, if the user `default` is off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<(String, String)>,
+    /// Whether the cluster was made with `--mode redis`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_standalone: bool,
+    /// The value of `notify-keyspace-events`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub events: String,
 }
 
 /// The settings of a keyspace, as `GET /status` has them.
@@ -79,6 +85,18 @@ pub struct Keyspace {
     /// Whether all its keys count as one slot.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_single: bool,
+    /// Its limits, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cache: Option<Cache>,
+}
+
+/// The limits of a cache. 0 is no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cache {
+    /// The value of `--max-bytes`.
+    pub bytes_max: u64,
+    /// The value of `--ttl-max`.
+    pub ttl_max_ms: u64,
 }
 
 /// Any line but the first.
@@ -96,6 +114,10 @@ struct Decided {
     databases: Vec<Keyspace>,
     #[serde(default)]
     single_databases: Vec<u8>,
+    #[serde(default)]
+    caches: BTreeMap<u8, Cache>,
+    #[serde(default)]
+    standalone: bool,
     nodes: Vec<Place>,
 }
 
@@ -159,6 +181,8 @@ impl Held {
         if !self.keyspaces.is_empty() {
             assert_eq!(decided.databases, self.keyspaces, "the keyspaces differ");
         }
+        assert_eq!(decided.standalone, self.about.is_standalone, "the mode differs");
+        assert_eq!(self.events(node), self.about.events, "the notifications differ");
         for place in &self.about.nodes {
             let found = decided.nodes.iter().find(|found| found.name == place.name);
             assert_eq!(found.map(|found| &found.zone), Some(&place.zone), "the zone of {}", place.name);
@@ -168,6 +192,12 @@ impl Held {
             rows::check(rows, &mut self.client(node, *id));
         }
     }
+
+    fn events(&self, node: &Node) -> String {
+        let reply = ask(&mut self.client(node, 0), &[b"CONFIG", b"GET", b"notify-keyspace-events"]);
+        reply.field("notify-keyspace-events").and_then(Reply::text).unwrap_or_default()
+    }
+
     fn check_users(&self, node: &Node) {
         if self.about.login.is_some() {
             let reply = ask(&mut node.client(), &[b"GET", b"fruit"]);
@@ -181,9 +211,14 @@ impl Held {
     }
     /// Overwrites, deletes and adds keys of one keyspace through this node, and notes it. New values are `text`.
     pub fn change(&mut self, node: &Node, id: u8, text: &str) {
-        let is_strong = self.keyspaces.iter().any(|keyspace| keyspace.id == id && keyspace.mode == "strong");
+        let keyspace = self.keyspaces.iter().find(|keyspace| keyspace.id == id);
+        let is_strong = keyspace.is_some_and(|keyspace| keyspace.mode == "strong");
         let mut client = self.client(node, id);
-        rows::change(self.rows.entry(id).or_default(), &mut client, is_strong, text);
+        let rows = self.rows.entry(id).or_default();
+        rows::change(rows, &mut client, is_strong, text);
+        if keyspace.and_then(|keyspace| keyspace.cache).is_some_and(|cache| cache.ttl_max_ms > 0) {
+            rows::note_given_ends(rows, &mut client);
+        }
     }
     /// [`Held::change`] in each keyspace.
     pub fn change_all(&mut self, node: &Node, text: &str) {
@@ -191,9 +226,11 @@ impl Held {
             self.change(node, id, text);
         }
     }
-    /// Lists the keyspaces as this node has them.
+    /// Lists the keyspaces, the mode and the notifications as this node has them.
     pub fn note_keyspaces(&mut self, node: &Node) {
-        self.keyspaces = self.decided(node).databases;
+        let decided = self.decided(node);
+        (self.keyspaces, self.about.is_standalone) = (decided.databases, decided.standalone);
+        self.about.events = self.events(node);
     }
     /// A connection with all rights, in this keyspace.
     pub fn client(&self, node: &Node, id: u8) -> Client {
@@ -243,6 +280,7 @@ impl Held {
         let mut decided: Decided = until(PATIENCE, "the node tells its status", || self.status(node)).0;
         for keyspace in &mut decided.databases {
             keyspace.is_single = decided.single_databases.contains(&keyspace.id);
+            keyspace.cache = decided.caches.get(&keyspace.id).copied();
         }
         decided
     }

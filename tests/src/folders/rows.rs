@@ -61,6 +61,13 @@ pub enum Row {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ends_at_ms: Option<u64>,
     },
+    /// A long string in a strong keyspace, which is read and changed in parts.
+    Parts {
+        /// Its key.
+        key: Text,
+        /// The value is these, one after the other. None is empty.
+        parts: Vec<Text>,
+    },
     /// A number in a strong keyspace, which `INCR` goes on from.
     Counter {
         /// Its key.
@@ -133,6 +140,17 @@ pub(super) fn check(rows: &[Row], client: &mut Client) {
                 let left = ask(client, &[b"PTTL", &key]).integer().expect("a number");
                 assert_eq!(left > 0, ends_at_ms.is_some(), "{name} ends in {left} ms");
                 there.insert(key);
+            }
+            Row::Parts { key, parts } => {
+                let (name, mut whole) = (key.bytes(), Vec::new());
+                for part in parts.iter().map(Text::bytes) {
+                    let [first, last] = [whole.len(), whole.len() + part.len() - 1].map(|at| at.to_string());
+                    whole.extend(&part);
+                    let found = ask(client, &[b"GETRANGE", &name, first.as_bytes(), last.as_bytes()]);
+                    assert!(found == Reply::Bulk(part), "the bytes {first} to {last} of {key:?}");
+                }
+                assert!(ask(client, &[b"GET", &name]) == Reply::Bulk(whole), "the whole of {key:?}");
+                there.insert(name);
             }
             Row::Counter { key, counted } => {
                 assert_eq!(
@@ -222,6 +240,11 @@ pub(super) fn change(rows: &mut Vec<Row>, client: &mut Client, is_strong: bool, 
                 assert_eq!(ask(client, &[b"SET", &key.bytes(), bytes, b"NX"]), Reply::ok(), "{key:?}");
                 *row = written(key);
             }
+            (Row::Parts { key, parts }, _) => {
+                parts.push(text.into());
+                let length = parts.iter().map(|part| part.bytes().len() as i64).sum();
+                assert_eq!(ask(client, &[b"APPEND", &key.bytes(), bytes]), Reply::Integer(length), "{key:?}");
+            }
             (Row::Counter { key, counted }, _) => {
                 *counted += 1;
                 assert_eq!(ask(client, &[b"INCR", &key.bytes()]), Reply::Integer(*counted), "{key:?}");
@@ -240,6 +263,17 @@ pub(super) fn change(rows: &mut Vec<Row>, client: &mut Client, is_strong: bool, 
     let key = format!("new, {text}");
     assert_eq!(ask(client, &[b"SET", key.as_bytes(), bytes]), Reply::ok());
     rows.push(written(&key.as_str().into()));
+}
+
+/// Notes the ends that a cache with `--ttl-max` must have given to the values that were written without one.
+pub(super) fn note_given_ends(rows: &mut [Row], client: &mut Client) {
+    for row in rows {
+        if let Row::Value { key, ends_at_ms: end @ None, .. } = row {
+            let found = ask(client, &[b"PEXPIRETIME", &key.bytes()]).integer();
+            *end = found.and_then(|at_ms| u64::try_from(at_ms).ok());
+            assert!(end.is_some(), "the cache has given {key:?} no end");
+        }
+    }
 }
 
 /// On a busy machine members take each other for gone, for a moment. These answers say that nothing was changed.

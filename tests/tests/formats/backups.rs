@@ -1,7 +1,7 @@
 //! Backups of released builds are verified and restored.
 
 use crate::folders::Folders;
-use kvorum_tests::folders::{Kind, Row, ask};
+use kvorum_tests::folders::{Group, Kind, Row, ask};
 use kvorum_tests::node::{complaint, kvorum};
 use kvorum_tests::resp::Reply;
 
@@ -41,30 +41,69 @@ fn a_stream_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections-stream"));
 }
 
+// Tier: long
+#[test]
+fn a_backup_of_format_3_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(3, "backups/ring-structures"));
+}
+
+#[test]
+fn a_backup_of_format_3_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(3, "backups/ring-structures"));
+}
+
+#[test]
+fn a_stream_of_one_redis_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(3, "backups/redis-stream"));
+}
+
+// Tier: long
+#[test]
+fn a_stream_of_one_redis_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(3, "backups/redis-stream"));
+}
+
+// Tier: long
+#[test]
+fn a_backup_of_format_3_with_users_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(3, "backups/collections"));
+}
+
+// Tier: long
+#[test]
+fn a_backup_of_format_3_with_users_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(3, "backups/collections"));
+}
+
 fn fills_a_running_cluster(mut folders: Folders) {
     let mut node = folders.node("first");
-    node.spawn(&["--bootstrap", "--partitions", "128"]);
+    let mode = if folders.held.about.is_standalone { "redis" } else { "available" };
+    node.spawn(&["--bootstrap", "--partitions", "128", "--mode", mode]);
     node.wait_ready();
     done(&["restore", folders.folder("backup").to_str().unwrap(), "--into-cluster", "--admin", &node.url()]);
-    // A user that the cluster has already keeps its rules.
-    assert_eq!(
-        ask(&mut folders.held.client(&node, 0), &[b"ACL", b"SETUSER", b"default", b"off"]),
-        Reply::ok()
-    );
+    // A user that the cluster has already keeps its rules, and the cluster its notifications.
+    folders.held.about.events.clear();
+    if folders.held.about.login.is_some() {
+        assert_eq!(
+            ask(&mut folders.held.client(&node, 0), &[b"ACL", b"SETUSER", b"default", b"off"]),
+            Reply::ok()
+        );
+    }
     folders.nodes.push(node);
     folders.check();
     folders.go_on();
 }
 
 /// Streams take a consumer group, which delivers their first entries.
-fn add_groups(folders: &Folders) {
-    for (keyspace, rows) in &folders.held.rows {
-        let client = &mut folders.held.client(&folders.nodes[0], *keyspace);
-        for row in rows {
-            let key = match row {
-                Row::Collection(it) if it.kind == Kind::Stream && it.ends_at_ms.is_none() => it.key.bytes(),
+fn add_groups(folders: &mut Folders) {
+    for keyspace in folders.held.rows.keys().copied().collect::<Vec<_>>() {
+        let client = &mut folders.held.client(&folders.nodes[0], keyspace);
+        for row in folders.held.rows.get_mut(&keyspace).unwrap() {
+            let stream = match row {
+                Row::Collection(it) if it.kind == Kind::Stream && it.ends_at_ms.is_none() => it,
                 _ => continue,
             };
+            let key = stream.key.bytes();
             assert_eq!(ask(client, &[b"XGROUP", b"CREATE", &key, b"g", b"0"]), Reply::ok());
             let [_, history] = [b">", b"0"].map(|id| {
                 ask(client, &[b"XREADGROUP", b"GROUP", b"g", b"c", b"COUNT", b"9", b"STREAMS", &key, id])
@@ -73,6 +112,7 @@ fn add_groups(folders: &Folders) {
                 history.items()[0].items()[1],
                 ask(client, &[b"XRANGE", &key, b"-", b"+", b"COUNT", b"9"])
             );
+            stream.groups = Group::all_of(client, &key);
         }
     }
 }
@@ -84,7 +124,7 @@ fn becomes_a_cluster(mut folders: Folders) {
     done(&["restore", backup, "--data", data.to_str().unwrap(), "--shards", "2"]);
     folders.nodes.push(folders.node("first"));
     folders.open();
-    add_groups(&folders);
+    add_groups(&mut folders);
 
     let mut second = folders.node("second");
     second.spawn(&["--join", &folders.nodes[0].peer.to_string()]);

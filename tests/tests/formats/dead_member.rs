@@ -12,6 +12,8 @@ macro_rules! without {
     };
 }
 
+mod long;
+
 without! {
     // Every majority needs n3, which is behind.
     an_owner_that_lags_serves_nothing_old_without_n1: 2 "lagging-owner" 0,
@@ -32,6 +34,10 @@ without! {
     // Every majority needs n3, whose registers are behind.
     an_import_goes_on_without_n1: 2 "killed-during-import" 0,
     an_import_goes_on_without_n2: 2 "killed-during-import" 1,
+    // Every majority needs n3, which is behind, or has only a part of a copy or of a step.
+    a_member_of_one_redis_that_lags_serves_nothing_old_without_n1: 3 "redis-members-killed" 0,
+    a_copy_goes_on_without_n1: 3 "killed-during-copy" 0,
+    a_large_step_is_whole_without_n1: 3 "members-killed-during-large-step" 0,
 }
 
 fn serves_without(mut folders: Folders, dead: usize) {

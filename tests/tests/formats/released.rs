@@ -1,8 +1,9 @@
 //! Each set of folders that a released build wrote opens whole. Each has tests of its own, so that they run side by side.
 
 use crate::folders::Folders;
-use kvorum_tests::folders::{Collection, Elements, Held, Kind, Row, data_of};
+use kvorum_tests::folders::{Collection, Elements, Held, Kind, Row, ask, data_of};
 use kvorum_tests::node::{PATIENCE, complaint};
+use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 macro_rules! released {
     ($($module:ident: $format:literal $name:literal,)*) => {
-        const NAMED: &[(u32, &str)] = &[$(($format, $name)),*];
+        pub const NAMED: &[(u32, &str)] = &[$(($format, $name)),*];
         $(mod $module {
             // Tier: quick
             #[test]
@@ -25,6 +26,8 @@ macro_rules! released {
         })*
     };
 }
+
+mod long;
 
 released! {
     format_0_newborn: 0 "newborn",
@@ -64,6 +67,10 @@ released! {
     format_2_stopped_during_move: 2 "stopped-during-move",
     format_2_half_upgraded: 2 "half-upgraded",
     format_2_killed_during_import: 2 "killed-during-import",
+    format_3_ring_structures: 3 "ring-structures",
+    format_3_redis_killed: 3 "redis-killed",
+    format_3_killed_during_copy: 3 "killed-during-copy",
+    format_3_killed_during_large_step: 3 "killed-during-large-step",
 }
 
 fn opens_whole_and_goes_on(mut folders: Folders) {
@@ -98,7 +105,7 @@ fn all_other_folders_open_whole_too() {
     let files = formats.flat_map(|format| entries(&format));
     let mut archives: BTreeSet<_> =
         files.filter(|path| path.extension().is_some_and(|end| end == "gz")).collect();
-    for (format, name) in NAMED {
+    for (format, name) in NAMED.iter().chain(long::NAMED) {
         assert!(archives.remove(&data_of(*format).join(format!("{name}.tar.gz"))), "{name} is found");
     }
     for archive in archives {
@@ -109,7 +116,7 @@ fn all_other_folders_open_whole_too() {
 
 #[test]
 fn hints_wait_through_a_start_until_their_owner_is_back() {
-    for format in [1, 2] {
+    for format in [1, 2, 3] {
         let mut folders = Folders::named(format, "hints-only");
         folders.nodes[0].spawn(&[]);
         folders.held.wait_hints(&folders.nodes[0]);
@@ -137,7 +144,7 @@ fn a_member_that_missed_changes_of_strong_keys_does_not_bring_back_old_values() 
 
 #[test]
 fn members_that_have_left_stay_out() {
-    [1, 2].into_iter().for_each(|format| stay_out(Folders::named(format, "members-left")));
+    [1, 2, 3].into_iter().for_each(|format| stay_out(Folders::named(format, "members-left")));
 }
 
 fn stay_out(mut folders: Folders) {
@@ -152,7 +159,26 @@ fn stay_out(mut folders: Folders) {
     folders.check();
 }
 
+/// This needs the stored size of the cache, and its stored index of ends.
+#[test]
+fn a_cache_goes_on_evicting_the_key_that_ends_first() {
+    let mut folders = Folders::named(3, "redis-killed");
+    folders.open();
+    let mut client = folders.held.client(&folders.nodes[0], 2);
+    assert_eq!(ask(&mut client, &[b"SET", b"one more", &[b'x'; 10_000]]), Reply::ok());
+    let exists = [1, 2, 3, 4, 5, 6].map(|number| client.ask_inline(&format!("EXISTS 'cached {number}'")));
+    assert_eq!(exists, [":0", ":1", ":1", ":1", ":1", ":1"]);
+}
+
 type Falsify = fn(&mut Held);
+
+fn collection<'a>(held: &'a mut Held, key: &str) -> &'a mut Collection {
+    let found = held.rows.get_mut(&0).unwrap().iter_mut().find_map(|row| match row {
+        Row::Collection(collection) if collection.key == key.into() => Some(collection),
+        _ => None,
+    });
+    found.unwrap()
+}
 
 /// Without this, a check that compares nothing would let all other tests pass.
 #[test]
@@ -178,13 +204,6 @@ fn a_list_that_differs_from_the_folders_is_noticed() {
     ];
     assert_noticed(Folders::named(1, "strong-killed"), &cases);
 
-    fn collection<'a>(held: &'a mut Held, key: &str) -> &'a mut Collection {
-        let found = held.rows.get_mut(&0).unwrap().iter_mut().find_map(|row| match row {
-            Row::Collection(collection) if collection.key == key.into() => Some(collection),
-            _ => None,
-        });
-        found.unwrap()
-    }
     /// Keeps the length: the first elements are those from 1 to 4.
     fn renumber(held: &mut Held, key: &str) {
         collection(held, key).elements[0] = Elements::Numbered { from: 0, to: 4 };
@@ -214,6 +233,26 @@ fn a_list_that_differs_from_the_folders_is_noticed() {
         ("the last id of", |held| collection(held, "{empty-stream}").last_id = Some((77, 8))),
     ];
     assert_noticed(Folders::named(2, "single-killed"), &cases);
+}
+
+#[test]
+fn a_list_that_differs_in_what_format_3_has_brought_is_noticed() {
+    fn chunks(held: &mut Held, part: &str) {
+        held.rows.get_mut(&0).unwrap().push(Row::Parts { key: "chunks".into(), parts: vec![part.into()] });
+    }
+    let cases: [(&str, Falsify); 10] = [
+        ("mode differs", |held| held.about.is_standalone = false),
+        ("notifications differ", |held| held.about.events.clear()),
+        ("keyspaces differ", |held| held.keyspaces[2].cache = None),
+        ("the ends of the fields", |held| collection(held, "inline-fields").field_ends.clear()),
+        ("the ends of the fields", |held| collection(held, "large-fields").field_ends[1].ends_at_ms += 1),
+        ("the groups of", |held| collection(held, "inline-groups").groups.clear()),
+        ("the groups of", |held| collection(held, "large-groups").groups[0].pending[1].3 = 1),
+        ("the groups of", |held| collection(held, "large-groups").groups[0].consumers[0].pending.clear()),
+        ("the bytes 0 to 2", |held| chunks(held, "013")),
+        ("the whole of", |held| chunks(held, "012")),
+    ];
+    assert_noticed(Folders::named(3, "redis-killed"), &cases);
 }
 
 /// Each falsified list fails the check, with a message that has the expected words.

@@ -5,22 +5,22 @@ use kvorum_tests::folders::{Collection, Elements, Kind, Row, Text};
 use std::ops::Range;
 
 /// So many elements lie in the record of their key.
-const INLINE: usize = 12;
+pub const INLINE: usize = 12;
 /// More than 128, so that each element has a record of its own.
-const LARGE: usize = 140;
+pub const LARGE: usize = 140;
 /// More than 1,000, so that they are deleted as one range.
-const HUGE: usize = 1_010;
+pub const HUGE: usize = 1_010;
 
-fn numbered(numbers: Range<usize>) -> Elements {
+pub fn numbered(numbers: Range<usize>) -> Elements {
     Elements::Numbered { from: numbers.start, to: numbers.end }
 }
 
-fn one(words: &[&str]) -> Elements {
+pub fn one(words: &[&str]) -> Elements {
     Elements::One(words.iter().copied().map(Text::from).collect())
 }
 
 /// A collection with the first `count` numbered elements.
-fn counted(key: &str, kind: Kind, count: usize) -> Collection {
+pub fn counted(key: &str, kind: Kind, count: usize) -> Collection {
     let last_id = (kind == Kind::Stream).then_some((count as u64, 1));
     Collection { last_id, ..Collection::new(key, kind, vec![numbered(0..count)]) }
 }
@@ -105,7 +105,7 @@ impl Writer {
         self.note(Row::Collection(list));
     }
     /// Adds its elements, and notes nothing.
-    fn add(&mut self, collection: &Collection) {
+    pub fn add(&mut self, collection: &Collection) {
         let (key, listed) = (collection.key.bytes(), collection.listed());
         let head = [collection.kind.adding().as_bytes(), &key];
         // `XADD` takes one element. A transaction makes one step of them all.

@@ -178,7 +178,7 @@ pub fn backup_folder(site: &Site) -> Held {
     let held = back_up(site, &site.root.join("backup").display().to_string(), fill_for_backup).0;
     let manifest = std::fs::read(site.root.join("backup/manifest.json")).expect("it has a manifest");
     let manifest: serde_json::Value = serde_json::from_slice(&manifest).expect("it is JSON");
-    assert_eq!(manifest["format"], 2, "{manifest}");
+    assert_eq!(manifest["format"], site.format, "{manifest}");
     held
 }
 

@@ -4,7 +4,8 @@
 //! KVORUM_BIN=PATH folders OUT [NAME…]    OUT/NAME.tar.gz and OUT/NAME.jsonl, written by the kvorum at PATH; all without NAME
 //! ```
 //!
-//! The folders of an upgrade also need `KVORUM_FORMER_BIN`, a kvorum of format 1.
+//! Only format 2 has the folders of an upgrade from registers. They also need `KVORUM_FORMER_BIN`, a kvorum
+//! of format 1.
 //!
 //! `CONTRIBUTING.md` says when. `tests/formats` opens what is in `tests/data`.
 
@@ -12,10 +13,13 @@ mod catch;
 mod collections;
 mod site;
 mod stored;
+mod structures;
 mod writer;
 
 mod available;
+mod interrupted;
 mod journals;
+mod modes;
 mod moving;
 mod strong;
 mod upgrading;
@@ -50,10 +54,22 @@ const ALL: &[(&str, u16, Make)] = &[
     ("stopped-during-move", 8, moving::stopped_during_move),
     ("half-upgraded", 9, upgrading::half_upgraded),
     ("killed-during-import", 0, upgrading::killed_during_import),
+    ("upgraded", 0, upgrading::upgraded),
+    ("ring-structures", 0, modes::ring_structures),
+    ("redis-killed", 0, modes::redis_killed),
+    ("redis-members-killed", 2, modes::redis_members_killed),
+    ("killed-during-copy", 6, interrupted::killed_during_copy),
+    ("killed-during-large-step", 0, interrupted::killed_during_large_step),
+    ("members-killed-during-large-step", 9, interrupted::members_killed_during_large_step),
     ("backups/three-members", 0, strong::backup),
     ("backups/collections", 0, journals::backup_folder),
     ("backups/collections-stream", 0, journals::backup_stream),
+    ("backups/ring-structures", 0, modes::ring_backup),
+    ("backups/redis-stream", 0, modes::redis_backup_stream),
 ];
+
+/// No later build works beside one of format 1.
+const ONLY_OF_FORMAT_2: [&str; 2] = ["half-upgraded", "killed-during-import"];
 
 /// Each format from 1 on has a thousand ports below this one. Tests and the system give out those above it.
 const PORTS_END: u16 = 22_000;
@@ -79,6 +95,10 @@ fn main() {
     let (binary, format) = (binary(), format_of_binary());
     for &(name, hundred, make) in ALL {
         if !names.is_empty() && !names.iter().any(|wanted| wanted == name) {
+            continue;
+        }
+        if format != 2 && ONLY_OF_FORMAT_2.contains(&name) {
+            kvorum_tests::say(format!("{name} is left out: only format 2 has it."));
             continue;
         }
         let ports = PORTS_END - 1_000 * format as u16 + 100 * hundred;

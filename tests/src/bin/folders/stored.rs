@@ -7,7 +7,7 @@ use kvorum_core::base::Reader;
 use kvorum_core::lsm::{BlockCache, Db, Lookup, Options, ScanRange};
 use kvorum_core::message::{Ballot, StepId, Summary};
 use kvorum_core::storage::{FileStorage, Shadow};
-use kvorum_core::value::{Held, Kind, RECORD_MARK, key_in};
+use kvorum_core::value::{Held, Kind, RECORD_MARK, element_in, key_in};
 use kvorum_tests::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -26,6 +26,41 @@ pub struct Journal {
     /// So many of the last applied steps are kept for owners that lag.
     pub kept_count: u64,
     pub is_imported: bool,
+    /// Whether the step after the last applied one is applied in part.
+    pub is_applying: bool,
+    /// Whether its state names a copy that is under way.
+    pub is_copying: bool,
+    /// How many records that copy has so far.
+    pub copied_count: usize,
+    /// How many records are in use.
+    pub record_count: usize,
+    /// How many records, in use or copied, are elements of collections.
+    pub element_count: usize,
+}
+
+/// A kind of record that format 3 has brought.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Structure {
+    Group,
+    FieldTree,
+    SortedSetTree,
+    ListTree,
+    Chunk,
+}
+
+impl Structure {
+    /// The structure to which an element of this key belongs. Of a tree, only pages below the root count.
+    fn of(kind: Kind, key: &[u8]) -> Option<Structure> {
+        let is_page = matches!(key, [0xff, id @ ..] if id.iter().any(|byte| *byte != 0));
+        match kind {
+            Kind::Stream if key.len() > 16 => Some(Structure::Group),
+            Kind::Hash if is_page => Some(Structure::FieldTree),
+            Kind::SortedSet if is_page => Some(Structure::SortedSetTree),
+            Kind::List if is_page => Some(Structure::ListTree),
+            Kind::Chunked => Some(Structure::Chunk),
+            _ => None,
+        }
+    }
 }
 
 /// How a collection is stored.
@@ -49,6 +84,14 @@ pub struct Stored {
     pub has_checkpoint: bool,
     /// Records of the changes since that checkpoint.
     pub annotation_count: usize,
+    /// Counts records by their structure, and by whether they are in no table yet.
+    pub structures: BTreeMap<(Structure, bool), usize>,
+    /// How many journals have a history of their proposers.
+    pub history_count: usize,
+    /// The type of each large collection, and whether it has a tree, by its journal and its id there.
+    pub large: BTreeMap<(JournalId, u64), (Kind, bool)>,
+    /// Counts records by their journal and the number of its copy.
+    record_counts: BTreeMap<(JournalId, u8), usize>,
 }
 
 impl Stored {
@@ -94,11 +137,13 @@ impl Stored {
             [1, ..] if record.first() == Some(&RECORD_MARK) => {
                 self.registers.entry(id(1)).or_default().insert(key.slice(8..), record.clone());
             }
-            [2, ..] if key_in(&key[5..]).is_some() => {
-                let held = Held::of_record(record)?;
-                let form =
-                    held.shape().map(|shape| Form { kind: held.kind, is_large: shape.id > 0, is_in_log });
-                self.forms.extend(form);
+            [2, _, _, _, copy, ..] => {
+                *self.record_counts.entry((id(1), copy)).or_default() += 1;
+                if key_in(&key[5..]).is_some() {
+                    self.note_key(id(1), &Held::of_record(record)?, is_in_log);
+                } else if let Some((collection, element)) = element_in(&key[5..]) {
+                    self.note_element(id(1), collection, element, is_in_log);
+                }
             }
             [4, 0, ..] => {
                 let reader = &mut Reader::new(record);
@@ -106,16 +151,56 @@ impl Stored {
                 let journal = self.journals.entry(id(2)).or_default();
                 journal.applied = StepId::decode(reader)?.index;
                 journal.is_imported = Summary::decode(reader)?.is_imported;
-                let _copies = reader.u16()?;
+                let count_of = |copy| self.record_counts.get(&(id(2), copy)).copied().unwrap_or(0);
+                let (in_use, in_last_copy) = (count_of(reader.u8()?), count_of(reader.u8()?));
                 journal.kept_count = reader.varint()?;
+                let _kept_bytes = reader.varint()?;
+                (journal.record_count, journal.is_copying) = (in_use, reader.remaining() > 0);
+                journal.copied_count = if journal.is_copying { in_last_copy } else { 0 };
             }
+            [4, 1, ..] if key[5..] == [0; 8] => self.journals.entry(id(2)).or_default().is_applying = true,
             [4, 1, ..] => {
                 self.journals.entry(id(2)).or_default().accepted = u64::from_be_bytes(key[5..].try_into()?);
             }
+            [4, 2, ..] => self.history_count += 1,
             [5, 9] => self.has_checkpoint = true,
             [0xfe, ..] => self.annotation_count += 1,
             _ => {}
         }
         Ok(())
     }
+
+    fn note_key(&mut self, journal: JournalId, held: &Held, is_in_log: bool) {
+        let Some(shape) = held.shape() else { return };
+        if held.kind != Kind::Chunked {
+            self.forms.insert(Form { kind: held.kind, is_large: shape.id > 0, is_in_log });
+        }
+        if shape.id > 0 {
+            self.large.insert((journal, shape.id), (held.kind, false));
+        }
+    }
+
+    fn note_element(&mut self, journal: JournalId, collection: u64, key: &[u8], is_in_log: bool) {
+        self.journals.entry(journal).or_default().element_count += 1;
+        let Some((kind, has_tree)) = self.large.get_mut(&(journal, collection)) else { return };
+        *has_tree |= *kind != Kind::Stream && key.starts_with(&[0xff]);
+        if let Some(structure) = Structure::of(*kind, key) {
+            *self.structures.entry((structure, is_in_log)).or_default() += 1;
+        }
+    }
+}
+
+/// Counts the puts in the log of shard 0 that refer to a step for their value. The engine resolves them when
+/// it opens, so this looks for the bytes of `core/src/lsm/batch.rs`.
+pub fn reference_count(node: &Node) -> usize {
+    let is_reference = |bytes: &&[u8]| match **bytes {
+        [10, key_len @ 5..128, value_len @ 13..32, 2, high, low, keyspace, ..] => {
+            bytes[usize::from(3 + key_len + value_len - 13)..].starts_with(&[4, 1, high, low, keyspace])
+        }
+        _ => false,
+    };
+    let files = std::fs::read_dir(node.data.join("shard-0")).expect("it has a shard").flatten();
+    let logs = files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|end| end == "wal"));
+    let logs = logs.map(|path| std::fs::read(path).expect("the log can be read"));
+    logs.map(|log| log.windows(3 + 128 + 32).filter(is_reference).count()).sum()
 }

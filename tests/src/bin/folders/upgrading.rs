@@ -1,12 +1,13 @@
-//! Folders of a cluster on its way from format 1, whose strong keys are registers, to format 2.
+//! Folders on their way from format 1, whose strong keys are registers, and from format 2, without trees.
 
 use crate::catch::{freeze_when, proof, until_caught};
-use crate::site::{Site, wait_down};
+use crate::site::{SMALL, Site, wait_down};
 use crate::stored::Stored;
 use crate::strong::{fill, three};
 use crate::writer::Writer;
+use kvorum_core::value::Kind;
 use kvorum_tests::cluster::Status;
-use kvorum_tests::folders::Held;
+use kvorum_tests::folders::{Held, data_of, unpack};
 use kvorum_tests::node::Node;
 
 /// Three members that run the binary which `KVORUM_FORMER_BIN` names, with keys and users.
@@ -112,4 +113,32 @@ fn progress(owners: &[Stored]) -> Result<String, String> {
         (begun, "imported in part"),
         (waiting, "still only registers"),
     ])
+}
+
+/// Opens a kept folder of format 2. Its collections get their trees only once a command needs them.
+pub fn upgraded(site: &Site) -> Held {
+    unpack(&data_of(2).join("collections.tar.gz"), site.root);
+    let mut held = Held::read(&data_of(2).join("collections.jsonl"));
+    let mut nodes = [Node::new(site.root, "n1", SMALL)];
+    nodes[0].spawn(&[]);
+    nodes[0].wait_ready();
+    held.change(&nodes[0], 2, "written after the upgrade");
+    let mut used = held.clone();
+    used.rows.retain(|keyspace, _| *keyspace == 2);
+    used.check(&nodes[0]);
+    let found = freeze_when(&nodes, "trees are built", || {
+        let large = Stored::of(&nodes[0])?.large;
+        let count = |form| large.values().filter(|found| **found == form).count();
+        proof(&[
+            (count((Kind::SortedSet, true)), "large sorted sets with a tree"),
+            (count((Kind::SortedSet, false)), "without one"),
+            (count((Kind::List, true)), "large lists with a tree"),
+            (count((Kind::List, false)), "without one"),
+        ])
+    });
+    nodes[0].kill();
+    held.about.story =
+        "The folder `collections` of format 2 was upgraded. Only keyspace 2 was used. Killed when idle."
+            .into();
+    held.with_proof(found)
 }

@@ -19,7 +19,7 @@ fn user(name: &str, passwords: &[&str], refused: &[&str]) -> User {
 }
 
 pub struct Writer {
-    client: Client,
+    pub client: Client,
     /// The one that `client` has selected.
     keyspace: u8,
     pub held: Held,
