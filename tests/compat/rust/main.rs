@@ -1,5 +1,6 @@
-//! A program that uses `kvorum-core` as the commits 8a31f71 and d03cecc8 offer it: `storage`, `lsm`, `ring`, `quorum`,
-//! `version`, `sim::run` and the types that they name. It has to build and pass with every later version, unchanged.
+//! A program that uses `kvorum-core` as the releases from 8a31f71 on offer it: `storage`, `lsm`, `ring`,
+//! `quorum`, `version`, `sim::run` and the types that they name. It has to build and pass with every later
+//! version, unchanged.
 //!
 //! Results are bound to their types, so a changed signature breaks the build. Additions must not: no `match` is
 //! exhaustive, and a struct that has a constructor or a default is made with it.

@@ -4,8 +4,8 @@ use crate::{fields, implements};
 use kvorum_core::base::{Bug, Micros, Sabotage};
 use kvorum_core::ring::{Durability, Mode};
 use kvorum_core::sim::{
-    Action, Checker, DiskMood, FaultLevels, GuestAsk, GuestNumber, Level, Line, NetworkRates, NodeIndex,
-    Options, RunReport, Script, ScriptError, ScriptProblem, Violation, run,
+    Action, Checker, ConnectionNumber, DiskMood, FaultLevels, GuestAsk, GuestNumber, Level, Line,
+    NetworkRates, NodeIndex, Options, RunReport, Script, ScriptError, ScriptProblem, Strain, Violation, run,
 };
 use kvorum_core::version::Resolve;
 
@@ -51,6 +51,7 @@ const _: [Checker; 11] = {
     use Checker::*;
     [C1, C2, C3, C4, C7, C8, C9, C10, C11, C12, Invariant]
 };
+const _: [Checker; 4] = [Checker::Progress, Checker::Told, Checker::Kept, Checker::Exit];
 const _: [ScriptProblem; 9] = {
     use ScriptProblem::*;
     [NoLine, TooLong, NoTime, NoAction, NoNode, NoNumber, TooLarge(0_u32), NoWord, NoOption]
@@ -132,6 +133,25 @@ fn every_action_has_its_words() {
         ("del n0 k", Action::Ask(one, GuestAsk::Delete { key: key(), seen: None, w: None })),
         ("power", Action::PowerAll),
         ("operator", Action::Operator),
+        ("mount n0 1", Action::Mount(one, Some(1_u8))),
+        ("mount n0 empty", Action::Mount(one, None)),
+        ("bootstrap n0", Action::Bootstrap(one)),
+        ("call n0 c1 GET k", Action::Call(one, ConnectionNumber(1_u32), vec!["GET".into(), key()])),
+        ("disconnect c1", Action::Disconnect(ConnectionNumber(1))),
+        ("sync n0 20", Action::Strain(Strain::Sync(one, 20_u32))),
+        ("hang n0 log", Action::Strain(Strain::HungLog(one))),
+        ("hang n0 reads", Action::Strain(Strain::HungReads(one))),
+        ("disk n0 low", Action::Strain(Strain::Low(one))),
+        ("disk n0 small", Action::Strain(Strain::Small(one))),
+        ("narrow 750", Action::Strain(Strain::Narrow(750_u32))),
+        ("burst 50", Action::Strain(Strain::Burst(50_u32))),
+        ("work 20", Action::Strain(Strain::Work(20_u32))),
+        ("journals 4", Action::Strain(Strain::Journals(4_u32))),
+        ("single", Action::Strain(Strain::Single)),
+        ("progress 5000", Action::Strain(Strain::Progress(5_000_u32))),
+        ("settled", Action::Strain(Strain::Settled)),
+        ("cache 4096", Action::Strain(Strain::Cache(4_096_u32))),
+        ("listen", Action::Strain(Strain::Listen)),
         ("heal", Action::Heal),
     ];
     let (mut text, mut script) = (String::new(), Script::default());
@@ -167,7 +187,15 @@ const BUG_NAMES: &str = "
     waiter-does-not-poll timeout-drops-pop own-registers-imported step-trusts-one-clock
     round-trusts-one-clock lone-node-trusts-clock away-without-comparison away-without-journals
     away-leaves-two-voters emptied-without-sources old-folder-believed loss-not-noticed
-    recover-keeps-one-copy registers-not-transferred removed-key-takes-anything removed-requests-forgotten";
+    recover-keeps-one-copy registers-not-transferred removed-key-takes-anything removed-requests-forgotten
+    unreached-joiner-admitted join-never-called-off joiner-cannot-drain woken-consumer-not-pending
+    old-request-handed-on resent-by-timer proposes-without-majority hung-disk-overlooked
+    working-proposer-displaced request-time-counts-work partly-applied-step-forgotten
+    large-answer-not-stored watch-overlooks-deletion full-voter-not-asked-first flush-skips-hidden
+    refused-write-stamped newcomer-not-heard replaced-folder-taken-for-empty second-cluster-serves
+    recover-forgets-old-copies forked-topology-adopted forked-journal-followed latest-journal-wins
+    batch-passes-refusal latest-expiry-evicted overwrite-keeps-field-expiry step-under-older-ballot
+    feed-skips-gap";
 const _: [Bug; 3] =
     [Bug::RegistersNotTransferred, Bug::RemovedKeyTakesAnything, Bug::RemovedRequestsForgotten];
 

@@ -7,7 +7,7 @@ use crate::wire::{Wire, text_of};
 use kvorum_tests::http::{self, Message, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE, binary, free_address};
 use kvorum_tests::wait::until;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -31,6 +31,7 @@ pub struct Stage {
     /// Connections to that node: the usual one, `second` and `third`.
     wires: [Option<Wire>; 3],
     javascript: Option<JavaScript>,
+    background: Option<Ended>,
     /// What is known by name.
     pub names: Names,
 }
@@ -58,6 +59,7 @@ impl Stage {
             at: 0,
             wires: Default::default(),
             javascript: None,
+            background: None,
             names,
         }
     }
@@ -98,6 +100,12 @@ impl Stage {
                 let variables: Vec<_> = rest.iter().map_while(|word| word.split_once('=')).collect();
                 self.process(&rest[variables.len()..], &variables)
             }
+            ["kvorum", args @ .., "&"] => {
+                self.background = Some(Ended(self.kvorum(args).stdin(Stdio::null()).spawn().map_err(told)?));
+                Ok(Answer::default())
+            }
+            ["interrupt"] => self.interrupt(),
+            ["console", _] => self.console(&args[1]),
             ["server" | "launch" | "kvorum", ..] => self.process(&texts, &[]),
             ["on", name] => {
                 self.at = self.place(name)?;
@@ -326,16 +334,21 @@ impl Stage {
         let second = texts.swap_remove(1);
         said([texts.swap_remove(0), second, kinds].into_iter().map(Said::Value).collect())
     }
-    /// Runs the binary, in the folder of the conversation.
-    fn command(&mut self, args: &[&str], variables: &Variables<'_>) -> Outcome {
-        let file = |name: &str| self.dir.path().join(name);
-        let (args, input, output) = match args {
-            [args @ .., "<<<", text] => (args, text.as_bytes().to_vec(), None),
-            [args @ .., "<", name] => (args, std::fs::read(file(name)).map_err(told)?, None),
-            [args @ .., ">", name] => (args, Vec::new(), Some(*name)),
-            _ => (args, Vec::new(), None),
-        };
-        std::fs::write(file("stdin"), input).map_err(told)?;
+
+    /// Sends commands and `QUIT` through `/console`. Returns all replies, with blanks between their lines.
+    fn console(&self, commands: &[u8]) -> Outcome {
+        let node = self.nodes.get(self.at).ok_or("no node runs")?;
+        let mut socket = WebSocket::open(node.admin, "/console", Some(&node.url())).map_err(told)?;
+        socket.send(&[commands, b"QUIT\r\n"].concat()).map_err(told)?;
+        let mut replies = Vec::new();
+        while let Message::Binary(bytes) = socket.receive().map_err(told)? {
+            replies.extend(bytes);
+        }
+        said(vec![Said::Value(Tree::Text(text_of(&replies).trim_end().replace("\r\n", " ")))])
+    }
+
+    /// Prepares a run of the binary in the folder of the conversation.
+    fn kvorum(&self, args: &[&str]) -> Command {
         let mut command = Command::new(binary());
         command.args(args).current_dir(self.dir.path());
         // Any of these would be read as a setting, and `config check` refuses those that are none, such as KVORUM_BIN.
@@ -346,14 +359,32 @@ impl Stage {
         if let Some(node) = self.nodes.get(self.at) {
             command.env("KVORUM_ADMIN", node.url());
         }
+        command
+    }
+
+    /// Sends SIGINT to the command in the background, and waits for its end.
+    fn interrupt(&mut self) -> Outcome {
+        let mut child = self.background.take().ok_or("no command runs in the background")?;
+        kill_process(Pid::from_child(&child.0), Signal::INT).map_err(told)?;
+        said(vec![exit_of(child.wait("the command in the background ends"))])
+    }
+
+    /// Runs the binary to its end.
+    fn command(&mut self, args: &[&str], variables: &Variables<'_>) -> Outcome {
+        let file = |name: &str| self.dir.path().join(name);
+        let (args, input, output) = match args {
+            [args @ .., "<<<", text] => (args, text.as_bytes().to_vec(), None),
+            [args @ .., "<", name] => (args, std::fs::read(file(name)).map_err(told)?, None),
+            [args @ .., ">", name] => (args, Vec::new(), Some(*name)),
+            _ => (args, Vec::new(), None),
+        };
+        std::fs::write(file("stdin"), input).map_err(told)?;
+        let mut command = self.kvorum(args);
         command.envs(variables.iter().copied());
         command.stdin(File::open(file("stdin")).map_err(told)?);
         command.stdout(File::create(file(output.unwrap_or("stdout"))).map_err(told)?);
         command.stderr(File::create(file("stderr")).map_err(told)?);
-        let mut child = Ended(command.spawn().map_err(told)?);
-        let (status, _) = until(3 * PATIENCE, &format!("kvorum {args:?} ends"), || {
-            child.0.try_wait().ok().flatten().ok_or_else(|| "it still runs".into())
-        });
+        let status = Ended(command.spawn().map_err(told)?).wait(&format!("kvorum {args:?} ends"));
         let text = |name: &str| std::fs::read(file(name)).map(|bytes| text_of(&bytes)).map_err(told);
         let asides = text("stderr")?.lines().map(String::from).collect();
         let printed = if output.is_some() { Vec::new() } else { parts_of(&text("stdout")?) };
@@ -382,6 +413,12 @@ fn end_of(node: &mut Node) -> Said {
 
 /// A process that does not outlive whoever waits for it.
 struct Ended(Child);
+
+impl Ended {
+    fn wait(&mut self, what: &str) -> ExitStatus {
+        until(3 * PATIENCE, what, || self.0.try_wait().ok().flatten().ok_or_else(|| "it still runs".into())).0
+    }
+}
 
 impl Drop for Ended {
     fn drop(&mut self) {
