@@ -25,7 +25,9 @@ RECORD :=
 KIND :=
 CRATE := core
 # The last released commit, from whose server `make test-long` upgrades.
-RELEASED := d03cecc8
+RELEASED := 44d1c2f9
+# The release before that, whose nodes this build refuses.
+OLDER := d03cecc8
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
 .PHONY: help
@@ -65,7 +67,8 @@ test-long-steps:
 	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short long-test-tools released-server
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) wasm-test-long page-test-long
 	@$(MAKE) tarball-test
-	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_FORMER_BIN="$(CURDIR)/target/released/$(RELEASED)/kvorum" $(MAKE) process-test
+	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_FORMER_BIN="$(CURDIR)/target/released/$(RELEASED)/kvorum" \
+		KVORUM_OLDER_BIN="$(CURDIR)/target/released/$(OLDER)/kvorum" $(MAKE) process-test
 	@tests/tools/step.py dist-check 'tests/dist/if-possible.sh $(MAKE) dist-check'
 
 # The order within a tier. Only one cargo at a time can build in target/debug, so those steps form a chain. A compiler often
@@ -141,8 +144,8 @@ optimized-library:
 	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server --lib'
 optimized-server: optimized-library page store-module
 	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server'
-released-server: ## The server of the commit RELEASED, from the history, into target/released/COMMIT/kvorum
-	$(BUILD) 'tests/tools/released.sh $(RELEASED)'
+released-server: ## The servers of the commits RELEASED and OLDER, from the history, into target/released/COMMIT/kvorum
+	$(BUILD) 'tests/tools/released.sh $(RELEASED) && tests/tools/released.sh $(OLDER)'
 
 cluster-module: wasm-target $(WASM_OPT)
 	$(BUILD) '$(BINDGEN) kvorum.wasm'

@@ -1,11 +1,16 @@
-//! Upgrades from the real server of a released commit, which `KVORUM_FORMER_BIN` names. `make test-long` builds the last one.
+//! Upgrades from the real server of a released commit. `make test-long` builds two of them. The last release
+//! works beside this build, which `rolling` tests. The one before it does not, so its cluster splits.
 //!
 //! Tier: long
 
+mod channel;
+mod commands;
+mod queue;
+mod rolling;
 mod writers;
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE, binary};
+use kvorum_tests::node::{Node, PATIENCE, binary, kvorum};
 use kvorum_tests::wait::until;
 use kvorum_tests::{http, say};
 use rustix::process::Signal;
@@ -15,20 +20,27 @@ use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 use writers::{AVAILABLE, STRONG, Writers};
 
+/// The variable that names the server of the last release.
+const FORMER: &str = "KVORUM_FORMER_BIN";
+/// The variable that names a server without a protocol in common with this build.
+const OLDER: &str = "KVORUM_OLDER_BIN";
+
 const AWAY_MAX: Duration = Duration::from_secs(2);
 
-/// A cluster of the released server, under load.
-fn start_released(count: usize, flags: &[&str]) -> Option<(Cluster, Writers)> {
-    let Some(former) = std::env::var_os("KVORUM_FORMER_BIN") else {
-        say("SKIPPED: KVORUM_FORMER_BIN names no released server; `make released-server` builds one");
+/// A cluster of the released server that the variable names.
+fn start_released(variable: &str, count: usize, flags: &[&str]) -> Option<Cluster> {
+    let Some(released) = std::env::var_os(variable) else {
+        say(format!("SKIPPED: {variable} names no released server; `make released-server` builds one"));
         return None;
     };
     let mut cluster = Cluster::empty();
     for index in 0..count {
         let node = cluster.add(&[&["--partitions", "64"], flags].concat());
-        node.binary = former.clone().into();
-        // A request that has no quorum then holds its writer up for less than a second.
-        node.request_time_ms = None;
+        node.binary = released.clone().into();
+        if variable == OLDER {
+            // A request that has no quorum then holds its writer up for less than a second.
+            node.request_time_ms = None;
+        }
         match index {
             0 => cluster[0].spawn(&["--bootstrap"]),
             _ => cluster.spawn(index),
@@ -36,14 +48,45 @@ fn start_released(count: usize, flags: &[&str]) -> Option<(Cluster, Writers)> {
         cluster[index].wait_ready();
     }
     cluster.wait_whole();
+    Some(cluster)
+}
+
+fn start_loaded(variable: &str, count: usize, flags: &[&str]) -> Option<(Cluster, Writers)> {
+    let cluster = start_released(variable, count, flags)?;
     let writers = Writers::start(&cluster.nodes);
     writers.wait_all_acknowledged(300);
     Some((cluster, writers))
 }
 
+/// Starts a stopped node with this build. It must pass what the released `.deb` and chart wait for.
+fn start_upgraded(cluster: &mut Cluster, index: usize) {
+    let path = cluster[index].data.with_extension("notify");
+    let systemd = UnixDatagram::bind(&path).unwrap();
+    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    cluster[index].binary = binary();
+    cluster[index].variables.push(("NOTIFY_SOCKET", path.display().to_string()));
+    cluster.spawn(index);
+    let mut state = [0; 64];
+    let length = systemd.recv(&mut state).expect("the node tells systemd that it has started");
+    assert_eq!(&state[..length], b"READY=1");
+    cluster[index].wait_ready();
+}
+
+fn wait_status_line(node: &Node, line: &str) {
+    until(PATIENCE, &format!("the status of {} says `{line}`", node.name), || {
+        let printed = String::from_utf8(kvorum(&["status", "--admin", &node.url()]).stdout).unwrap();
+        if printed.lines().any(|found| found == line) { Ok(()) } else { Err(printed) }
+    });
+}
+
+fn wait_gate_open(nodes: &[Node]) {
+    nodes.iter().for_each(|node| wait_status_line(node, "format 4, protocol 6"));
+}
+
 /// Waits until all nodes serve again, ends the load, and reads everything through each node.
 fn assert_nothing_lost(cluster: &mut Cluster, writers: Writers) {
     cluster.wait_whole();
+    wait_gate_open(&cluster.nodes);
     writers.wait_all_acknowledged(30);
     let written = writers.finish();
     say(written.summary());
@@ -53,7 +96,16 @@ fn assert_nothing_lost(cluster: &mut Cluster, writers: Writers) {
 
 #[test]
 fn a_released_cluster_that_is_killed_under_load_starts_with_this_build_and_has_lost_nothing() {
-    let Some((mut cluster, writers)) = start_released(4, &[]) else { return };
+    kill_and_upgrade(FORMER);
+}
+
+#[test]
+fn an_older_cluster_that_is_killed_under_load_starts_with_this_build_and_has_lost_nothing() {
+    kill_and_upgrade(OLDER);
+}
+
+fn kill_and_upgrade(variable: &str) {
+    let Some((mut cluster, writers)) = start_loaded(variable, 4, &[]) else { return };
     cluster.nodes.iter().for_each(|node| node.signal(Signal::KILL));
     cluster.nodes.iter_mut().for_each(Node::kill);
     for index in 0..cluster.nodes.len() {
@@ -79,7 +131,7 @@ fn five_released_nodes_that_are_upgraded_two_at_first_take_writes_on_both_sides_
 /// counts of upgraded nodes. Those must acknowledge writes once they are `serving_count`, and the older ones while they are two.
 fn upgrade_in_steps(counts: &[usize], serving_count: usize) {
     let away_max = format!("{}s", AWAY_MAX.as_secs());
-    let Some((mut cluster, writers)) = start_released(5, &["--away-max", &away_max]) else { return };
+    let Some((mut cluster, writers)) = start_loaded(OLDER, 5, &["--away-max", &away_max]) else { return };
     let mut older = 0..5;
     for &count in counts {
         let (next, upgraded) = (5 - count..older.end, 5 - count..5);
@@ -111,21 +163,12 @@ fn upgrade_in_steps(counts: &[usize], serving_count: usize) {
     assert_nothing_lost(&mut cluster, writers);
 }
 
-/// Restarts nodes with this build. Each must pass what the released `.deb` and chart wait for, and name the `older` members.
+/// Restarts nodes with this build. Each must name the `older` members.
 fn upgrade(cluster: &mut Cluster, nodes: Range<usize>, older: Range<usize>) {
     cluster.nodes[nodes.clone()].iter_mut().for_each(|node| _ = node.terminate());
     for index in nodes {
-        let path = cluster[index].data.with_extension("notify");
-        let systemd = UnixDatagram::bind(&path).unwrap();
-        systemd.set_read_timeout(Some(PATIENCE)).unwrap();
         let log_start = cluster[index].log().len();
-        cluster[index].binary = binary();
-        cluster[index].variables.push(("NOTIFY_SOCKET", path.display().to_string()));
-        cluster.spawn(index);
-        let mut state = [0; 64];
-        let length = systemd.recv(&mut state).expect("the node tells systemd that it has started");
-        assert_eq!(&state[..length], b"READY=1");
-        cluster[index].wait_ready();
+        start_upgraded(cluster, index);
         for member in &cluster.nodes[older.clone()] {
             wait_named_as_older(&cluster[index], log_start, &member.name);
         }

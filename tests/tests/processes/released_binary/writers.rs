@@ -1,8 +1,10 @@
 //! A load that remembers each reply: one writer for each node and database, with one request in flight.
 //!
 //! A writer sets, overwrites and deletes keys of its own, old ones too. It leaves a key alone once a write of it is in doubt, so a key
-//! may end in two states at most. In the strong database all writers also share counters, and lists if the nodes have collections.
+//! may end in two states at most. In the strong database all writers also share counters, and lists and a queue
+//! if the nodes have collections.
 
+use super::queue::Queue;
 use kvorum_tests::load::NOT_DONE;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
@@ -13,7 +15,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 pub const AVAILABLE: usize = 0;
 pub const STRONG: usize = 1;
@@ -52,12 +54,22 @@ pub struct Written {
     keys: [Vec<Key>; 2],
     counters: BTreeMap<String, Additions>,
     lists: BTreeMap<String, Additions>,
+    queue: Queue,
+}
+
+/// What writers have noticed of a fault.
+#[derive(Default)]
+pub struct Disruption {
+    /// The longest time from a request to the next acknowledgement, of that request or a later one.
+    pub longest_pause: Duration,
+    pub failed_count: u64,
 }
 
 #[derive(Default)]
 struct Progress {
     acknowledged: AtomicU64,
     last_error: Mutex<String>,
+    disruption: Mutex<Disruption>,
 }
 
 struct Writer {
@@ -66,6 +78,7 @@ struct Writer {
     database: usize,
     has_lists: bool,
     client: Option<Client>,
+    waits_since: Option<Instant>,
     progress: Arc<Progress>,
     written: Written,
 }
@@ -91,7 +104,16 @@ impl Writers {
             let both: [Arc<Progress>; 2] = Default::default();
             for (database, progress) in both.iter().cloned().enumerate() {
                 let (name, address, written) = (node.name.clone(), node.listen, Written::default());
-                let writer = Writer { name, address, database, has_lists, client: None, progress, written };
+                let writer = Writer {
+                    name,
+                    address,
+                    database,
+                    has_lists,
+                    client: None,
+                    waits_since: None,
+                    progress,
+                    written,
+                };
                 let is_over = writers.is_over.clone();
                 writers.threads.push(std::thread::spawn(move || writer.run(&is_over)));
             }
@@ -128,11 +150,23 @@ impl Writers {
             count = until(PATIENCE, &what, higher).0;
         }
     }
+
+    /// What the writers of a node have noticed since the last call.
+    pub fn take_disruption(&self, node: usize) -> Disruption {
+        let [one, other] =
+            self.progress[node].each_ref().map(|it| std::mem::take(&mut *it.disruption.lock().unwrap()));
+        Disruption {
+            longest_pause: one.longest_pause.max(other.longest_pause),
+            failed_count: one.failed_count + other.failed_count,
+        }
+    }
+
     pub fn finish(mut self) -> Written {
         self.is_over.store(true, Ordering::Relaxed);
         let mut all = Written::default();
         for thread in self.threads.drain(..) {
             let one = thread.join().unwrap();
+            all.queue.merge(one.queue);
             all.keys.iter_mut().zip(one.keys).for_each(|(all, one)| all.extend(one));
             for (all, one) in [(&mut all.counters, one.counters), (&mut all.lists, one.lists)] {
                 for (name, additions) in one {
@@ -152,7 +186,7 @@ impl Drop for Writers {
     }
 }
 
-fn connect(address: SocketAddr, database: usize) -> Result<Client, String> {
+pub fn connect(address: SocketAddr, database: usize) -> Result<Client, String> {
     let mut client = Client::connect(address, PATIENCE).map_err(|error| error.to_string())?;
     match client.ask(&["SELECT", &database.to_string()]) {
         Ok(reply) if reply == Reply::ok() => Ok(client),
@@ -166,14 +200,16 @@ impl Writer {
             std::thread::sleep(PAUSE);
             // No two requests have the same name.
             let request = format!("{}:{turn}", self.name);
-            let shared = turn / 7 % SHARED_COUNT;
+            let shared = turn / 10 % SHARED_COUNT;
             // A prime stride, to meet keys of all ages.
             let old = (turn * 7_919).checked_rem(self.written.keys[self.database].len());
-            match (turn % 7, self.database) {
+            match (turn % 10, self.database) {
                 (0 | 1, STRONG) => self.add(&["INCR", &format!("counter:{shared}")], &request),
                 (2, STRONG) if self.has_lists => {
                     self.add(&["RPUSH", &format!("list:{shared}"), &request], &request)
                 }
+                (7 | 8, STRONG) if self.has_lists => self.push_job(request),
+                (9, STRONG) if self.has_lists => self.pop_job(),
                 (3, _) => self.write(old, &request, Reply::Null),
                 (4, _) => self.write(old, &request, Reply::bulk(&request)),
                 _ => self.write(None, &request, Reply::bulk(&request)),
@@ -181,7 +217,36 @@ impl Writer {
         }
         self.written
     }
+
+    fn push_job(&mut self, job: String) {
+        match self.ask(&["RPUSH", "queue", &job]) {
+            Outcome::Done(_) => self.written.queue.pushed.push(job),
+            Outcome::InDoubt => self.written.queue.pushed_in_doubt.push(job),
+            Outcome::NotDone => {}
+        }
+    }
+
+    fn pop_job(&mut self) {
+        match self.ask(&["LPOP", "queue"]) {
+            Outcome::Done(job) => self.written.queue.popped.extend(job.text()),
+            Outcome::InDoubt => self.written.queue.pops_in_doubt += 1,
+            Outcome::NotDone => {}
+        }
+    }
+
     fn ask(&mut self, command: &[&str]) -> Outcome {
+        let since = self.waits_since.take().unwrap_or_else(Instant::now);
+        let outcome = self.send(command);
+        let mut disruption = self.progress.disruption.lock().unwrap();
+        disruption.longest_pause = disruption.longest_pause.max(since.elapsed());
+        if !matches!(outcome, Outcome::Done(_)) {
+            disruption.failed_count += 1;
+            self.waits_since = Some(since);
+        }
+        outcome
+    }
+
+    fn send(&mut self, command: &[&str]) -> Outcome {
         let client = self.client.take().map_or_else(|| connect(self.address, self.database), Ok);
         let Ok(mut client) = client else { return Outcome::NotDone };
         let Ok(reply) = client.ask(command) else { return Outcome::InDoubt };
@@ -238,12 +303,17 @@ impl Written {
         let deleted = keys().filter(|key| key.in_doubt.is_none() && key.acknowledged == Reply::Null).count();
         let shared = || self.counters.values().chain(self.lists.values());
         let in_doubt = keys().filter(|key| key.in_doubt.is_some()).count()
-            + shared().map(|additions| additions.in_doubt.len()).sum::<usize>();
+            + shared().map(|additions| additions.in_doubt.len()).sum::<usize>()
+            + self.queue.pushed_in_doubt.len()
+            + self.queue.pops_in_doubt;
         let [counted, pushed] = [&self.counters, &self.lists]
             .map(|all| all.values().map(|additions| additions.acknowledged.len()).sum::<usize>());
         format!(
-            "{} keys, {deleted} of them deleted; {counted} INCRs, {pushed} RPUSHes; {in_doubt} writes in doubt",
-            keys().count()
+            "{} keys, {deleted} of them deleted; {counted} INCRs, {pushed} RPUSHes; {} jobs queued, {} taken; \
+             {in_doubt} writes in doubt",
+            keys().count(),
+            self.queue.pushed.len(),
+            self.queue.popped.len()
         )
     }
     /// Reads everything through a node, and panics if something acknowledged is lost or something else is there.
@@ -267,6 +337,11 @@ impl Written {
         for (name, additions) in &self.lists {
             let list = read(&mut clients[STRONG], &["LRANGE", name, "0", "-1"]);
             wrong.extend(additions.check_list(list.items()).err().map(|why| format!("{name}: {why}")));
+        }
+        if !self.queue.pushed.is_empty() {
+            let left = read(&mut clients[STRONG], &["LRANGE", "queue", "0", "-1"]);
+            let left: Vec<String> = left.items().iter().map(|job| job.text().unwrap()).collect();
+            wrong.extend(self.queue.check(&left).err());
         }
         let first = wrong[..wrong.len().min(20)].join("\n");
         assert!(wrong.is_empty(), "through {}, {} keys are wrong:\n{first}", node.name, wrong.len());

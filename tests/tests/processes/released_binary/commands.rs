@@ -1,0 +1,55 @@
+//! Commands that the rolling upgrade tries at each of its stages, through each node, while the load runs.
+//!
+//! **Whatever waits for the gate gets a function here, and a line in [`TRIALS`].** While the gate is closed it
+//! must show the release's behaviour or a refusal, and released nodes must read the same result.
+
+use super::writers::{STRONG, connect};
+use kvorum_tests::node::{Node, PATIENCE, binary};
+use kvorum_tests::resp::Reply;
+use kvorum_tests::wait::until;
+
+const TRIALS: &[fn(&Trial<'_>)] = &[a_topology_reaches_all, a_script_changes_all];
+
+struct Trial<'a> {
+    nodes: &'a [Node],
+    /// The node to send the commands to.
+    through: &'a Node,
+    /// No other trial has it, so it can name keys.
+    name: String,
+}
+
+/// All nodes must be up. If all of them run this build, the gate must be open.
+pub fn try_all(nodes: &[Node]) {
+    let upgraded_count = nodes.iter().filter(|node| is_upgraded(node)).count();
+    for through in nodes {
+        let trial = Trial { nodes, through, name: format!("trial-{upgraded_count}-{}", through.name) };
+        TRIALS.iter().for_each(|run| run(&trial));
+    }
+}
+
+pub fn is_upgraded(node: &Node) -> bool {
+    node.binary == binary()
+}
+
+fn ask(node: &Node, command: &[&str]) -> Reply {
+    connect(node.listen, STRONG).unwrap().ask(command).unwrap()
+}
+
+/// The asked node proposes a change of users itself, so each build must vote for and adopt the other's bytes.
+fn a_topology_reaches_all(Trial { nodes, through, name }: &Trial<'_>) {
+    assert_eq!(ask(through, &["ACL", "SETUSER", name]), Reply::ok());
+    for node in *nodes {
+        until(PATIENCE, &format!("{} knows the user {name}", node.name), || {
+            let users = ask(node, &["ACL", "USERS"]);
+            if users.items().contains(&Reply::bulk(name)) { Ok(()) } else { Err(format!("{users:?}")) }
+        });
+    }
+}
+
+fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
+    let script = "return redis.call('HINCRBY', KEYS[1], 'runs', 1)";
+    assert_eq!(ask(through, &["EVAL", script, "1", name]), Reply::Integer(1));
+    for node in *nodes {
+        assert_eq!(ask(node, &["HGET", name, "runs"]), Reply::bulk("1"), "through {}", node.name);
+    }
+}
