@@ -37,7 +37,7 @@ struct Contact {
     /// All its addresses were tried in vain at least once.
     has_failed: bool,
     complaint: Option<(Instant, String)>,
-    /// When it was last refused for its older version, and its newest protocol, unless it has connected since.
+    /// When it was last refused as older, and its newest protocol, unless it has connected since.
     older_at: Option<(Instant, u16)>,
 }
 

@@ -1,7 +1,7 @@
 //! One channel with a publisher and a subscriber at each node. Both connect again when they are disconnected.
 //!
-//! Each publisher numbers its messages. A subscriber's connection must get all acknowledged messages that were
-//! sent after its subscription, once and in order, for as long as it lasts.
+//! Each publisher numbers its messages. A subscriber's connection must get all acknowledged messages that
+//! were sent after its subscription, once and in order, for as long as it lasts.
 
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
@@ -49,8 +49,8 @@ impl Channel {
         Channel(history)
     }
 
-    /// Waits until each subscriber has a new message of each publisher. A loss before now is then either a gap
-    /// within a connection, or that connection has ended.
+    /// Waits until each subscriber has a new message of each publisher. A loss before now is then either
+    /// a gap within a connection, or that connection has ended.
     pub fn wait_all_heard(&self) {
         let next = self.0.lock().unwrap().next_numbers();
         let has_heard =

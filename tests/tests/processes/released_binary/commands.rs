@@ -1,7 +1,7 @@
 //! Commands that the rolling upgrade tries at each of its stages, through each node, while the load runs.
 //!
-//! **Whatever waits for the gate gets a function here, and a line in [`TRIALS`].** While the gate is closed it
-//! must show the release's behaviour or a refusal, and released nodes must read the same result.
+//! **Whatever waits for the gate gets a function here, and a line in [`TRIALS`].** While the gate is closed
+//! it must show the release's behaviour or a refusal, and released nodes must read the same result.
 
 use super::writers::{STRONG, connect};
 use kvorum_tests::node::{Node, PATIENCE, binary};

@@ -1,8 +1,8 @@
 //! A load that remembers each reply: one writer for each node and database, with one request in flight.
 //!
 //! A writer sets, overwrites and deletes keys of its own, old ones too. It leaves a key alone once a write of it is in doubt, so a key
-//! may end in two states at most. In the strong database all writers also share counters, and lists and a queue
-//! if the nodes have collections.
+//! may end in two states at most. In the strong database all writers also share counters, and lists and
+//! a queue if the nodes have collections.
 
 use super::queue::Queue;
 use kvorum_tests::load::NOT_DONE;
@@ -309,8 +309,8 @@ impl Written {
         let [counted, pushed] = [&self.counters, &self.lists]
             .map(|all| all.values().map(|additions| additions.acknowledged.len()).sum::<usize>());
         format!(
-            "{} keys, {deleted} of them deleted; {counted} INCRs, {pushed} RPUSHes; {} jobs queued, {} taken; \
-             {in_doubt} writes in doubt",
+            "{} keys, {deleted} of them deleted; {counted} INCRs, {pushed} RPUSHes; {} jobs queued, \
+             {} taken; {in_doubt} writes in doubt",
             keys().count(),
             self.queue.pushed.len(),
             self.queue.popped.len()
