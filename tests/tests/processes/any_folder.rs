@@ -170,7 +170,7 @@ fn copies_from_before_a_join_stop_when_the_newcomer_calls_and_recover_ends_their
     let created = kvorum(&["keyspace", "create", "2", "--admin", &cluster[0].url()]);
     assert!(created.status.success(), "{}", complaint(&created));
     cluster.spawn(3);
-    wait_problem(&cluster[0], "second-cluster", "on n4, otherwise on a node of the other");
+    wait_problem(&cluster[0], "second-cluster", "on n4, or on a node of that cluster with a higher epoch");
     until_true(PATIENCE, "it is not ready", || !is_ready(&cluster[0]));
     assert!(for_keys(&cluster[0], 1, 1, &["GET"])[0].error().contains("second cluster"));
 

@@ -223,3 +223,26 @@ impl Draft {
         self.at = self.at + Micros(self.random.between(low_ms * 1_000, high_ms * 1_000));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::Remedy;
+    use crate::sim::{Check, LAST_ANSWERS, Profile, World};
+
+    /// The drained n2 starts again beside a fork. It is of the original cluster, and has never heard of n4.
+    #[test]
+    fn a_recovery_that_is_advised_on_a_lagging_node_keeps_the_later_members() {
+        let (options, script) = Profile::named("folders").unwrap().draw(1_274);
+        let operator_at = script.lines.iter().find(|line| line.action == Action::Operator).unwrap().at;
+        let (end, mut world) = (script.end(), World::new(options, script));
+        world.run_until(operator_at);
+        let problems = world.cluster.problems_of(NodeIndex(1));
+        assert!(problems.iter().any(|it| it.remedy == Remedy::RecoverOn("n2".into())), "{problems:?}");
+        assert_eq!(world.cluster.member(NodeIndex(2), NodeIndex(4)), None);
+        world.run_until(end + LAST_ANSWERS);
+        world.judge();
+        assert_eq!(world.violations(), []);
+        assert!(world.counts().of(Check::Kept) > 0);
+    }
+}

@@ -9,6 +9,7 @@ use crate::node::{Input, Remedy};
 use crate::ring::{ClusterView, Member};
 use crate::sim::cluster::{Event, Host, Way};
 use crate::sim::script::NodeIndex;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// Between two looks of the operator.
@@ -61,9 +62,7 @@ impl World {
                 return !self.start_members(&view) && is_lost && self.recover_on_latest();
             }
             Remedy::RecoverOn(name) => {
-                let founder =
-                    self.cluster.hosts.iter().find(|host| host.name == *name).map(|host| host.index);
-                return founder.is_some_and(|founder| self.recover(founder));
+                return self.latest_beside(name).is_some_and(|founder| self.recover(founder));
             }
             Remedy::ChooseCluster { .. } => return self.end_other_clusters(),
             Remedy::StartOrRemove(name) => match view.topology.member_named(name) {
@@ -143,6 +142,15 @@ impl World {
         ranked
             .max_by_key(|(view, _)| (!self.cluster.is_second(view), view.topology.epoch))
             .map(|(_, node)| node)
+    }
+    /// Returns the node of that name, or the one whose topology continues its own the furthest.
+    fn latest_beside(&self, name: &str) -> Option<NodeIndex> {
+        let named = self.cluster.hosts.iter().find(|host| host.name == name)?;
+        let last = named.view()?.extension.ancestors.last();
+        let continues =
+            |view: &&Arc<ClusterView>| last.is_some_and(|it| view.extension.ancestors.contains(it));
+        let epoch = |host: &&Host| host.view().filter(continues).map(|view| view.topology.epoch);
+        self.cluster.hosts.iter().chain([named]).max_by_key(epoch).map(|host| host.index)
     }
     /// The machine that has a member's folder.
     fn host_of(&self, member: &Member) -> Option<&Host> {
