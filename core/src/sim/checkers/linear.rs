@@ -123,9 +123,18 @@ pub fn order_of(calls: &[Call]) -> Order {
             return Order::Found;
         }
         let (index, is_end) = events.of[event];
+        if is_end && calls[index].ended.is_none() {
+            // All answered calls have their place, and the others need none.
+            return Order::Found;
+        }
         if !is_end {
             let (after, answer) = calls[index].act.apply(held);
-            let is_true = calls[index].ended.is_none_or(|(_, told)| told == answer);
+            // An unanswered call is worth a place only if it changes the value, and the next call sees that.
+            // Otherwise each such call would double the search.
+            let hides_unanswered = matches!(calls[index].act, Act::Write(_))
+                && order.last().is_some_and(|(last, _)| calls[events.of[*last].0].ended.is_none());
+            let is_true =
+                !hides_unanswered && calls[index].ended.map_or(after != held, |(_, told)| told == answer);
             let state = hash128(&after.map_or(0, |value| value.wrapping_add(1)).to_le_bytes());
             if is_true && tried.insert((chosen ^ names[index]).wrapping_mul(3) ^ state) {
                 order.push((event, held));
@@ -235,6 +244,50 @@ mod tests {
             let order = order_of(calls);
             assert!(matches!(order, Order::None(one) if stuck.contains(&one)), "{order:?}: {calls:?}");
         }
+    }
+
+    #[test]
+    fn many_unanswered_calls_do_not_make_the_search_give_up() {
+        let acts = (1..30).flat_map(|value| [Act::Read, Act::Write(value), Act::WriteIfAbsent(value)]);
+        let mut calls: Vec<Call> = acts.map(|act| unheard(0, act)).collect();
+        calls.extend([call(1, 2, Act::Write(50), None), call(3, 4, Act::Read, Some(1))]);
+        assert_eq!(order_of(&calls), Order::Found);
+        calls.push(call(5, 6, Act::Read, Some(50)));
+        assert!(matches!(order_of(&calls), Order::None(_)));
+    }
+
+    /// Tries every order.
+    fn has_order(calls: &[Call], held: Option<u64>) -> bool {
+        calls.is_empty()
+            || calls.iter().enumerate().any(|(index, first)| {
+                let (after, answer) = first.act.apply(held);
+                calls.iter().all(|other| other.ended.is_none_or(|(at, _)| at >= first.began))
+                    && first.ended.is_none_or(|(_, told)| told == answer)
+                    && has_order(&[&calls[..index], &calls[index + 1..]].concat(), after)
+            })
+    }
+
+    #[test]
+    fn the_search_agrees_with_trying_every_order() {
+        let (mut random, mut found_count) = (crate::base::Random::named(1, "orders"), 0);
+        for _ in 0..5_000 {
+            let calls = [(); 6].map(|()| {
+                let (began, value) = (random.below(12), random.between(1, 2));
+                let acts =
+                    [Act::Read, Act::Write(value), Act::WriteIfAbsent(value), Act::Add(1), Act::Delete];
+                let act = acts[random.below(5) as usize];
+                let (_, told) = act.apply(Some(random.below(3)).filter(|held| *held > 0));
+                if random.chance(1, 3) {
+                    unheard(began, act)
+                } else {
+                    call(began, began + random.below(5), act, told)
+                }
+            });
+            let is_found = order_of(&calls) == Order::Found;
+            assert_eq!(is_found, has_order(&calls, None), "{calls:?}");
+            found_count += u32::from(is_found);
+        }
+        assert!((500..4_500).contains(&found_count), "{found_count}");
     }
 
     #[test]
