@@ -212,11 +212,11 @@ FIRST_SEED := $(shell date +%s)0000
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
 .PHONY: soak-quick soak-ci soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
-# With --all the profiles take turns, so 32 runs are two seeds of each.
+# With --all the profiles take turns, so 34 runs are two seeds of each. From 100 runs on, each checker must have work.
 soak-quick: process-build
-	$(STEP) 'target/debug/soak seeds 0..32 --all'
+	$(STEP) 'target/debug/soak seeds 0..34 --all'
 soak-ci: process-build
-	$(STEP) 'target/debug/soak seeds 32..135 --all && target/debug/soak seeds 10..20'
+	$(STEP) 'target/debug/soak seeds 34..136 --all && target/debug/soak seeds 10..20'
 soak-long: optimized-library ## 1,600 new runs of all profiles, and 6 with 100 nodes, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
 		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1600)) --all --twice 20 && \
@@ -226,8 +226,8 @@ soak: ## Many seeds: SEEDS=A..B (default 0..10000), KIND=--strong, another profi
 
 sabotage: ## Every named bug is caught by its checker within WITHIN seeds
 	$(STEP) '$(SABOTAGE) sabotage --within $(WITHIN)'
-sabotage-recorded: ## Every named bug at its recorded seed, and 10 seeds without one
-	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt --more 10'
+sabotage-recorded: ## Every named bug at its recorded seed, and the same run without it
+	$(STEP) '$(SABOTAGE) recorded tests/data/sabotage.txt'
 sabotage-long:
 	$(STEP) '$(SABOTAGE) seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 40))'
 sabotage-record: ## Finds a new seed for each named bug that its recorded seed has stopped showing
