@@ -78,8 +78,7 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
     let reports: Vec<_> = results.iter().map(|(report, ..)| report).collect();
     let counts: Vec<_> = results.iter().map(|(_, counts, _)| counts).collect();
     let idle = if counts.len() < COUNTED_RUNS_MIN { Vec::new() } else { print_counts(&counts) };
-    let is_needed =
-        |check: &&Check| runs.needs(**check) && judged_by.is_none_or(|only| only == check.promise());
+    let is_needed = |check: &&Check| judged_by.map_or(runs.needs(**check), |only| only == check.promise());
     let idle: Vec<_> = idle.iter().filter(is_needed).collect();
     idle.iter().for_each(|check| println!("FAILED: the checker {check:?} has judged nothing"));
     println!(
