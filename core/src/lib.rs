@@ -25,8 +25,8 @@
 //! `message`, `register`, `control` and `data`, `command` and `node`, `sim`.
 //!
 //! To read the core for the first time, begin with the head of one centre and follow the files that it names:
-//! `data/shard.rs` for a request, `control/mod.rs` for membership, `lsm/db.rs` for the storage engine, `sim/world/mod.rs`
-//! for the simulator.
+//! `data/shard.rs` for a request, `control/mod.rs` for membership, `lsm/db.rs` for the storage engine,
+//! `sim/mod.rs` for the simulator.
 #![no_std]
 
 extern crate alloc;

@@ -94,9 +94,9 @@ impl fmt::Display for Remedy {
             Remedy::RecoverOn(name) => write!(
                 f,
                 "stop all nodes, copy their folders, and check which machines were restored; if the cluster \
-                 of {name} is the right one, run `kvorum recover --data DIR --keep NAME…` on {name}, or on a \
-                 node of that cluster with a higher epoch; otherwise do so in the other cluster; keep all of \
-                 its members that have their folders, and start them; move the folders of other nodes \
+                 of {name} is the right one, run `kvorum recover --data DIR --keep NAME…` on {name}, or on \
+                 a node of that cluster with a higher epoch; otherwise do so in the other cluster; keep all \
+                 of its members that have their folders, and start them; move the folders of other nodes \
                  aside, and let those --join; keyspaces, users and writes that only the rejected cluster has \
                  may be lost"
             ),

@@ -2,8 +2,9 @@
 //! doubles and delays messages, its clocks are wrong, and checkers know what was promised.
 //!
 //! Everything is drawn from one seed: the same seed and script give the same trace, natively and in WASM. `sim` knows a
-//! node only through its four verbs, its snapshot and its disk, and judges by what clients were told. Each part imports only
-//! those before it, which `tests/tidy` checks:
+//! node only through its four verbs, its snapshot and its disk, and judges by what clients were told.
+//!
+//! Each part imports only those before it, which `tests/tidy` checks:
 //!
 //! - `script` and `options` describe a run, and `verdict` names the promises;
 //! - `cluster` has the hosts, the network and the queue of events;

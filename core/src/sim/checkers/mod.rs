@@ -41,7 +41,6 @@ pub(super) use all::Checkers;
 pub(super) use boundary::{ends_order, has_lost_unsynced, promises_writes};
 pub use control::ControlChecker;
 pub use counts::{Check, Counts};
-
 pub(super) use deliveries::{Deliveries, EntryId};
 pub(super) use findings::{Findings, Judged};
 pub(super) use forgotten::{CACHE_KEY_COUNT, Change, Contents, FIELD_COUNT, Forgotten, Observed};
@@ -54,9 +53,7 @@ pub(super) use ledger::{ACCOUNT_COUNT, Ledger, Transfer};
 pub use linear::{Act, Call, Order, order_of};
 pub use lost::lost_acks;
 pub(super) use notified::{Notified, Writes};
-
 pub use quorum::{Needed, QuorumChecker};
-
 pub use voters::Voters;
 pub use zombie::{inventions, zombies};
 

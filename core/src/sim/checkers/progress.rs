@@ -53,6 +53,7 @@ impl Judged {
             .as_ref()
             .is_none_or(|(at, refusal)| *at > self.due || (self.has_majority && refusal.is_some()))
     }
+
     fn story(&self) -> String {
         let (node, began) = (self.node, self.began.as_millis());
         let end = match &self.ended {
@@ -78,10 +79,12 @@ impl Progress {
         });
         Some(Progress { keeps_answers, ..Progress::default() })
     }
+
     /// Requests are judged from now on.
     pub fn demand(&mut self, now: Micros, patience: Micros) {
         self.window = Some((now, patience));
     }
+
     /// Shows the checker a request that reaches a node.
     pub fn on_request(&mut self, cluster: &Cluster, node: NodeIndex, id: RequestId, request: &Request) {
         let Some((_, patience)) = self.window else { return };
@@ -112,6 +115,7 @@ impl Progress {
         let judged = Judged { node, began: cluster.now, due, has_majority: can_succeed, ended: None };
         self.requests.insert(id, judged);
     }
+
     /// Takes an answer of any node.
     pub fn on_reply(&mut self, id: RequestId, reply: &Reply, now: Micros) {
         if let Some(request) = self.requests.get_mut(&id) {
@@ -119,10 +123,12 @@ impl Progress {
                 Some((now, if let Reply::Refused(why) = reply { Some(why.clone()) } else { None }));
         }
     }
+
     /// A node has ended, and with it the connections of its clients.
     pub fn on_crash(&mut self, node: NodeIndex) {
         self.requests.retain(|_, request| request.node != node || request.ended.is_some());
     }
+
     /// Ends the judging, because the faults end. Requests that are not due yet are left out, whether they were answered or not.
     /// Returns how many were judged.
     pub fn judge(&mut self, now: Micros) -> Result<usize, String> {

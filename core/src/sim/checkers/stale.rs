@@ -52,8 +52,8 @@ impl StaleChecker {
         self.0.entry(record.key).or_default().push(written);
     }
 
-    /// Judges a read. Returns `None` if no write is promised to it. `is_calm_since` says whether the only fault
-    /// since a time was the kill of one node.
+    /// Judges a read. Returns `None` if no write is promised to it. `is_calm_since` says whether the only
+    /// fault since a time was the kill of one node.
     pub fn on_read(
         &self,
         (number, read): (OpNumber, &Record),

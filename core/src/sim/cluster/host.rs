@@ -163,21 +163,25 @@ impl Host {
             random,
         }
     }
+
     pub fn view(&self) -> Option<&Arc<ClusterView>> {
         self.node.as_ref()?.view()
     }
+
     /// Returns what its node says at the start of a connection.
     pub fn hello(&self) -> Greeted {
         let protocols =
             Protocols::offered(self.release.protocol_on(self.store), self.view().map(|view| &**view));
         Greeted { store: self.store, protocols }
     }
+
     /// The two clocks of this host.
     pub fn now(&self, now: Micros) -> Now {
         let wall =
             (WALL_AT_START_MS * 1_000 + now.0).saturating_add_signed(i64::from(self.offset_ms) * 1_000);
         Now { mono: now, wall: Micros(wall) }
     }
+
     /// Begins a life: opens the engines and composes a node. Returns what `kvorum recover` has said, if that ran.
     pub fn start(
         &mut self,
@@ -243,6 +247,7 @@ impl Host {
         self.wake = None;
         Ok(founding)
     }
+
     /// Lends its node, if that runs, with what a shard needs to make steps.
     pub fn with_tools<T>(
         &mut self,
@@ -254,10 +259,12 @@ impl Host {
         let tables = &mut (&self.disks[index] as &dyn Storage, &mut self.caches[index]);
         Some(work(self.node.as_mut()?, data::Tools { tables, interpreter, meter: None }))
     }
+
     /// A random number for whoever starts on this host.
     pub fn entropy(&mut self) -> u64 {
         self.random.next_u64()
     }
+
     /// Asks the disk for something and says when it will be done.
     pub fn call(&mut self, call: DiskCall) -> (u64, Micros) {
         let call = match call {
@@ -284,11 +291,13 @@ impl Host {
         self.calls.insert(self.next_call, call);
         (self.next_call, Micros(micros * slowness))
     }
+
     /// Performs what the disk was asked to do; `None` if a crash came before it.
     pub fn perform(&mut self, number: u64) -> Option<Input> {
         let call = self.calls.remove(&number)?;
         Some(self.run(call))
     }
+
     /// Performs a call at once.
     pub fn run(&mut self, call: DiskCall) -> Input {
         match call {
@@ -306,6 +315,7 @@ impl Host {
             DiskCall::Late(shard, id, done) => Input::Work(shard, id, done),
         }
     }
+
     /// The process ends. Calls that were out are done, undone or half done; a power cut then takes what was not synced.
     /// The device may have failed under the last syncs, which nobody heard: what the cache shows then is not on the disk.
     pub fn crash(&mut self, is_power_cut: bool) {
@@ -355,6 +365,7 @@ impl Host {
         self.wake = None;
         self.life += 1;
     }
+
     /// The disks are lost; the next life has empty ones and another number.
     pub fn wipe(&mut self) {
         for disk in &mut self.disks {
@@ -363,11 +374,13 @@ impl Host {
         self.store = self.random.next_u64() | 1;
         self.set_mood(self.mood);
     }
+
     /// The next life has that folder.
     pub fn put_back(&mut self, copy: FolderCopy) {
         (self.store, self.disks) = (copy.store, copy.disks);
         self.set_mood(self.mood);
     }
+
     /// One bit of a log changes while the host stands still; `false` when there is no log worth it. Keeps what the disk may
     /// be taken for, if it is taken at all: the whole one, if no record was hit, or one whose log ends before the damage.
     pub fn rot(&mut self) -> bool {
@@ -398,6 +411,7 @@ impl Host {
         self.disks[index].rot(file, offset, mask);
         true
     }
+
     pub fn set_mood(&mut self, mood: DiskMood) {
         self.mood = mood;
         self.filling.set_full(&mut self.disks, mood == DiskMood::Full);

@@ -26,6 +26,7 @@ impl Strains {
     pub fn hangs(&self) -> bool {
         self.is_log_hung || self.are_reads_hung
     }
+
     /// How much longer the disk call of that number takes; `None` if it hangs.
     pub fn delay(&mut self, number: u64, call: &DiskCall) -> Option<Micros> {
         let (hangs, delay) = match call {

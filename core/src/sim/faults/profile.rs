@@ -125,10 +125,12 @@ impl Profile {
     const fn with(name: &'static str, summary: &'static str, hazard: Hazard) -> Profile {
         Profile { name, summary, source: Source::Hazard(hazard) }
     }
+
     /// The profile of that name.
     pub fn named(name: &str) -> Option<Profile> {
         Profile::ALL.iter().copied().find(|profile| profile.name == name)
     }
+
     /// Returns the checkers that its runs are made for. A soak fails if one of them has judged nothing.
     pub fn checks(&self) -> &'static [Check] {
         use Check::*;
@@ -145,12 +147,14 @@ impl Profile {
             Source::Hazard(Hazard::Caches) => &[Cache, Feed],
         }
     }
+
     /// The options and the script of a seed.
     pub fn draw(&self, seed: u64) -> (Options, Script) {
         let (options, hazard) = self.options(seed);
         let script = self.script(&options, hazard);
         (options, script)
     }
+
     /// Says why its runs cannot have so many nodes, if they cannot.
     pub fn check_size(&self, nodes: u8) -> Result<(), String> {
         let count_min = match self.source {
@@ -171,6 +175,7 @@ impl Profile {
             }
         }
     }
+
     /// As [`Profile::draw`], with a chosen number of nodes if there is one.
     pub fn draw_sized(&self, seed: u64, nodes: Option<u8>) -> Result<(Options, Script), String> {
         let Some(nodes) = nodes else { return Ok(self.draw(seed)) };
@@ -184,6 +189,7 @@ impl Profile {
         }
         Ok((options, script))
     }
+
     fn options(&self, seed: u64) -> (Options, Option<Hazard>) {
         match self.source {
             Source::Options(options, _) => (options(seed), None),
@@ -192,6 +198,7 @@ impl Profile {
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
+
     fn script(&self, options: &Options, hazard: Option<Hazard>) -> Script {
         let script = match (self.source, hazard) {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),

@@ -127,11 +127,13 @@ impl Banks {
     pub fn new(seed: u64) -> Banks {
         Banks { random: Random::named(seed, "banks"), ledgers: Default::default(), open: Pending::new() }
     }
+
     fn new_transfer(&mut self, bank: usize) -> (u32, Transfer) {
         let [from, to] = [(); 2].map(|()| self.random.below(ACCOUNT_COUNT as u64) as usize);
         let transfer = Transfer { from, to, amount: self.random.between(1, 5) as i64 };
         (self.ledgers[bank].begin(transfer), transfer)
     }
+
     fn multi(&mut self, bank: usize, watched: Option<(Watch, usize)>) -> (Asked, Op) {
         let ((number, transfer), key) = (self.new_transfer(bank), key(bank, None));
         let (version, length) = watched.unzip();
@@ -139,6 +141,7 @@ impl Banks {
         transaction.watched.extend(version.map(|version| (key, version)));
         (Asked::Transfer(number, length), Op::Run(Box::new(transaction)))
     }
+
     fn draw(&mut self, bank: usize) -> (Asked, Op) {
         match self.random.below(10) {
             0..3 => {

@@ -48,6 +48,7 @@ impl Caches {
         let checkers = alloc::vec![Forgotten::new(bytes_max, is_single); if is_single { 1 } else { 3 }];
         Some(Caches { random, bytes_max, checkers, open: Pending::new() })
     }
+
     /// A change, and its commands, each on a line.
     fn draw(&mut self) -> (Change, String) {
         let random = &mut self.random;

@@ -102,24 +102,29 @@ impl Calls {
             done_count: 0,
         }
     }
+
     /// The lines of the script that are calls.
     pub(crate) fn line_count(&self) -> usize {
         self.line_count
     }
+
     fn connection(&mut self, number: ConnectionNumber) -> &mut Connection {
         self.connections.entry(number).or_default()
     }
+
     fn end(&mut self, call: CallNumber, end: CallEnd) {
         self.done_count += u32::from(matches!(&end, CallEnd::Answered(answer) if !answer.starts_with(b"-")));
         if self.awaited.remove(&call) {
             self.ended.push_back((call, end));
         }
     }
+
     fn refuse_waiting(&mut self, number: ConnectionNumber, why: &str) {
         for call in core::mem::take(&mut self.connection(number).waiting) {
             self.end(call, CallEnd::NotDone(why.into()));
         }
     }
+
     fn lose(&mut self, number: ConnectionNumber, why: &str, now: Micros) {
         let connection = self.connection(number);
         let multi = core::mem::take(&mut connection.session.multi);

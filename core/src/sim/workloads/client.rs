@@ -74,36 +74,43 @@ impl Habits {
             is_hasty: random.chance(1, 3),
         }
     }
+
     /// Clients that write with contexts, and then the same again.
     pub fn repeating(mut self) -> Habits {
         (self.blind_permille, self.read_permille, self.repeat_permille) = (0, 350, 500);
         self
     }
+
     /// Clients that write and have little patience.
     pub fn hasty(mut self) -> Habits {
         (self.is_hasty, self.read_permille, self.delete_permille, self.expire_permille) = (true, 100, 0, 0);
         self
     }
+
     /// Clients that wait for their answers.
     pub fn patient(mut self) -> Habits {
         self.is_hasty = false;
         self
     }
+
     /// How long a node is told to try.
     pub fn request_time(&self) -> Micros {
         if self.is_hasty { LONG_PATIENCE } else { PATIENCE }
     }
+
     /// Clients whose values often expire.
     pub fn expiring(mut self) -> Habits {
         self.ttl_permille = 500;
         self
     }
+
     /// Clients that delete much.
     pub fn deleting(mut self) -> Habits {
         (self.read_permille, self.delete_permille, self.expire_permille, self.ttl_permille) =
             (100, 400, 0, 0);
         self
     }
+
     /// Clients that never read again what they have read once: siblings pile up.
     pub fn stubborn(mut self) -> Habits {
         (self.blind_permille, self.stale_permille, self.read_permille) = (0, 1000, 100);
@@ -148,14 +155,17 @@ impl Client {
             busy: None,
         }
     }
+
     pub fn random(&mut self) -> &mut Random {
         &mut self.random
     }
+
     /// How long it waits, if its node may take longer than that.
     pub fn haste(&mut self, habits: Habits) -> Option<Micros> {
         let [least, most] = HASTE_MS;
         habits.is_hasty.then(|| Micros(self.random.between(least * 1_000, most * 1_000)))
     }
+
     /// Draws the next operation, on one key of `stride`.
     pub fn plan(&mut self, now: Micros, options: &Options, habits: Habits, stride: u16) -> Plan {
         if options.mode == Mode::Strong {
@@ -190,6 +200,7 @@ impl Client {
         let bytes = self.random.below(u64::from(options.value_bytes_max) + 1) as u32;
         Plan { key, asked: Asked::Put { seen, ends, bytes }, context, repeats: None }
     }
+
     /// The same for a strong keyspace: half of its keys are counters, the others hold values.
     fn plan_strong(&mut self, options: &Options, habits: Habits, stride: u16) -> Plan {
         let keys = u64::from(options.keys);
@@ -206,6 +217,7 @@ impl Client {
         };
         Plan { key, asked, context: None, repeats: None }
     }
+
     /// Sends a put with a context again later, if that is its habit.
     pub fn may_repeat(&mut self, plan: &Plan, number: OpNumber, habits: Habits) {
         let is_put = matches!(plan.asked, Asked::Put { .. }) && plan.context.is_some();
@@ -213,12 +225,14 @@ impl Client {
             self.again = Some((Plan { repeats: Some(number), ..plan.clone() }, REPEATS));
         }
     }
+
     fn ends(&mut self, now: Micros) -> Ends {
         match self.random.below(8) {
             0 => Ends::Never,
             _ => Ends::At(WALL_AT_START_MS + now.as_millis() + self.random.between(100, 6_000)),
         }
     }
+
     fn context(&mut self, key: u16, habits: Habits) -> Option<(Bytes, Seen)> {
         if self.random.chance(habits.blind_permille, 1000) {
             return None;
@@ -227,6 +241,7 @@ impl Client {
         let known = if is_stale { &self.first } else { &self.latest };
         known.get(&key).cloned()
     }
+
     /// What it has read becomes what it remembers. Returns the writers of the values.
     pub fn remember(&mut self, lineage: u64, key: u16, reply: &ReadReply, history: &History) -> Seen {
         let Some(cell) = &reply.cell else { return Seen::default() };

@@ -111,6 +111,7 @@ impl Guest {
     pub fn context_check(&self) -> Option<u32> {
         self.context.as_ref().map(|(bytes, _)| checksum(bytes) as u32)
     }
+
     /// What it means: done, not done, or nobody knows. `None` while it is under way.
     pub fn outcome(&self) -> Option<Outcome> {
         Some(match self.answer.as_ref()? {
@@ -119,6 +120,7 @@ impl Guest {
             GuestAnswer::Silence => Outcome::Unknown,
         })
     }
+
     /// Why it was refused, in words; `None` if it was not.
     pub fn refusal(&self) -> Option<String> {
         match self.answer.as_ref()? {
@@ -128,6 +130,7 @@ impl Guest {
             GuestAnswer::Reply(_) => None,
         }
     }
+
     /// The same request may succeed soon.
     pub fn is_retryable(&self) -> bool {
         matches!(

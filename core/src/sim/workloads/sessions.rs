@@ -45,6 +45,7 @@ impl Sessions {
     pub fn new(seed: u64) -> Sessions {
         Sessions { random: Random::named(seed, "sessions"), promises: Vec::new(), open: Pending::new() }
     }
+
     /// Writes a new key, at a node whose clock shows `shown_ms`.
     fn begin(&mut self, shown_ms: u64, true_ms: u64) -> (usize, Promise, Op) {
         let short_ms = self.random.between(1, 500);
@@ -60,6 +61,7 @@ impl Sessions {
         let promise = if end_ms >= true_ms + HOUR_MS / 2 { Promise::Kept } else { Promise::None };
         (number, promise, Op::Put { value: key.clone(), key, context: None, expiry, w: None })
     }
+
     /// Deletes some key, if that is known to be there.
     fn end(&mut self, view: &ClusterView, mode: Mode) -> Option<(usize, Promise, Op)> {
         let number = self.random.below(self.promises.len() as u64 + 1) as usize;

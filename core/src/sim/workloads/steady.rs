@@ -69,10 +69,12 @@ impl Steady {
             has_next_turn: false,
         }
     }
+
     fn key(&mut self, name: &str, count: u64) -> Bytes {
         let journal = self.random.below(u64::from(self.journals.max(1)));
         key_of(journal, &format!("{name}{}", self.random.below(count)))
     }
+
     fn draw(&mut self, bytes_max: u32) -> Op {
         let (key, list) = (self.key("value", 30), self.key("list", 1));
         let value = vec![b'.'; self.random.below(u64::from(bytes_max) + 1) as usize];

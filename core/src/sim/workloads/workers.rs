@@ -186,6 +186,7 @@ impl Workers {
             has_next_turn: false,
         }
     }
+
     fn act(&mut self, cx: &mut Context<'_>) -> Judged {
         self.forget_the_dead(cx);
         self.has_next_turn = cx.cluster.load > 0;
@@ -224,6 +225,7 @@ impl Workers {
             _ => Ok(()),
         }
     }
+
     /// A node that runs. After healing it is a member: one that joins serves nobody until no partition moves.
     fn pick_node(&mut self, cx: &Context<'_>) -> Option<Life> {
         let serves = |host: &&Host| {
@@ -231,9 +233,11 @@ impl Workers {
         };
         self.random.pick(&cx.cluster.hosts).filter(serves).map(|host| (host.index, host.life))
     }
+
     fn busy_list(&mut self) -> usize {
         self.random.between(QUIET_COUNT as u64, LIST_COUNT as u64 - 1) as usize
     }
+
     /// Nodes that have stopped answer nothing. Their pops may have taken jobs.
     fn forget_the_dead(&mut self, cx: &Context<'_>) {
         self.open.retain(|open| {
@@ -250,12 +254,14 @@ impl Workers {
             }
         }
     }
+
     fn ask(&mut self, cx: &mut Context<'_>, node: Life, asked: Asked, op: Op) {
         let number = self.open.add(Open { asked, node, began: cx.cluster.now });
         if is_alive(cx, node) {
             cx.submit(node.0, number, KeyspaceId(0), op);
         }
     }
+
     fn push(&mut self, cx: &mut Context<'_>, node: Life, list: usize) {
         let (count, bytes) = match self.random.below(80) {
             _ if list < QUIET_COUNT => (1, 8),
@@ -271,6 +277,7 @@ impl Workers {
             (0..count).map(|_| element_of(self.jobs.begin(list, cx.cluster.now), bytes)).collect();
         self.ask(cx, node, Asked::Push { list, numbers: first..first + count }, keys::push(list, &elements));
     }
+
     /// Pushes a job onto a quiet list, if its worker waits for one.
     fn feed(&mut self, cx: &mut Context<'_>, node: Life, list: usize) {
         if let Some(command) = self.commands[list].as_mut().filter(|it| it.blocked.is_waiting() && !it.is_fed)
@@ -279,6 +286,7 @@ impl Workers {
             self.push(cx, node, list);
         }
     }
+
     /// A worker begins a blocking command.
     fn block(&mut self, cx: &mut Context<'_>, node: Life, worker: usize) -> Judged {
         let (is_quiet, taking) =
@@ -309,10 +317,12 @@ impl Workers {
             Some(Blocking { blocked, id, node, lists, taking, began: now, pop_began: now, is_fed: false });
         self.drive(cx, worker, |_| {})
     }
+
     fn unblock(&mut self, cx: &mut Context<'_>, worker: usize) -> Judged {
         let now = cx.cluster.now;
         self.drive(cx, worker, |blocked| blocked.unblock(now))
     }
+
     /// Tells a worker's command something, and sends what it asks for then.
     fn drive(&mut self, cx: &mut Context<'_>, worker: usize, tell: impl FnOnce(&mut Blocked)) -> Judged {
         let Some(mut command) = self.commands[worker].take() else { return Ok(()) };
@@ -344,6 +354,7 @@ impl Workers {
         }
         Ok(())
     }
+
     fn judge_reply(&mut self, cx: &mut Context<'_>, number: u32, reply: Reply) -> Judged {
         let Some(open) = self.open.take(number) else {
             return Err((Checker::C12, format!("request {number} of the queues was answered twice")));
@@ -379,6 +390,7 @@ impl Workers {
         };
         judged.and(in_time)
     }
+
     /// Takes the reply to an `LPOP` of so many jobs.
     fn on_popped(
         &mut self,
@@ -404,6 +416,7 @@ impl Workers {
         }
         Ok(())
     }
+
     /// A pop over these lists has returned jobs of one of them. Its client finishes them at once.
     fn on_taken(
         &mut self,
@@ -422,6 +435,7 @@ impl Workers {
         self.ask(cx, node, Asked::Finish(numbers), keys::finish(queue_of(list), elements, taking));
         Ok(())
     }
+
     /// The number of a job, which must have been pushed onto one of these lists.
     fn number_of(&self, element: &Bytes, lists: &[usize]) -> Result<usize, (Checker, String)> {
         number_in(element)

@@ -23,6 +23,7 @@ impl World {
     pub(crate) fn judge(&mut self) {
         while !self.judge_on() {}
     }
+
     /// Goes on until the cluster is at rest, or has had the time for that.
     pub(crate) fn settle(&mut self) {
         let until = self.cluster.now + SETTLE_MAX;
@@ -30,6 +31,7 @@ impl World {
             self.run_until(self.cluster.now + Micros::from_millis(100));
         }
     }
+
     /// Goes on with the judgement a little; `true` when it is done.
     pub fn judge_on(&mut self) -> bool {
         if self.is_judged {
@@ -63,6 +65,7 @@ impl World {
         self.is_judged = true;
         true
     }
+
     /// Judges the order of strong keys up to now, because changes may be taken back from here on.
     pub(super) fn allow_loss(&mut self) {
         if !core::mem::replace(&mut self.cluster.is_loss_allowed, true)
@@ -72,10 +75,12 @@ impl World {
         }
         self.checkers.paxos.allow_loss();
     }
+
     /// Whether the run was judged.
     pub fn is_judged(&self) -> bool {
         self.is_judged
     }
+
     /// What the checkers say so far.
     pub fn verdict(&self) -> Verdict {
         let shards = || self.cluster.hosts.iter().flat_map(|host| &host.node).flat_map(|node| node.shards());
@@ -102,9 +107,11 @@ impl World {
                     .all(|key| self.checkers.keys.knows_writes_of(key)),
         }
     }
+
     pub(super) fn report(&mut self, checker: Checker, text: String) {
         self.findings.report(checker, self.cluster.now, text);
     }
+
     /// What is not yet at rest, as the nodes see it; `None` if everything is.
     pub(crate) fn unsettled(&self) -> Option<String> {
         let mut views: Vec<(NodeIndex, &Arc<ClusterView>)> = Vec::new();
@@ -210,6 +217,7 @@ impl World {
         }
         self.disagreement(&views)
     }
+
     /// Owners whose trees differ, and those who hold what is not theirs.
     fn disagreement(&self, views: &[(NodeIndex, &Arc<ClusterView>)]) -> Option<String> {
         let (_, view) = views.first()?;
@@ -238,6 +246,7 @@ impl World {
         }
         None
     }
+
     /// What lies on the disks, whatever the nodes believe.
     fn judge_disks(&mut self) {
         let mut audits: Vec<(NodeIndex, Arc<ClusterView>, Audit)> = Vec::new();
@@ -281,6 +290,7 @@ impl World {
         }
         self.each_workload(|workload, cx| workload.check(cx, &audits));
     }
+
     /// A log with a damaged record is refused, or taken for one that was torn there: then nothing behind it may count.
     pub(super) fn judge_damaged(&mut self, node: NodeIndex, audit: &Audit) {
         let Some(disks) = self.cluster.host(node).and_then(|host| host.undamaged.take()) else { return };

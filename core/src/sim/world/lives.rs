@@ -67,6 +67,7 @@ impl World {
             Err(error) => self.on_damaged(node, is_rotten, &error),
         }
     }
+
     /// Whom a joiner asks: a member that runs, if there is one. Two that ask each other would wait for ever.
     fn seed_for(&self, node: NodeIndex) -> NodeIndex {
         // Nor one that will be gone before it has let anybody in.
@@ -93,6 +94,7 @@ impl World {
         // Not always the same one: proposals of several members meet.
         members.get(usize::from(node.0) % members.len().max(1)).copied().unwrap_or_else(first)
     }
+
     /// What lies on the disk is held against what the node has acknowledged. `false` if it cannot be read.
     fn audit_restart(&mut self, node: NodeIndex, is_rotten: bool) -> bool {
         match self.cluster.audit(node) {
@@ -113,6 +115,7 @@ impl World {
             }
         }
     }
+
     /// The engine refuses its disk. After rot that is right, and the operator begins anew with an empty one.
     fn on_damaged(&mut self, node: NodeIndex, is_rotten: bool, error: &lsm::Error) {
         if *error == lsm::Error::NoSpace {
@@ -128,6 +131,7 @@ impl World {
         let text = format!("{node} does not start on its own disk: {error}");
         self.report(Checker::C7, text);
     }
+
     pub(super) fn crash(&mut self, node: NodeIndex, is_power_cut: bool) {
         let Some(host) = self.cluster.host(node) else { return };
         if host.node.is_none() {
@@ -152,6 +156,7 @@ impl World {
             self.cluster.tell_links(node, false);
         }
     }
+
     /// The trace names nodes by their numbers in the cluster, which any member can tell.
     pub(super) fn forget_epochs(&mut self, node: NodeIndex) {
         let number =
@@ -159,6 +164,7 @@ impl World {
         self.checkers.control.forget(node, number);
         number.into_iter().for_each(|member| self.checkers.paxos.on_disk_lost(member));
     }
+
     pub(super) fn wipe(&mut self, node: NodeIndex) {
         if let Some(host) = self.cluster.host(node) {
             host.wipe();
@@ -168,6 +174,7 @@ impl World {
         self.checkers.held.on_wiped(node);
         self.cluster.emit(node, Kind::Crashed, &[3]);
     }
+
     pub(super) fn pause(&mut self, node: NodeIndex, is_paused: bool) {
         let notices_pause = !self.cluster.options.sabotage.is(Bug::WaitingPutTakenForNew);
         let now = self.cluster.now;

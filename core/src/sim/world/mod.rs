@@ -101,38 +101,47 @@ impl World {
     pub fn now(&self) -> Micros {
         self.cluster.now
     }
+
     /// Promises broken so far.
     pub fn violations(&self) -> &[Violation] {
         self.findings.violations()
     }
+
     /// How much each checker has judged so far.
     pub fn counts(&self) -> &Counts {
         self.findings.counts()
     }
+
     /// Events that have happened.
     pub fn event_count(&self) -> u64 {
         self.events
     }
+
     /// What clients did and were told.
     pub fn history(&self) -> &History {
         &self.checkers.keys.history
     }
+
     /// The hash over all events so far.
     pub fn trace_hash(&self) -> u128 {
         self.cluster.trace.hash()
     }
+
     /// Takes the events since the last call, if the options keep them.
     pub fn take_trace(&mut self) -> Vec<u32> {
         self.cluster.trace.take()
     }
+
     /// The node of a host that runs.
     pub fn node(&self, index: NodeIndex) -> Option<&Node> {
         self.cluster.node(index)
     }
+
     /// The true Unix time, in milliseconds.
     pub fn true_ms(&self) -> u64 {
         self.cluster.true_ms()
     }
+
     /// Does the next thing, unless it lies beyond `until`; `false` if so.
     pub fn step(&mut self, until: Micros) -> bool {
         let line = self.cluster.script.lines.get(self.cluster.next_line).map(|line| line.at);
@@ -163,6 +172,7 @@ impl World {
         }
         true
     }
+
     /// Goes on to a time.
     pub fn run_until(&mut self, until: Micros) {
         while self.findings.is_empty() && self.step(until) {}
@@ -226,6 +236,7 @@ impl World {
             Event::Timer(id, timer) => self.with_workload(id, |workload, cx| workload.tick(cx, timer)),
         }
     }
+
     fn wake(&mut self, node: NodeIndex) {
         self.wakes = if self.woken_at == self.cluster.now { self.wakes + 1 } else { 0 };
         self.woken_at = self.cluster.now;
@@ -326,6 +337,7 @@ impl World {
             node.handle(clocks, input);
         }
     }
+
     /// Performs what a node wants until it wants nothing more.
     fn drive(&mut self, at: NodeIndex) {
         let mut end = None;

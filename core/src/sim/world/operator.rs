@@ -24,6 +24,7 @@ impl World {
             self.ask_for(node);
         }
     }
+
     /// A node is to stand in that zone.
     pub(super) fn wish_for_zone(&mut self, node: NodeIndex, zone: u8) {
         if let Some(host) = self.cluster.host(node) {
@@ -31,6 +32,7 @@ impl World {
             self.ask_for(node);
         }
     }
+
     /// Asks a member for what is wished of a node, unless that is decided.
     pub(super) fn ask_for(&mut self, node: NodeIndex) {
         let Some(host) = self.cluster.hosts.get(usize::from(node.0)) else { return };
@@ -48,6 +50,7 @@ impl World {
         self.cluster.queue.add(self.cluster.now + ASK_EVERY, Event::OperatorAsks(node));
         wishes.into_iter().flatten().for_each(|wish| self.ask_another(node, wish));
     }
+
     /// Tells a member other than `node` what is wished.
     fn ask_another(&mut self, node: NodeIndex, wish: Input) {
         let is_asked = |host: &&Host| {
@@ -60,6 +63,7 @@ impl World {
             self.drive(asked);
         }
     }
+
     /// Whether it is in the zone that it is to stand in.
     pub(super) fn stands_as_wished(&self, node: NodeIndex) -> bool {
         let host = &self.cluster.hosts[usize::from(node.0)];
@@ -67,6 +71,7 @@ impl World {
         let member = view.and_then(|view| view.topology.member_named(&host.name));
         host.zone.as_ref().is_none_or(|zone| member.is_some_and(|member| member.zone == *zone))
     }
+
     /// What is still to be decided: that it leaves, and where it stands.
     fn wishes(&self, node: NodeIndex, topology: &Topology) -> [Option<Input>; 2] {
         let host = &self.cluster.hosts[usize::from(node.0)];
@@ -91,6 +96,7 @@ impl World {
         };
         [leave, host.zone.clone().and_then(|zone| assign(Assigned::Zone(zone)))]
     }
+
     /// As each server does: wishes that the others go on without members that have been down for long.
     pub(super) fn watch(&mut self) {
         let Some(away_max) = self.cluster.options.away_max else { return };
@@ -113,6 +119,7 @@ impl World {
             }
         }
     }
+
     /// A node has heard that it is no member any more: its process ends.
     pub(super) fn end_of_membership(&mut self, node: NodeIndex, reason: String) {
         let host = &mut self.cluster.hosts[usize::from(node.0)];
@@ -122,6 +129,7 @@ impl World {
             self.crash(node, false);
         }
     }
+
     /// Whether an operator would start this node: not one that is lost before the others go on without it.
     pub(super) fn may_start(&self, node: NodeIndex) -> bool {
         let Some(host) = self.cluster.hosts.get(usize::from(node.0)) else { return false };

@@ -68,6 +68,7 @@ impl World {
         picture.requests = RequestCounts { asked: asked.into(), done: done.into() };
         picture
     }
+
     fn fill_in(&self, host: &Host, summary: &mut NodeSummary) {
         summary.is_running = host.node.is_some();
         summary.slow_ms = self.cluster.network.slow(host.index).as_millis() as u32;
@@ -82,6 +83,7 @@ impl World {
             summary.memtable_bytes_max += u64::from(self.cluster.options.memtable_bytes);
         }
     }
+
     /// What the others believe, except that nobody need believe in what does not run.
     fn state_of(&self, host: &Host, seen: &'static str) -> &'static str {
         let believed =
@@ -100,6 +102,7 @@ impl World {
             _ => seen,
         }
     }
+
     /// One node; with a key, with that key's way through it. `None` for a node that there is not.
     pub fn node_picture(&self, node: NodeIndex, key: Option<&[u8]>) -> Option<NodePicture> {
         let host = self.cluster.hosts.get(usize::from(node.0))?;
@@ -123,10 +126,12 @@ impl World {
         let tree = self.tree_picture(node, key, &differing);
         Some(NodePicture { tree, ..node_picture(view, &places, state, &name, shards, &hints, &differing) })
     }
+
     /// One key: where it lives, and all that is held of it anywhere. `None` before the cluster was born.
     pub fn key_picture(&self, key: &[u8]) -> Option<KeyPicture> {
         self.key_picture_in(KeyspaceId(0), key)
     }
+
     /// The same in any keyspace.
     pub fn key_picture_in(&self, keyspace: KeyspaceId, key: &[u8]) -> Option<KeyPicture> {
         let (_, view) = self.cluster.best_view()?;
@@ -145,6 +150,7 @@ impl World {
         }
         Some(key_picture(view, &places, (keyspace, key), &held))
     }
+
     /// All messages under way, in order of their arrival.
     pub fn flights(&self) -> Vec<Flight> {
         let mut flights: Vec<Flight> = self
@@ -165,13 +171,16 @@ impl World {
         flights.order_by_key(|flight| (flight.arrives, flight.id));
         flights
     }
+
     /// The places of nodes, by the newest topology; empty before the cluster was born.
     pub fn places(&self) -> Places {
         self.cluster.best_view().map_or_else(Places::default, |(_, view)| Places::named(view, &self.names()))
     }
+
     fn names(&self) -> Vec<String> {
         self.cluster.hosts.iter().map(|host| host.index.to_string()).collect()
     }
+
     fn unborn(&self, names: &[String]) -> ClusterPicture {
         ClusterPicture {
             now_us: 0,
@@ -193,6 +202,7 @@ impl World {
             requests: RequestCounts::default(),
         }
     }
+
     /// Partitions of which two owners that run hold different cells.
     pub(super) fn differing(&self) -> VecSet<PartitionId> {
         let mut roots: VecMap<PartitionId, u128> = VecMap::new();

@@ -42,6 +42,7 @@ impl World {
             }
         }
     }
+
     /// Returns whether that has stopped nodes, so that all other advice is outdated.
     fn carry_out(&mut self, node: NodeIndex, remedy: &Remedy) -> bool {
         let Some(view) = self.cluster.hosts[usize::from(node.0)].view().cloned() else {
@@ -111,6 +112,7 @@ impl World {
         }
         false
     }
+
     /// A node has ended with a reason that says what to do.
     fn follow_refusal(&mut self, node: NodeIndex) {
         let Some(reason) = self.cluster.hosts[usize::from(node.0)].refusal.take() else { return };
@@ -121,6 +123,7 @@ impl World {
         }
         self.start(node);
     }
+
     /// Starts a node again whose `--join` names no member of the wanted cluster. If no folder is left at all, it founds one.
     fn check_join(&mut self, node: NodeIndex) {
         let lineage = |node: NodeIndex| {
@@ -136,6 +139,7 @@ impl World {
             self.start(node);
         }
     }
+
     /// The node of the wanted cluster with the highest epoch.
     fn latest(&self) -> Option<NodeIndex> {
         let ranked = self.cluster.hosts.iter().filter_map(|host| Some((host.view()?, host.index)));
@@ -143,6 +147,7 @@ impl World {
             .max_by_key(|(view, _)| (!self.cluster.is_second(view), view.topology.epoch))
             .map(|(_, node)| node)
     }
+
     /// Returns the node of that name, or the one whose topology continues its own the furthest.
     fn latest_beside(&self, name: &str) -> Option<NodeIndex> {
         let named = self.cluster.hosts.iter().find(|host| host.name == name)?;
@@ -152,6 +157,7 @@ impl World {
         let epoch = |host: &&Host| host.view().filter(continues).map(|view| view.topology.epoch);
         self.cluster.hosts.iter().chain([named]).max_by_key(epoch).map(|host| host.index)
     }
+
     /// The machine that has a member's folder.
     fn host_of(&self, member: &Member) -> Option<&Host> {
         self.cluster
@@ -159,6 +165,7 @@ impl World {
             .iter()
             .find(|host| host.store == member.store && (host.node.is_none() || host.view().is_some()))
     }
+
     /// Returns whether any was stopped.
     fn start_members(&mut self, view: &ClusterView) -> bool {
         let is_stopped = |host: &&Host| {
@@ -172,6 +179,7 @@ impl World {
         stopped.iter().for_each(|node| self.start(*node));
         !stopped.is_empty()
     }
+
     fn end_other_clusters(&mut self) -> bool {
         let lineage = |host: &Host| host.view().map(|view| view.topology.lineage);
         let wanted = self.latest().and_then(|node| lineage(&self.cluster.hosts[usize::from(node.0)]));
@@ -182,11 +190,13 @@ impl World {
         others.iter().for_each(|node| self.start(*node));
         !others.is_empty()
     }
+
     /// As the guide says: on the survivor with the highest epoch, unless a list names another.
     fn recover_on_latest(&mut self) -> bool {
         let is_named = self.advice.iter().any(|it| matches!(it.1, Remedy::RecoverOn(_)));
         !is_named && self.latest().is_some_and(|founder| self.recover(founder))
     }
+
     /// Stops all nodes, runs `recover` on one with all of its members kept that have their folders, and starts them again.
     fn recover(&mut self, founder: NodeIndex) -> bool {
         let Some(view) = self.cluster.hosts[usize::from(founder.0)].view().cloned() else { return false };

@@ -27,6 +27,7 @@ impl Rest {
         let options = Options { keep_trace: false, ..world.cluster.options.clone() };
         Rest { world: World::new(options, script), from }
     }
+
     /// Goes on a little: so many things, or half a second of the cluster's rest. `true` when it is judged.
     pub fn go_on(&mut self, events_max: u32) -> bool {
         if self.world.now() >= self.from {
@@ -40,6 +41,7 @@ impl Rest {
         }
         false
     }
+
     /// What is found.
     pub fn verdict(&self) -> Verdict {
         self.world.verdict()

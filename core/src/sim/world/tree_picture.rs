@@ -26,6 +26,7 @@ impl World {
         wanted.extend(node.shards().iter().find_map(|shard| Some(shard.held().next()?.0)));
         wanted.into_iter().find_map(|partition| self.compare_trees(index, node, partition))
     }
+
     /// Compares with the first running owner that differs, or else with the first that runs.
     fn compare_trees(&self, index: NodeIndex, node: &Node, partition: PartitionId) -> Option<TreePicture> {
         let own = sums(node, partition, None)?;

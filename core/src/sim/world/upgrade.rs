@@ -53,6 +53,7 @@ impl World {
         }
         Ok(())
     }
+
     fn former_topology(&self) -> Topology {
         let hosts = self.cluster.hosts.iter().take(usize::from(self.cluster.options.nodes));
         let members = hosts.map(|host| {
@@ -66,6 +67,7 @@ impl World {
         topology.partitions.iter_mut().zip(claimed.owners).for_each(|(state, owners)| state.owners = owners);
         topology
     }
+
     /// Each key of the clients was written, and then written again or deleted. The history has both.
     fn former_registers(&mut self, topology: &Topology) -> Vec<Register> {
         let (mut random, mut registers) = (Random::named(self.cluster.options.seed, "registers"), Vec::new());
@@ -87,6 +89,7 @@ impl World {
         }
         registers
     }
+
     /// Notes an acknowledged change in the history, and returns the value that it has left.
     fn former_change(&mut self, key: u16, step: u32, is_deletion: bool) -> Option<Held> {
         let at = Micros(2 * u64::from(step));
