@@ -33,8 +33,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
-const USAGE: &str = "usage: soak seeds A..B | soak digest A..B | soak sabotage [NAME…] [--within N] | \
-                     soak recorded FILE | soak record FILE";
+const USAGE: &str = "usage: soak seeds|digest A..B [KIND] | seed|timeline S [KIND] | story S KEY [KIND] | \
+                     sabotage [NAME…] | recorded FILE | record FILE | away [DAYS] | traffic";
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -69,11 +69,23 @@ fn main() -> ExitCode {
     }
 }
 
-/// The profiles that the words name, or the default one.
-fn profiles(words: &[&str]) -> &'static [Profile] {
-    let is_named = |profile: &Profile| words.iter().any(|word| word.strip_prefix("--") == Some(profile.name));
-    let index = Profile::ALL.iter().position(is_named).unwrap_or(0);
-    if words.contains(&"--all") { Profile::ALL } else { &Profile::ALL[index..=index] }
+/// The profiles that the words name, or the default one. A mistyped word must not pass as a clean run.
+fn profiles(words: &[&str]) -> Result<&'static [Profile], String> {
+    let named = |name: &str| match name {
+        "all" => Some(Profile::ALL),
+        _ => Profile::ALL.iter().find(|it| it.name == name).map(std::slice::from_ref),
+    };
+    let (mut profiles, mut rest) = (&Profile::ALL[..1], words.iter().copied());
+    while let Some(word) = rest.next() {
+        profiles = match word {
+            "--only-progress" => Some(profiles),
+            "--nodes" | "--twice" => rest.next().and_then(|it| it.parse::<u64>().ok()).and(Some(profiles)),
+            "--profile" => rest.next().and_then(named),
+            _ => word.strip_prefix("--").and_then(named),
+        }
+        .ok_or_else(|| format!("`{word}` is no flag or profile, or its value is wrong"))?;
+    }
+    Ok(profiles)
 }
 
 /// The number behind `--nodes`.
@@ -88,7 +100,7 @@ fn parse_seed(seed: &str) -> Result<u64, String> {
 
 /// The run of a seed, of the kind and the size that the words name.
 fn draw(seed: &str, words: &[&str]) -> Result<(Options, Script), String> {
-    profiles(words)[0].draw_sized(parse_seed(seed)?, nodes(words)?)
+    profiles(words)?[0].draw_sized(parse_seed(seed)?, nodes(words)?)
 }
 
 fn one(seed: &str, words: &[&str]) -> Result<bool, String> {
@@ -181,9 +193,10 @@ fn story((options, script): (Options, Script), key: &str) -> Result<bool, String
 }
 
 fn parse_range(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let wrong = || format!("`{text}` is no range; write A..B");
+    let wrong = || format!("`{text}` is no range; write A..B, with A below B");
     let (from, to) = text.split_once("..").ok_or_else(wrong)?;
-    Ok(from.parse().map_err(|_| wrong())?..to.parse().map_err(|_| wrong())?)
+    let range = from.parse().map_err(|_| wrong())?..to.parse().map_err(|_| wrong())?;
+    if range.is_empty() { Err(wrong()) } else { Ok(range) }
 }
 
 fn option(words: &[&str], name: &str, default: u64) -> u64 {

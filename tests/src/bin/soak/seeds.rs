@@ -20,7 +20,7 @@ struct Runs {
 
 impl Runs {
     fn named(words: &[&str]) -> Result<Runs, String> {
-        let (mut profiles, nodes) = (profiles(words).to_vec(), nodes(words)?);
+        let (mut profiles, nodes) = (profiles(words)?.to_vec(), nodes(words)?);
         if let Some(nodes) = nodes {
             profiles[0].check_size(nodes)?;
             profiles.retain(|profile| profile.check_size(nodes).is_ok());
@@ -95,7 +95,7 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
         reports.iter().map(|report| report.virtual_time.as_millis()).sum::<u64>() / 1_000,
         begun.elapsed().as_secs_f64(),
     );
-    Ok(failed == 0 && idle.is_empty() && !reports.is_empty())
+    Ok(failed == 0 && idle.is_empty())
 }
 
 /// Prints how much each checker has judged, and in how many runs. Returns those that have judged nothing.
