@@ -131,8 +131,11 @@ impl PaxosChecker {
     }
 
     /// The script has taken a member's votes from its disk. Rule 4 shows it if that member is counted again.
-    pub fn on_disk_lost(&mut self, member: MemberId) {
-        self.journals.values_mut().for_each(|journal| journal.acceptors.retain(|(it, _), _| *it != member));
+    /// While no node runs its number is not known, and all acceptors begin again.
+    pub fn on_disk_lost(&mut self, member: Option<MemberId>) {
+        self.journals.values_mut().for_each(|journal| {
+            journal.acceptors.retain(|(it, _), _| member.is_some_and(|lost| *it != lost))
+        });
     }
 
     /// The run has lost more than a majority tolerates, so only the rules about a single message still hold.

@@ -162,7 +162,7 @@ impl World {
         let number =
             (0..self.cluster.hosts.len()).find_map(|at| self.cluster.member(NodeIndex(at as u8), node));
         self.checkers.control.forget(node, number);
-        number.into_iter().for_each(|member| self.checkers.paxos.on_disk_lost(member));
+        self.checkers.paxos.on_disk_lost(number);
     }
 
     pub(super) fn wipe(&mut self, node: NodeIndex) {
