@@ -120,6 +120,10 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let mut settings = settings(options, &sockets, shard_count, shares.clients_max, (access, certificates));
     let first_shard = early.as_ref().map(|data| data.shard(0)).filter(|folder| folder.is_dir());
     let kept = first_shard.and_then(|folder| Disk::open(folder).ok()).map(|disk| peek_kept(&disk));
+    if let Some((kept, data)) = kept.as_ref().zip(early.as_ref()) {
+        // Opening the shards converts the folder, after which the older build refuses it.
+        check_name(kept, data.store, &settings)?;
+    }
     settings.starts_standalone =
         kept.and_then(|kept| Control::is_standalone(&kept)).unwrap_or(settings.starts_standalone);
     let (clock, (admin_call_sender, admin_calls)) = (Clock::start(), tokio::sync::mpsc::unbounded_channel());
@@ -447,6 +451,20 @@ fn homeless() -> Failure {
     Failure { message: message.into(), status: 2 }
 }
 
+/// Refuses the folder of another node.
+fn check_name(kept: &Kept, store: u64, settings: &NodeSettings) -> Result<(), Failure> {
+    // A restored folder has no name yet.
+    let is_another = |name: &String| !name.is_empty() && *name != settings.name;
+    if let Some(name) = Control::name_kept(kept, store).filter(is_another) {
+        let message = format!(
+            "the data folder {} belongs to node {name}: start it with --name {name}, or give node {} a --data folder of its own",
+            settings.data_dir, settings.name
+        );
+        return Err(Failure { message, status: 2 });
+    }
+    Ok(())
+}
+
 fn control(
     options: &ServerOptions,
     settings: &NodeSettings,
@@ -454,15 +472,7 @@ fn control(
     mut kept: Kept,
 ) -> Result<Control, Failure> {
     let is_member = Control::was_member(&kept);
-    // A restored folder has no name yet.
-    let is_another = |name: &String| !name.is_empty() && *name != settings.name;
-    if let Some(name) = Control::name_kept(&kept, settings.store()).filter(is_another) {
-        let message = format!(
-            "the data folder {} belongs to node {name}: start it with --name {name}, or give node {} a --data folder of its own",
-            settings.data_dir, settings.name
-        );
-        return Err(Failure { message, status: 2 });
-    }
+    check_name(&kept, settings.store(), settings)?;
     let start = match (options.start(new_lineage(random()?)), is_member) {
         (Some(_), true) => {
             tracing::info!(

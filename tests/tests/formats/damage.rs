@@ -49,6 +49,16 @@ fn what_lies_about_in_a_folder_does_no_harm() {
     folders.open();
 }
 
+#[test]
+fn a_start_under_a_wrong_name_leaves_the_folder_to_the_older_build() {
+    let mut folders = Folders::named(3, "redis-killed");
+    folders.nodes[0].name = "typo".into();
+    let said = complaint(&folders.nodes[0].refused(&[]));
+    assert!(said.contains("belongs to node n1"), "{said}");
+    let node = fs::read_to_string(folders.folder("n1/node")).unwrap();
+    assert!(node.starts_with("kvorum data folder, format 3\n"), "{node}");
+}
+
 fn files_in(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     entries.flat_map(|path| if path.is_dir() { files_in(&path) } else { vec![path] }).collect()
