@@ -21,8 +21,6 @@ mod keys;
 mod map;
 mod order;
 
-#[cfg(test)]
-mod mark;
 pub mod sabotage;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -38,8 +36,6 @@ pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slo
 pub use kept::{KEPT_SLOT_COUNT, Kept};
 pub(crate) use keys::compare;
 pub use map::{VecMap, VecSet};
-#[cfg(test)]
-pub(crate) use mark::Mark;
 pub use order::Order;
 pub use random::Random;
 pub use sabotage::{Bug, Sabotage};

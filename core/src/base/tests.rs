@@ -1,6 +1,10 @@
 //! Length and seed of the tests that feed random bytes to decoders. `make fuzz-short` runs them for longer and with a
 //! new seed.
 
+mod mark;
+
+pub(crate) use mark::Mark;
+
 use alloc::vec::Vec;
 
 /// `usual` rounds, or as many times more as `KVORUM_FUZZ` says.

@@ -328,7 +328,7 @@ impl Journals {
         if self.live.get_mut(id).follower.since != since || !cx.owns(id.partition) {
             #[cfg(test)]
             if let Some(proposer) = self.working_proposer(cx, id) {
-                crate::base::Mark::ViewMeetsProposer.hit_if(proposer != cx.me());
+                crate::base::tests::Mark::ViewMeetsProposer.hit_if(proposer != cx.me());
             }
             let follower = self.end_fetch(id);
             let led_by =

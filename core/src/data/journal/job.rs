@@ -121,7 +121,8 @@ impl Journals {
         {
             #[cfg(test)]
             if let Some(lead) = &self.live.get_mut(id).proposer.lead {
-                crate::base::Mark::JobOvertaken.hit_if(lead.ballot < cx.store.journal(id).newest().name);
+                crate::base::tests::Mark::JobOvertaken
+                    .hit_if(lead.ballot < cx.store.journal(id).newest().name);
             }
             self.begin_phase(cx, id, Phase::Ready);
         }

@@ -257,7 +257,7 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Mark;
+    use crate::base::tests::Mark;
     use crate::sim::{Checker, run};
 
     /// Runs the seeds of one scene until two of them have met a case. All of them must be clean.
