@@ -109,10 +109,33 @@ impl Events {
     }
 }
 
+/// Returns for each unanswered call the one before it that no answer can tell from it. Such twins are
+/// interchangeable, so the search takes them only in the order in which they began.
+fn earlier_twins(calls: &[Call]) -> Vec<Option<usize>> {
+    let may_show = |call: &Call, value| {
+        matches!(call.act, Act::Add(_)) || call.ended.is_some_and(|(_, told)| told == Some(value))
+    };
+    let is_hidden = |value| !calls.iter().any(|call| may_show(call, value));
+    let mut unanswered: Vec<usize> = (0..calls.len()).filter(|it| calls[*it].ended.is_none()).collect();
+    unanswered.order_by_key(|index| calls[*index].began);
+    let (mut twins, mut earlier) = (alloc::vec![None; calls.len()], Vec::new());
+    for index in unanswered {
+        let effect = match calls[index].act {
+            Act::Write(value) if is_hidden(value) => (Act::Write(0), true),
+            Act::WriteIfAbsent(value) if is_hidden(value) => (Act::WriteIfAbsent(0), true),
+            act => (act, false),
+        };
+        twins[index] = earlier.iter().rfind(|(other, _)| *other == effect).map(|(_, twin)| *twin);
+        earlier.push((effect, index));
+    }
+    twins
+}
+
 /// Looks for an order of `calls` that explains their answers. The key holds nothing at first.
 pub fn order_of(calls: &[Call]) -> Order {
     let mut events = Events::new(calls);
     let names: Vec<u128> = (0..calls.len() as u64).map(|index| hash128(&index.to_le_bytes())).collect();
+    let (twins, mut is_placed) = (earlier_twins(calls), alloc::vec![false; calls.len()]);
     let mut tried: BTreeSet<u128> = BTreeSet::new();
     // Calls that are in the order so far, with what was there before each.
     let mut order: Vec<(usize, Option<u64>)> = Vec::new();
@@ -133,13 +156,14 @@ pub fn order_of(calls: &[Call]) -> Order {
             // Otherwise each such call would double the search.
             let hides_unanswered = matches!(calls[index].act, Act::Write(_))
                 && order.last().is_some_and(|(last, _)| calls[events.of[*last].0].ended.is_none());
-            let is_true =
-                !hides_unanswered && calls[index].ended.map_or(after != held, |(_, told)| told == answer);
+            let is_true = !hides_unanswered
+                && twins[index].is_none_or(|twin| is_placed[twin])
+                && calls[index].ended.map_or(after != held, |(_, told)| told == answer);
             let state = hash128(&after.map_or(0, |value| value.wrapping_add(1)).to_le_bytes());
             if is_true && tried.insert((chosen ^ names[index]).wrapping_mul(3) ^ state) {
                 order.push((event, held));
                 chosen ^= names[index];
-                held = after;
+                (held, is_placed[index]) = (after, true);
                 events.take(event);
                 events.take(events.end_of[index]);
                 event = events.next[0];
@@ -157,7 +181,7 @@ pub fn order_of(calls: &[Call]) -> Order {
         events.put_back(events.end_of[index]);
         events.put_back(last);
         chosen ^= names[index];
-        held = before;
+        (held, is_placed[index]) = (before, false);
         event = events.next[last];
     }
     Order::Unknown
@@ -256,6 +280,15 @@ mod tests {
         assert!(matches!(order_of(&calls), Order::None(_)));
     }
 
+    #[test]
+    fn many_unanswered_increments_do_not_make_the_search_give_up() {
+        let mut calls: Vec<Call> = (0..60).map(|began| unheard(began, Act::Add(1))).collect();
+        calls.extend([call(70, 71, Act::Read, Some(30)), call(72, 73, Act::Read, Some(29))]);
+        assert!(matches!(order_of(&calls), Order::None(_)));
+        calls.push(unheard(0, Act::Delete));
+        assert_eq!(order_of(&calls), Order::Found);
+    }
+
     /// Tries every order.
     fn has_order(calls: &[Call], held: Option<u64>) -> bool {
         calls.is_empty()
@@ -272,7 +305,7 @@ mod tests {
         let (mut random, mut found_count) = (crate::base::Random::named(1, "orders"), 0);
         for _ in 0..5_000 {
             let calls = [(); 6].map(|()| {
-                let (began, value) = (random.below(12), random.between(1, 2));
+                let (began, value) = (random.below(12), random.between(1, 4));
                 let acts =
                     [Act::Read, Act::Write(value), Act::WriteIfAbsent(value), Act::Add(1), Act::Delete];
                 let act = acts[random.below(5) as usize];
