@@ -8,7 +8,7 @@ use core::cell::RefCell;
 pub enum Mark {
     /// A proposer ends its job because it has fetched a step of a greater ballot.
     JobOvertaken,
-    /// An owner resets its state for a new view while another one is at work as the proposer.
+    /// An owner has reset its state for a new view, and still knows that another one is at work as proposer.
     ViewMeetsProposer,
 }
 

@@ -326,15 +326,15 @@ impl Journals {
     pub(super) fn revise_follower(&mut self, cx: &mut Context, id: JournalId) {
         let since = cx.partition(id.partition).since;
         if self.live.get_mut(id).follower.since != since || !cx.owns(id.partition) {
-            #[cfg(test)]
-            if let Some(proposer) = self.working_proposer(cx, id) {
-                crate::base::tests::Mark::ViewMeetsProposer.hit_if(proposer != cx.me());
-            }
             let follower = self.end_fetch(id);
             let led_by =
                 follower.led_by.filter(|(member, _)| cx.partition(id.partition).owners.contains(member));
             let answers = core::mem::take(&mut follower.answers);
             *follower = Follower { since, led_by, answers, ..Follower::default() };
+            #[cfg(test)]
+            if let Some(proposer) = self.working_proposer(cx, id) {
+                crate::base::tests::Mark::ViewMeetsProposer.hit_if(proposer != cx.me());
+            }
         }
     }
     /// This node has given up its branch of a journal.
