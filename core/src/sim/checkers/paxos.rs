@@ -15,7 +15,7 @@
 //!
 //! Source: Lamport, "Paxos Made Simple", §2.2 (P1a, P2b, P2c).
 
-use crate::base::{BTreeMap, Epoch, KeyspaceId, MemberId, PartitionId, VecMap, checksum};
+use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, VecMap, checksum};
 use crate::message::{Ballot, JournalMessage, JournalWord as Word, StepId, Votes};
 use crate::ring::ClusterView;
 use alloc::{format, string::String, vec::Vec};
@@ -25,15 +25,15 @@ type Verdict = Result<(), String>;
 
 #[derive(Debug, Default)]
 pub struct PaxosChecker {
-    journals: BTreeMap<(PartitionId, KeyspaceId), Journal>,
+    journals: VecMap<(PartitionId, KeyspaceId), Journal>,
     is_loss_allowed: bool,
 }
 
 #[derive(Debug, Default)]
 struct Journal {
     /// By index.
-    proposals: BTreeMap<u64, Vec<Proposal>>,
-    promises: BTreeMap<Ballot, Vec<Promise>>,
+    proposals: VecMap<u64, Vec<Proposal>>,
+    promises: VecMap<Ballot, Vec<Promise>>,
     /// An acceptor may lose its votes when the owners change, so it begins again with each such epoch.
     acceptors: VecMap<(MemberId, Epoch), Acceptor>,
     /// A sole owner has found these steps among its votes, and may apply them without a further message.

@@ -4,7 +4,7 @@
 use super::Voters;
 use super::history::OpNumber;
 use crate::base::trace::{Answered, Ended, Kind, Record, Verb, join};
-use crate::base::{BTreeMap, BTreeSet, MemberId, Micros, PartitionId, VecMap, VecSet};
+use crate::base::{BTreeMap, MemberId, Micros, PartitionId, VecMap, VecSet};
 use crate::sim::verdict::{Checker, Violation};
 use crate::version::{Hlc, Stamp};
 use alloc::{format, string::String, vec::Vec};
@@ -48,7 +48,7 @@ pub struct QuorumChecker {
     running: BTreeMap<(u32, u64), Running>,
     voters: Voters,
     /// The reads of clients that have ended with the answer of a fallback.
-    sloppy_reads: BTreeSet<u64>,
+    sloppy_reads: VecSet<u64>,
     judged_count: usize,
 }
 
@@ -153,7 +153,7 @@ impl QuorumChecker {
                     self.voters.note(stamp, &running.voters);
                 }
                 if running.voters.iter().any(|voter| running.stand_ins.get(voter).is_some()) {
-                    self.sloppy_reads.extend(running.client_read);
+                    running.client_read.into_iter().for_each(|read| _ = self.sloppy_reads.insert(read));
                 }
                 let needed = needed(PartitionId(running.partition))?;
                 self.judged_count += usize::from(*outcome == Ended::Done as u32);

@@ -5,7 +5,7 @@
 use super::filling::Filling;
 use super::release::Release;
 use super::strains::Strains;
-use crate::base::{BTreeMap, Micros, Now, Order, Random, ShardIndex};
+use crate::base::{BTreeMap, Micros, Now, Order, Random, ShardIndex, VecMap};
 use crate::control::{self, Control, Greeted, Leave};
 use crate::data::{self, Shard, Work, WorkDone};
 use crate::lsm::{self, BlockCache};
@@ -100,7 +100,7 @@ pub(crate) struct Host {
     pub store: u64,
     pub release: Release,
     /// The hello that its node has last got from each host.
-    pub hellos: BTreeMap<NodeIndex, Greeted>,
+    pub hellos: VecMap<NodeIndex, Greeted>,
     pub is_paused: bool,
     /// If it is to leave the cluster, or has.
     pub leaving: Option<Leaving>,
@@ -144,7 +144,7 @@ impl Host {
             life: 0,
             store: random.next_u64() | 1,
             release: Release::newest(),
-            hellos: BTreeMap::new(),
+            hellos: VecMap::new(),
             is_paused: false,
             leaving: None,
             zone: None,

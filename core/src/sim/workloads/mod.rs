@@ -34,7 +34,7 @@ use caches::Caches;
 use calls::Calls;
 use client::has_wild_clocks;
 use core::any::Any;
-use core::fmt::Debug;
+use core::fmt;
 use keys::KeyClients;
 use listeners::Listeners;
 use sessions::Sessions;
@@ -43,7 +43,7 @@ use workers::Workers;
 use write_once::WriteOnce;
 
 /// One kind of clients. It sends requests and sets timers through its [`Context`], and judges the answers.
-pub(crate) trait Workload: Any + Debug + Send {
+pub(crate) trait Workload: Any + Send {
     /// The load begins, or begins again.
     fn start(&mut self, cx: &mut Context<'_>) {
         self.tick(cx, Timer::Turn(0));
@@ -71,6 +71,13 @@ pub(crate) trait Workload: Any + Debug + Send {
 
     /// Compares the final disks with what the clients were told.
     fn check(&mut self, _: &mut Context<'_>, _: &Audits) {}
+}
+
+/// With `Debug` as a supertrait, the browser's module would carry the formatting code of every workload.
+impl fmt::Debug for dyn Workload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Workload")
+    }
 }
 
 /// The workloads of a run. Guests act through the first two, so every run has those.
