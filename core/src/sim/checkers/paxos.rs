@@ -149,6 +149,12 @@ impl Journal {
         let Proposal { ballot, step, before, .. } = proposal;
         self.on_decided(before)?;
         let rivals = self.proposals.entry(step.index).or_default();
+        // A step that a sole owner has refused has left no trace, so its ballot is still free.
+        rivals.retain(|it| {
+            !(it.accepted.is_empty()
+                && it.voters.as_ref().is_some_and(Electorate::is_sole_owner)
+                && it.ballot == ballot)
+        });
         if let Some(first) = rivals.iter().find(|it| it.ballot == ballot) {
             return demand((first.step, first.checksum) == (step, proposal.checksum), || {
                 format!("proposes a second step for index {} under {ballot:?}", step.index)
