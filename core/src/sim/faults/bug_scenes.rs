@@ -10,10 +10,14 @@ use crate::sim::verdict::checker_of;
 use crate::version::Resolve;
 use alloc::vec::Vec;
 
+/// Odd seeds take these scenes, because few other runs give work to `Abandoned` and `DeleteCounts`.
+const FREQUENT: [Bug; 3] = [Bug::AbandonedPutRestamped, Bug::WaitingPutTakenForNew, Bug::DeleteCountedAlone];
+
 /// Returns the bug in whose scene a seed of the profile plays. The scenes of hazards have their own profiles.
 pub(super) fn bug_of(seed: u64) -> Bug {
     let bugs: Vec<Bug> = Bug::ALL.iter().copied().filter(|bug| Hazard::of(*bug).is_none()).collect();
-    bugs[(seed % bugs.len() as u64) as usize]
+    let bugs = if seed % 2 == 1 { &FREQUENT[..] } else { &bugs };
+    bugs[(seed / 2 % bugs.len() as u64) as usize]
 }
 
 pub(super) fn options_for(bug: Bug, seed: u64) -> Options {
