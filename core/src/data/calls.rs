@@ -7,7 +7,12 @@ use crate::ring::slot_of;
 use crate::value::{Call, Command, Draft, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
 use crate::version::{ExpireWhen, Stamp};
 use alloc::string::ToString;
+use alloc::vec::Vec;
 use bytes::Bytes;
+use smallvec::SmallVec;
+
+/// The transactions of one request. Only a batch has several.
+pub type Transactions = SmallVec<[Transaction; 1]>;
 
 /// Which [`Reply`] a request gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,12 +41,20 @@ impl StepFacts {
     }
 }
 
-/// The transaction that a request asks for.
+/// Returns the transactions that a request asks for, at least one.
 #[inline]
-pub fn transaction_of(op: Op) -> Result<(Transaction, ReplyKind), Refusal> {
+pub fn transactions_of(op: Op) -> Result<(Transactions, ReplyKind), Refusal> {
+    match op {
+        Op::Batch(all) if !all.is_empty() => Ok((all.into(), ReplyKind::Batch)),
+        op => transaction_of(op).map(|(transaction, kind)| ([transaction].into(), kind)),
+    }
+}
+
+#[inline]
+fn transaction_of(op: Op) -> Result<(Transaction, ReplyKind), Refusal> {
     let (call, kind) = match op {
         Op::Run(transaction) => return Ok((*transaction, ReplyKind::Ran)),
-        Op::Batch(mut first) if first.len() == 1 => return Ok((first.remove(0), ReplyKind::Batch)),
+
         Op::Get { key, .. } => (Call::get(key), ReplyKind::Read),
         Op::Put { key, context: None, value, expiry, .. } => {
             (Call::put(key, value, expiry), ReplyKind::Written)
@@ -70,15 +83,14 @@ impl Op {
     /// Runs gets, puts and transactions of one journal in this order, until their answers have about so many bytes. `None` if one of them is
     /// anything else.
     pub fn batch(ops: impl IntoIterator<Item = Op>, bytes_max: u32) -> Option<Op> {
-        let member = |(number, op)| {
-            let (transaction, kind) = transaction_of(op).ok()?;
-            (kind == ReplyKind::of(&transaction)).then(|| Transaction {
-                answer_bytes_max: transaction.answer_bytes_max.min(bytes_max),
-                batch_bytes_max: if number == 0 { 0 } else { bytes_max.max(1) },
-                ..transaction
-            })
-        };
-        ops.into_iter().enumerate().map(member).collect::<Option<_>>().map(Op::Batch)
+        let ops = ops.into_iter();
+        let mut all = Vec::with_capacity(ops.size_hint().0);
+        for op in ops {
+            let (transaction, _) = transaction_of(op).ok().filter(|(it, kind)| *kind == ReplyKind::of(it))?;
+            let batch_bytes_max = if all.is_empty() { 0 } else { bytes_max.max(1) };
+            all.push(Transaction { answer_bytes_max: bytes_max, batch_bytes_max, ..transaction });
+        }
+        Some(Op::Batch(all))
     }
 }
 

@@ -102,8 +102,8 @@ pub enum Op {
     /// Run commands of a strong keyspace as one step. All their keys are of one slot, unless the keyspace has one journal. Answered by
     /// [`Reply::Ran`] or [`Reply::Changed`].
     Run(Box<Transaction>),
-    /// Run transactions of one journal in their order, in one step. [`Op::batch`] makes it. Answered by [`Reply::Batch`], or by a refusal
-    /// that holds for all of them.
+    /// Run transactions of one journal in their order: in one step, or after one round if none of them
+    /// writes. [`Op::batch`] makes it. Answered by [`Reply::Batch`], or by a refusal of all of them.
     Batch(Vec<Transaction>),
     /// Wait until a key of a strong keyspace is worth another look. Answered by [`Reply::Woken`], whatever the request's deadline.
     Wait(Box<Wait>),

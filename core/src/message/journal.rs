@@ -44,8 +44,8 @@ pub enum Word {
     Ask(Box<Ask>),
     /// To a proposer: decide steps up to this index, empty ones if need be.
     Nudge { through: u64 },
-    /// To an owner: run this outside a step. Answered as [`Word::Ask`] is.
-    Read(Box<Transaction>),
+    /// To an owner: run these outside a step. Answered as [`Word::Ask`] is. Protocol 5 takes only one.
+    Read(Vec<Transaction>),
     /// To an owner: list these keys. Answered by [`Word::Keys`] or [`Word::Declined`].
     List(KeyRange),
     /// To a proposer: the clients of these transactions of that request have hung up.
@@ -332,7 +332,7 @@ impl JournalMessage {
                     + ask.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize
             }
             Word::Still(awaited) | Word::StillHere { missing: awaited, .. } => 12 * awaited.len(),
-            Word::Read(transaction) => transaction.message_bytes() as usize,
+            Word::Read(all) => all.iter().map(Transaction::message_bytes).sum::<u64>() as usize,
             Word::Answer { bytes, .. } | Word::Piece { bytes, .. } => bytes.len(),
             Word::Accept { step, .. } => step.bytes().len(),
             Word::Promise(votes) | Word::Inheritance(votes, _) => {

@@ -3,17 +3,18 @@
 //! A request goes to the first owner that is up, and stays there for as long as that owner is heard. If it falls silent or declines, the
 //! next one gets the request under the same stamp. A proposer that finds it done returns the stored answers.
 
+use super::batch::{Replier, Verdicts};
 use super::line::{Caller, Line, about, batch_at};
 use super::scripts::texts_of;
-use super::{Asker, Journals, PART, electorate, proposers, refusal_of, send};
+use super::{Asker, Journals, PART, electorate, proposers, send};
 use crate::base::trace::{Answered, Ended};
 use crate::base::{Bug, MemberId, Members, Micros};
 use crate::data::calls::{ReplyKind, StepFacts};
-use crate::data::client::{Refusal, Reply};
+use crate::data::client::Refusal;
 use crate::data::context::{Context, QUIET, STILL_EVERY};
 use crate::data::store::JournalId;
 use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
-use crate::value::{Answers, Effect, Stop, Transaction, Verdict};
+use crate::value::{Answers, Effect, Transaction};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -268,35 +269,21 @@ impl Journals {
         let Some(request) = self.end_request(cx, id, verdicts.len(), Ended::Done) else { return };
         let (acks, stamp) =
             (cx.votes_needed(id.partition), Some(Stamp { hlc: request.stamp, member: cx.me() }));
-        let facts = StepFacts { time_ms, acks, stamp };
-        let reply_to = |cx: &mut Context, kind: ReplyKind, verdict| {
-            kind.reply_to(verdict, facts).unwrap_or_else(|stop| {
-                cx.counters.refused += 1;
-                Reply::Refused(refusal_of(cx, id, stop, &full))
-            })
-        };
-        let mut all = request.callers.into_iter().zip(request.transactions.iter().zip(verdicts)).peekable();
-        while let Some((caller, first)) = all.next() {
-            let Some(Caller { client, reply_kind, .. }) = caller else { continue };
-            let reply = match reply_kind {
-                ReplyKind::Nothing => {
-                    self.on_indexed(cx, &first.1);
-                    continue;
+        let replier = Replier { id, facts: StepFacts { time_ms, acks, stamp }, full: &full };
+        let (mut verdicts, mut at) = (verdicts.into_iter(), 0);
+        // Only the transactions that have a verdict are left in `callers`.
+        while let Some(caller) = request.callers.get(at) {
+            let batch = batch_at(&request.transactions, at);
+            let own: Verdicts = verdicts.by_ref().take(batch.len()).collect();
+            at += batch.len();
+            match caller {
+                None => {}
+                Some(Caller { reply_kind: ReplyKind::Nothing, .. }) => self.on_indexed(cx, &own[0]),
+                Some(caller) => {
+                    let reply = replier.reply(cx, caller.reply_kind, batch, own);
+                    cx.reply(caller.client, reply);
                 }
-                ReplyKind::Batch => {
-                    let follows = |(_, (transaction, verdict)): &(_, (&Transaction, Verdict))| {
-                        transaction.batch_bytes_max > 0 && !matches!(verdict, Verdict::Stopped(Stop::Skipped))
-                    };
-                    let done =
-                        [first].into_iter().chain(core::iter::from_fn(|| Some(all.next_if(follows)?.1)));
-                    Reply::Batch(
-                        done.map(|(transaction, verdict)| reply_to(cx, ReplyKind::of(transaction), verdict))
-                            .collect(),
-                    )
-                }
-                kind => reply_to(cx, kind, first.1),
-            };
-            cx.reply(client, reply);
+            }
         }
     }
     pub(super) fn on_declined(

@@ -2,18 +2,19 @@
 //! the owner does not answer goes into a step, and a list is asked of the next owner.
 
 use super::asking::WORKS_AFTER;
+use super::batch::Replier;
 use super::line::{Asked, Caller};
 use super::rounds::nearest;
-use super::{Asker, Journals, PART, Running, electorate, is_unused, refusal_of, send, within_reach};
+use super::{Asker, Journals, PART, Running, electorate, is_unused, send, within_reach};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{MemberId, Micros};
-use crate::data::calls::{ReplyKind, StepFacts};
+use crate::data::calls::{ReplyKind, StepFacts, Transactions};
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, Requester};
 use crate::data::context::{Context, STILL_EVERY};
 use crate::data::store::JournalId;
 use crate::message::{JournalWord as Word, KeyRange, OpId};
-use crate::value::{Answers, Kind, REQUEST_BYTES_MAX, Transaction, hash_of};
-use alloc::{boxed::Box, vec::Vec};
+use crate::value::{Answers, Kind, REQUEST_BYTES_MAX, hash_of};
+use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// So long after an owner has declined a list, the next one is asked.
@@ -34,7 +35,7 @@ pub(super) struct Forward {
 
 #[derive(Debug, Clone)]
 enum Query {
-    Read(Transaction),
+    Read(Transactions),
     List(KeyRange),
 }
 
@@ -56,10 +57,13 @@ impl Forward {
 
 impl Journals {
     pub(super) fn forward_read(&mut self, cx: &mut Context, id: JournalId, asked: Asked) {
-        if asked.transaction.message_bytes() > REQUEST_BYTES_MAX {
+        if asked.message_bytes() > REQUEST_BYTES_MAX {
             return cx.refuse(asked.caller.client, Refusal::StepTooLarge);
         }
-        self.forward(cx, id, asked.caller, Query::Read(asked.transaction));
+        if asked.transactions.len() > 1 && !cx.view().allows_protocol_6() {
+            return self.queue(cx, id, asked);
+        }
+        self.forward(cx, id, asked.caller, Query::Read(asked.transactions));
     }
     pub(super) fn start_list(&mut self, cx: &mut Context, client: Client, id: JournalId, range: KeyRange) {
         if is_unused(cx, id) {
@@ -73,7 +77,7 @@ impl Journals {
     }
     fn forward(&mut self, cx: &mut Context, id: JournalId, caller: Caller, query: Query) {
         let op = cx.op_id();
-        if let Query::Read(transaction) = &query
+        if let Query::Read(transactions) = &query
             && cx.trace.on()
         {
             cx.trace_vote(
@@ -81,7 +85,7 @@ impl Journals {
                 Requester::Client(caller.client),
                 Verb::Forward,
                 id.partition,
-                transaction.key(),
+                transactions[0].key(),
             );
         }
         cx.arm_deadline(PART, op, caller.deadline);
@@ -114,10 +118,10 @@ impl Journals {
                 let to = owners.get(forward.tries as usize % owners.len().max(1));
                 (to.copied(), Word::List(*range))
             }
-            Query::Read(transaction) => match owners.into_iter().find(|owner| *owner != cx.me()) {
-                Some(to) if forward.tries == 0 => (Some(to), Word::Read(Box::new(transaction.clone()))),
+            Query::Read(transactions) => match owners.into_iter().find(|owner| *owner != cx.me()) {
+                Some(to) if forward.tries == 0 => (Some(to), Word::Read(transactions.to_vec())),
                 _ => {
-                    let asked = Asked::new(forward.caller, transaction.clone());
+                    let asked = Asked { caller: forward.caller, transactions: transactions.clone() };
                     self.ops.remove(op);
                     return self.queue(cx, id, asked);
                 }
@@ -153,19 +157,16 @@ impl Journals {
                 self.ops.remove(op);
                 cx.reply(client, Reply::Page(Page { entries, next_hash: next, looked_at }));
             }
-            (Word::Answer { bytes, .. }, Query::Read(_)) => {
-                let Some((time_ms, verdict)) =
-                    Answers::decode(&bytes).ok().and_then(|mut it| Some((it.time_ms, it.verdicts.pop()?)))
-                else {
+            (Word::Answer { bytes, .. }, Query::Read(transactions)) => {
+                let Some(answers) = Answers::decode(&bytes).ok().filter(|it| !it.verdicts.is_empty()) else {
                     return;
                 };
+                let replier = Replier { id, facts: StepFacts::of_read(answers.time_ms), full: &[] };
+                let reply = replier.reply(cx, reply_kind, transactions, answers.verdicts.into());
                 self.ops.remove(op);
                 cx.trace_answered(op, from, Answered::Ack);
                 cx.trace_ended(op, Ended::Done, cx.votes_needed(id.partition), 0);
-                match reply_kind.reply_to(verdict, StepFacts::of_read(time_ms)) {
-                    Ok(reply) => cx.reply(client, reply),
-                    Err(stop) => cx.refuse(client, refusal_of(cx, id, stop, &[])),
-                }
+                cx.reply(client, reply);
             }
             _ if forward.asked.is_some_and(|(to, _)| to == from) => {
                 self.on_forward_lost(cx, op, forward.tries)

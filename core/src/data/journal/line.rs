@@ -11,7 +11,7 @@ use super::asking::Request;
 use super::{Journals, PART, Running};
 use crate::base::trace::{Ended, Verb};
 use crate::base::{Bug, MemberId, Micros};
-use crate::data::calls::ReplyKind;
+use crate::data::calls::{ReplyKind, Transactions};
 use crate::data::client::{Client, Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
@@ -46,21 +46,21 @@ pub(super) struct Caller {
     pub is_gone: bool,
 }
 
-/// A transaction of a client.
+/// A transaction of a client, or a batch of them.
 #[derive(Debug, Clone)]
 pub(super) struct Asked {
     pub caller: Caller,
-    pub transaction: Transaction,
-    /// Those that follow it in a batch.
-    pub rest: Vec<Transaction>,
+    /// At least one.
+    pub transactions: Transactions,
 }
 
 impl Asked {
     pub fn new(caller: Caller, transaction: Transaction) -> Asked {
-        Asked { caller, transaction, rest: Vec::new() }
+        Asked { caller, transactions: [transaction].into() }
     }
-    fn message_bytes(&self) -> u64 {
-        self.rest.iter().chain([&self.transaction]).map(Transaction::message_bytes).sum()
+
+    pub fn message_bytes(&self) -> u64 {
+        self.transactions.iter().map(Transaction::message_bytes).sum()
     }
 }
 
@@ -150,7 +150,7 @@ impl Journals {
         while let Some(next) = line.waiting.front().map(Asked::message_bytes)
             && (callers.is_empty()
                 || (callers.len() < TRANSACTIONS_MAX && bytes + next <= GATHERED_BYTES_MAX))
-            && let Some(Asked { mut caller, transaction, rest }) = line.waiting.pop_front()
+            && let Some(Asked { mut caller, transactions: batch }) = line.waiting.pop_front()
         {
             if cx.trace.on() && caller.reply_kind != ReplyKind::Nothing {
                 cx.trace_vote(
@@ -158,14 +158,13 @@ impl Journals {
                     Requester::Client(caller.client),
                     Verb::Forward,
                     id.partition,
-                    transaction.key(),
+                    batch[0].key(),
                 );
             }
             bytes += next;
             caller.renew(cx, line.renewed_at);
             callers.push(Some(caller));
-            transactions.push(transaction);
-            transactions.extend(rest);
+            transactions.extend(batch);
             callers.resize(transactions.len(), None);
             self.waiting_count -= 1;
         }
@@ -204,11 +203,7 @@ impl Journals {
         while request.callers.len() > again {
             if let Some(caller) = request.callers.pop().flatten() {
                 let batch = batch_at(&request.transactions, request.callers.len());
-                line.waiting.push_front(Asked {
-                    caller,
-                    transaction: batch[0].clone(),
-                    rest: batch[1..].to_vec(),
-                });
+                line.waiting.push_front(Asked { caller, transactions: batch.into() });
                 self.waiting_count += 1;
             }
         }

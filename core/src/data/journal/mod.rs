@@ -10,6 +10,7 @@
 //!  deciding    has a step accepted by a majority, and answers
 //!  scripts     the texts of scripts, which requests name by their hash
 //!  alone       the short way of a sole owner
+//!  batch       runs one client's transactions there and in reads, and makes its reply
 //!  voting      at each owner: promises and accepts
 //!  applying    applies what is decided
 //!  still       asks a peer whether it is still at work, and sends again only what it lacks
@@ -43,6 +44,7 @@ mod admitting;
 mod alone;
 mod applying;
 mod asking;
+mod batch;
 mod comparing;
 mod deciding;
 mod evicting;
@@ -74,7 +76,7 @@ pub use inheriting::Inherited;
 pub use job::run_job;
 pub use making::{IN_PLACE_TIME, Tools};
 
-use super::calls::{ReplyKind, is_of_slot, transaction_of};
+use super::calls::{is_of_slot, transactions_of};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply};
 use super::context::{Context, DiskWait, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
@@ -225,7 +227,7 @@ impl Journals {
         self.removed_end_ms
     }
     /// A client reads, changes or lists keys of a strong keyspace.
-    pub fn on_request(&mut self, cx: &mut Context, client: Client, mut op: Op) {
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         let keyspace = client.keyspace;
         if let Op::Scan { partition, from_hash: from, limit, with_expired } = op {
             let range = KeyRange { from, limit, with_expired };
@@ -245,18 +247,22 @@ impl Journals {
         if op.transactions().iter().any(is_scattered) {
             return cx.refuse(client.id, Refusal::CrossSlot);
         }
-        let rest = if let Op::Batch(all) = &mut op { all.split_off(all.len().min(1)) } else { Vec::new() };
-        let (transaction, reply_kind) = match transaction_of(op) {
+        let (transactions, reply_kind) = match transactions_of(op) {
             Ok(asked) => asked,
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
-        let may_write = transaction.may_write() || reply_kind == ReplyKind::Batch;
-        *if may_write { &mut cx.counters.puts } else { &mut cx.counters.gets } += 1 + rest.len() as u64;
+        let write_count = transactions.iter().filter(|transaction| transaction.may_write()).count();
+        cx.counters.puts += write_count as u64;
+        cx.counters.gets += (transactions.len() - write_count) as u64;
+        let may_write = write_count > 0;
         if may_write && client.since.is_some_and(|since| cx.now().wall.since(since) > RESTAMP_WITHIN) {
             // Its client may have given up and written something newer through another node.
             return cx.refuse(client.id, MAY_BE_OLD);
         }
-        let asked = Asked { caller: Caller::new(cx, client, reply_kind), transaction, rest };
+        if transactions.len() > 1 && (may_write || is_alone(cx, id.partition)) {
+            batch::prefetch(cx, id, &transactions);
+        }
+        let asked = Asked { caller: Caller::new(cx, client, reply_kind), transactions };
         let Some(asked) = self.run_alone(cx, id, asked, may_write) else { return };
         match within_reach(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),

@@ -1,7 +1,9 @@
 //! Reads and lists keys without a step, at any owner, once their round (`rounds.rs`) has shown that its records are recent enough.
 //!
-//! A transaction that meets an expired key, or that is long, goes into a step.
+//! A batch is one reader: its keys are loaded together, and then it runs in order. A reader that meets an
+//! expired key, or whose first transaction is long, goes into a step.
 
+use super::batch::{self, stop_in};
 use super::line::Asked;
 use super::loading::LOAD_COUNT_MAX;
 use super::making::{Setting, Tools, is_turn_over};
@@ -15,15 +17,15 @@ use crate::data::context::Context;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
 use crate::message::{Decline, JournalWord as Word, KeyRange, OpId, RefusedWhy};
-use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, Verdict, key_in, key_record};
-use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
+use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, key_in, key_record};
+use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 
 /// A read at the owner that runs it.
 #[derive(Debug, Clone)]
 pub(super) enum Reader {
     Client(Asked),
-    Peer(Asker, Box<Transaction>),
+    Peer(Asker, Vec<Transaction>),
     List(Asker, KeyRange),
 }
 
@@ -43,12 +45,12 @@ impl Reader {
     pub fn deadline(&self) -> Option<Micros> {
         if let Reader::Client(asked) = self { Some(asked.caller.deadline) } else { None }
     }
-    /// `None` if it lists keys.
-    pub fn transaction(&self) -> Option<&Transaction> {
+    /// Empty if it lists keys.
+    pub fn transactions(&self) -> &[Transaction] {
         match self {
-            Reader::Client(asked) => Some(&asked.transaction),
-            Reader::Peer(_, transaction) => Some(transaction),
-            Reader::List(..) => None,
+            Reader::Client(asked) => &asked.transactions,
+            Reader::Peer(_, transactions) => transactions,
+            Reader::List(..) => &[],
         }
     }
     /// The peer that waits for it.
@@ -101,8 +103,8 @@ impl Journals {
     ) {
         match (word, judged) {
             (_, Err(why)) => decline(cx, asker, why),
-            (Word::Read(transaction), _) if !transaction.may_write() => {
-                self.add_reader(asker.id, Reader::Peer(asker, transaction))
+            (Word::Read(all), _) if !all.is_empty() && !all.iter().any(Transaction::may_write) => {
+                self.add_reader(asker.id, Reader::Peer(asker, all))
             }
             // A command of a later version counts as a write. A step refuses it.
             (Word::Read(_), _) => decline(cx, asker, RefusedWhy::Overloaded),
@@ -137,16 +139,19 @@ impl Journals {
         &mut self,
         cx: &mut Context,
         id: JournalId,
-        reader: Reader,
+        mut reader: Reader,
         disk: Option<&mut Disk<'_>>,
         meter: Option<&mut (dyn Meter + '_)>,
     ) {
+        if let Reader::Client(asked) = &mut reader {
+            // It has waited for this node's work, which is no silence.
+            asked.caller.renew(cx, cx.now().mono);
+        }
         if !cx.owns(id.partition) || cx.is_refilling() || cx.store.journal(id).applying.is_some() {
             return self.pass_on(cx, id, reader); // The records may have been dropped, or show a part of a step.
         }
-        let transaction = match &reader {
-            Reader::Client(asked) => &asked.transaction,
-            Reader::Peer(_, transaction) => transaction,
+        let transactions = match &reader {
+            Reader::Client(_) | Reader::Peer(..) => reader.transactions(),
             Reader::List(asker, keys) => {
                 let (first, to) = (
                     cx.store.record_key(id, &key_record(keys.from, b"")),
@@ -162,34 +167,38 @@ impl Journals {
                 return self.read_page(cx, 0, (range, Paging::ByHash), after);
             }
         };
+        batch::prefetch(cx, id, transactions);
         let (setting, has_disk) = (Setting::of(cx, id), disk.is_some());
         let mut source = Source::new(&mut *cx, id, disk);
         let mut draft = setting.draft(&mut source, setting.last.name, meter);
         draft.only_reads = true;
-        let (verdict, time_ms) = (transaction.run(&mut draft, None), draft.now_ms());
-        match (verdict, reader) {
-            (Verdict::Stopped(Stop::NotInMemory), reader) if !has_disk => {
-                self.load_for(cx, id, reader, LOAD_COUNT_MAX)
+        let (mut verdicts, time_ms) = (batch::run(transactions, &mut draft), draft.now_ms());
+        if verdicts.len() > 1 && stop_in(&verdicts) == Some(Stop::TooLong) {
+            verdicts.pop(); // Its client asks again, and the reads before it need not wait for a job.
+        }
+        match (stop_in(&verdicts), reader) {
+            (Some(Stop::NotInMemory), reader) if !has_disk => self.load_for(cx, id, reader, LOAD_COUNT_MAX),
+            (Some(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable | Stop::TooLong), reader) => {
+                self.pass_on(cx, id, reader)
             }
-            (
-                Verdict::Stopped(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable | Stop::TooLong),
-                reader,
-            ) => self.pass_on(cx, id, reader),
-            (verdict, Reader::Client(asked)) => {
-                self.reply_when_safe(cx, id, asked, verdict, StepFacts::of_read(time_ms))
+            (_, Reader::Client(asked)) => {
+                self.reply_when_safe(cx, id, asked, verdicts, StepFacts::of_read(time_ms))
             }
-            (verdict, Reader::Peer(asker, _) | Reader::List(asker, ..)) => {
-                let bytes = Answers { time_ms, verdicts: alloc::vec![verdict], full: Vec::new() }.to_bytes();
+            (_, Reader::Peer(asker, _) | Reader::List(asker, ..)) => {
+                let bytes = Answers { time_ms, verdicts: verdicts.into_vec(), full: Vec::new() }.to_bytes();
                 self.say_when_safe(cx, asker, Word::Answer { attempt: 0, bytes });
             }
         }
     }
     fn load_for(&mut self, cx: &mut Context, id: JournalId, reader: Reader, loads_left: u8) {
-        let op = cx.op_id();
-        let Some(transaction) = reader.transaction() else { return };
+        let (op, transactions) = (cx.op_id(), reader.transactions());
         reader.deadline().into_iter().for_each(|deadline| cx.arm_deadline(PART, op, deadline));
-        let missing = self.load(cx, id, core::slice::from_ref(transaction), AfterRead::Load(op));
-        let loads_left = if missing > 0 && transaction.wants_elements() { loads_left - 1 } else { 0 };
+        let missing = self.load(cx, id, transactions, AfterRead::Load(op));
+        let loads_left = if missing > 0 && transactions.iter().any(Transaction::wants_elements) {
+            loads_left - 1
+        } else {
+            0
+        };
         self.ops.insert(op, Running::Load(Load { id, reader, missing: missing + 1, loads_left }));
         self.on_loaded(cx, op);
     }

@@ -75,7 +75,7 @@ impl Poll {
     }
     /// The key of its first read. Where keys are spread over the partitions, that is mostly the only one.
     fn wanted(&self) -> Option<Wanted<'_>> {
-        Some((self.id.keyspace, self.readers.first()?.transaction()?.key(), false))
+        Some((self.id.keyspace, self.readers.first()?.transactions().first()?.key(), false))
     }
     /// Whether the import of registers has to end first.
     fn awaits_import(&self, cx: &Context) -> bool {
@@ -268,12 +268,12 @@ impl Journals {
 
 fn trace_poll(cx: &mut Context, op: OpId, poll: &Poll) {
     for reader in &poll.readers {
-        let (requester, transaction) = match reader {
-            Reader::Client(asked) => (Requester::Client(asked.caller.client), &asked.transaction),
-            Reader::Peer(asker, transaction) => (Requester::Peer(asker.from, asker.op), &**transaction),
+        let requester = match reader {
+            Reader::Client(asked) => Requester::Client(asked.caller.client),
+            Reader::Peer(asker, _) => Requester::Peer(asker.from, asker.op),
             Reader::List(..) => continue,
         };
-        cx.trace_vote(op, requester, Verb::Read, poll.id.partition, transaction.key());
+        cx.trace_vote(op, requester, Verb::Read, poll.id.partition, reader.transactions()[0].key());
     }
     cx.trace_asked(op, cx.me(), false, None);
 }

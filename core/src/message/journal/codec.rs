@@ -80,9 +80,12 @@ impl Word {
             }
             Word::PieceReceived { through } => numbers(w, 29, &[u64::from(*through)]),
             Word::Nudge { through } => numbers(w, 1, &[*through]),
-            Word::Read(transaction) => {
-                w.u8(2);
-                transaction.encode(w);
+            Word::Read(all) => {
+                match all.len() {
+                    1 => w.u8(2),
+                    count => numbers(w, 30, &[count as u64]),
+                }
+                all.iter().for_each(|transaction| transaction.encode(w));
             }
             Word::List(range) => {
                 numbers(w, 3, &[range.from.into(), range.limit.into(), range.with_expired.into()])
@@ -225,11 +228,8 @@ impl Word {
                 let (actor, stamp) = (Actor(r.varint()?), Hlc(r.varint()?));
                 let (attempt, lifetime_ms, time_max_ms) = (r.varint_u32()?, r.varint_u32()?, r.varint_u32()?);
                 let (full, passed_over) = (read_members(r)?, read_members(r)?);
-                let (abandoned, scripts, mut transactions) = (read_numbers(r)?, read_pairs(r)?, Vec::new());
-                for _ in 0..r.count(3)? {
-                    transactions.push(Transaction::decode(r)?);
-                }
-                let transactions = transactions.into();
+                let (abandoned, scripts) = (read_numbers(r)?, read_pairs(r)?);
+                let transactions = read_transactions(r)?.into();
                 Word::Ask(Box::new(Ask {
                     actor,
                     stamp,
@@ -249,7 +249,8 @@ impl Word {
             28 => Word::Piece { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
             29 => Word::PieceReceived { through: r.varint_u32()? },
             1 => Word::Nudge { through: r.varint()? },
-            2 => Word::Read(Box::new(Transaction::decode(r)?)),
+            2 => Word::Read(alloc::vec![Transaction::decode(r)?]),
+            30 => Word::Read(read_transactions(r)?),
             3 => Word::List(KeyRange {
                 from: r.varint_u32()?,
                 limit: r.varint_u32()?,
@@ -498,4 +499,12 @@ fn read_pairs(r: &mut Reader<'_>) -> Decoded<Vec<(Bytes, Bytes)>> {
         pairs.push((r.owned()?, r.owned()?));
     }
     Ok(pairs)
+}
+
+fn read_transactions(r: &mut Reader<'_>) -> Result<Vec<Transaction>, DecodeError> {
+    let mut transactions = Vec::new();
+    for _ in 0..r.count(3)? {
+        transactions.push(Transaction::decode(r)?);
+    }
+    Ok(transactions)
 }

@@ -1,0 +1,106 @@
+//! Runs the transactions of one client without making a step, and turns verdicts into that client's reply.
+
+use super::making::IN_PLACE_TIME;
+use super::refusal_of;
+use crate::base::MemberId;
+use crate::data::calls::{ReplyKind, StepFacts};
+use crate::data::client::Reply;
+use crate::data::context::Context;
+use crate::data::store::JournalId;
+use crate::lsm::TOUCH_COUNT;
+use crate::value::{Draft, Stop, Transaction, Verdict};
+use smallvec::SmallVec;
+
+/// What became of the first transactions of a request.
+pub(super) type Verdicts = SmallVec<[Verdict; 1]>;
+
+/// Loads the records of a batch into the processor's caches, so that their misses overlap.
+pub(super) fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
+    for chunk in transactions.chunks(TOUCH_COUNT) {
+        cx.prefetch(0, chunk, |it| Some((id.keyspace, it.key(), it.may_write())));
+    }
+}
+
+/// Runs transactions in their order, until one is stopped or they have used up their room or their time.
+/// Returns at least one verdict. If the last one is a stop, the draft must not be applied.
+#[inline]
+pub(super) fn run(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts {
+    match transactions {
+        [only] => [only.run(draft, None)].into(),
+        _ => run_several(transactions, draft),
+    }
+}
+
+fn run_several(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts {
+    let (mut verdicts, mut answer_bytes) = (Verdicts::with_capacity(transactions.len()), 0);
+    let ends_at = draft.budget.time() + IN_PLACE_TIME;
+    for transaction in transactions {
+        let time = draft.budget.time();
+        let is_full = answer_bytes >= u64::from(transaction.batch_bytes_max) || draft.ends_step;
+        if !verdicts.is_empty() && (is_full || time >= ends_at) {
+            break;
+        }
+        draft.budget.end_at(time + IN_PLACE_TIME);
+        // Limits and eviction look at the changes of the present transaction only.
+        let writes = transaction.may_write();
+        if writes {
+            draft.begin();
+        }
+        let verdict = transaction.run(draft, None);
+        if writes {
+            draft.end(true);
+        }
+        answer_bytes += verdict.message_bytes();
+        verdicts.push(verdict);
+        if stop_in(&verdicts).is_some() {
+            break;
+        }
+    }
+    verdicts
+}
+
+/// Returns why the last transaction did nothing, if it was stopped.
+#[inline]
+pub(super) fn stop_in(verdicts: &[Verdict]) -> Option<Stop> {
+    if let Some(Verdict::Stopped(stop)) = verdicts.last() { Some(*stop) } else { None }
+}
+
+/// Makes the replies for one step or one read.
+pub(super) struct Replier<'a> {
+    pub id: JournalId,
+    pub facts: StepFacts,
+    /// The owners that have no space.
+    pub full: &'a [MemberId],
+}
+
+impl Replier<'_> {
+    /// Returns the reply of a client, given the verdicts of its first transactions.
+    #[inline]
+    pub fn reply(
+        &self,
+        cx: &mut Context,
+        kind: ReplyKind,
+        transactions: &[Transaction],
+        mut verdicts: Verdicts,
+    ) -> Reply {
+        if kind != ReplyKind::Batch {
+            return self.reply_to_one(
+                cx,
+                kind,
+                verdicts.pop().expect("a client's first transaction has run"),
+            );
+        }
+        let skipped = verdicts.iter().position(|verdict| matches!(verdict, Verdict::Stopped(Stop::Skipped)));
+        verdicts.truncate(skipped.unwrap_or(usize::MAX).max(1));
+        let reply = |(transaction, verdict)| self.reply_to_one(cx, ReplyKind::of(transaction), verdict);
+        Reply::Batch(transactions.iter().zip(verdicts).map(reply).collect())
+    }
+
+    #[inline]
+    fn reply_to_one(&self, cx: &mut Context, kind: ReplyKind, verdict: Verdict) -> Reply {
+        kind.reply_to(verdict, self.facts).unwrap_or_else(|stop| {
+            cx.counters.refused += 1;
+            Reply::Refused(refusal_of(cx, self.id, stop, self.full))
+        })
+    }
+}
