@@ -37,8 +37,6 @@ pub enum Answer {
     Written,
     /// `KV.EXPLAIN`.
     Explained,
-    /// `WATCH`: OK, and the version goes here.
-    Watched(WatchedVersion),
 }
 
 /// What `KV.GET` was asked.
@@ -227,10 +225,7 @@ impl Answer {
                 out.integer(i64::from(written.hinted));
             }
             (Answer::Explained, Reply::Explained(text)) => out.bulk(text.as_bytes()),
-            (Answer::Watched(version), _) if let Some(response) = reply.response() => {
-                version.note(response);
-                out.ok();
-            }
+
             (_, Reply::Refused(refusal)) => refuse(refusal, view, out),
             _ => refuse(&UNEXPECTED, view, out),
         }

@@ -2,6 +2,7 @@
 //!
 //! Read `route` first. A command becomes one [`Op`](crate::data::Op) with an [`Answer`] that encodes its reply, or a [`Task`] of several
 //! requests. `transaction` has `MULTI` and `WATCH`, and `keyspace` the commands about all keys.
+//! `lanes` keeps the commands of a connection in their order.
 //!
 //! `command` knows no sockets, no users and no Lua, and it is told what time it is. Each module imports only those above it in this file.
 
@@ -18,6 +19,7 @@ mod scope;
 
 mod task;
 
+mod lanes;
 mod route;
 
 mod keyspace;
@@ -31,6 +33,7 @@ pub use error::{
     unknown_subcommand, wrong_arity,
 };
 pub use keyspace::{AllKeys, listing_call, route_all_keys, select};
+pub use lanes::{Batch, Finished, Lanes, Rest, Start, Work};
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;
 pub use reply::{Encoded, Protocol, Replies, double_text};

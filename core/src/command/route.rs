@@ -63,7 +63,7 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
             Ok(Route::Ask { op: Op::Get { key, r: None }, answer: Answer::Value })
         }
         _ if scope == Scope::Nothing => available(call, key.unwrap_or_default(), caller),
-        // A pipeline orders requests only by the keys that they name.
+        // A request is ordered only within the lane of the key that it names.
         _ if key_count <= 1 && call.reads_other_keys() => Ok(Route::Run(step_of(call))),
         None => check_arguments(&call, caller).and(Err(err("syntax error"))),
         _ if key_count == 1 && waiting.is_none() && !call.takes_many() => Ok(of_one_key(call)),

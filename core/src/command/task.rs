@@ -246,12 +246,22 @@ impl Task {
             None
         }
     }
-    /// The request for that.
-    pub fn step_request(&mut self) -> Option<Op> {
+    /// Whether it is a `WATCH`.
+    pub(super) fn is_watch(&self) -> bool {
+        matches!(&self.kind, TaskKind::Step(step) if step.is_watch())
+    }
+
+    /// Whether it is an `EXEC` whose request needs the answer to a `WATCH`.
+    pub(super) fn needs_watch(&self) -> bool {
+        matches!(&self.kind, TaskKind::Step(step) if step.needs_watch())
+    }
+
+    /// The request for its [`Task::step`].
+    pub(super) fn step_request(&mut self) -> Option<Op> {
         if let TaskKind::Step(step) = &mut self.kind { Some(step.request()) } else { None }
     }
     /// Takes the reply to that request. Returns false if it is not finished, and has to be pulled from now on.
-    pub fn on_step_reply(&mut self, reply: Reply, moment: Moment) -> bool {
+    pub(super) fn on_step_reply(&mut self, reply: Reply, moment: Moment) -> bool {
         self.outstanding += 1;
         self.on_reply(0, reply, moment);
         matches!(self.kind, TaskKind::Step(_)) && !self.can_continue()

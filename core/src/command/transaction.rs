@@ -7,7 +7,7 @@
 //! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order. That is also the way of
 //! unwatched basic commands that turn out to be too large or too long for a step. Scripts and collections are refused then.
 
-use super::answer::{Answer, WatchedVersion};
+use super::answer::WatchedVersion;
 use super::args::Args;
 use super::error::{CommandError, err};
 use super::keyspace::listing_call;
@@ -170,14 +170,8 @@ impl Multi {
                 });
             asked.push(self.watched[at].clone());
         }
-        let call = |watched: &Watched| Call::of(".version", &[&watched.key]);
-        Ok(match &asked[..] {
-            [only] => Route::Ask { op: Op::call(call(only)), answer: Answer::Watched(only.version.clone()) },
-            _ => {
-                let calls: Vec<Command> = asked.iter().map(|watched| call(watched).into()).collect();
-                Route::Run(Task::of_step(OneStep::new(calls, Vec::new(), Shape::Watch(asked))))
-            }
-        })
+        let calls: Vec<Command> = asked.iter().map(|it| Call::of(".version", &[&it.key]).into()).collect();
+        Ok(Route::Run(Task::of_step(OneStep::new(calls, Vec::new(), Shape::Watch(asked)))))
     }
 }
 

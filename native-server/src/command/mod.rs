@@ -73,7 +73,7 @@ pub use kvorum_core::value::{cursor_of, place_of};
 pub use messages::encode_delivery;
 pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
-pub use scope::is_strong;
+pub use scope::scope_of;
 pub use script::{CpuMeter, Lua, Scripts};
 pub use session::{ReplyMode, Session};
 pub use slow_log::{SlowCommand, SlowLog, Summary};

@@ -3,9 +3,11 @@
 //! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
-//! `dispatch` reads commands and starts them, `queued` starts those that had to wait, `loading` answers while the node starts, `stalls` watches clients that stop,
+//! `dispatch` reads commands and starts them, `requests` sends a single one. `batches` and `queued` start those
+//! that had to wait, on strong and on available keys. `loading` answers while the node starts, `stalls` watches clients that stop,
 //! `messages` delivers to subscribers, `invalidations` to tracking clients, and `facts` answers what commands ask about the node.
 
+mod batches;
 mod dispatch;
 mod facts;
 mod invalidations;
@@ -13,6 +15,7 @@ mod loading;
 mod messages;
 mod queued;
 mod repeated_puts;
+mod requests;
 mod stalls;
 
 use super::connection::{Blocked, Connection};
@@ -238,8 +241,9 @@ impl Clients {
     #[inline]
     pub fn on_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, reply: &Reply) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return cx.count_reply(reply) };
-        if connection.pipeline.queue.is_batch(sequence) {
-            return self.dispatcher.end_batch(cx, connection, reply);
+        if let Some(batch) = connection.pipeline.lanes.take_batch(sequence) {
+            batches::end(cx, connection, batch, reply, &mut self.dispatcher.answered);
+            return self.dispatcher.after_answer(connection);
         }
         if let Reply::Refused(Refusal::AnswerTooLarge(bytes)) = reply
             && connection.repeat_with_room(sequence, *bytes)
@@ -265,6 +269,7 @@ impl Clients {
                 answer.encode(reply, moment, view, out);
             }
         });
+        connection.pipeline.lanes.on_answered(sequence);
         if connection.pipeline.has_combined() {
             for later in connection.pipeline.take_combined(sequence) {
                 connection.pipeline.answer(later, 0, stats, &mut self.dispatcher.answered, |answer, out| {
@@ -313,6 +318,7 @@ impl Clients {
                 }
             }
             connection.end_task();
+            connection.pipeline.lanes.on_answered(sequence);
             if task.is_subscribing {
                 connection.session.end_subscribing(task.has_run());
                 self.dispatcher.deliver(cx, connection);
@@ -377,7 +383,7 @@ impl Clients {
     #[cold]
     pub fn resume(&mut self, cx: &mut Context<'_>, place: u32) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
-        dispatch::request_deferred_reads(cx, connection);
+        requests::request_deferred_reads(cx, connection);
         self.dispatcher.deliver(cx, connection);
         if connection.may_continue() {
             self.dispatcher.ready.add(place);

@@ -14,10 +14,8 @@ mod input;
 mod intake;
 mod output;
 mod pipeline;
-mod queue;
 
-pub use pipeline::{Effect, Pending, Timing, WINDOW_BYTES, take_silence};
-pub use queue::{QUEUED_BYTES_MAX, Queued, Work};
+pub use pipeline::{Effect, Pending, Queued, Timing, WINDOW_BYTES, take_silence};
 
 use super::disconnect::Disconnect;
 use super::large::large_bytes;
@@ -210,10 +208,10 @@ impl Connection {
     pub fn may_start_deferred(&self) -> bool {
         matches!(self.blocked, Blocked::Deferred(_)) && self.pipeline.count() == 0
     }
-    /// Whether it is the turn of its queue, and its client takes the answers.
+    /// Whether it is the turn of a command that waits, and its client takes the answers.
     #[inline]
     pub fn may_start_queued(&self) -> bool {
-        self.pipeline.is_queue_due()
+        (self.pipeline.is_batch_due() || self.pipeline.is_queue_due() || self.pipeline.is_message_due())
             && !self.is_broken()
             && (self.pipeline.backlog() == 0 || self.has_margin())
     }
@@ -280,7 +278,7 @@ impl Connection {
     /// Whether the client may have sent commands that have not started.
     #[inline]
     pub fn has_unstarted(&self) -> bool {
-        self.has_input() || matches!(self.blocked, Blocked::Deferred(_)) || !self.pipeline.queue.is_empty()
+        self.has_input() || matches!(self.blocked, Blocked::Deferred(_)) || self.pipeline.has_unstarted()
     }
     /// Whether it may have sent commands that are not answered.
     pub fn has_work(&self) -> bool {
@@ -421,7 +419,7 @@ impl Connection {
     #[inline]
     pub fn flush(&mut self) {
         if self.pipeline.write_to(&mut self.stream).is_err() {
-            self.abort();
+            self.on_socket_error();
         }
         if let Phase::Draining { is_shut_down: is_shut_down @ false, .. } = &mut self.phase
             && self.pipeline.is_flushed()
@@ -448,6 +446,19 @@ impl Connection {
             self.close();
         }
     }
+    /// The client is gone. As in Redis, the commands that were parsed still run: it may not have meant to
+    /// read their answers.
+    #[cold]
+    pub fn on_socket_error(&mut self) {
+        if !self.pipeline.has_unstarted() || self.is_broken() {
+            return self.abort();
+        }
+        self.phase = Phase::Closing;
+        self.unblock();
+        self.pipeline.discard_answers();
+        self.pipeline.clear_output();
+    }
+
     /// Closes without waiting for answers.
     pub fn abort(&mut self) {
         self.phase = Phase::Broken;
@@ -500,7 +511,7 @@ impl Connection {
             Phase::Open | Phase::Draining { .. } => false,
             Phase::Closing => self.pipeline.is_flushed() && !matches!(self.blocked, Blocked::AdminCall),
             // Other clients wait for the messages of its batch.
-            Phase::Broken => self.pipeline.queue.batch.is_empty() || !self.pipeline.queue.may_publish(),
+            Phase::Broken => !self.pipeline.lanes.has_batch() || !self.pipeline.may_publish(),
         }
     }
     /// Ends TLS in order, before the connection is dropped.
@@ -573,6 +584,12 @@ impl Connection {
             || (bytes < SHARE_BYTES && self.allowance.grow_to(Side::Output, needed + SHARE_BYTES, Urgency::Optional))
             || self.allowance.grow_to(Side::Output, needed, urgency)
     }
+    /// Whether the answer to a read of a batch can be kept without waiting for room.
+    #[inline]
+    pub fn admit_from_batch(&mut self, bytes: usize) -> bool {
+        bytes <= TINY_BYTES || self.make_room(bytes, false)
+    }
+
     /// Whether the reply to the command of that sequence is to be encoded now. If not, its read is deferred.
     #[cold]
     pub fn admit(&mut self, sequence: u32, reply: &Reply, moment: Moment) -> bool {

@@ -168,11 +168,20 @@ impl OneStep {
         let versions = self.watched.drain(..).map(|it| (it.key, it.version.get()));
         self.transaction.watched.extend(versions);
     }
-    /// Its transaction, if a batch can carry that. A later `EXEC` needs the answer of a `WATCH` first.
+    /// Whether it is a `WATCH`.
+    pub fn is_watch(&self) -> bool {
+        matches!(self.shape, Shape::Watch(_))
+    }
+
+    /// Whether its request needs the answer to a `WATCH`.
+    pub fn needs_watch(&self) -> bool {
+        !self.watched.is_empty()
+    }
+
+    /// Its transaction, if a batch can carry that.
     pub fn for_batch(&self) -> Option<&Transaction> {
         let has_key = self.watched.is_empty() || self.transaction.keys().next().is_some();
-        (self.local.is_none() && has_key && !matches!(self.shape, Shape::Watch(_)))
-            .then_some(&self.transaction)
+        (self.local.is_none() && has_key).then_some(&self.transaction)
     }
     /// The request for that. It may be made again until it has a reply.
     pub fn request(&mut self) -> Op {
@@ -207,7 +216,12 @@ impl OneStep {
     }
     fn end(&mut self, reply: Reply) -> Result<(), Refusal> {
         self.state = match reply {
-            Reply::Ran(responses) => State::Done(responses.into_vec()),
+            Reply::Ran(responses) => {
+                if let Shape::Watch(keys) = &self.shape {
+                    keys.iter().zip(&responses).for_each(|(key, response)| key.version.note(response));
+                }
+                State::Done(responses.into_vec())
+            }
             Reply::Changed => State::Changed,
             // A little more, for the answer may grow meanwhile.
             Reply::Refused(Refusal::AnswerTooLarge(bytes)) => {
@@ -276,10 +290,7 @@ impl OneStep {
                     }
                 }
             }
-            Shape::Watch(keys) => {
-                keys.iter().zip(responses).for_each(|(key, response)| key.version.note(response));
-                out.ok();
-            }
+            Shape::Watch(_) => out.ok(),
         }
     }
 }

@@ -3,12 +3,13 @@
 //! Each transfer also appends its number to its bank's ledger. So the answers say in which order the transfers took effect, and
 //! `checkers/ledger.rs` can judge the history of all those keys as a whole. Some clients write keys that expire soon.
 //!
-//! Some clients pipeline: they send a batch, and then what is left of it. Each of their commands has to take effect behind the earlier ones.
+//! Some clients pipeline. Each of their commands has to take effect behind the earlier ones.
 
 use super::Workload;
 use super::context::{Context, Pending};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
-use crate::data::{Audit, Op, Refusal, Reply, call_from_script, read_cell, version_of};
+use crate::command::{Lanes, Moment, Scope, Start, Work};
+use crate::data::{Audit, Op, Reply, call_from_script, read_cell, version_of};
 use crate::ring::ClusterView;
 use crate::sim::checkers::{ACCOUNT_COUNT, Check, Ledger, Transfer};
 use crate::sim::cluster::{Audits, Timer};
@@ -25,22 +26,24 @@ const BALANCE_MIN: i64 = -4;
 const UNITS_IN_MS: u64 = 10_000;
 
 /// The banks of a run.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Banks {
     random: Random,
     ledgers: [Ledger; BANK_COUNT],
 
-    open: Pending<Pipeline>,
+    /// Each with the number of its first command in flight.
+    open: Pending<(Pipeline, u32)>,
 }
 
 /// The commands of one client.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 struct Pipeline {
     bank: usize,
     /// How long the ledger was known to be when it began.
     floor: usize,
-    /// Those that have no answer, each with its number.
-    open: Vec<(usize, Asked, Op)>,
+    /// By number.
+    asked: Vec<Asked>,
+    lanes: Lanes,
     /// By number: the length of the ledger before and after each command that has told it.
     seen: BTreeMap<usize, (usize, usize)>,
 }
@@ -169,21 +172,25 @@ impl Banks {
     }
 
     fn ask_bank(&mut self, cx: &mut Context<'_>, bank: usize, commands: Vec<(Asked, Op)>) {
-        let open =
-            commands.into_iter().enumerate().map(|(number, (asked, op))| (number, asked, op)).collect();
+        let (mut lanes, asked) = (Lanes::default(), commands.iter().map(|(asked, _)| *asked).collect());
+        (0..).zip(commands).for_each(|(number, (_, op))| lanes.push(number, Scope::Slot, Work::Request(op)));
         let floor = self.ledgers[bank].known_length();
-        self.send_pipeline(cx, Pipeline { bank, floor, open, seen: BTreeMap::new() });
+        self.send_pipeline(cx, Pipeline { bank, floor, asked, lanes, seen: BTreeMap::new() });
     }
 
-    fn send_pipeline(&mut self, cx: &mut Context<'_>, pipeline: Pipeline) {
+    fn send_pipeline(&mut self, cx: &mut Context<'_>, mut pipeline: Pipeline) {
         // The first size is too small for a ledger.
         let bytes_max = if self.random.chance(1, 2) { 64 } else { 1 << 20 };
-        let mut ops = pipeline.open.iter().map(|(.., op)| op.clone());
-        let Some(op) = (if ops.len() > 1 { Op::batch(ops, bytes_max) } else { ops.next() }) else { return };
+        let Some(batch) = pipeline.lanes.take_due(1).pop() else { return };
+        let first = batch.sequence();
+        let (Start::Batch(op) | Start::Alone(Work::Request(op))) = pipeline.lanes.start(batch, bytes_max)
+        else {
+            unreachable!("a bank has no tasks")
+        };
         let Some(host) = self.random.pick(&cx.cluster.hosts).filter(|host| host.node.is_some()) else {
             return;
         };
-        cx.submit(host.index, self.open.add(pipeline), KeyspaceId(0), op);
+        cx.submit(host.index, self.open.add((pipeline, first)), KeyspaceId(0), op);
     }
 
     /// Returns the length of the ledger before and after the command, if its answer tells.
@@ -270,20 +277,20 @@ impl Workload for Banks {
     }
 
     fn on_reply(&mut self, cx: &mut Context<'_>, number: u32, reply: Reply) {
-        let Some(mut pipeline) = self.open.take(number) else { return };
-        let mut replies =
-            if let Reply::Batch(replies) = reply { replies } else { vec![reply; pipeline.open.len()] }
-                .into_iter();
-        let Pipeline { bank, floor, open, seen } = &mut pipeline;
-        open.retain(|(number, asked, _)| match replies.next() {
-            None | Some(Reply::Refused(Refusal::AnswerTooLarge(_))) => true,
-            Some(reply) => {
-                seen.extend(
-                    self.on_bank_answer(cx, *bank, *asked, reply, *floor).map(|lengths| (*number, lengths)),
-                );
-                false
-            }
-        });
+        let Some((mut pipeline, first)) = self.open.take(number) else { return };
+        let Pipeline { bank, floor, asked, lanes, seen } = &mut pipeline;
+        let mut answer = |number: usize, reply: &Reply| {
+            let lengths = self.on_bank_answer(cx, *bank, asked[number], reply.clone(), *floor);
+            seen.extend(lengths.map(|lengths| (number, lengths)));
+            true
+        };
+        if let Some(batch) = lanes.take_batch(first) {
+            let moment = Moment { now_ms: 0, lineage: 0 };
+            lanes.end_batch(batch.on_reply(&reply, moment, &mut |it| answer(it.sequence as usize, it.reply)));
+        } else {
+            answer(first as usize, &reply);
+            lanes.on_answered(first);
+        }
         if !seen.values().is_sorted_by(|earlier, later| earlier.1 <= later.0) {
             report_bank(cx, *bank, Err("a command took effect before an earlier one of its pipeline"));
         }

@@ -1,31 +1,33 @@
 //! Reads the commands of one connection at a time, and starts what each command's plan says. The [`Dispatcher`] is the
 //! state that this changes beside the connection and the outbox.
 
-use super::{Connections, repeated_puts};
+use super::requests::{publish_next, start_task};
+use super::{Connections, batches, queued};
 use crate::command::{
-    AdminCall, Answer, CommandId, Plan, Session, Task, Verb, find, is_strong, is_wait, plan, plan_plain,
+    AdminCall, Answer, CommandId, Plan, Session, Task, Verb, find, is_wait, plan, plan_plain, scope_of,
     with_room,
 };
 use crate::reactor::connection::{
-    Blocked, Connection, Deferred, Effect, Pending, QUEUED_BYTES_MAX, Queued, Timing, Work, take_silence,
+    Blocked, Connection, Deferred, Effect, Pending, Queued, Timing, take_silence,
 };
-use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
-use crate::reactor::ids::Waiter;
+use crate::reactor::context::Context;
 use crate::reactor::large::{LargeWrites, large_bytes};
 use crate::reactor::mailbox::Caller;
-use crate::reactor::read_turns::{ReadSize, Reader};
+use crate::reactor::read_turns::Reader;
 use crate::reactor::shared::bump;
 use crate::reactor::stats::{Family, Stats};
 use crate::reactor::work_list::WorkList;
 use crate::resp::{Args, Limits, Replies, Step};
-use bytes::Bytes;
-use kvorum_core::base::{Micros, PartitionId, hash_key};
+use kvorum_core::base::{Micros, hash_key};
+use kvorum_core::command::{Scope, Work};
 use kvorum_core::data::Op;
 use kvorum_core::value;
 use std::io::ErrorKind;
 
 /// Bytes read from one client in one turn; the rest waits for the next.
 const TURN_BYTES: usize = 256 << 10;
+/// A larger command is not queued: its connection reads no more until it has started.
+const QUEUED_BYTES_MAX: usize = 256 << 10;
 
 /// What is done with commands.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -81,15 +83,14 @@ impl Dispatcher {
                         connection.input.receive(&bytes[used..], is_next);
                     }
                 }
-                Err(error) => {
-                    // Only TLS fails with this kind.
-                    if error.kind() == ErrorKind::InvalidData {
-                        let address = connection.session.info.addr.ip();
-                        let line = format!("no TLS connection with client {address}: {error}");
-                        cx.shared.settings.access.log_refusal(line);
-                    }
+                // Only TLS fails with this kind.
+                Err(error) if error.kind() == ErrorKind::InvalidData => {
+                    let address = connection.session.info.addr.ip();
+                    let line = format!("no TLS connection with client {address}: {error}");
+                    cx.shared.settings.access.log_refusal(line);
                     connection.abort();
                 }
+                Err(_) => connection.on_socket_error(),
             }
         }
         if connection.may_start_queued() {
@@ -132,9 +133,8 @@ impl Dispatcher {
                 }
                 Step::Command { consumed } => {
                     let arguments = connection.parser.lend();
-                    if (!connection.pipeline.queue.is_empty()
-                        && !may_be_planned_early(arguments.of(&bytes[at..])))
-                        || (connection.pipeline.count() > 0 && is_wait(arguments.of(&bytes[at..])))
+                    if connection.pipeline.count() > 0
+                        && waits_for_earlier(connection, arguments.of(&bytes[at..]))
                     {
                         connection.block(Blocked::Deferred(Deferred::Unparsed));
                     } else if self.mode != Mode::Loading {
@@ -240,25 +240,39 @@ impl Dispatcher {
         }
     }
 
-    /// Starts a request, unless it has to wait for an earlier one of its key, or for its turn with a large value.
+    /// Starts the waiting commands whose turn has come.
+    #[inline(never)]
+    fn start_queued(&mut self, cx: &mut Context<'_>, connection: &mut Connection) {
+        while connection.may_start_queued() {
+            if cx.publishing.is_behind() && connection.pipeline.may_publish() {
+                return cx.publishing.add_waiting(connection.place());
+            }
+            if publish_next(cx, connection, &mut self.answered) {
+                self.after_answer(connection);
+            } else if connection.pipeline.is_batch_due() {
+                return batches::start(cx, connection);
+            } else {
+                return queued::start(cx, connection);
+            }
+        }
+    }
+
+    /// Starts or queues a request, unless it has a large value and has to wait.
     #[inline(always)] // Saves copies of the request.
     fn ask_or_defer(&mut self, cx: &mut Context<'_>, connection: &mut Connection, op: Op, answer: Answer) {
-        let (place, hash) = (connection.place(), op.key().map_or(0, |key| hash_key(key) as u32));
-        let (mut effect, large) = (Effect::of(&op), large_bytes(&op));
-        if effect == Effect::Change && is_kept_in_order(&op, &connection.session, cx) {
-            effect = Effect::Write;
-        }
-        let is_repeated = effect == Effect::Write
-            && connection.pipeline.is_writing(hash)
-            && !is_strong(&connection.session, cx);
-        let waits = is_repeated
-            || !connection.pipeline.queue.is_empty()
-            || connection.pipeline.must_wait(effect, hash);
-        if if waits {
-            !may_queue(&op, &answer)
+        let (scope, effect, large) = (scope_of(&connection.session, cx), Effect::of(&op), large_bytes(&op));
+        let (mut hash, mut waits) = (0, false);
+        let is_deferred = if scope == Scope::Nothing {
+            hash = op.key().map_or(0, |key| hash_key(key) as u32);
+            waits = !connection.pipeline.queue.is_empty() || queued::must_wait(connection, effect, hash);
+            waits && op.carried_bytes() > QUEUED_BYTES_MAX
         } else {
-            large > 0 && !self.large.may_begin(cx.now.mono, place, large)
-        } {
+            // It must not hold its turn among the large writes while it waits in a lane.
+            let pipeline = &connection.pipeline;
+            large > 0
+                && !(pipeline.has_no_requests() && pipeline.lanes.is_free_for(scope, &op, pipeline.window()))
+        };
+        if is_deferred || (large > 0 && !self.large.may_begin(cx.now.mono, connection.place(), large)) {
             return connection.block(Blocked::Deferred(Deferred::Request(op, answer)));
         }
         if cx.throttled.is_on() && effect.writes() {
@@ -267,22 +281,22 @@ impl Dispatcher {
         let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
         let is_silent = take_silence(&mut connection.session);
         let timing = connection.timing(cx.now, Some(Family::of(&op)));
-        let read = match &op {
-            Op::Get { key, r } if r.is_some() || !connection.latest.has_key(key) => {
-                Some(Box::new(Op::Get { key: Bytes::copy_from_slice(key), r: *r }))
-            }
-            Op::Run(_) if effect == Effect::Read => Some(Box::new(op.clone())),
-            _ => None,
-        };
-        let pending = Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read };
+        let pending =
+            Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read: None };
         let sequence = connection.pipeline.push(pending);
-        if waits {
-            return queue_request(cx, connection, sequence, op, (effect, hash));
-        }
         if large > 0 {
             connection.pipeline.add_large(sequence, large);
         }
-        send(cx, connection, sequence, op, (effect, hash));
+        if scope != Scope::Nothing {
+            connection.pipeline.lanes.push(sequence, scope, Work::Request(op));
+            if large > 0 {
+                batches::start(cx, connection);
+            }
+        } else if waits {
+            queued::push(cx, connection, Queued { sequence, op, hash });
+        } else {
+            queued::send(cx, connection, sequence, op, hash);
+        }
     }
 
     /// Lists a connection that has got an answer for flushing, and for continuing if it waited for that.
@@ -323,42 +337,19 @@ fn note_write(cx: &Context<'_>, connection: &mut Connection, votes: Option<u8>) 
     }
 }
 
-/// Sends the request of a command to its shard. The hash is that of its key.
-#[inline(always)] // Saves copies of the request.
-pub fn send(
-    cx: &mut Context<'_>,
-    connection: &mut Connection,
-    sequence: u32,
-    op: Op,
-    (effect, hash): (Effect, u32),
-) {
-    connection.pipeline.begin(effect, hash);
-    if effect.writes() {
-        cx.recent_writes.add(connection.place(), hash);
-    }
-    if connection.read_size.may_be_large() && matches!(op, Op::Get { .. }) {
-        connection.defer_read(sequence, 0);
-        return request_deferred_reads(cx, connection);
-    }
-    let (waiter, since) =
-        (Waiter::Client { connection: connection.place(), sequence }, since_of(cx, connection, &op));
-    cx.request(waiter, (connection.session.keyspace, op), since);
-}
-
-/// Since when the client of a request that starts now may have given up on it.
-#[inline(always)]
-pub fn since_of(cx: &Context<'_>, connection: &Connection, op: &Op) -> Option<Micros> {
-    connection
-        .unread_since(cx.now)
-        .filter(|since| !cx.ignores_pause(connection.session.keyspace, *since) || connection.has_hung_up())
-        .or_else(|| Some(connection.disconnect.as_ref()?.since(op)))
-}
-
 #[cold]
 fn throttle(cx: &mut Context<'_>, connection: &mut Connection, op: &Op) {
     if let Some(until) = cx.throttled.book(cx.shared, cx.now.mono, Reader::Client(connection.place()), op) {
         connection.block(Blocked::Throttled { since: cx.now, until });
     }
+}
+
+/// Whether a command is planned only when all earlier ones are answered.
+#[inline(always)]
+fn waits_for_earlier(connection: &Connection, args: Args<'_>) -> bool {
+    let has_queued = || connection.pipeline.has_queued() || connection.pipeline.has_unstarted();
+    !matches!(args.get(0), b"GET" | b"get" | b"SET" | b"set")
+        && (is_wait(args) || (has_queued() && !may_be_planned_early(args)))
 }
 
 /// Whether a command does nothing while it is planned that a queued one could notice, and shows nothing of one.
@@ -368,55 +359,9 @@ fn may_be_planned_early(args: Args<'_>) -> bool {
     find(args.get(0)).is_some_and(|spec| {
         matches!(
             spec.verb,
-            Data | Multi | Exec | Eval | EvalSha | EvalRo | EvalShaRo | Publish | SPublish | Ping | Echo
-        )
+            Data | Multi | Exec | Discard | Watch | Unwatch | Publish | SPublish | Ping | Echo
+        ) || matches!(spec.verb, Eval | EvalSha | EvalRo | EvalShaRo)
     })
-}
-
-/// A later `EXEC` needs the answer of a `WATCH` before it is sent.
-#[inline(never)]
-fn may_queue(op: &Op, answer: &Answer) -> bool {
-    op.carried_bytes() <= QUEUED_BYTES_MAX && !matches!(answer, Answer::Watched(_) | Answer::Explained)
-}
-
-/// The partition of a key, if it has a journal.
-fn journal_of(cx: &Context<'_>, session: &Session, key: &[u8]) -> Option<PartitionId> {
-    cx.view.as_ref().filter(|_| is_strong(session, cx)).map(|view| view.partition_of(session.keyspace, key))
-}
-
-/// Queues a request that has to wait, unless it is a put that can take the place of the one before it.
-#[inline(never)]
-fn queue_request(
-    cx: &mut Context<'_>,
-    connection: &mut Connection,
-    sequence: u32,
-    op: Op,
-    (effect, hash): (Effect, u32),
-) {
-    let pipeline = &connection.pipeline;
-    if pipeline.queue.is_empty()
-        && !pipeline.must_wait(effect, hash)
-        && repeated_puts::combine(cx, connection, sequence, &op)
-    {
-        return;
-    }
-    let is_call = matches!(op, Op::Get { .. } | Op::Put { context: None, .. } | Op::Run(_));
-    let partition = op.key().filter(|_| is_call).and_then(|key| journal_of(cx, &connection.session, key));
-    let (bytes, work) = (op.carried_bytes(), Work::Request(op, effect, hash));
-    connection.pipeline.queue.waiting.push_back(Queued {
-        sequence,
-        partition,
-        bytes,
-        writes: effect.writes(),
-        work,
-    });
-}
-
-/// Whether a change need not wait for earlier writes of its key, so that they share a step and a sync. A shard keeps the changes of
-/// a strong key in order. Those that answer with the value wait anyway, because one message carries all answers of a step.
-#[inline(never)]
-fn is_kept_in_order(op: &Op, session: &Session, cx: &Context<'_>) -> bool {
-    is_strong(session, cx) && op.only_call().is_none_or(|call| call.effect != value::Effect::Exchanges)
 }
 
 /// Whether a request answers with data that it removes or replaces. It cannot be repeated if there is no room for that.
@@ -432,23 +377,23 @@ fn needs_room(op: &Op) -> bool {
 /// Queues a small step or message. Starts any other task, unless it has to wait for earlier commands.
 fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box<Task>) {
     task.set_keyspace(connection.session.keyspace);
-    let (step, message) = (task.step(), task.publication().filter(|_| connection.pipeline.count() > 0));
-    let bytes =
-        step.map(|step| step.message_bytes() as usize).or(message.map(|message| message.byte_count()));
-    if let Some(bytes @ ..=QUEUED_BYTES_MAX) = bytes {
-        let partition = step.and_then(|step| journal_of(cx, &connection.session, step.key()));
-        let writes = step.is_some_and(|step| step.may_write());
-        if let Some(step) = step.filter(|_| writes && cx.throttled.is_on()) {
+    let scope = scope_of(&connection.session, cx);
+    if let Some(step) = task.step()
+        && scope != Scope::Nothing
+        && step.message_bytes() as usize <= QUEUED_BYTES_MAX
+    {
+        if cx.throttled.is_on() && step.may_write() {
             throttle(cx, connection, &Op::Run(Box::new(step.clone())));
         }
-        let sequence = push_task(cx, connection, step.map(|_| Family::Other));
-        return connection.pipeline.queue.waiting.push_back(Queued {
-            sequence,
-            partition,
-            bytes,
-            writes,
-            work: Work::Task(task),
-        });
+        let sequence = push_task(cx, connection, Some(Family::Other));
+        return connection.pipeline.lanes.push(sequence, scope, Work::Task(task));
+    }
+    if let Some(message) = task.publication()
+        && connection.pipeline.count() > 0
+        && message.byte_count() <= QUEUED_BYTES_MAX
+    {
+        let sequence = push_task(cx, connection, None);
+        return connection.pipeline.queue_message(sequence, message.clone());
     }
     if connection.pipeline.count() > 0 {
         return connection.block(Blocked::Deferred(Deferred::Task(task)));
@@ -471,19 +416,6 @@ fn push_task(cx: &Context<'_>, connection: &mut Connection, family: Option<Famil
     connection.pipeline.push(Pending::Task { timing: connection.timing(cx.now, family), protocol, is_silent })
 }
 
-/// Starts the task of the first command that is not answered.
-pub fn start_task(cx: &mut Context<'_>, connection: &mut Connection, sequence: u32, task: Box<Task>) {
-    connection.set_paused_task(None);
-    let since = connection.unread_since(cx.now);
-    let origin = TaskOrigin {
-        since,
-        is_awaited: since.is_some() && !connection.has_hung_up(),
-        disconnect: connection.disconnect.clone(),
-        read_size: connection.read_size,
-    };
-    cx.out.tasks.push_back(TaskEvent::Start { task, connection: connection.place(), sequence, origin });
-}
-
 /// Hands an admin call to the admin thread. The client's next commands wait for its end.
 #[cold]
 fn begin_admin_call(cx: &Context<'_>, connection: &mut Connection, admin_call: AdminCall) {
@@ -491,21 +423,6 @@ fn begin_admin_call(cx: &Context<'_>, connection: &mut Connection, admin_call: A
     let caller = Caller { address: connection.session.info.address, since: cx.shared.clock.now() };
     if cx.shared.admin_calls.send((caller, admin_call)).is_err() {
         connection.abort();
-    }
-}
-
-/// Sends the deferred reads of a connection to their shards, as far as they have room or their turn.
-#[cold]
-pub fn request_deferred_reads(cx: &mut Context<'_>, connection: &mut Connection) {
-    let place = connection.place();
-    while let Some((sequence, bytes)) = connection.pipeline.next_deferred() {
-        let is_first = connection.read_size == ReadSize::UNKNOWN && connection.pipeline.count() == 1;
-        let may_begin = match bytes {
-            0 => cx.read_turns.may_begin(Reader::Client(place), is_first),
-            _ => connection.make_room(bytes, sequence == connection.pipeline.first_sequence()),
-        };
-        let Some(read) = may_begin.then(|| connection.pipeline.repeat(sequence)).flatten() else { return };
-        cx.request_deferred(Waiter::Client { connection: place, sequence }, read, connection.read_size);
     }
 }
 

@@ -46,6 +46,11 @@ impl Output {
             }
         }
     }
+    /// Drops what is not sent.
+    pub fn clear(&mut self) {
+        *self = Output { taken: self.taken, ..Output::default() };
+    }
+
     fn end_tail(&mut self) {
         let tail = std::mem::take(&mut self.tail);
         self.push(tail.into());

@@ -1,10 +1,11 @@
 //! The commands of a connection that are in flight, and the answers that its socket has not taken yet.
 //!
-//! Answers leave in the order of the commands, in whatever order shards reply. A command waits for an earlier one to
-//! the same key if one reads it and the other writes it. A deferred read stays in flight, so that writes wait for it too.
+//! Answers leave in the order of the commands, in whatever order shards reply. The core's [`Lanes`] order the
+//! commands of a strong keyspace. In an available one, a command waits for an earlier one to the same key if
+//! one reads it and the other writes it. A deferred read stays in flight, so that others wait for it too.
 
 use super::output::Output;
-use super::queue::Queue;
+
 use crate::budget::SHARE_BYTES;
 use crate::command::{Answer, Plan, ReplyMode, Row, Session, Summary, refuse};
 use crate::reactor::stats::{Family, Stats};
@@ -13,6 +14,7 @@ use crate::resp::{Encoded, Protocol, Replies};
 use crate::stream::Stream;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Micros};
+use kvorum_core::command::{Lanes, Publication};
 use kvorum_core::data::Op;
 use std::collections::VecDeque;
 
@@ -27,8 +29,12 @@ const REPEATED_COUNT_MAX: usize = 16;
 
 #[derive(Default)]
 pub struct Pipeline {
-    /// Those of its commands that have not started, or are in a batch.
-    pub queue: Queue,
+    /// Its commands on strong keys.
+    pub lanes: Lanes,
+    /// Its requests for available keys that have not started, in order.
+    pub queue: VecDeque<Queued>,
+    /// Each `PUBLISH` that waits for the answers of earlier commands, with its sequence.
+    messages: VecDeque<(u32, Publication)>,
     /// Commands in order.
     ring: VecDeque<Pending>,
     /// Sequence of the first in the ring.
@@ -49,10 +55,20 @@ pub struct Pipeline {
     unsent_count: usize,
     output: Output,
     /// Bytes of answers that are not in `output` yet: those that wait in the ring for earlier ones, room for repeated
-    /// reads, and `gathered_bytes`.
+    /// reads, `batch_bytes` and `gathered_bytes`.
     later_bytes: usize,
     /// What a task or a `MULTI` holds for an answer.
     gathered_bytes: usize,
+    /// Room that is reserved for the answers of the batches in flight.
+    batch_bytes: usize,
+}
+
+/// A request for an available key that waits for an earlier one.
+pub struct Queued {
+    pub sequence: u32,
+    pub op: Op,
+    /// That of its key.
+    pub hash: u32,
 }
 
 /// One command that is not yet answered, or whose answer waits for an earlier one.
@@ -66,7 +82,7 @@ pub enum Pending {
         /// The client wanted no answer.
         is_silent: bool,
         effect: Effect,
-        /// The hash of its key, by which later commands know that they have to wait for it.
+        /// The hash of an available key, by which later commands know that they have to wait for it.
         hash: u32,
         keyspace: KeyspaceId,
         /// A copy of a read, for repeating it. `None` if `timing` has the whole key, as for most reads.
@@ -186,22 +202,90 @@ impl Pipeline {
     }
     #[inline]
     pub fn takes_commands(&self) -> bool {
-        (self.ring.len() < self.window || (self.ring.len() < WINDOW_MAX && !self.queue.is_empty()))
+        (self.ring.len() < self.window || (self.ring.len() < WINDOW_MAX && self.has_queued()))
             && self.unsent_count == 0
     }
     /// Most requests at shards whose answers may be large.
     pub fn window(&self) -> usize {
         self.window
     }
-    /// Whether no request for one key has started and is not answered.
+    /// The size of the largest recent answer.
+    pub fn recent_answer_bytes(&self) -> usize {
+        self.answer_bytes
+    }
+
+    /// Whether a later command on keys would go through the queue or the lanes.
+    #[inline]
+    pub fn has_queued(&self) -> bool {
+        !self.queue.is_empty() || !self.lanes.is_empty()
+    }
+
+    /// Whether a parsed command has not started, or may have to start again.
+    #[inline]
+    pub fn has_unstarted(&self) -> bool {
+        !self.queue.is_empty() || !self.messages.is_empty() || self.lanes.has_unstarted()
+    }
+
+    pub fn may_publish(&self) -> bool {
+        !self.messages.is_empty() || self.lanes.may_publish()
+    }
+
+    pub fn queue_message(&mut self, sequence: u32, message: Publication) {
+        self.messages.push_back((sequence, message));
+    }
+
+    #[inline]
+    pub fn is_message_due(&self) -> bool {
+        self.messages.front().is_some_and(|(sequence, _)| *sequence == self.base)
+    }
+
+    /// Takes the first message, if all commands before it are answered.
+    #[inline]
+    pub fn take_due_message(&mut self) -> Option<(u32, Publication)> {
+        self.messages.pop_front_if(|(sequence, _)| *sequence == self.base)
+    }
+
+    /// Whether a batch may start. The requests before a `SELECT` come first.
+    #[inline]
+    pub fn is_batch_due(&self) -> bool {
+        self.lanes.is_due(self.window) && self.has_no_requests()
+    }
+
+    /// Counts room for the answers of batches that start.
+    pub fn reserve_for_batches(&mut self, bytes: usize) {
+        self.batch_bytes += bytes;
+        self.later_bytes += bytes;
+    }
+
+    /// A batch has been taken from the lanes, and its answers take the place of so much reserved room.
+    pub fn release_for_batch(&mut self, bytes: usize) {
+        let bytes = if self.lanes.has_batch() { bytes.min(self.batch_bytes) } else { self.batch_bytes };
+        self.batch_bytes -= bytes;
+        self.later_bytes -= bytes;
+    }
+
+    /// Keeps what it takes to repeat a request that starts by itself, if that is a read.
+    #[inline]
+    pub fn keep_read(&mut self, sequence: u32, op: &Op) {
+        let index = self.index_of(sequence);
+        if let Some(Pending::Request { effect: Effect::Read, read, timing, .. }) = self.ring.get_mut(index) {
+            match op {
+                Op::Get { key, r: None } if timing.summary.has_key(key) => {}
+                Op::Get { .. } | Op::Run(_) => *read = Some(Box::new(op.clone())),
+                _ => {}
+            }
+        }
+    }
+
+    /// Whether no request for an available key has started and is not answered.
+    #[inline]
     pub fn has_no_requests(&self) -> bool {
         self.reads.0.is_empty() && self.writes.0.is_empty()
     }
     /// Whether it is the turn of the first queued command. It does not wait for a later read that may itself wait for room.
     #[inline]
     pub fn is_queue_due(&self) -> bool {
-        self.queue.waiting.front().is_some_and(|first| first.sequence == self.base)
-            && self.queue.batch.is_empty()
+        self.queue.front().is_some_and(|first| first.sequence == self.base)
             && (self.has_no_requests() || self.has_deferred())
     }
     /// Bytes that the socket has not taken.
@@ -465,6 +549,11 @@ impl Pipeline {
             self.base = self.base.wrapping_add(1);
         }
     }
+    /// Drops the answers that the socket has not taken.
+    pub fn clear_output(&mut self) {
+        self.output.clear();
+    }
+
     /// Nobody will read the answers to the commands in flight, so they need not be encoded.
     pub fn discard_answers(&mut self) {
         for pending in &mut self.ring {
@@ -475,8 +564,11 @@ impl Pipeline {
     }
     /// Answers each command in flight with what is known of it without a reply.
     pub fn refuse_all(&mut self, stats: &Stats) {
-        for queued in std::mem::take(&mut self.queue).waiting {
-            self.answer(queued.sequence, 0, stats, &mut Vec::new(), |_, out| refuse(&NOT_BEGUN, None, out));
+        let mut unstarted: Vec<u32> = std::mem::take(&mut self.lanes).waiting().collect();
+        unstarted.extend(self.queue.drain(..).map(|queued| queued.sequence));
+        unstarted.extend(self.messages.drain(..).map(|(sequence, _)| sequence));
+        for sequence in unstarted {
+            self.answer(sequence, 0, stats, &mut Vec::new(), |_, out| refuse(&NOT_BEGUN, None, out));
         }
         for sequence in self.base..self.next_sequence() {
             let refusal = match self.ring.get(self.index_of(sequence)) {
