@@ -29,8 +29,8 @@ mod traffic;
 
 pub use checkers::{
     Act, Asked, Call, Check, ControlChecker, Counts, Ends, FinalKey, HeldChecker, History, Needed, OpNumber,
-    Order, Outcome, QuorumChecker, Record, Seen, inventions, lost_acks, order_of, value_of, writer_of,
-    zombies,
+    Order, Outcome, QuorumChecker, Record, Seen, inventions, lost_acks, order_of, serial, value_of,
+    writer_of, zombies,
 };
 pub use cluster::Digest;
 pub use faults::{Profile, calm_script, default_script};

@@ -28,6 +28,7 @@ mod paxos;
 mod progress;
 mod quorum;
 mod salvage;
+pub mod serial;
 mod stale;
 mod told;
 mod voters;
