@@ -50,6 +50,7 @@
 //! at TIME turns MICROSECONDS             nodes gather their inputs for up to so long; 0 ends it
 //! at TIME protocol NODE 5|6              from its next start on, that is its newest peer protocol
 //! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting
+//! at 0s pipelines                        further connections pipeline commands, transactions and flushes
 //! at 0s single                           the cluster is founded with a single keyspace
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
 //! ```
@@ -742,6 +743,7 @@ at 4.5s journals 12
 at 4.5s burst 480
 at 4.5s work 400
 at 4.5s single
+at 4.5s pipelines
 at 4.5s call n1 c7 LPUSH jobs a%20b ''
 at 4.5s disconnect c7
 at 5s power

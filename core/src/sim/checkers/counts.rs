@@ -31,6 +31,7 @@ macro_rules! checks {
 
 checks! {
     Order, C1, "operations on strong keys, searched for an order";
+    Pipelines, C1, "pipelined commands, searched for one order";
     Paxos, C1, "promises, proposals, votes and decisions";
     Ledger, C1, "answers about a bank's ledger";
     Watch, C1, "commits whose watched key had changed";

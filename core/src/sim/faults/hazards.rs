@@ -35,6 +35,8 @@ pub(crate) enum Hazard {
     Slow,
     /// Keys and fields that the store itself removes. `caches.rs` draws these runs.
     Caches,
+    /// Connections that pipeline. `pipelines.rs` draws these runs.
+    Pipelines,
 }
 
 impl Hazard {
@@ -95,6 +97,7 @@ impl Hazard {
         let collect_after = Some(Micros::from_millis([100, 400, 1_500][(seed % 3) as usize]));
         match self {
             Hazard::Caches => super::caches::options(seed),
+            Hazard::Pipelines => super::pipelines::options(seed),
             Hazard::Slow => super::slow::options(seed),
             Hazard::Clocks if has_wrong_start(seed) => Options { collect_after, ..options.calmer() },
             Hazard::Clocks if seed.is_multiple_of(4) || seed % 16 == 13 => {
@@ -152,6 +155,7 @@ impl Hazard {
             Hazard::Folders => return super::folders::script(options),
             Hazard::LostDisks => draft.lost_disks(),
             Hazard::Caches => return super::caches::script(options),
+            Hazard::Pipelines => return super::pipelines::script(options),
             Hazard::Slow => return super::slow::script(options),
         }
         draft.script.sort();

@@ -3,6 +3,7 @@
 //! A `profile` names a kind of run. `nemesis` draws the usual faults, `hazards` adds those that destroy data,
 //! and the other files have the scenes of one profile each. `size` fits a run to a chosen number of nodes.
 
+mod pipelines;
 mod profile;
 
 mod hazards;

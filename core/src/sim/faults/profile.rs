@@ -112,6 +112,11 @@ impl Profile {
             summary: "the faults and clients that each named bug needs, without the bug",
             source: Source::BugScenes,
         },
+        Profile::with(
+            "pipelines",
+            "connections that pipeline commands, transactions and flushes",
+            Hazard::Pipelines,
+        ),
     ];
 
     const fn of(
@@ -143,6 +148,7 @@ impl Profile {
             Source::Hazard(Hazard::Away) => &[LostWrites, Order],
             Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],
             Source::Hazard(Hazard::Slow) => &[Progress],
+            Source::Hazard(Hazard::Pipelines) => &[Pipelines],
             Source::Hazard(Hazard::Folders) => &[Told, Kept, Exit],
             Source::Hazard(Hazard::Caches) => &[Cache, Feed],
         }

@@ -31,6 +31,8 @@ pub enum Strain {
     Work(u32),
     /// They spread their keys over so many hash tags.
     Journals(u32),
+    /// Further connections pipeline commands in a strong keyspace of their own.
+    Pipelines,
     /// The cluster is founded with a single keyspace.
     Single,
     /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.
@@ -99,6 +101,7 @@ impl Strain {
             }
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
+            ("pipelines", []) => Strain::Pipelines,
             ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
             _ => return Ok(None),
         }))
@@ -132,6 +135,7 @@ impl fmt::Display for Strain {
             Strain::Protocol(node, number) => write!(f, "protocol {node} {number}"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
+            Strain::Pipelines => f.write_str("pipelines"),
             Strain::Progress(ms) => write!(f, "progress {ms}"),
         }
     }

@@ -3,8 +3,8 @@
 //! A connection runs one command at a time, in order. When its node stops it loses its `MULTI` and its `WATCH`, and keeps its database, as
 //! a client library does. The history does not know what a command means, so its checkers leave out the keys that commands write.
 
-mod running;
-mod session;
+pub(super) mod running;
+pub(super) mod session;
 
 pub use session::commands;
 

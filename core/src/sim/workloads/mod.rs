@@ -11,6 +11,7 @@ mod client;
 mod guest;
 mod keys;
 mod listeners;
+mod pipelines;
 mod sessions;
 mod steady;
 mod workers;
@@ -37,6 +38,7 @@ use core::any::Any;
 use core::fmt;
 use keys::KeyClients;
 use listeners::Listeners;
+use pipelines::Pipelines;
 use sessions::Sessions;
 use steady::Steady;
 use workers::Workers;
@@ -105,6 +107,7 @@ impl Workloads {
             is_strong.then(|| boxed(Banks::new(seed))),
             (is_strong && options.has_queues).then(|| boxed(Workers::new(seed))),
             Some(boxed(Steady::new(seed))),
+            Pipelines::of(options, script).map(boxed),
         ];
         Workloads {
             keys: KeyClients::new(options, script),
