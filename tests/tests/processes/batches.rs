@@ -1,5 +1,6 @@
 //! Pipelines share steps and syncs whatever is in them, and keep their order.
 
+use crate::one_redis::FLAGS;
 use crate::transactions::{INCR, client, pipeline, send};
 use kvorum_core::base::Random;
 use kvorum_tests::cluster::Cluster;
@@ -7,6 +8,7 @@ use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
+use std::time::Duration;
 
 const SYNCS: &str = "kvorum_wal_fsync_duration_seconds_count";
 
@@ -113,4 +115,64 @@ fn the_messages_of_a_script_go_out_although_its_client_was_disconnected() {
     cluster[1].signal(Signal::CONT);
     assert_eq!(subscriber.receive().unwrap().items()[2], Reply::bulk("done"));
     assert!(publisher.is_closed());
+}
+
+#[test]
+fn pipelined_reads_of_any_kind_share_their_messages() {
+    let cluster = Cluster::start(3, &FLAGS);
+    let mut client = cluster[1].client();
+    pipeline(&mut client, &["MSET a 1 b 2", &format!("SET large {}", "x".repeat(70_000))]);
+    for shape in ["MGET a b", "EXISTS a b;GET a", "MULTI;GET a;STRLEN b;EXEC", "WATCH a;UNWATCH", "GET large"]
+    {
+        let lines: Vec<String> = (0..200).flat_map(|number| lines_of(shape, number)).collect();
+        // Gossip and repair send messages too, so the least of some tries counts.
+        until_true(PATIENCE, &format!("200 times `{shape}` take under 50 messages"), || {
+            let sent = || cluster[1].metric("kvorum_peer_messages_total{what=\"sent\"}");
+            let before = sent();
+            assert!(pipeline(&mut client, &lines).iter().all(|answer| answer.error().is_empty()), "{shape}");
+            (1.0..50.0).contains(&(sent() - before))
+        });
+    }
+}
+
+#[test]
+fn the_commands_that_wait_behind_a_batch_run_although_the_connection_was_reset_on_a_quiet_machine() {
+    let cluster = Cluster::start(2, &FLAGS);
+    let (mut writer, mut other) = (cluster[0].client(), cluster[0].client());
+    cluster[1].signal(Signal::STOP);
+    for (line, listed) in [("SET n 1", "cmd=set"), ("INCR n", "cmd=incr")] {
+        send(&mut writer, &[line]);
+        until_true(PATIENCE, "it is read", || {
+            other.ask(&["CLIENT", "LIST"]).unwrap().text().unwrap().contains(listed)
+        });
+    }
+    rustix::net::sockopt::set_socket_linger(writer.stream(), Some(Duration::ZERO)).unwrap();
+    drop(writer);
+    other.ask(&["PING"]).unwrap();
+    cluster[1].signal(Signal::CONT);
+    until_true(PATIENCE, "both are done", || other.ask(&["GET", "n"]).unwrap() == Reply::bulk("2"));
+    until_true(PATIENCE, "it is closed", || {
+        other.ask(&["CLIENT", "LIST"]).unwrap().text().unwrap().lines().count() == 1
+    });
+}
+
+#[test]
+fn a_lease_that_a_long_script_renews_is_never_read_as_expired_on_one_node() {
+    let cluster = Cluster::lone(&FLAGS);
+    let (mut holder, mut reader) = (cluster[0].client(), cluster[0].client());
+    let script =
+        "local renewed = redis.call('pexpire', KEYS[1], 600000) for i = 1, 5e7 do end return renewed";
+    until_true(PATIENCE, "the script comes in time", || {
+        holder.ask(&["SET", "lease", "mine", "PX", "80"]).unwrap();
+        std::thread::scope(|scope| {
+            let (renewal, mut was_gone) =
+                (scope.spawn(|| holder.ask(&["EVAL", script, "1", "lease"])), false);
+            while !renewal.is_finished() {
+                was_gone |= reader.ask(&["EXISTS", "lease"]).unwrap() == Reply::Integer(0);
+            }
+            let is_renewed = renewal.join().unwrap().unwrap() == Reply::Integer(1);
+            assert!(!(is_renewed && was_gone), "the lease was gone, and came back");
+            is_renewed
+        })
+    });
 }

@@ -13,6 +13,7 @@ mod put;
 mod scan;
 mod strong;
 
+mod batches;
 mod catch_up;
 mod pressure;
 mod registers;

@@ -63,7 +63,7 @@ pub(super) struct World {
     pub turn_time: Option<Micros>,
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
-    has_journals: bool,
+    protocol: u16,
     /// Whether all members ask for the change feed, and what that has told them.
     pub wants_feed: bool,
     pub feed: Vec<(MemberId, Feed)>,
@@ -118,7 +118,7 @@ impl World {
             turn_time: None,
             replies: BTreeMap::new(),
             next_request: 0,
-            has_journals: true,
+            protocol: EXTENSION_PROTOCOL,
             wants_feed: false,
             feed: Vec::new(),
             reports: Vec::new(),
@@ -186,7 +186,11 @@ impl World {
     }
     /// Whether the members have switched to journals.
     pub fn set_journals(&mut self, has_journals: bool) {
-        self.has_journals = has_journals;
+        self.set_protocol(if has_journals { EXTENSION_PROTOCOL } else { 0 });
+    }
+
+    pub fn set_protocol(&mut self, protocol: u16) {
+        self.protocol = protocol;
         self.publish();
     }
     pub fn context(&mut self, member: u16) -> &mut crate::data::context::Context {
@@ -212,7 +216,7 @@ impl World {
         let clocks = self.clocks();
         let offset_of = |id| (id, crate::ring::wall_offset_ms(self.clocks_of(id)));
         let offsets: Vec<_> = (0..self.members.len() as u16).map(MemberId).map(offset_of).collect();
-        let protocol = if self.has_journals { EXTENSION_PROTOCOL } else { 0 };
+        let protocol = self.protocol;
         for (index, member) in self.members.iter_mut().enumerate() {
             let view = View { me: MemberId(index as u16), ..self.view.clone() };
             let now = Now { wall: clocks.wall + member.ahead, ..clocks };

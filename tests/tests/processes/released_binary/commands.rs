@@ -8,7 +8,8 @@ use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 
-const TRIALS: &[fn(&Trial<'_>)] = &[a_topology_reaches_all, a_script_changes_all];
+const TRIALS: &[fn(&Trial<'_>)] =
+    &[a_topology_reaches_all, a_script_changes_all, pipelined_reads_are_answered];
 
 struct Trial<'a> {
     nodes: &'a [Node],
@@ -44,6 +45,17 @@ fn a_topology_reaches_all(Trial { nodes, through, name }: &Trial<'_>) {
             if users.items().contains(&Reply::bulk(name)) { Ok(()) } else { Err(format!("{users:?}")) }
         });
     }
+}
+
+/// A node that is no owner must not forward them to a released one in one message.
+fn pipelined_reads_are_answered(Trial { through, name, .. }: &Trial<'_>) {
+    let (mut client, key) = (connect(through.listen, STRONG).unwrap(), format!("read-{name}"));
+    assert_eq!(client.ask(&["SET", &key, "milk"]).unwrap(), Reply::ok());
+    let answers = crate::transactions::pipeline(
+        &mut client,
+        &["WATCH", "GET", "STRLEN"].map(|it| format!("{it} {key}")),
+    );
+    assert_eq!(answers, [Reply::ok(), Reply::bulk("milk"), Reply::Integer(4)]);
 }
 
 fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
