@@ -599,9 +599,10 @@ impl<'a> Draft<'a> {
         self.latest.freed_bytes += bytes;
         self.latest.remove(span);
     }
+    /// If it is stopped it has changed nothing. Sweeps and evictions rely on that: they keep their changes.
     fn drop_elements(&mut self, Elements { id, count, bytes }: Elements) -> Result<(), Stop> {
         let all = Span { from: element_record(id, &[]), to: element_record(id.saturating_add(1), &[]) };
-        let (mut rest, mut left) = (all.clone(), count);
+        let (mut rest, mut left, mut found) = (all.clone(), count, Entries::new());
         // A clean-up may delete a hundred thousand collections of a few elements, and as many ranges would slow the engine.
         let step_bytes_max = if count <= FEW_COUNT { self.step_bytes_max / 2 } else { ONE_BY_ONE_BYTES_MAX };
         if count > REMOVED_ONE_BY_ONE || bytes > ONE_BY_ONE_BYTES_MAX || self.latest.bytes > step_bytes_max {
@@ -618,8 +619,9 @@ impl<'a> Draft<'a> {
                 entries => entries?,
             };
             left = left.saturating_sub(entries.len() as u64);
-            entries.into_iter().for_each(|(record_key, _)| self.latest.insert(record_key, None));
+            found.extend(entries);
         }
+        found.into_iter().for_each(|(record_key, _)| self.latest.insert(record_key, None));
         self.latest.freed_bytes += bytes;
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Removes expired keys from a draft, in the order of the index of their ends.
 
 use super::{Draft, Elements, ONE_BY_ONE_BYTES_MAX, Stop, Stored};
+use crate::base::Micros;
 use crate::value::layout::{End, Indexed, end_in, end_record, key_record};
 
 /// Which keys a sweep removes.
@@ -55,8 +56,17 @@ impl Draft<'_> {
         first_removed.unwrap_or(rest)
     }
     fn sweep_key(&mut self, end: End, key: &[u8], indexed_bytes: u64) -> Result<(), Stop> {
-        let (stored, elements) = self.stored_of(key, indexed_bytes)?;
-        self.remove_expired(end, key, stored, elements)
+        // The first key has all the time that it needs. Otherwise a slow disk would never get past it.
+        let (ends_at, is_first) = (self.budget.ends_at(), self.latest.bytes == 0);
+        if is_first {
+            self.budget.end_at(Micros(u64::MAX));
+        }
+        let stored = self.stored_of(key, indexed_bytes);
+        let removed = stored.and_then(|(stored, elements)| self.remove_expired(end, key, stored, elements));
+        if is_first {
+            self.budget.end_at(ends_at);
+        }
+        removed
     }
     /// What a key of the index has stored. A string is not read, because the index has its size.
     pub(super) fn stored_of(
