@@ -60,8 +60,10 @@ impl Made {
 }
 
 /// Whether a step is given up if the owners have no space. Also a large one that adds nothing is stored before it frees anything.
+/// Only a small removal waits for space, since no deletion behind it could pass either.
 fn needs_space(step: &Step, is_recovered: bool) -> bool {
-    !is_recovered && (step.adds || step.bytes().len() > LARGE_BYTES)
+    let is_removal = purpose_of_vote(step, is_recovered) == lsm::Purpose::Removal;
+    !is_recovered && (!is_removal || step.bytes().len() > LARGE_BYTES)
 }
 
 /// A request runs again after there was no space for its step.

@@ -131,6 +131,11 @@ pub(super) fn purpose_of(adds: bool, freed_bytes: u64) -> Purpose {
 
 /// The same for a step that is voted on. A recovered one may be decided, and then blocks all later steps, deletions too.
 pub(super) fn purpose_of_vote(step: &Step, is_recovered: bool) -> Purpose {
+    // Such a step must pass wherever a deletion does. One without changes is also how a refusal is answered.
+    let is_empty = step.change_size().0 == 0 && step.removed.is_empty();
+    if !step.adds && (is_empty || is_recovered) {
+        return Purpose::Removal;
+    }
     let least = if is_recovered { Purpose::WriteBack } else { Purpose::Adding };
     purpose_of(step.adds, step.freed_bytes).max(least)
 }
