@@ -1,14 +1,18 @@
 //! Routes the commands about all keys: `SCAN`, `KEYS`, `RANDOMKEY`, `DBSIZE` and `FLUSHDB`.
+//!
+//! They walk over the partitions of their keyspace. In a single keyspace all but `SCAN` are one call instead,
+//! and those that read walk only if that call is refused for a limit.
 
 use super::args::Args;
 use super::error::{CommandError, err, integer, is, no_member, syntax};
 use super::route::Route;
-use super::task::{RandomWalk, ScanWalk, Task, TaskKind, Walk};
+use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, Task, TaskKind, Walk};
 use crate::base::KeyspaceId;
 use crate::ring::{ClusterView, SLOT_COUNT};
 use crate::value::{Call, Definition, Kind, place_of};
-use alloc::{collections::VecDeque, vec::Vec};
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
+use core::ops::Range;
 
 /// A command about all keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +49,13 @@ pub fn listing_call(args: Args<'_>) -> Option<Call> {
     Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
 }
 
+/// The call that `FLUSHDB` or `RANDOMKEY` is in a script. Nodes of protocol 5 have neither.
+pub fn gated_call(args: Args<'_>) -> Option<Call> {
+    let names = [("flushdb", ".flush"), ("randomkey", ".randomkey")];
+    let (_, name) = names.into_iter().find(|(command, _)| is(args.get(0), command))?;
+    Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
+}
+
 /// Routes such a command of a client of `keyspace`.
 pub fn route_all_keys(
     command: AllKeys,
@@ -52,41 +63,68 @@ pub fn route_all_keys(
     keyspace: KeyspaceId,
     view: Option<&ClusterView>,
 ) -> Result<Route, CommandError> {
-    let topology = &view.ok_or_else(no_member)?.topology;
-    let partition_count = topology.partition_count();
-    Ok(Route::Run(Task::boxed(match command {
-        AllKeys::Scan => scan(args, partition_count)?,
-        AllKeys::DbSize => TaskKind::Count { next: 0, end: u32::from(partition_count), divisor: 1, sum: 0 },
-        AllKeys::Keys => TaskKind::Keys {
-            walk: Walk::new(partition_count),
-            pattern: Bytes::copy_from_slice(args.get(1)),
-            found: Vec::new(),
-            bytes: 0,
-        },
-        AllKeys::RandomKey(dice) => TaskKind::Random(RandomWalk::new(partition_count, dice)),
-        AllKeys::CountInSlot => count_in_slot(args, partition_count)?,
-        AllKeys::FlushDb | AllKeys::FlushAll => {
-            let option = args.get(1);
-            if args.len() > 2 || (args.len() == 2 && !is(option, "async") && !is(option, "sync")) {
-                return Err(syntax());
-            }
-            let others = topology
-                .keyspaces
-                .iter()
-                .map(|it| it.id)
-                .filter(|id| command == AllKeys::FlushAll && *id != keyspace);
-            let rest = others.map(|id| (id, Walk::with_expired(partition_count))).collect();
-            TaskKind::Flush {
-                walk: Walk::with_expired(partition_count),
-                keys: VecDeque::new(),
-                deleting: Vec::new(),
-                rest,
-            }
+    let view = view.ok_or_else(no_member)?;
+    let (partitions, has_calls) = (partitions_of(view, keyspace), has_calls(view, keyspace));
+    let (walk, call) = match command {
+        AllKeys::Scan => (scan(args, view, keyspace)?, None),
+        AllKeys::DbSize => {
+            let (next, end) = (partitions.start.into(), partitions.end.into());
+            let call = view.extension.is_single(keyspace).then(|| Call::of(".dbsize", &[]));
+            (TaskKind::Count { next, end, divisor: 1, sum: 0 }, call)
         }
-    })))
+        AllKeys::Keys => {
+            let (walk, pattern) = (Walk::new(partitions), Bytes::copy_from_slice(args.get(1)));
+            let call = has_calls.then(|| Call::of(".fewkeys", &[&pattern]));
+            (TaskKind::Keys { walk, pattern, found: Vec::new(), bytes: 0 }, call)
+        }
+        AllKeys::RandomKey(dice) => {
+            let call = has_calls.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
+            (TaskKind::Random(RandomWalk::new(partitions, dice)), call)
+        }
+        AllKeys::CountInSlot => (count_in_slot(args, view.topology.partition_count())?, None),
+        AllKeys::FlushDb => return flush(args, view, Some(keyspace)).map(Route::Run),
+        AllKeys::FlushAll => return flush(args, view, None).map(Route::Run),
+    };
+    let walk = Task::boxed(walk);
+    Ok(Route::Run(match call {
+        Some(call) => Task::of_step(OneStep::of(call.into())).or_else(Fallback::new(|| Some(walk))),
+        None => walk,
+    }))
 }
 
-fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, CommandError> {
+/// The partitions in which a keyspace can have keys.
+fn partitions_of(view: &ClusterView, keyspace: KeyspaceId) -> Range<u16> {
+    let own = view.partition_of(keyspace, b"").0;
+    if view.extension.is_single(keyspace) { own..own + 1 } else { 0..view.topology.partition_count() }
+}
+
+/// Whether a keyspace takes the calls that came with protocol 6.
+fn has_calls(view: &ClusterView, keyspace: KeyspaceId) -> bool {
+    view.extension.is_single(keyspace) && view.allows_protocol_6()
+}
+
+/// Empties one keyspace, or all.
+fn flush(args: Args<'_>, view: &ClusterView, only: Option<KeyspaceId>) -> Result<Box<Task>, CommandError> {
+    let option = args.get(1);
+    if args.len() > 2 || (args.len() == 2 && !is(option, "async") && !is(option, "sync")) {
+        return Err(syntax());
+    }
+    if only.is_some_and(|keyspace| has_calls(view, keyspace)) {
+        return Ok(Task::of_step(OneStep::of(Call::of(".flush", &[]).into())));
+    }
+    let (mut steps, mut walks) = (Vec::new(), Vec::new());
+    let all = view.topology.keyspaces.iter().rev().map(|it| it.id).filter(|_| only.is_none());
+    for keyspace in all.chain(only) {
+        match has_calls(view, keyspace) {
+            true => steps.push(keyspace),
+            false => walks.push((keyspace, Walk::with_expired(partitions_of(view, keyspace)))),
+        }
+    }
+    Ok(Task::boxed(TaskKind::Flush(Flush::new(steps, walks))))
+}
+
+fn scan(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<TaskKind, CommandError> {
+    let partition_count = view.topology.partition_count();
     let text = core::str::from_utf8(args.get(1)).ok();
     let cursor = text.and_then(|text| text.parse().ok());
     let at = cursor.and_then(|cursor| place_of(cursor, partition_count));
@@ -110,7 +148,10 @@ fn scan(args: Args<'_>, partition_count: u16) -> Result<TaskKind, CommandError> 
             return Err(syntax());
         }
     }
-    let walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
+    let mut walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
+    if view.extension.is_single(keyspace) {
+        walk = walk.within(view.partition_of(keyspace, b""), view.allows_protocol_6());
+    }
     Ok(TaskKind::Scan { walk, pattern, kind, found: Vec::new() })
 }
 

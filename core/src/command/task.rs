@@ -3,6 +3,7 @@
 
 mod batch;
 mod blocking;
+mod flush;
 mod key_by_key;
 mod order;
 mod rename;
@@ -11,6 +12,7 @@ mod walk;
 
 pub use batch::{Batch, Step};
 pub use blocking::{Blocking, Interruption};
+pub use flush::Flush;
 pub use key_by_key::KeyByKey;
 pub use rename::Rename;
 pub use step::{LocalJob, LocalScript, Next, OneStep, Part, Shape};
@@ -25,7 +27,6 @@ use crate::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use crate::ring::ClusterView;
 use crate::value::{Command, Kind, Transaction};
 use crate::version::Sibling;
-use alloc::collections::VecDeque;
 use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -138,21 +139,9 @@ pub enum TaskKind {
     Batch(Box<Batch>),
     /// What is one step of a strong keyspace, and `EVAL`.
     Step(Box<OneStep>),
-    /// `FLUSHDB`.
-    Flush {
-        /// Pages still to be asked.
-        walk: Walk,
-        /// Keys still to be deleted, each with the tries that it has had.
-        keys: VecDeque<(Bytes, u8)>,
-        /// Those under way, by how far the number of the request lies below `u32::MAX`.
-        deleting: Vec<Option<(Bytes, u8)>>,
-        /// Keyspaces that follow, each with all of its pages.
-        rest: Vec<(KeyspaceId, Walk)>,
-    },
+    /// `FLUSHALL`, and a `FLUSHDB` that is not one step.
+    Flush(Flush),
 }
-
-/// How often `FLUSHDB` tries to delete a key. On a disk that is nearly full, deletions wait for compaction.
-const FLUSH_TRIES: u8 = 30;
 
 fn value_of(reply: &Reply, moment: Moment) -> Option<Bytes> {
     let Reply::Read(read) = reply else { return None };
@@ -195,9 +184,15 @@ impl Task {
         self.fallback = Some(fallback);
         self
     }
+
+    /// Whether anything is done instead if it is refused for a limit.
+    pub(super) fn has_fallback(&self) -> bool {
+        self.fallback.is_some()
+    }
+
     /// Whether it must replace nothing that is written after its client has gone. `FLUSHDB` deletes whatever it finds.
     pub fn respects_newer(&self) -> bool {
-        !matches!(self.kind, TaskKind::Flush { .. })
+        !matches!(self.kind, TaskKind::Flush(_))
     }
     /// Chooses the keyspace.
     pub fn set_keyspace(&mut self, keyspace: KeyspaceId) {
@@ -414,19 +409,10 @@ impl Task {
             TaskKind::Blocking(blocking) => blocking.pull(),
             TaskKind::Publish(_) => None,
             TaskKind::Rename(rename) => rename.pull().map(|op| (0, op)),
-            TaskKind::Flush { walk, keys, deleting, rest } => match keys.pop_front() {
-                Some((key, tries)) => {
-                    let slot = deleting.iter().position(Option::is_none).unwrap_or(deleting.len());
-                    deleting.resize(deleting.len().max(slot + 1), None);
-                    deleting[slot] = Some((key.clone(), tries + 1));
-                    Some((u32::MAX - slot as u32, Op::Delete { key, context: None, w: None }))
-                }
-                None => walk.pull().or_else(|| {
-                    let (keyspace, next) = if self.outstanding == 0 { rest.pop() } else { None }?;
-                    (self.keyspace, *walk) = (keyspace, next);
-                    walk.pull()
-                }),
-            },
+            TaskKind::Flush(flush) => flush.pull(self.outstanding == 0).map(|(keyspace, number, op)| {
+                self.keyspace = keyspace;
+                (number, op)
+            }),
         };
         self.outstanding += usize::from(next.is_some());
         next
@@ -453,12 +439,10 @@ impl Task {
                 None => self.refuse(refusal),
             };
         }
-        if let TaskKind::Flush { keys, deleting, .. } = &mut self.kind
-            && let Some((key, tries)) = deleting.get_mut((u32::MAX - number) as usize).and_then(Option::take)
-            && matches!(reply, Reply::Refused(Refusal::TryAgain(_)))
-            && tries < FLUSH_TRIES
+        if let TaskKind::Flush(flush) = &mut self.kind
+            && flush.retries(number, &reply)
         {
-            return keys.push_front((key, tries));
+            return;
         }
         let reply = match reply {
             Reply::Refused(refusal) => {
@@ -526,11 +510,10 @@ impl Task {
                 }
             }
             TaskKind::Batch(_) | TaskKind::Step(_) | TaskKind::Blocking(_) => {} // Taken above.
-            TaskKind::Flush { walk, keys, .. } => {
-                let Reply::Page(page) = reply else { return };
-                walk.on_page(number, &page);
-                keys.extend(page.entries.into_iter().map(|entry| (entry.key, 0)));
-            }
+            TaskKind::Flush(flush) => match reply {
+                Reply::Page(page) => flush.on_page(number, page),
+                _ => self.has_written = true,
+            },
         }
     }
     /// The first refusal is the answer, but "outcome unknown" outranks "not done": parts may have been done.
@@ -556,7 +539,7 @@ impl Task {
         match &self.kind {
             TaskKind::Rename(rename) => rename.encode(self.refusal.as_ref(), view, out),
             TaskKind::KeyByKey(parts) => parts.encode(out),
-            TaskKind::Flush { .. } => out.ok(),
+            TaskKind::Flush(_) => out.ok(),
             TaskKind::Batch(batch) => batch.encode(view, out),
             TaskKind::Step(step) => step.encode(out),
             TaskKind::Blocking(blocking) => blocking.encode(view, out),
@@ -644,12 +627,8 @@ mod tests {
     #[test]
     fn a_flush_deletes_what_it_finds_and_doubt_outranks_not_done() {
         let mut deleted = 0;
-        let kind = TaskKind::Flush {
-            deleting: Vec::new(),
-            walk: Walk::new(64),
-            keys: VecDeque::new(),
-            rest: vec![(KeyspaceId(1), Walk::new(64))],
-        };
+        let walks = [0, 1].map(|id| (KeyspaceId(id), Walk::new(0..64)));
+        let kind = TaskKind::Flush(Flush::new(Vec::new(), walks.into()));
         let said = run(Task::new(kind), |op| match op {
             Op::Scan { from_hash, .. } => {
                 let entries =
@@ -679,12 +658,7 @@ mod tests {
     #[test]
     fn a_refusal_says_not_done_only_if_no_key_was_written() {
         let kind_of = |name| match name {
-            "flushdb" => TaskKind::Flush {
-                deleting: Vec::new(),
-                walk: Walk::new(1),
-                keys: VecDeque::new(),
-                rest: Vec::new(),
-            },
+            "flushdb" => TaskKind::Flush(Flush::new(Vec::new(), vec![(KeyspaceId(0), Walk::new(0..1))])),
             _ => TaskKind::KeyByKey(KeyByKey::new(Call::of(name, &[b"a", b"a", b"b", b"b"]).into(), false)),
         };
         let entry = |key: &'static str| PageEntry { hash: 0, key: key.into(), kind: Kind::String };

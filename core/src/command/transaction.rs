@@ -277,7 +277,8 @@ impl Exec {
             let asking = || commands.iter().filter(|due| due.asks());
             if scope == Scope::Keyspace && asking().count() > 1 && asking().any(|due| due.keys().is_none()) {
                 return Err(abort(
-                    "FLUSHDB, FLUSHALL, RANDOMKEY and CLUSTER COUNTKEYSINSLOT cannot be part of a step: send them by themselves",
+                    "FLUSHALL and CLUSTER COUNTKEYSINSLOT cannot be part of a step, nor can FLUSHDB and \
+                     RANDOMKEY during an upgrade: send them by themselves",
                 ));
             }
             return batch_of(commands, caller, &|call| route(call, false, caller));
@@ -330,6 +331,10 @@ fn batch_of(
 
 /// The commands of the step and the parts of its answer, if they can be one step.
 fn as_one_step(commands: &[Due], watched: &[Watched], scope: Scope) -> Option<(Vec<Command>, Vec<Part>)> {
+    // A `KEYS` that is alone stays the plain command, which walks where one call is refused.
+    if matches!((commands, watched), ([Due::Planned(Step::Run(task))], []) if task.has_fallback()) {
+        return None;
+    }
     let mut keys: Vec<&[u8]> = watched.iter().map(|watched| &watched.key[..]).collect();
     for due in commands {
         keys.extend(due.keys()?);

@@ -44,6 +44,8 @@ pub struct Config {
     pub piece_bytes: u32,
     /// A step with more changes is applied in slices of so many.
     pub slice_changes: u32,
+    /// `FLUSHDB` in a single keyspace deletes up to so many keys by name, and more as one span.
+    pub flush_keys_max: u32,
     /// The engine's settings.
     pub engine: lsm::Options,
     /// Which bug is built in.

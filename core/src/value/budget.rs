@@ -24,13 +24,15 @@ pub struct Budget<'a> {
     /// With so many units the meter is asked again. It stays behind once the time is over.
     look_at: u64,
     ends_at: Micros,
+    /// Whether a transaction that uses it up is refused. Otherwise it runs again with more time.
+    pub is_last_attempt: bool,
 }
 
 impl<'a> Budget<'a> {
     /// One without an end.
     #[inline]
     pub fn new(meter: Option<&'a mut dyn Meter>) -> Budget<'a> {
-        Budget { meter, units: 0, look_at: LOOK_EVERY, ends_at: Micros(u64::MAX) }
+        Budget { meter, units: 0, look_at: LOOK_EVERY, ends_at: Micros(u64::MAX), is_last_attempt: false }
     }
     /// What the units so far stand for.
     #[inline]

@@ -5,10 +5,12 @@
 
 mod eviction;
 mod field_ends;
+mod flush;
 mod notes;
 mod sweep;
 
 pub use eviction::{Eviction, Quota};
+pub use flush::Flushing;
 pub(super) use notes::Written;
 pub use sweep::Sweeping;
 
@@ -286,6 +288,10 @@ pub struct Draft<'a> {
     pub votes_needed: u8,
     /// Whether all keys of the keyspace are in these records. Otherwise a script may use only those of one slot.
     pub has_all_keys: bool,
+    /// Set by a proposer. Elsewhere a flush is [`Stop::NeedsStep`].
+    pub flushing: Option<Flushing>,
+    /// See [`crate::ring::ClusterView::allows_protocol_6`].
+    pub allows_protocol_6: bool,
     /// Whether it runs outside a step.
     pub only_reads: bool,
     /// The named bug that is on.
@@ -320,6 +326,8 @@ impl<'a> Draft<'a> {
             partition: PartitionId(0),
             votes_needed: 0,
             has_all_keys: false,
+            flushing: None,
+            allows_protocol_6: false,
             only_reads: false,
             sabotage: Sabotage::NONE,
         }
@@ -643,7 +651,10 @@ impl<'a> Draft<'a> {
                 near = bound.map_or(near.clone(), |bound| near.take_until(bound, reverse));
             }
             let mut rest = near.clone();
-            let entries = records.scan(&mut rest, reverse, limit)?;
+            let entries = match sets().any(|set| super::is_flush(&set.removed)) {
+                true => NoRecords.scan(&mut rest, reverse, limit)?,
+                false => records.scan(&mut rest, reverse, limit)?,
+            };
             let read = span.take_until(near.reached(&rest, reverse), reverse);
             if sets().all(|set| !set.removes_in(&read) && set.within(&read).next().is_none()) {
                 return Ok(entries);

@@ -24,11 +24,11 @@ pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
     Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, Response, Shape, Split,
-    Waiting, cursor_of, expiry_in, groups_cursor, integer, is_group_row, place_of, version_text,
+    Waiting, cursor_of, expiry_in, groups_cursor, hash_at, integer, is_group_row, place_of, version_text,
 };
 pub use content::Content;
 pub use decimal::Decimal;
-pub use draft::{Draft, Eviction, NoRecords, Quota, Records, Stop, Sweeping, Time};
+pub use draft::{Draft, Eviction, Flushing, NoRecords, Quota, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
 use layout::element_key;
 pub use layout::{
@@ -36,7 +36,7 @@ pub use layout::{
     KEY_MARK, Kind, Totals, Version, element_in, element_record, end_record, field_end_record, hash_of,
     key_head, key_in, key_record,
 };
-pub use span::{Entries, Gaps, Span, after};
+pub use span::{Entries, Gaps, Span, after, is_flush};
 pub use transaction::{Answers, Transaction, Verdict};
 pub use watch::{Position, Watch};
 pub use write_set::WriteSet;

@@ -3,7 +3,7 @@
 //! A scan of the engine walks over deleted records until a compaction has removed them. A queue deletes at the very place where it
 //! scans next, so each pop would walk over all earlier ones. [`Gaps`] lets a scan skip what an earlier one has found empty.
 
-use super::Stop;
+use super::{BEHIND_FIELD_ENDS, BEHIND_KEYS, Stop, key_head};
 use crate::base::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -29,7 +29,19 @@ pub fn after(key: &[u8]) -> Bytes {
     Bytes::from([key, &[0]].concat())
 }
 
+/// Whether the removed spans of a step, which are in order, are [all records](Span::of_all_records). No other
+/// span has the records of keys.
+#[inline]
+pub fn is_flush(removed: &[Span]) -> bool {
+    removed.first().is_some_and(|span| span.from < BEHIND_KEYS)
+}
+
 impl Span {
+    /// The keys of a partition, their elements and both indexes.
+    pub fn of_all_records() -> Span {
+        Span::new(&key_head(0), BEHIND_FIELD_ENDS)
+    }
+
     /// From one key up to another.
     pub fn new(from: &[u8], to: &[u8]) -> Span {
         Span { from: Bytes::copy_from_slice(from), to: Bytes::copy_from_slice(to) }

@@ -186,6 +186,7 @@ fn open_shard<S: Storage>(
         step_bytes_max: 0,
         piece_bytes: u32::MAX,
         slice_changes: u32::MAX,
+        flush_keys_max: 10_000,
         engine: EngineOptions::default(),
         sabotage: Sabotage::NONE,
         trace: false,

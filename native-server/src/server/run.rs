@@ -395,6 +395,7 @@ fn open_shards(
             step_bytes_max: shared.settings.step_bytes_max,
             piece_bytes: 64 << 10,
             slice_changes: 4_096,
+            flush_keys_max: 10_000,
             engine: EngineOptions {
                 memtable_bytes: memtable_bytes as u32,
                 row_bytes,

@@ -48,7 +48,7 @@ fn done(args: &[&str]) -> String {
 }
 
 /// A node with what a backup of the cluster holds.
-fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
+pub fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
     let (folder, mut restored) = (cluster.root().join(name), Cluster::empty());
     done(&["backup", folder.to_str().unwrap(), "--admin", url]);
     let node = restored.add(&[]);
@@ -185,7 +185,7 @@ fn a_single_keyspace_is_one_redis_also_after_a_restore() {
              EXEC => [1]
              MULTI => OK
              DEL b => QUEUED
-             FLUSHDB => QUEUED
+             FLUSHALL => QUEUED
              EXEC => -EXECABORT",
         );
     }

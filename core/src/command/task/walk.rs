@@ -6,10 +6,11 @@
 
 use crate::base::PartitionId;
 use crate::data::{Op, Page, PageEntry};
-use crate::value::cursor_of;
+use crate::value::{cursor_of, hash_at};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::ops::Range;
 
 /// Most keys of a page, dead ones among them.
 pub const PAGE_COUNT_MAX: u32 = 512;
@@ -27,8 +28,8 @@ const CANDIDATE_LOOK_MAX: u32 = 8_192;
 /// Over all partitions, several pages at a time: `KEYS`, `FLUSHALL`.
 #[derive(Debug)]
 pub struct Walk {
-    next_partition: u32,
-    partition_count: u32,
+    /// Those that are not begun.
+    partitions: Range<u16>,
     /// Pages that go on.
     pages: VecDeque<(PartitionId, u32)>,
     in_flight: usize,
@@ -36,14 +37,13 @@ pub struct Walk {
 }
 
 impl Walk {
-    /// Over `partition_count` partitions.
-    pub fn new(partition_count: u16) -> Walk {
-        let partition_count = u32::from(partition_count);
-        Walk { next_partition: 0, partition_count, pages: VecDeque::new(), in_flight: 0, with_expired: false }
+    /// Over these partitions.
+    pub fn new(partitions: Range<u16>) -> Walk {
+        Walk { partitions, pages: VecDeque::new(), in_flight: 0, with_expired: false }
     }
     /// The same with the keys that have expired and are still stored: a wrong clock may only hide them.
-    pub fn with_expired(partition_count: u16) -> Walk {
-        Walk { with_expired: true, ..Walk::new(partition_count) }
+    pub fn with_expired(partitions: Range<u16>) -> Walk {
+        Walk { with_expired: true, ..Walk::new(partitions) }
     }
     /// The next page to ask for, with its partition; `None` when enough are in flight or none is left.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
@@ -52,11 +52,7 @@ impl Walk {
         }
         let (partition, from_hash) = match self.pages.pop_front() {
             Some(page) => page,
-            None if self.next_partition < self.partition_count => {
-                self.next_partition += 1;
-                (PartitionId((self.next_partition - 1) as u16), 0)
-            }
-            None => return None,
+            None => (PartitionId(self.partitions.next()?), 0),
         };
         self.in_flight += 1;
         Some((
@@ -87,6 +83,8 @@ pub struct ScanWalk {
     limit: u32,
     /// What a partition counts for, whatever it holds.
     partition_look: u32,
+    /// Whether its cursor leaves the partition out.
+    has_short_cursor: bool,
 }
 
 impl ScanWalk {
@@ -94,8 +92,23 @@ impl ScanWalk {
     pub fn new(at: Option<(PartitionId, u32)>, partition_count: u16, count: u32) -> ScanWalk {
         let limit = count.clamp(1, PAGE_COUNT_MAX);
         let look_left = count.saturating_add(SCAN_LOOK_MAX);
-        ScanWalk { at, partition_count, wanted: count, look_left, limit, partition_look: PARTITION_LOOK }
+        ScanWalk {
+            at,
+            partition_count,
+            wanted: count,
+            look_left,
+            limit,
+            partition_look: PARTITION_LOOK,
+            has_short_cursor: false,
+        }
     }
+
+    /// The same in a single keyspace, which lies in `own`.
+    pub fn within(self, own: PartitionId, has_short_cursor: bool) -> ScanWalk {
+        let at = self.at.and_then(|place| hash_at(place, own)).map(|hash| (own, hash));
+        ScanWalk { at, partition_count: own.0 + 1, has_short_cursor, ..self }
+    }
+
     /// The same, through as many partitions as there are: a few keys come all at once.
     pub fn through_all(self) -> ScanWalk {
         ScanWalk { partition_look: 0, ..self }
@@ -131,7 +144,8 @@ impl ScanWalk {
     }
     /// Where the next call goes on, 0 for nowhere.
     pub fn cursor(&self) -> u64 {
-        self.at.map_or(0, |(partition, hash)| cursor_of(partition, hash))
+        let named = |partition| if self.has_short_cursor { PartitionId(0) } else { partition };
+        self.at.map_or(0, |(partition, hash)| cursor_of(named(partition), hash))
     }
 }
 
@@ -142,6 +156,7 @@ impl ScanWalk {
 #[derive(Debug)]
 pub struct RandomWalk {
     dice: u64,
+    first_partition: u32,
     partition_count: u32,
     /// Pages that begin in a partition: one round from the hash on, one up to it.
     begun: u32,
@@ -153,11 +168,12 @@ pub struct RandomWalk {
 }
 
 impl RandomWalk {
-    /// Over `partition_count` partitions; `dice` is any random number.
-    pub fn new(partition_count: u16, dice: u64) -> RandomWalk {
+    /// Over these partitions; `dice` is any random number.
+    pub fn new(partitions: Range<u16>, dice: u64) -> RandomWalk {
         RandomWalk {
             dice,
-            partition_count: u32::from(partition_count),
+            first_partition: u32::from(partitions.start),
+            partition_count: partitions.len() as u32,
             begun: 0,
             pages: VecDeque::new(),
             in_flight: 0,
@@ -174,14 +190,15 @@ impl RandomWalk {
     }
     /// The next page to ask for, with a number that comes back with it; `None` when enough are in flight or found.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
-        if self.in_flight >= PAGES_IN_FLIGHT_MAX || self.is_enough() {
+        // Both rounds of one partition at once would favour its first keys.
+        if self.in_flight >= PAGES_IN_FLIGHT_MAX.min(self.partition_count as usize) || self.is_enough() {
             return None;
         }
         let (partition, from_hash, is_second) = match self.pages.pop_front() {
             Some(page) => page,
             None if self.begun < self.partition_count * 2 => {
                 let start = (self.dice >> 32) as u32 % self.partition_count;
-                let partition = (start + self.begun) % self.partition_count;
+                let partition = self.first_partition + (start + self.begun) % self.partition_count;
                 let is_second = self.begun >= self.partition_count;
                 self.begun += 1;
                 (PartitionId(partition as u16), if is_second { 0 } else { self.hash() }, is_second)
@@ -294,7 +311,7 @@ mod tests {
     }
 
     fn random_key(held: &Held, dice: u64) -> Option<Bytes> {
-        let mut walk = RandomWalk::new(PARTITION_COUNT, dice);
+        let mut walk = RandomWalk::new(0..PARTITION_COUNT, dice);
         loop {
             let asked: Vec<_> = core::iter::from_fn(|| walk.pull()).collect();
             if asked.is_empty() {

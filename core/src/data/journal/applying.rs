@@ -1,11 +1,13 @@
 //! Applies the steps that are decided: a small one at once, and a large one in slices, one a turn (`store/slices.rs`).
 
+use super::feeding::UNNAMED;
 use super::{Journals, is_alone};
 use crate::base::Bug;
 use crate::data::context::Context;
 use crate::data::store::{JournalId, is_sliced};
 use crate::lsm::{self, Purpose};
 use crate::message::{Step, StepId};
+use crate::value::is_flush;
 
 impl Journals {
     /// Applies the accepted steps that are known to be decided. `false` if the disk has refused one.
@@ -81,9 +83,15 @@ impl Journals {
         cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.floor }, is_lone, purpose)?;
         super::evicting::count_step(cx, id, &before, &step.summary.totals);
         follower.remember_answers(cx, step);
+        if is_flush(&step.removed) {
+            self.waiters.on_flush(cx, id);
+        }
         self.waiters.on_changes(cx, id, step.changes());
         if self.backlog.is_wanted() {
-            self.feed(cx, (id, step.before()), step.notes(), &mut step.changes());
+            match is_flush(&step.removed) {
+                true => self.tell_listeners(cx, (id, step.before()), UNNAMED.into()),
+                false => self.feed(cx, (id, step.before()), step.notes(), &mut step.changes()),
+            }
         }
         super::comparing::tell_large(cx, id, step);
         self.on_applied(cx, id);

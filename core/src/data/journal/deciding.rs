@@ -16,6 +16,8 @@ use crate::value::Transaction;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
+/// A removal of more bytes may find no space where a smaller one does.
+const SMALL_BYTES: usize = 16 << 10;
 /// A step of more bytes may be what fills a disk.
 const LARGE_BYTES: usize = 1 << 20;
 /// Storing a step of more bytes holds the thread up, so the proposer tells its askers first.
@@ -63,7 +65,7 @@ impl Made {
 /// Only a small removal waits for space, since no deletion behind it could pass either.
 fn needs_space(step: &Step, is_recovered: bool) -> bool {
     let is_removal = purpose_of_vote(step, is_recovered) == lsm::Purpose::Removal;
-    !is_recovered && (!is_removal || step.bytes().len() > LARGE_BYTES)
+    !is_recovered && (!is_removal || step.bytes().len() > SMALL_BYTES)
 }
 
 /// A request runs again after there was no space for its step.

@@ -11,7 +11,11 @@ use crate::data::store::{ByJournal, JournalId};
 use crate::message::{FeedHead, JournalWord as Word, Probed, StepChanges, StepId};
 use crate::value::{Change, key_in};
 use alloc::{collections::VecDeque, vec::Vec};
+use bytes::Bytes;
 
+/// Stands for the changes of a step that has deleted keys without naming them, and ends the feed. No
+/// [`Change`] begins with this byte. On the wire since protocol 6.
+pub(super) const UNNAMED: &[u8] = &[u8::MAX];
 /// How long a node counts as a listener after its last poll, and how long changes are kept. A listener gives up before that.
 const KEPT_FOR: Micros = Micros::from_secs(6);
 /// Most memory for the changes of a shard, beside those of the last step.
@@ -98,7 +102,17 @@ impl Journals {
                 Change::Key { key, author: 0 }.encode(&mut Writer(&mut bytes));
             }
         }
-        let step = StepChanges { before, id: cx.store.journal(id).applied(), bytes: bytes.into() };
+        self.tell_listeners(cx, (id, before), bytes.into());
+    }
+
+    /// The same for changes that are encoded.
+    pub(super) fn tell_listeners(
+        &mut self,
+        cx: &mut Context,
+        (id, before): (JournalId, StepId),
+        bytes: Bytes,
+    ) {
+        let step = StepChanges { before, id: cx.store.journal(id).applied(), bytes };
         let (is_proposer, owners) = (step.id.name.member == cx.me().0, &cx.partition(id.partition).owners);
         let is_told = |member: &MemberId| *member == cx.me() || (is_proposer && !owners.contains(member));
         for from in self.backlog.listeners.keys().copied().filter(is_told).collect::<Members>() {

@@ -68,9 +68,9 @@ pub fn run_job(job: StepJob, lock: &mut Lock<'_>, tools: Tools<'_>) -> Micros {
     let (id, mut begun) = (journal_of(job), None);
     // Only now, for it may have waited for a thread. Its time is later then, and its clients may have hung up.
     lock(&mut |cx, journals| {
-        begun = journals
-            .wanted_job(cx, job)
-            .map(|(making, waiting)| (Maker::new(cx, id, making.ballot, true), waiting.clone()));
+        begun = journals.wanted_job(cx, job).map(|(making, waiting)| {
+            (Maker::new(cx, id, making.ballot, &journals.backlog, true), waiting.clone())
+        });
     });
     let Some((mut maker, waiting)) = begun else { return Micros(0) };
     let mut disk = Disk::new(tools.tables);

@@ -5,6 +5,7 @@
 //! index, and asks for what it has missed. Each decided step is at a majority. So a shard that has reached what a majority has answered
 //! has told every change that was acknowledged before that poll. If that proof is older than [`UNCONFIRMED_MAX`], the feed is broken.
 
+use super::feeding::UNNAMED;
 use super::{Asker, electorate, is_unused, say, send};
 use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::{Context, Lane};
@@ -177,6 +178,9 @@ impl Listener {
                 cursor.advance(cursor.position.max(id));
             } else if before == cursor.position || (before > cursor.position && cx.has_bug(Bug::FeedSkipsGap))
             {
+                if bytes == UNNAMED {
+                    return self.end(cx);
+                }
                 cursor.advance(id);
                 cx.out.push(Output::Feed(Feed::Changes(asker.id.keyspace, bytes)));
             } else if cursor.is_forked(before) || cursor.is_forked(id) {

@@ -7,6 +7,7 @@ use super::admitting::Waiting;
 use super::deciding::Made;
 use super::evicting::{Upkeep, quota_of};
 use super::expiring::{sweep_page, time_of};
+use super::feeding::Backlog;
 use super::line::wait_max;
 use super::records::{Disk, Source};
 use crate::base::{Bug, KeyspaceId, Micros, PartitionId, Sabotage};
@@ -17,8 +18,8 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
 use crate::message::{Ask, Ballot, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Budget, Draft, EventClasses, Interpreter, Meter, Quota, Records, Stop, Time,
-    Totals, Transaction, Verdict, Version, WriteSet,
+    ANSWER_BYTES_MAX, Answers, Budget, Draft, EventClasses, Flushing, Interpreter, Meter, Quota, Records,
+    Stop, Time, Totals, Transaction, Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -62,6 +63,7 @@ pub(super) struct Setting {
     keyspace: KeyspaceId,
     partition: PartitionId,
     is_single: bool,
+    allows_protocol_6: bool,
     quota: Option<Quota>,
     votes_needed: u8,
     events: EventClasses,
@@ -83,6 +85,7 @@ impl Setting {
             keyspace: id.keyspace,
             partition: id.partition,
             is_single: cx.view().extension.is_single(id.keyspace),
+            allows_protocol_6: cx.view().allows_protocol_6(),
             quota: quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
             events: EventClasses(cx.view().extension.settings.keyspace_events),
@@ -108,6 +111,7 @@ impl Setting {
         (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
         (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
         draft.quota = self.quota;
+        draft.allows_protocol_6 = self.allows_protocol_6;
         draft.sabotage = self.sabotage;
         draft.partition = self.partition;
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
@@ -162,6 +166,7 @@ pub(super) struct Maker {
     wall_ms: u64,
     sabotage: Sabotage,
     is_job: bool,
+    flushing: Flushing,
     /// The encoded answers to each request so far, and those of them that the step stores.
     answers: Vec<Bytes>,
     stored: Vec<(Actor, Hlc, Bytes)>,
@@ -196,12 +201,12 @@ impl Outcome {
 pub(super) fn make_in_place(
     cx: &mut Context,
     id: JournalId,
-    name: Ballot,
+    mut maker: Maker,
     requests: &mut Vec<Waiting>,
     sweep: Option<&mut Upkeep>,
     tools: &mut Tools<'_>,
 ) -> Option<Made> {
-    let (mut maker, sweeps) = (Maker::new(cx, id, name, false), sweep.is_some());
+    let (name, sweeps) = (maker.name, sweep.is_some());
     let swept = sweeps.then(|| sweep_page(cx, id, tools.tables)).flatten();
     let mut disk = Disk::new(tools.tables);
     let mut source = Source::new(&mut *cx, id, Some(&mut disk));
@@ -223,7 +228,7 @@ pub(super) fn make_in_place(
 }
 
 impl Maker {
-    pub fn new(cx: &Context, id: JournalId, name: Ballot, is_job: bool) -> Maker {
+    pub fn new(cx: &Context, id: JournalId, name: Ballot, backlog: &Backlog, is_job: bool) -> Maker {
         Maker {
             setting: Setting::of(cx, id),
             name,
@@ -231,6 +236,11 @@ impl Maker {
             wall_ms: cx.wall_ms(),
             sabotage: cx.config().sabotage,
             is_job,
+            flushing: Flushing {
+                keys_max: cx.config().flush_keys_max,
+                is_followed: backlog.is_wanted(),
+                room_bytes: u64::MAX,
+            },
             answers: Vec::new(),
             stored: Vec::new(),
             answer_bytes: 0,
@@ -248,6 +258,7 @@ impl Maker {
     ) -> bool {
         let (ask, (actor, stamp)) = (&*waiting.ask, waiting.name());
         self.full_bytes = self.full_bytes.min(waiting.room_bytes / 2);
+        draft.flushing = Some(Flushing { room_bytes: waiting.room_bytes, ..self.flushing });
         draft.version = Version { actor, stamp, index: 0 };
         let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked again.
@@ -335,6 +346,7 @@ impl Maker {
             (Micros::from_millis(u64::from(ask.time_max_ms)), self.is_job && is_first);
         let share = if self.is_job { IN_JOB_TIME } else { IN_PLACE_TIME };
         draft.budget.end_at(time + if has_budget { time_max } else { share.min(time_max) });
+        draft.budget.is_last_attempt = has_budget;
         draft.begin();
         let is_abandoned = || ask.abandoned.contains(&number);
         if has_budget && is_abandoned() {

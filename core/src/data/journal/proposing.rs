@@ -17,7 +17,7 @@ use super::evicting::Upkeep;
 use super::expiring::time_of;
 use super::importing::{Registers, import_step};
 use super::job::Making;
-use super::making::{Tools, make_in_place};
+use super::making::{Maker, Tools, make_in_place};
 use super::voting::{has_void_data, judge};
 use super::{Asker, Journals, PART, Running, electorate, is_alone, is_heard, send};
 use crate::base::trace::Answered;
@@ -544,7 +544,8 @@ impl Journals {
         let ballot = if is_alone(cx, id.partition) { self.own_ballot(cx, id).max(ballot) } else { ballot };
         let upkeep = &mut self.live.get_mut(id).proposer.upkeep;
         upkeep.revise(cx, id);
-        let made = make_in_place(cx, id, ballot, &mut ready, sweeps.then_some(upkeep), tools);
+        let maker = Maker::new(cx, id, ballot, &self.backlog, false);
+        let made = make_in_place(cx, id, maker, &mut ready, sweeps.then_some(upkeep), tools);
         self.live.get_mut(id).proposer.queue.splice(..0, ready);
         match made {
             Some(made) => self.begin_vote(cx, id, made),

@@ -150,14 +150,28 @@ impl Waiters {
                         continue;
                     }
                 }
-                let (count, (_, hash, kind)) = (shape.map_or(0, |shape| shape.length), topic);
-                for (member, _) in self.watchers.get(&topic).into_iter().flatten() {
-                    send(cx, id, *member, 0, Word::Wake { hash, kind, count });
-                }
-                self.on_wake(cx, topic, count);
+                self.wake_everywhere(cx, topic, shape.map_or(0, |shape| shape.length));
             }
         }
     }
+
+    /// All keys of a journal are gone. That is news only to the consumers of streams, which get an error.
+    #[cold]
+    pub fn on_flush(&mut self, cx: &mut Context, id: JournalId) {
+        let all = self.queues.keys().chain(self.watchers.keys()).chain(self.streams.keys());
+        for topic in all.copied().filter(|it| (it.0, it.2) == (id, Kind::Stream)).collect::<Vec<_>>() {
+            self.streams.remove(&topic);
+            self.wake_everywhere(cx, topic, 0);
+        }
+    }
+
+    fn wake_everywhere(&mut self, cx: &mut Context, topic @ (id, hash, kind): Topic, count: u64) {
+        for (member, _) in self.watchers.get(&topic).into_iter().flatten() {
+            send(cx, id, *member, 0, Word::Wake { hash, kind, count });
+        }
+        self.on_wake(cx, topic, count);
+    }
+
     /// A key has so many elements now.
     pub fn on_wake(&mut self, cx: &mut Context, topic: Topic, count: u64) {
         self.release_first(cx, topic, count, count > 0);

@@ -9,6 +9,7 @@ use crate::base::{BTreeMap, BTreeSet, PartitionId};
 use crate::data::io::{Outbox, Output, Priority, Work};
 use crate::data::pending::{PartId, Token};
 use crate::lsm;
+use crate::value::Span;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -61,6 +62,13 @@ impl Reads {
     pub(super) fn on_written(&mut self, engine_key: &[u8]) {
         if self.count > 0 && self.waiting.contains_key(engine_key) {
             self.overwritten.insert(Bytes::copy_from_slice(engine_key));
+        }
+    }
+
+    /// The same for a span of engine keys that is removed.
+    pub(super) fn on_removed(&mut self, span: &Span) {
+        for engine_key in self.running.values().filter(|engine_key| span.contains(engine_key)) {
+            self.overwritten.insert(engine_key.clone());
         }
     }
 }

@@ -1,13 +1,14 @@
 //! Writes to a journal: promises, accepted steps, and the changes of applied ones. Each is one batch, so a crash leaves it whole
 //! or absent. Which steps are decided, the part `journal` knows.
 
+use super::deletions::Deletions;
 use super::journal::{ByJournal, Journal, State};
 use super::key::{JournalId, history_key, marker_key, push_record_key, records_range, state_key, step_key};
 use super::{Store, Until};
 use crate::base::{Bug, Micros, Order, PartitionId, Writer};
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Head, JournalHistory as History, Step, StepId};
-use crate::value::{Gaps, Span, WriteSet, key_in};
+use crate::value::{Gaps, Span, WriteSet, is_flush, key_in};
 use alloc::vec::Vec;
 
 /// Up to so many steps are deleted one by one. Removing a range walks the memtable.
@@ -367,9 +368,13 @@ impl Store {
         let key = &mut core::mem::take(&mut self.journals.scratch);
         for span in removed.iter() {
             push_record_key(key, id, copy, &[]);
-            let Span { from, to } = span.behind(key);
-            self.batch.delete_range(&from, &to);
+            let span = span.behind(key);
+            self.reads.on_removed(&span);
+            self.batch.delete_range(&span.from, &span.to);
             key.clear();
+        }
+        if let Some(step) = step.filter(|_| is_flush(removed)) {
+            self.journals.all.get_mut(id).deletions = Deletions::after(step.position());
         }
         for (record_key, record) in changes {
             push_record_key(key, id, copy, record_key);

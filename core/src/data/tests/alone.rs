@@ -57,6 +57,7 @@ pub(super) fn config() -> Config {
         step_bytes_max: crate::value::STEP_BYTES_MIN,
         piece_bytes: 64 << 10,
         slice_changes: 4_096,
+        flush_keys_max: 10_000,
         engine: Options::default(),
         sabotage: Sabotage::NONE,
         trace: false,

@@ -220,6 +220,9 @@ impl Host {
                 slice_changes: options
                     .events_max
                     .map_or(4_096, |_| [2, 4_096, 8][(options.seed / 3 % 3) as usize]),
+                flush_keys_max: options
+                    .events_max
+                    .map_or(10_000, |_| [0, 10_000, 2][(options.seed / 5 % 3) as usize]),
                 engine: engine.clone(),
                 sabotage: options.sabotage,
                 trace: true,

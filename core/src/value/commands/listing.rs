@@ -1,13 +1,13 @@
-//! `KEYS`, `SCAN` and `DBSIZE` as parts of a transaction, which see its changes. They need a single keyspace. The plain commands are walks of
-//! the server over all partitions.
+//! The commands about all keys of a single keyspace, as calls that see the changes of their transaction. In
+//! other keyspaces they are walks over all partitions (`command/task/walk.rs`).
 
 use super::definition::Definition;
-use super::definition::Effect::Reads;
+use super::definition::Effect::{Reads, Removes};
 use super::named::within_memory;
 use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX};
-use crate::base::{PartitionId, glob_matches_charged};
-use crate::value::{BEHIND_KEYS, Draft, Held, Kind, Span, Stop, end_record, key_head, key_in};
+use crate::base::{Micros, PartitionId, Random, checksum, glob_matches_charged};
+use crate::value::{BEHIND_KEYS, Draft, Held, Kind, Span, Stop, end_record, hash_of, key_head, key_in};
 use alloc::{string::ToString, vec::Vec};
 use bytes::Bytes;
 use core::cmp::Ordering;
@@ -21,13 +21,24 @@ const PAGE_COUNT_MAX: u32 = 512;
 /// A `SCAN` ends after so many keys or reads, whatever its `COUNT`. A read may find nothing but deleted keys.
 const SCAN_COUNT_MAX: u64 = 10_000;
 const SCAN_READS_MAX: u64 = 64;
-/// `DBSIZE` leaves out about so many expired keys that are not removed yet, as the plain command does.
+/// `DBSIZE` leaves out about so many expired keys that are not removed yet, as in other keyspaces.
 const ENDED_COUNT_MAX: u64 = 16_384;
+/// A `KEYS` by itself is one call in a keyspace of up to so many keys and bytes.
+const LISTED_COUNT_MAX: u64 = 50_000;
+const LISTED_BYTES_MAX: u64 = 32 << 20;
+/// A call that a walk can replace holds up the writes for at most so long.
+const BRIEF_TIME: Micros = Micros::from_secs(1);
+/// `RANDOMKEY` chooses among about so many neighbours, or among those that so many reads find.
+const CANDIDATE_COUNT: u64 = 32;
+const CANDIDATE_READS_MAX: u64 = 4;
 
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new(".keys", 2, &[], Reads, keys),
     Definition::new(".scan", -2, &[], Reads, scan),
     Definition::new(".dbsize", 1, &[], Reads, count),
+    Definition::new(".fewkeys", 2, &[], Reads, |run| briefly(run, few_keys)),
+    Definition::new(".randomkey", -1, &[], Reads, |run| briefly(run, random_key)),
+    Definition::new(".flush", -1, &[], Removes, flush),
 ];
 
 /// The cursor of `SCAN` for a place: 0 is the start and the end, so places count from 1.
@@ -40,6 +51,17 @@ pub fn place_of(cursor: u64, partition_count: u16) -> Option<(PartitionId, u32)>
     let place = cursor.saturating_sub(1);
     let partition = u16::try_from(place >> 32).ok().filter(|partition| *partition < partition_count)?;
     Some((PartitionId(partition), place as u32))
+}
+
+/// Where a `SCAN` goes on from that place in a single keyspace, which lies in `own`; `None` at its end.
+///
+/// Its cursors name partition 0. Those of protocol 5 name `own`, or an empty partition before or behind it.
+pub fn hash_at((partition, hash): (PartitionId, u32), own: PartitionId) -> Option<u32> {
+    match partition.cmp(&own) {
+        Ordering::Less if partition.0 > 0 => Some(0),
+        Ordering::Less | Ordering::Equal => Some(hash),
+        Ordering::Greater => None,
+    }
 }
 
 struct Query<'a> {
@@ -63,7 +85,8 @@ impl Query<'_> {
         let (mut rest, mut found) = (Span::new(&key_head(from), BEHIND_KEYS), Vec::new());
         let (mut last, mut seen, mut read_count, mut bytes) = (from, 0, 0, 0);
         let mut limit = self.count.min(PAGE_COUNT_MAX.into()) as u32;
-        while !rest.is_empty() {
+        // Behind the last key there may be any number of deleted ones.
+        while !rest.is_empty() && seen < draft.latest().totals.keys {
             let next = key_in(&rest.from).map(|(hash, _)| hash).filter(|hash| *hash != last);
             if next.is_some() && read_count >= self.read_count {
                 return Ok((found, next));
@@ -104,12 +127,67 @@ fn keys(run: &mut Run<'_, '_>) -> Done {
     answer(run, &found)
 }
 
+/// Runs a command with at most [`BRIEF_TIME`].
+fn briefly(run: &mut Run<'_, '_>, command: fn(&mut Run<'_, '_>) -> Done) -> Done {
+    let (ends_at, time) = (run.draft.budget.ends_at(), run.draft.budget.time());
+    run.draft.budget.end_at(ends_at.min(time + BRIEF_TIME));
+    let done = command(run);
+    run.draft.budget.end_at(ends_at);
+    // Moving the end puts off the next look at the meter, so a long run of these calls would never have one.
+    if time < ends_at { done } else { Err(Stop::TooLong.into()) }
+}
+
+/// `KEYS` by itself. After [`Stop::TooLarge`] its client walks instead, which needs no agreed time either.
+fn few_keys(run: &mut Run<'_, '_>) -> Done {
+    let totals = run.draft.latest().totals;
+    match (totals.keys <= LISTED_COUNT_MAX && totals.bytes <= LISTED_BYTES_MAX).then(|| keys(run)) {
+        None | Some(Err(Fail::Stop(Stop::NoTime))) => Err(Stop::TooLarge.into()),
+        Some(done) => done,
+    }
+}
+
+/// Its argument, if it has one, is random bytes of its client's node.
+fn random_key(run: &mut Run<'_, '_>) -> Done {
+    check_keyspace(run.draft)?;
+    let mut random = Random::new(run.draft.random().next_u64() ^ checksum(run.args.get(0)));
+    let query =
+        Query { pattern: b"*", type_name: None, count: CANDIDATE_COUNT, read_count: CANDIDATE_READS_MAX };
+    let start = random.next_u64() as u32;
+    let (mut from, mut has_wrapped, mut found) = (start, false, Vec::new());
+    loop {
+        let (mut keys, next) = query.list(run.draft, from)?;
+        keys.retain(|key| !has_wrapped || hash_of(key) < start);
+        found.append(&mut keys);
+        match next {
+            None if !has_wrapped => (from, has_wrapped) = (0, true),
+            Some(next) if found.is_empty() && (!has_wrapped || next < start) => from = next,
+            _ => break,
+        }
+    }
+    found.truncate(CANDIDATE_COUNT as usize);
+    match random.pick(&found) {
+        Some(key) => run.out.bulk(key),
+        None => run.out.push(Item::Null),
+    }
+}
+
+fn flush(run: &mut Run<'_, '_>) -> Done {
+    check_keyspace(run.draft)?;
+    match run.args.len() {
+        0 => {}
+        1 => _ = run.args.choice(0, ["async", "sync"])?,
+        _ => return Err(SYNTAX),
+    }
+    run.draft.flush()?;
+    run.out.push(Item::Status(b"OK"))
+}
+
 fn scan(run: &mut Run<'_, '_>) -> Done {
     check_keyspace(run.draft)?;
     let (args, own) = (run.args, run.draft.partition);
     let place =
         core::str::from_utf8(args.get(0)).ok().and_then(|text| place_of(text.parse().ok()?, u16::MAX));
-    let (partition, hash) = place.ok_or(Fail::error("ERR invalid cursor"))?;
+    let place = place.ok_or(Fail::error("ERR invalid cursor"))?;
     let mut query = Query { pattern: b"*", type_name: None, count: 10, read_count: SCAN_READS_MAX };
     for at in (1..args.len()).step_by(2) {
         match () {
@@ -122,14 +200,13 @@ fn scan(run: &mut Run<'_, '_>) -> Done {
             () => return Err(SYNTAX),
         }
     }
-    // The plain command also stops in the other partitions, which are empty.
-    let (found, next) = match partition.cmp(&own) {
-        Ordering::Less => query.list(run.draft, 0)?,
-        Ordering::Equal => query.list(run.draft, hash)?,
-        Ordering::Greater => Default::default(),
+    let (found, next) = match hash_at(place, own) {
+        Some(hash) => query.list(run.draft, hash)?,
+        None => Default::default(),
     };
+    let named = if run.draft.allows_protocol_6 { PartitionId(0) } else { own };
     run.out.push(Item::Array(2))?;
-    run.out.bulk(next.map_or(0, |hash| cursor_of(own, hash)).to_string().as_bytes())?;
+    run.out.bulk(next.map_or(0, |hash| cursor_of(named, hash)).to_string().as_bytes())?;
     answer(run, &found)
 }
 

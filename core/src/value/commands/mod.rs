@@ -46,7 +46,7 @@ pub use definition::{Definition, Effect, Split};
 pub use key_spec::{Begin, End, KeySpec};
 pub use kv::version_text;
 pub use lifetime::expiry_in;
-pub use listing::{cursor_of, place_of};
+pub use listing::{cursor_of, hash_at, place_of};
 pub use response::{Item, Response};
 pub use run::integer;
 pub use stream::rows::{groups_cursor, is_group_row};

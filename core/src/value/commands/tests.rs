@@ -2,6 +2,7 @@
 //! touches. The answers are compared with those of a real Redis by a test of the server.
 
 mod field_ends;
+mod flush;
 mod groups;
 mod large;
 mod searches;
@@ -11,14 +12,17 @@ use super::tree::{self, PAGE_MARK};
 use super::{Available, Call, Definition, Effect, Response, TABLES};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
 use crate::value::{
-    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Expiry, Held, Kind, REMOVED_ONE_BY_ONE, Records, Span,
-    Stop, Time, Totals, Version, WriteSet, element_in, field_end_record, key_in,
+    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Expiry, Flushing, Held, Kind, REMOVED_ONE_BY_ONE, Records,
+    Span, Stop, Time, Totals, Version, WriteSet, element_in, field_end_record, key_in,
 };
 use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
+
+/// The drawn runs have about so many keys, so they flush in both ways.
+const FLUSHING: Flushing = Flushing { keys_max: 4, is_followed: false, room_bytes: u64::MAX };
 
 /// Its key within its collection, and its bytes.
 type Element<'a> = (&'a [u8], &'a [u8]);
@@ -61,7 +65,7 @@ impl Partition {
         let mut draft =
             Draft::new(&mut records, self.totals, Time { agreed_ms: self.agreed_ms, ..Time::UNKNOWN });
         (draft.version, draft.value_bytes_max, draft.answer_bytes_max) = (self.version, 1 << 16, 1 << 18);
-        draft.has_all_keys = true;
+        (draft.has_all_keys, draft.flushing) = (true, Some(FLUSHING));
         let run = |command: &Command| {
             draft.begin();
             let response = command.run(&mut draft, None);
@@ -292,9 +296,10 @@ const FORMS: &[(&str, &str)] = &[
     ("georadius georadius_ro", "K -180 -85 S km withdist|K -180 -85 S km store/storedist K"),
     ("georadiusbymember georadiusbymember_ro", "K M 9 km|K M S m withhash count N|K M S m store/storedist K"),
     ("sort sort_ro", "K alpha/desc limit I I|K by nosort/*/*->f limit N I get #/* desc store K"),
-    (".keys", "*/s*"),
+    (".keys .fewkeys", "*/s*"),
     (".scan", "N|0 match *e count N type list/string"),
-    (".dbsize", ""),
+    (".dbsize .randomkey", ""),
+    (".flush", "|async/sync"),
     ("bitfield_ro", "K get u8/i64 N"),
     ("get .get getdel incr decr strlen type ttl pttl expiretime pexpiretime persist .version kv.del", "K"),
     ("set .put", "K M|K M nx/xx/get/keepttl|K M ex/px/exat/pxat N get|K M ifeq/ifne M"),

@@ -13,7 +13,7 @@ use crate::command::table::{Spec, Verb, find};
 use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
-use kvorum_core::command::{begin_answer, listing_call};
+use kvorum_core::command::{begin_answer, gated_call, listing_call};
 use kvorum_core::data::{Refusal, call_from_script};
 use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
@@ -235,6 +235,11 @@ impl Commands<'_, '_> {
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
             (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),
             _ if let Some(call) = listing_call(args().as_args()) => self.call(call),
+            _ if self.draft.allows_protocol_6
+                && let Some(call) = gated_call(args().as_args()) =>
+            {
+                self.call(call)
+            }
             _ => Err(err(format!(
                 "This Redis command is not allowed from script: '{}' cannot be part of a step; send it by itself",
                 spec.description_for(words.get(1).map_or(&[], |word| word)).name
