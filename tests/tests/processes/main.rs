@@ -8,6 +8,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
 
 mod one_node;
+mod one_order;
 mod one_redis;
 mod operators;
 mod starts;

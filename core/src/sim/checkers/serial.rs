@@ -322,7 +322,7 @@ impl<'a> Rules<'a> {
         for (key, value) in &prefix.database.0 {
             text += &format!(" {}={value}", char::from(b'a' + key));
         }
-        text += " }, and each of these has another answer, removes a value that is read later, or breaks a WATCH:";
+        text += " }, and each of these answers otherwise, removes what is read later, or breaks a WATCH:";
         for index in self.candidates(prefix).0 {
             let Step { operation, answer, .. } = &self.steps[index];
             text += &format!("\n  connection {} at {} us:", operation.connection, operation.sent.0);
