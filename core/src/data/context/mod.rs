@@ -82,6 +82,8 @@ pub struct Context {
     pub counters: Counters,
     pub trace: Trace,
     pub random: Random,
+    /// Each draft takes a seed from here, or the reads of one round would all make the same random choices.
+    pub draft_seeds: Random,
     pub peers: Peers,
     /// Only `repair` changes it.
     pub status: PartitionStatus,

@@ -48,6 +48,7 @@ impl Context {
             // Room for 2^40 operations; 0 is nobody's.
             last_op: random.next_u64() << 40 | 1,
             random,
+            draft_seeds: Random::named(config.entropy, "drafts"),
             peers: Peers::default(),
             contacts: Contacts::default(),
             status: PartitionStatus::default(),

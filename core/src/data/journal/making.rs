@@ -76,8 +76,8 @@ pub(super) struct Setting {
 
 impl Setting {
     #[inline]
-    pub fn of(cx: &Context, id: JournalId) -> Setting {
-        let (config, counters, state) = (cx.config(), &cx.counters, &cx.store.journal(id).state);
+    pub fn of(cx: &mut Context, id: JournalId) -> Setting {
+        let (seed, config, state) = (cx.draft_seeds.next_u64(), cx.config(), &cx.store.journal(id).state);
         Setting {
             totals: state.summary.totals,
             time: time_of(cx, id.partition),
@@ -89,9 +89,7 @@ impl Setting {
             quota: quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
             events: EventClasses(cx.view().extension.settings.keyspace_events),
-            seed: config.entropy
-                ^ cx.now().mono.0.rotate_left(32)
-                ^ (counters.gets + counters.puts + counters.steps),
+            seed,
             key_bytes_max: config.key_bytes_max,
             value_bytes_max: config.value_bytes_max,
             step_bytes_max: config.step_bytes_max,
@@ -228,7 +226,7 @@ pub(super) fn make_in_place(
 }
 
 impl Maker {
-    pub fn new(cx: &Context, id: JournalId, name: Ballot, backlog: &Backlog, is_job: bool) -> Maker {
+    pub fn new(cx: &mut Context, id: JournalId, name: Ballot, backlog: &Backlog, is_job: bool) -> Maker {
         Maker {
             setting: Setting::of(cx, id),
             name,
