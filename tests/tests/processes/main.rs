@@ -23,6 +23,7 @@ mod long_work;
 mod patterns;
 mod pipelines;
 mod pubsub;
+mod random_choices;
 mod reads;
 mod replies;
 mod strong;

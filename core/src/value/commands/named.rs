@@ -12,7 +12,7 @@ use super::hash::{Field, Fields};
 use super::response::Item;
 use super::run::{Done, Fail, Run, SYNTAX};
 use super::score::Score;
-use crate::base::{BTreeMap, Reader, Writer, glob_matches_charged, hash128};
+use crate::base::{BTreeSet, Reader, Writer, glob_matches_charged, hash128};
 use crate::value::{Draft, Entries, Kind, Span, Stop, hash_of};
 use alloc::{borrow::Cow, format, vec::Vec};
 use bytes::Bytes;
@@ -23,7 +23,7 @@ pub(super) const NAME_BYTES_MAX: usize = 1 << 10;
 pub(super) const HEAD_BYTES: usize = 5;
 /// A random element of a large collection is one of so many behind a random hash. That evens out the distances between hashes.
 const NEIGHBOUR_COUNT: u64 = 8;
-/// A larger sample is chosen among neighbours, which one scan reads.
+/// A sample comes from about this many places at most, because each place costs a scan.
 const SCATTERED_COUNT_MAX: u64 = 32;
 /// One call of `HSCAN` returns about so many elements or bytes at most.
 const SCAN_COUNT_MAX: u64 = 100_000;
@@ -153,22 +153,39 @@ impl Collection<'_> {
     }
     /// So many different elements by chance, or all.
     pub fn sample(&self, draft: &mut Draft<'_>, count: u64) -> Done<Entries> {
-        let reads_all = self.is_small_for(count.min(SCATTERED_COUNT_MAX)) || count >= self.length() / 2;
-        if reads_all || count > SCATTERED_COUNT_MAX {
-            let mut all =
-                if reads_all { self.all(draft)? } else { self.neighbours(draft, count + count.min(1_000))? };
-            while all.len() as u64 > count {
-                all.swap_remove(draft.random().below(all.len() as u64) as usize);
-            }
-            return Ok(all);
+        if !self.is_small_for(count.min(SCATTERED_COUNT_MAX)) && count < self.length() / 2 {
+            return self.scattered(draft, count);
         }
-        let (mut found, mut bytes) = (BTreeMap::new(), 0);
+        let mut all = self.all(draft)?;
+        while all.len() as u64 > count {
+            all.swap_remove(draft.random().below(all.len() as u64) as usize);
+        }
+        Ok(all)
+    }
+
+    /// So many different elements, fewer than half of all, in equal shares from behind random hashes.
+    fn scattered(&self, draft: &mut Draft<'_>, count: u64) -> Done<Entries> {
+        let (mut found, mut names, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        let mut share = count.div_ceil(SCATTERED_COUNT_MAX);
         while (found.len() as u64) < count {
-            let (name, value) = self.any(draft)?;
-            within_memory(&mut bytes, name.len() + value.len())?;
-            found.insert(name, value);
+            let mut near = self.neighbours(draft, share + NEIGHBOUR_COUNT - 1)?;
+            let (before, wanted) = (found.len(), count.min(found.len() as u64 + share));
+            while (found.len() as u64) < wanted && !near.is_empty() {
+                let (name, value) = near.swap_remove(draft.random().below(near.len() as u64) as usize);
+                if names.insert(hash128(&name)) {
+                    within_memory(&mut bytes, name.len() + value.len())?;
+                    found.push((name, value));
+                }
+            }
+            // Removals can leave a wide gap between hashes, and then most scans begin at the same element.
+            if found.len() == before {
+                if share == count {
+                    return Err(Stop::Unreadable.into());
+                }
+                share = count.min(2 * share);
+            }
         }
-        Ok(found.into_iter().collect())
+        Ok(found)
     }
 }
 
