@@ -122,8 +122,13 @@ fn pipelined_reads_of_any_kind_share_their_messages() {
     let cluster = Cluster::start(3, &FLAGS);
     let mut client = cluster[1].client();
     pipeline(&mut client, &["MSET a 1 b 2", &format!("SET large {}", "x".repeat(70_000))]);
-    for shape in ["MGET a b", "EXISTS a b;GET a", "MULTI;GET a;STRLEN b;EXEC", "WATCH a;UNWATCH", "GET large"]
-    {
+    for shape in [
+        "MGET a b",
+        "EXISTS a b;GET a;DBSIZE;OBJECT ENCODING a",
+        "MULTI;GET a;STRLEN b;EXEC",
+        "WATCH a;UNWATCH",
+        "GET large",
+    ] {
         let lines: Vec<String> = (0..200).flat_map(|number| lines_of(shape, number)).collect();
         // Gossip and repair send messages too, so the least of some tries counts.
         until_true(PATIENCE, &format!("200 times `{shape}` take under 50 messages"), || {

@@ -360,7 +360,8 @@ fn may_be_planned_early(args: Args<'_>) -> bool {
         matches!(
             spec.verb,
             Data | Multi | Exec | Discard | Watch | Unwatch | Publish | SPublish | Ping | Echo
-        ) || matches!(spec.verb, Eval | EvalSha | EvalRo | EvalShaRo)
+        ) || matches!(spec.verb, Eval | EvalSha | EvalRo | EvalShaRo | Object | XGroup | XInfo)
+            || matches!(spec.verb, Keys | DbSize | RandomKey | FlushDb)
     })
 }
 
