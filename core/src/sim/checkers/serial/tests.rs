@@ -1,3 +1,5 @@
+//! The search on wrong histories, on lawful ones, and against trying every order.
+
 use super::Command::*;
 use super::*;
 use crate::base::Random;
