@@ -281,7 +281,7 @@ impl Exec {
                      RANDOMKEY during an upgrade: send them by themselves",
                 ));
             }
-            return batch_of(commands, caller, &|call| route(call, false, caller));
+            return batch_of(commands, caller, &|call| route_by_itself(call, caller));
         };
         // Released versions did transactions on several strings key by key, at any size.
         let first = calls.iter().find_map(Command::key);
@@ -289,7 +289,7 @@ impl Exec {
             |command: &Command| command.call().is_none() || command.keys().any(|key| Some(key) != first);
         let may_split =
             watched.is_empty() && commands.iter().all(Due::is_basic) && calls.iter().any(has_other_key);
-        let step = Task::of_step(OneStep::new(calls, watched, Shape::Exec(parts)));
+        let step = Task::of_step(OneStep::new(never_ending_early(calls), watched, Shape::Exec(parts)));
         let in_parts = move || batch_of(commands, caller, &|call| Ok(route_basic(call))).ok();
         Ok(if may_split { step.or_else(Fallback::new(in_parts)) } else { step })
     }
@@ -306,6 +306,26 @@ fn with_listing_calls(mut commands: Vec<Queued>, watched: &[Watched], scope: Sco
         }
     }
     commands
+}
+
+/// A read of streams in a `MULTI` is whole or refused, but an owner cannot tell a `MULTI` of one call from
+/// the plain command. So such a call gets a second one behind it, whose response is not used.
+fn never_ending_early(mut commands: Vec<Command>) -> Vec<Command> {
+    if let [Command::Call(call)] = &commands[..]
+        && let Some(key) = call.key().filter(|_| call.may_end_early())
+    {
+        commands.push(Call::of("exists", &[key]).into());
+    }
+    commands
+}
+
+/// Routes a call of a transaction that is not one step.
+fn route_by_itself(call: Arc<Call>, caller: Caller) -> Result<Route, CommandError> {
+    if !call.may_end_early() {
+        return route(call, false, caller);
+    }
+    let commands = never_ending_early(alloc::vec![Command::Call(call)]);
+    Ok(Route::Run(Task::of_step(OneStep::new(commands, Vec::new(), Shape::Bare))))
 }
 
 /// Runs each command by itself.

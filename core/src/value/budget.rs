@@ -10,6 +10,8 @@ use crate::base::Micros;
 const UNITS_IN_MICRO: u64 = 10;
 /// The meter is asked after so many units.
 const LOOK_EVERY: u64 = 1_000;
+/// The least time that [`Budget::allow_overtime`] adds.
+const OVERTIME_MIN: Micros = Micros::from_secs(1);
 
 /// Tells how long work has taken.
 pub trait Meter {
@@ -58,6 +60,15 @@ impl<'a> Budget<'a> {
     pub fn left(&mut self) -> Micros {
         self.ends_at - self.time()
     }
+
+    /// Moves the end of a last attempt back, and returns the former end. The command takes up no new work
+    /// after that, and needs the added time to save what it has done.
+    pub(super) fn allow_overtime(&mut self) -> Option<Micros> {
+        let ends_at = self.is_last_attempt.then_some(self.ends_at)?;
+        self.ends_at = ends_at + self.left().max(OVERTIME_MIN);
+        Some(ends_at)
+    }
+
     /// Counts work. Large work is charged before it is done, and refused if the time that is left would not do.
     #[inline]
     pub fn charge(&mut self, units: u64) -> Result<(), Stop> {

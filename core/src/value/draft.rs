@@ -270,6 +270,8 @@ pub struct Draft<'a> {
     pub step_bytes_max: u64,
     /// The room that the present command has for its answer.
     pub(super) answer_bytes_max: u32,
+    /// Whether the present command is outside any `MULTI` and script.
+    pub(super) is_lone_call: bool,
     /// For commands that choose by chance.
     pub seed: u64,
     /// Of the next write.
@@ -317,6 +319,7 @@ impl<'a> Draft<'a> {
             budget: Budget::new(None),
             step_bytes_max: STEP_BYTES_MAX,
             answer_bytes_max: ANSWER_BYTES_MAX,
+            is_lone_call: false,
             seed: 0,
             version: Version::default(),
             quota: None,

@@ -116,6 +116,7 @@ impl Transaction {
         mut interpreter: Option<&mut dyn Interpreter>,
     ) -> Result<Verdict, Stop> {
         draft.answer_bytes_max = self.answer_bytes_max;
+        draft.is_lone_call = self.only_call().is_some();
         let bytes_before = draft.latest().totals.bytes;
         for (key, watch) in &self.watched {
             if !watch.holds(draft, key)? {

@@ -54,7 +54,7 @@ pub enum Part {
 /// How the responses make one answer.
 #[derive(Debug)]
 pub enum Shape {
-    /// The only response is the answer.
+    /// The first response is the answer.
     Bare,
     /// An array of these, or nothing if a watched key has changed.
     Exec(Vec<Part>),
@@ -276,7 +276,7 @@ impl OneStep {
         let State::Done(responses) = &self.state else { return out.null_array() };
         let mut responses = responses.iter();
         match &self.shape {
-            Shape::Bare => responses.for_each(|response| encode(response, out)),
+            Shape::Bare => responses.take(1).for_each(|response| encode(response, out)),
             Shape::Exec(parts) => {
                 out.array(answer_count(parts));
                 for part in parts {

@@ -136,6 +136,11 @@ impl Call {
         self.effect == Effect::Takes && self.words.len() > 1
     }
 
+    /// Whether it ends early at a limit, if it is the only call of its transaction.
+    pub fn may_end_early(&self) -> bool {
+        matches!(self.definition.name, "xread" | "xreadgroup" | "xautoclaim")
+    }
+
     /// Carries it out. One that can wait does not: it answers with nothing.
     #[inline]
     pub fn run(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {

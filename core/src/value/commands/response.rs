@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// What an item counts toward the limit of an answer, beside its bytes: about what a protocol adds.
-const ITEM_WEIGHT: usize = 6;
+pub(super) const ITEM_WEIGHT: usize = 6;
 /// An answer that passes its limit asks for this many times the room.
 const GROWTH: u32 = 4;
 
@@ -241,6 +241,12 @@ impl Builder {
         self.weight += self.bytes.len() - before + ITEM_WEIGHT;
         self.check(0)
     }
+
+    /// What it counts toward the limit of an answer so far.
+    pub fn weight(&self) -> u64 {
+        self.weight as u64
+    }
+
     /// Stops the command if the answer has no room for so many more bytes.
     #[inline]
     pub fn check(&self, more_bytes: usize) -> Done {

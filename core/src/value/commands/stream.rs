@@ -5,6 +5,7 @@
 
 mod group;
 mod lag;
+mod portion;
 
 mod delivery;
 mod info;
@@ -22,6 +23,7 @@ use crate::value::{Draft, Kind, REMOVED_ONE_BY_ONE, Span, after};
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
+use portion::{FRAME_WEIGHT, Portion, entry_weight};
 
 /// Its marks, two for each id: the last one that was given, one that no entry is below, and the greatest one that `XDEL` has removed.
 const LAST: usize = 0;
@@ -245,14 +247,36 @@ impl<'k> Stream<'k> {
         Ok(count)
     }
     /// Answers with up to `count` entries of a span, as an array.
-    fn answer(&self, run: &mut Run<'_, '_>, span: Span, reverse: bool, count: u64) -> Done {
+    fn answer(
+        &self,
+        run: &mut Run<'_, '_>,
+        span: Span,
+        reverse: bool,
+        count: u64,
+        portion: &Portion,
+    ) -> Done {
         let (place, mut walk, mut found) = (run.out.open(Item::Array), self.0.walk(span, reverse, count), 0);
         while let Some((key, entry)) = walk.next(run.draft)? {
+            if found > 0 && portion.ends_before(run, entry_weight(id_in(&key), &entry)) {
+                break;
+            }
             answer_entry(&mut run.out, id_in(&key), Some(&entry))?;
             found += 1;
         }
         run.out.close(place, found)
     }
+
+    /// What its row in an answer weighs with one entry.
+    fn row_weight(&self, id: Id, entry: &[u8]) -> u64 {
+        FRAME_WEIGHT + self.0.key().len() as u64 + entry_weight(id, entry)
+    }
+
+    /// [`Stream::row_weight`] for the first entry of a span, if it has one.
+    fn first_weight(&self, draft: &mut Draft<'_>, span: Span) -> Done<Option<u64>> {
+        let first = self.0.walk(span, false, 1).next(draft)?;
+        Ok(first.map(|(key, entry)| self.row_weight(id_in(&key), &entry)))
+    }
+
     /// Its first or its last entry, with its key.
     fn end(&self, draft: &mut Draft<'_>, is_last: bool) -> Done<Option<(Bytes, Bytes)>> {
         self.0.walk(self.span(0, Id::MAX), is_last, self.0.length().min(1)).next(draft)
@@ -356,7 +380,7 @@ fn range(run: &mut Run<'_, '_>, reverse: bool) -> Done {
     if count == 0 && stream.0.exists() {
         return run.out.push(Item::NullArray);
     }
-    stream.answer(run, stream.span(first, last), reverse, count)
+    stream.answer(run, stream.span(first, last), reverse, count, &Portion::default())
 }
 
 /// The arguments of `XREAD` and `XREADGROUP`.
@@ -417,6 +441,7 @@ impl Reading {
 
 fn read(run: &mut Run<'_, '_>) -> Done {
     let (Reading { keys, count, .. }, mut found) = (Reading::parse(run.args)?, Vec::new());
+    let mut portion = Portion::begin(run.draft);
     for at in keys.clone() {
         let stream = Stream::open(run, at)?;
         let first = match run.args.get(at + keys.len()) {
@@ -430,18 +455,26 @@ fn read(run: &mut Run<'_, '_>) -> Done {
             id => parse_id(id, 0)?.checked_add(1),
         };
         if let Some(span) = first.map(|first| stream.span(first, Id::MAX))
-            && stream.0.walk(span.clone(), false, 1).next(run.draft)?.is_some()
+            && let Some(weight) = stream.first_weight(run.draft, span.clone())?
         {
-            found.push((at, stream, span));
+            portion.reserved_weight += weight;
+            found.push((stream, span, weight));
         }
     }
-    run.out.push(if found.is_empty() { Item::NullArray } else { Item::Table(found.len() as u32) })?;
-    for (at, stream, span) in found {
-        run.out.push(Item::Row)?;
-        run.out.bulk(run.args.get(at))?;
-        stream.answer(run, span, false, count)?;
+    if found.is_empty() {
+        return run.out.push(Item::NullArray);
     }
-    Ok(())
+    let (table, mut row_count) = (run.out.open(Item::Table), 0);
+    for (stream, span, weight) in found {
+        portion.reserved_weight -= weight;
+        if !portion.skips_stream(run, weight) {
+            run.out.push(Item::Row)?;
+            run.out.bulk(stream.0.key())?;
+            stream.answer(run, span, false, count, &portion)?;
+            row_count += 1;
+        }
+    }
+    run.out.close(table, row_count)
 }
 
 fn set_id(run: &mut Run<'_, '_>) -> Done {

@@ -2,6 +2,7 @@
 
 use super::group::{Group, Pending, check_name, open, shown};
 use super::lag::Counters;
+use super::portion::{FRAME_WEIGHT, Portion, entry_weight, id_weight};
 use super::{BAD_START, Id, Reading, Stream, answer_entry, answer_id, id_in, parse_bound, parse_id};
 use crate::value::commands::response::Item;
 use crate::value::commands::run::{Args, Done, Fail, Run, SYNTAX, integer};
@@ -46,6 +47,22 @@ fn parse_history(word: &[u8]) -> Done<Option<Id>> {
     }
 }
 
+/// What a stream adds to the answer of `XREADGROUP` at least. `None` if it gets no row there.
+fn least_weight(
+    draft: &mut Draft<'_>,
+    stream: &Stream<'_>,
+    group: &Group,
+    consumer: &[u8],
+    history: Option<Id>,
+) -> Done<Option<u64>> {
+    let Some(first) = history else { return stream.first_weight(draft, new_entries(stream, group)) };
+    let mut walk = group.walk(stream, Some(consumer), (first, Id::MAX), false, 1);
+    let Some(Pending { id, .. }) = group.next_pending(stream, draft, &mut walk)? else {
+        return Ok(Some(stream.row_weight(0, &[])));
+    };
+    Ok(Some(stream.row_weight(id, &stream.0.get(draft, &id.to_be_bytes())?.unwrap_or_default())))
+}
+
 pub(super) fn read(run: &mut Run<'_, '_>) -> Done {
     let (args, Reading { keys, count, group, needs_ack, .. }) = (run.args, Reading::parse(run.args)?);
     let names = group.ok_or(Fail::error("ERR Missing GROUP option for XREADGROUP"))?;
@@ -54,31 +71,49 @@ pub(super) fn read(run: &mut Run<'_, '_>) -> Done {
         return Err(Fail::error("ERR GROUP must be the first option if a name in it is STREAMS"));
     }
     let (name, consumer) = (args.get(names), args.shared(names + 1));
+    let (mut portion, mut reserved) = (Portion::begin(run.draft), Vec::new());
     for at in keys.clone() {
-        open(run, at, name, " in XREADGROUP with GROUP option")?;
-        parse_history(args.get(at + keys.len()))?;
+        let (stream, group) = open(run, at, name, " in XREADGROUP with GROUP option")?;
+        let history = parse_history(args.get(at + keys.len()))?;
+        check_name(&consumer)?;
+        // No other stream can take the room of the first one.
+        let weight = if at == keys.start {
+            Some(0)
+        } else {
+            least_weight(run.draft, &stream, &group, &consumer, history)?
+        };
+        let step_bytes = group.saving_bytes(&stream, &consumer);
+        portion.reserved_weight += weight.unwrap_or(0);
+        portion.reserved_step_bytes += step_bytes;
+        reserved.push((history, weight, step_bytes));
     }
-    check_name(&consumer)?;
     let (mut table, mut row_count) = (None, 0);
-    for at in keys.clone() {
+    for (at, (history, weight, step_bytes)) in keys.zip(reserved) {
+        portion.reserved_weight -= weight.unwrap_or(0);
         // It is opened again, for a key may be named twice.
-        let ((mut stream, mut group), history) =
-            (open(run, at, name, "")?, parse_history(args.get(at + keys.len()))?);
+        let (mut stream, mut group) = open(run, at, name, "")?;
         let has_new = history.is_none()
-            && stream.0.walk(new_entries(&stream, &group), false, 1).next(run.draft)?.is_some();
+            && weight.is_some()
+            && least_weight(run.draft, &stream, &group, &consumer, None)?
+                .is_some_and(|weight| !portion.skips_stream(run, weight));
         if has_new || history.is_some() {
             table.get_or_insert_with(|| run.out.open(Item::Table));
             run.out.push(Item::Row)?;
             run.out.bulk(args.get(at))?;
             let place = run.out.open(Item::Array);
             let found = match history {
-                Some(first) => deliver_again(run, &mut stream, &mut group, &consumer, first, count)?,
-                None => deliver(run, &mut stream, &mut group, needs_ack.then_some(&consumer), count)?,
+                Some(first) => {
+                    deliver_again(run, &mut stream, &mut group, &consumer, first, count, &portion)?
+                }
+                None => {
+                    deliver(run, &mut stream, &mut group, needs_ack.then_some(&consumer), count, &portion)?
+                }
             };
             run.out.close(place, found)?;
             row_count += 1;
         }
         group.save_seen(stream, run.draft, &consumer, has_new && needs_ack)?;
+        portion.reserved_step_bytes -= step_bytes;
     }
     match table {
         Some(place) => run.out.close(place, row_count),
@@ -93,11 +128,15 @@ fn deliver(
     group: &mut Group,
     consumer: Option<&Bytes>,
     count: u64,
+    portion: &Portion,
 ) -> Done<u64> {
     let (counters, delivered_ms) = (Counters::of(stream, run.draft)?, run.draft.now_ms());
     let (mut walk, mut found) = (stream.0.walk(new_entries(stream, group), false, count), 0);
     while let Some((key, entry)) = walk.next(run.draft)? {
         let id = id_in(&key);
+        if found > 0 && portion.ends_before(run, entry_weight(id, &entry)) {
+            break;
+        }
         counters.advance(group, id);
         answer_entry(&mut run.out, id, Some(&entry))?;
         if let Some(consumer) = consumer.cloned() {
@@ -119,10 +158,14 @@ fn deliver_again(
     consumer: &Bytes,
     first: Id,
     count: u64,
+    portion: &Portion,
 ) -> Done<u64> {
     let (mut walk, mut found) = (group.walk(stream, Some(consumer), (first, Id::MAX), false, count), 0);
     while let Some(old) = group.next_pending(stream, run.draft, &mut walk)? {
         let entry = stream.0.get(run.draft, &old.id.to_be_bytes())?;
+        if found > 0 && portion.ends_before(run, entry_weight(old.id, entry.as_deref().unwrap_or_default())) {
+            break;
+        }
         answer_entry(&mut run.out, old.id, entry.as_deref())?;
         if entry.is_some() {
             let (delivered_ms, delivery_count) = (run.draft.now_ms(), old.delivery_count.wrapping_add(1));
@@ -156,9 +199,12 @@ struct Claim {
     only_ids: bool,
     /// The entries that it has got. Their fields are left out if only ids are wanted.
     claimed: Vec<(Id, Bytes)>,
-    claimed_bytes: usize,
     /// Pending entries that the stream no longer has.
     deleted: Vec<Id>,
+    /// What the claimed and the deleted entries will add to the answer.
+    weight: u64,
+    portion: Portion,
+    has_attempted: bool,
 }
 
 fn number_for(args: Args<'_>, at: usize, what: &str) -> Done<i64> {
@@ -173,6 +219,7 @@ impl Claim {
         Ok(Claim { consumer: args.shared(2), idle_ms_min, delivered_ms: draft.now_ms(), ..Claim::default() })
     }
     /// Claims an entry unless it was delivered too recently. One that is gone stops being pending.
+    /// Returns false, with nothing changed, if the command has to end before this entry.
     fn attempt(
         &mut self,
         run: &mut Run<'_, '_>,
@@ -180,23 +227,34 @@ impl Claim {
         group: &mut Group,
         id: Id,
         old: Option<&Pending>,
-    ) -> Done {
-        let Some(entry) = stream.0.get(run.draft, &id.to_be_bytes())? else {
-            self.deleted.push(id);
-            return group.replace_pending(stream, run.draft, old, None);
+    ) -> Done<bool> {
+        let entry = stream.0.get(run.draft, &id.to_be_bytes())?;
+        let is_recent = old.is_some_and(|old| old.idle_ms(run.draft) < self.idle_ms_min);
+        let weight = match &entry {
+            Some(_) if is_recent => 0,
+            Some(entry) if !self.only_ids => entry_weight(id, entry),
+            None if run.args.name == "xclaim" => 0,
+            _ => id_weight(id),
         };
-        if old.is_some_and(|old| old.idle_ms(run.draft) < self.idle_ms_min) {
-            return Ok(());
+        if self.has_attempted && self.portion.ends_before(run, FRAME_WEIGHT + self.weight + weight) {
+            return Ok(false);
+        }
+        (self.weight, self.has_attempted) = (self.weight + weight, true);
+        run.out.check(self.weight as usize)?;
+        let Some(entry) = entry else {
+            self.deleted.push(id);
+            return group.replace_pending(stream, run.draft, old, None).map(|()| true);
+        };
+        if is_recent {
+            return Ok(true);
         }
         let fields = if self.only_ids { &[][..] } else { &entry };
-        self.claimed_bytes += fields.len();
-        run.out.check(self.claimed_bytes)?;
         // A slice would keep its whole block in memory.
         self.claimed.push((id, Bytes::copy_from_slice(fields)));
         let counted = old.map_or(1, |old| old.delivery_count).wrapping_add(u64::from(!self.only_ids));
         let (consumer, delivery_count) = (self.consumer.clone(), self.delivery_count.unwrap_or(counted));
         let new = Pending { id, consumer, delivered_ms: self.delivered_ms, delivery_count };
-        group.replace_pending(stream, run.draft, old, Some(&new))
+        group.replace_pending(stream, run.draft, old, Some(&new)).map(|()| true)
     }
     /// Answers with what it has claimed, and saves the group.
     fn finish(&self, run: &mut Run<'_, '_>, stream: Stream<'_>, group: Group) -> Done {
@@ -268,10 +326,14 @@ pub(super) fn auto_claim(run: &mut Run<'_, '_>) -> Done {
     }
     let ((mut stream, mut group), mut attempts) = (open(run, 0, args.get(1), "")?, count * ATTEMPTS_FOR_EACH);
     let mut walk = group.walk(&stream, None, (first, Id::MAX), false, attempts + 1);
+    claim.portion = Portion::begin(run.draft);
+    claim.portion.reserved_step_bytes = group.saving_bytes(&stream, &claim.consumer);
     let cursor = loop {
         match group.next_pending(&stream, run.draft, &mut walk)? {
             Some(old) if attempts > 0 && ((claim.claimed.len() + claim.deleted.len()) as u64) < count => {
-                claim.attempt(run, &mut stream, &mut group, old.id, Some(&old))?
+                if !claim.attempt(run, &mut stream, &mut group, old.id, Some(&old))? {
+                    break old.id;
+                }
             }
             next => break next.map_or(0, |pending| pending.id),
         }

@@ -24,8 +24,8 @@ pub(super) const OWNED: u8 = 4;
 pub(super) const ID_BYTES: usize = size_of::<Id>();
 /// Of a group or a consumer. Each pending entry holds both names twice.
 const NAME_BYTES_MAX: usize = 1 << 10;
-/// Most pending entries that go with their consumer if they lie among those of others.
-const SCATTERED_COUNT_MAX: u64 = 50_000;
+/// Covers the records of a key, a group, a consumer and a pending entry in a step, without their names.
+const SAVING_BYTES: u64 = 512;
 /// A consumer that asks in vain is noted as seen only so often, because that is a write.
 const SEEN_EVERY_MS: u64 = 50;
 /// The bytes of a pending entry's record before the name of its consumer.
@@ -194,6 +194,15 @@ impl Group {
         }
         stream.0.save(draft)
     }
+
+    /// A bound for what a step needs to give a consumer one entry and to save the group, with its event.
+    pub fn saving_bytes(&self, stream: &Stream<'_>, consumer: &[u8]) -> u64 {
+        let shape = &stream.0.shape;
+        let inline_bytes =
+            if stream.0.is_inline() { shape.bytes + shape.record_count * CHANGE_BYTES } else { 0 };
+        SAVING_BYTES + inline_bytes + 4 * (stream.0.key().len() + self.name.len() + consumer.len()) as u64
+    }
+
     /// Writes or removes a record in place of one of `old_bytes`, or of none.
     fn write(
         &mut self,
@@ -394,16 +403,22 @@ impl Group {
     ) -> Done {
         let Consumer { name, pending_count: count, stored, .. } = consumer;
         let spans = [span_of(PENDING, &[&self.name]), span_of(OWNED, &[&self.name, &name])];
-        let key_bytes: usize =
-            spans.iter().map(|span| ELEMENT_PREFIX_BYTES + span.from.len() + ID_BYTES).sum();
+        let [key_bytes, index_bytes] =
+            [&spans[0], &spans[1]].map(|span| (ELEMENT_PREFIX_BYTES + span.from.len() + ID_BYTES) as u64);
         let record_bytes = PENDING_HEAD_BYTES + name.len();
-        let count_max = SCATTERED_COUNT_MAX.min(draft.step_bytes_max / (key_bytes as u64 + 3 * CHANGE_BYTES));
+        let room_bytes = draft.step_bytes_max.saturating_sub(self.saving_bytes(stream, &name));
+        let count_max = room_bytes / (key_bytes + CHANGE_BYTES);
         if count == self.pending_count {
-            self.clear(stream, draft, &spans, 2 * count, count * (key_bytes + record_bytes) as u64)?;
+            self.clear(
+                stream,
+                draft,
+                &spans,
+                2 * count,
+                count * (key_bytes + index_bytes + record_bytes as u64),
+            )?;
         } else if count <= count_max {
             let mut walk = self.walk(stream, Some(&name), (0, Id::MAX), false, count);
             while let Some((key, _)) = walk.next(draft)? {
-                self.write(stream, draft, &key, None, Some(0))?;
                 self.write(
                     stream,
                     draft,
@@ -412,6 +427,7 @@ impl Group {
                     Some(record_bytes),
                 )?;
             }
+            self.clear(stream, draft, &spans[1..], count, count * index_bytes)?;
         } else {
             let way_out = "list them with XPENDING, and XACK or XCLAIM them first";
             let text = format!(

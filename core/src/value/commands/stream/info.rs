@@ -3,6 +3,7 @@
 use super::group::{Group, UNKNOWN, open};
 use super::lag::Counters;
 use super::managing::{named_group, wrong_options};
+use super::portion::Portion;
 use super::{BAD_END, BAD_START, GROUP_COUNT, Id, Stream, answer_entry, answer_id, id_in, parse_bound};
 use crate::value::Stop;
 use crate::value::commands::response::{Builder, Item};
@@ -190,7 +191,7 @@ pub(super) fn stream(run: &mut Run<'_, '_>) -> Done {
     answer_id(field(out, "recorded-first-entry-id")?, counters.first)?;
     if let Some(count) = full {
         field(out, "entries")?;
-        stream.answer(run, stream.span(0, Id::MAX), false, count)?;
+        stream.answer(run, stream.span(0, Id::MAX), false, count, &Portion::default())?;
         field(&mut run.out, "groups")?;
         return answer_groups(run, &stream, full);
     }

@@ -91,7 +91,6 @@ fn a_long_pending_list_makes_no_command_dearer() {
         ("xinfo|stream stream k full count 1", "length 50012"),
         ("xack k g 25000-1", "1"),
         ("xautoclaim k g bob 0 25000 count 1 justid", "25002-1 25001-1"),
-        ("xgroup|delconsumer delconsumer k g ann", "ERR the consumer has 50008 pending entries"),
         ("xgroup|delconsumer delconsumer k g bob", "2"),
         ("xtrim k maxlen 0", "50012"),
         ("xpending k g", "50008 1-1 50010-1"),
@@ -106,6 +105,15 @@ fn a_long_pending_list_makes_no_command_dearer() {
         partition.check(line);
         assert!(partition.totals.bytes < 200, "{line}: {:?}", partition.totals);
     }
+}
+
+#[test]
+fn a_consumer_goes_from_among_others_with_one_change_for_each_entry() {
+    let mut partition = with_pending(1_500);
+    partition.run("xclaim k g bob 0 700-1");
+    assert!(partition.run("xgroup|delconsumer delconsumer k g ann").written_count < 1_510);
+    assert_eq!(partition.shown("xpending k g"), "2 700-1 1501-1 bob 2");
+    partition.check("delconsumer");
 }
 
 #[test]
