@@ -9,7 +9,7 @@
 
 use super::answer::WatchedVersion;
 use super::args::Args;
-use super::error::{CommandError, err};
+use super::error::{CommandError, err, integer};
 use super::keyspace::listing_call;
 use super::queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
 use super::reply::Replies;
@@ -53,6 +53,15 @@ impl Queued {
             Ok(_) => Ok((Queued::Call(call), None)),
         }
     }
+
+    /// `SELECT` behind a `MULTI`. Some clients repeat the present database there, after each script.
+    pub fn select(word: &[u8], present: KeyspaceId) -> Result<Queued, CommandError> {
+        if integer(word)? != i64::from(present.0) {
+            return Err(err("'select' is not allowed in a transaction, except of the present database"));
+        }
+        Ok(Queued::Encoded(b"+OK\r\n".to_vec()))
+    }
+
     /// `UNWATCH` behind a `MULTI` comes too late: `EXEC` judges the watch first, and ends it anyway.
     pub fn unwatch() -> Queued {
         Queued::Encoded(b"+OK\r\n".to_vec())

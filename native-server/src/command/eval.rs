@@ -51,6 +51,7 @@ pub fn plan(
         is_read_only: only_reads || script.is_read_only()?,
         protocol: session.protocol,
         user,
+        has_protocol_6: node.view().is_some_and(|view| view.allows_protocol_6()),
     };
     let call =
         call.with(args.from(3).iter().take(keys).map(Bytes::copy_from_slice).collect(), args.from(3 + keys));
@@ -65,8 +66,7 @@ fn local_run(
     node: &dyn NodeFacts,
     now_ms: u64,
 ) -> Box<dyn LocalScript> {
-    let (user, settings) = (session.login().map(|login| login.user.clone()), node.settings());
-    Box::new(LocalRun::new(key, user, (settings.channels.clone(), settings.step_bytes_max), now_ms))
+    Box::new(LocalRun::new(key, session, node, now_ms))
 }
 
 /// `SCRIPT LOAD`. A long text may take seconds to compile, so a worker thread tells whether it is a script.
@@ -79,12 +79,33 @@ fn load(
     let script = scripts.load(text, false)?;
     script.is_read_only()?;
     if text.len() > COMPILED_BYTES_IN_PLACE {
-        let step = OneStep::of(Command::Script(Box::new(compilation_of(&script))));
+        let step = OneStep::of(Command::Script(Box::new(compilation_of(&script, false))));
         return Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))));
     }
     check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
     out.bulk(scripts.load(text, true)?.name.as_bytes());
     Ok(Plan::Answered)
+}
+
+/// `SCRIPT LOAD` at `EXEC`, where the transaction's texts have `total_bytes` with this one. What is too much
+/// for a data thread is compiled with the other commands. That may be at another node, so this node keeps
+/// the script first.
+pub fn load_in_transaction(
+    text: &[u8],
+    total_bytes: usize,
+    session: &Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+    out: &mut Replies<'_>,
+) -> Result<Plan, CommandError> {
+    let (scripts, local) = (Scripts::of_process(), local_run(None, session, node, now_ms));
+    if total_bytes <= COMPILED_BYTES_IN_PLACE {
+        return load(text, scripts, local, out);
+    }
+    let script = scripts.load(text, true)?;
+    script.is_read_only()?;
+    let step = OneStep::of(Command::Script(Box::new(compilation_of(&script, true))));
+    Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))))
 }
 
 fn scripts_command(

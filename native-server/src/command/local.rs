@@ -7,15 +7,19 @@ mod config;
 mod describe;
 mod help;
 mod info;
+mod server_info;
 
 pub(super) use client::client_name;
 pub use cluster::new_lineage;
-pub(super) use info::{REDIS_VERSION, is_section_wanted};
+pub(super) use info::is_section_wanted;
+pub(super) use server_info::REDIS_VERSION;
+pub use server_info::ServerInfo;
 
 use super::arguments::{CommandError, arity_of, err};
 use super::node::NodeFacts;
 use super::session::Session;
 use super::table::{Spec, Verb};
+use super::time;
 use crate::resp::{Args, Protocol, Replies};
 use kvorum_core::command::select;
 
@@ -83,9 +87,7 @@ pub fn run(
         Verb::ReadOnly | Verb::ReadWrite | Verb::Asking => out.ok(),
         Verb::Time => {
             out.array(2);
-            let now_us = node.now_us();
-            out.bulk((now_us / 1_000_000).to_string().as_bytes());
-            out.bulk((now_us % 1_000_000).to_string().as_bytes());
+            time::of_node(node.now_us()).iter().for_each(|number| out.bulk(number.as_bytes()));
         }
         Verb::Role => {
             out.array(3);

@@ -10,6 +10,8 @@
 
 pub mod process;
 
+mod time;
+
 mod description;
 
 mod table;

@@ -17,4 +17,4 @@ pub use call::{Invocation, Lua, compilation_of};
 pub use limits::{COMPILED_BYTES_IN_PLACE, CpuMeter};
 pub use local::LocalRun;
 pub use lua::check;
-pub use scripts::{Script, Scripts};
+pub use scripts::{Script, Scripts, name_of};

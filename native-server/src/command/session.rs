@@ -1,8 +1,10 @@
 //! What a client connection has said about itself and how it wants to be answered: its name, its protocol version,
 //! `CLIENT REPLY`, a `MULTI`.
 
+mod node_commands;
 mod tracking;
 
+pub use node_commands::NodeCommands;
 pub use tracking::{Tracking, TrackingOptions};
 
 use super::client::ClientInfo;
@@ -46,6 +48,8 @@ pub struct Session {
     pub keyspace: KeyspaceId,
     /// Its `MULTI`, and the keys that it watches.
     pub multi: Multi,
+    /// Set once its `MULTI` has a command about the node.
+    pub node_commands: Option<Box<NodeCommands>>,
     /// Set by `CLIENT TRACKING ON`.
     pub tracking: Option<Box<Tracking>>,
     /// Empty only during an `EXEC`.
@@ -65,6 +69,7 @@ impl Session {
             reply_mode: ReplyMode::On,
             keyspace: KeyspaceId(0),
             multi: Multi::default(),
+            node_commands: None,
             tracking: None,
             subscriptions: None,
         };

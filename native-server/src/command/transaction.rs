@@ -1,12 +1,13 @@
 //! What the server adds to the core's transactions: rights, subscriptions, and its own commands behind a `MULTI`.
 
-use super::arguments::{CommandError, call_of, is};
+use super::arguments::{CommandError, call_of, err, is, wrong_arity};
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::scope::caller_of;
+use super::script::name_of;
 use super::session::Session;
 use super::table::{Spec, Verb, find};
-use super::{notifications, pubsub, route};
+use super::{eval, notifications, pubsub, route};
 use crate::resp::{Args, OwnedArgs, Replies};
 use kvorum_core::command::{Queued, Route, not_in_transaction};
 
@@ -38,6 +39,48 @@ fn is_subscribing(spec: Option<&Spec>) -> bool {
     spec.is_some_and(|spec| spec.name.ends_with("subscribe"))
 }
 
+/// Whether a transaction takes this subcommand of a family with the flag `noscript`. The others change how
+/// later commands are run or answered, or do what a failed `EXEC` would have to take back.
+fn is_harmless(spec: &Spec, args: Args<'_>) -> bool {
+    let harmless: &[&str] = match spec.verb {
+        Verb::Script => &["load", "exists"],
+        Verb::Config => &["get"],
+        Verb::Client => &[
+            "id",
+            "info",
+            "list",
+            "getname",
+            "setname",
+            "setinfo",
+            "getredir",
+            "trackinginfo",
+            "no-evict",
+            "no-touch",
+        ],
+        Verb::Acl => &["whoami", "users", "list", "getuser", "cat", "genpass", "dryrun"],
+        _ => return false,
+    };
+    harmless.iter().chain(&["help"]).any(|word| is(args.get(1), word))
+}
+
+/// Such a command runs when `EXEC` arrives, before an owner has looked at the watched keys.
+fn judge_harmless(spec: &Spec, args: Args<'_>, session: &mut Session) -> Result<Queued, CommandError> {
+    let command = spec.description_for(args.get(1));
+    if !command.takes(args.len()) {
+        return Err(wrong_arity(command.name));
+    }
+    if session.multi.is_watching() && matches!(command.name, "client|setname" | "client|setinfo") {
+        return Err(err(format!("'{}' is not allowed in a transaction after WATCH", command.name)));
+    }
+    session.node_commands.get_or_insert_default().add(loaded_text(spec, args).map(name_of))?;
+    Ok(Queued::Command(OwnedArgs::of(args)))
+}
+
+/// The text of a `SCRIPT LOAD`.
+fn loaded_text<'a>(spec: &Spec, args: Args<'a>) -> Option<&'a [u8]> {
+    (spec.verb == Verb::Script && is(args.get(1), "load")).then(|| args.get(2))
+}
+
 fn judge(
     spec: Option<&'static Spec>,
     args: Args<'_>,
@@ -45,15 +88,18 @@ fn judge(
     node: &dyn NodeFacts,
     now_ms: u64,
 ) -> Result<Queued, CommandError> {
-    let refused = |spec: &Spec| Err(not_in_transaction(spec.name));
+    let refused = |spec: &Spec| Err(not_in_transaction(spec.description_for(args.get(1)).name));
     if is_subscribing(spec) {
         return route::admit(spec, args, session, node).map(|_| Queued::Command(OwnedArgs::of(args)));
     }
-    // They change the connection, for the commands behind them as well.
-    if let Some(spec) = spec.filter(|spec| spec.verb == Verb::Select || spec.has_flag("noscript")) {
+    let is_harmless = spec.is_some_and(|spec| is_harmless(spec, args));
+    if let Some(spec) = spec.filter(|spec| spec.has_flag("noscript") && !is_harmless) {
         return refused(spec);
     }
     let spec = route::admit(spec, args, session, node)?;
+    if is_harmless {
+        return judge_harmless(spec, args, session);
+    }
     if let Some(call) = call_of(spec, args)? {
         let (queued, votes) = Queued::of_call(call, caller_of(session, node, now_ms))?;
         session.last_write.queue(votes);
@@ -63,9 +109,17 @@ fn judge(
     let out = &mut Replies::new(&mut encoded, session.protocol);
     let plan = match spec.verb {
         Verb::Unwatch => return Ok(Queued::unwatch()),
+        Verb::Select => return Queued::select(args.get(1), session.keyspace),
         // The only one that would change something while it is checked.
         Verb::SlowLog if args.len() == 2 && is(args.get(1), "reset") => Plan::Answered,
-        _ => route::plan(spec, args, session, node, now_ms, out)?,
+        _ => match route::plan(spec, args, session, node, now_ms, out) {
+            Err(CommandError { code: "NOSCRIPT", .. })
+                if session.node_commands.as_ref().is_some_and(|queued| queued.loads(args.get(1))) =>
+            {
+                return Ok(Queued::Command(OwnedArgs::of(args)));
+            }
+            plan => plan?,
+        },
     };
     match (plan, spec.verb) {
         (Plan::Answered, Verb::Time | Verb::Info | Verb::SlowLog | Verb::Cluster) => {
@@ -86,6 +140,9 @@ pub fn plan(
     now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
+    if !session.multi.is_open() || matches!(verb, Verb::Exec | Verb::Discard) {
+        session.node_commands = None;
+    }
     match verb {
         Verb::Multi => session.multi.begin()?,
         Verb::Exec => return exec(session, node, now_ms),
@@ -99,17 +156,28 @@ pub fn plan(
 
 fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {
     let caller = caller_of(session, node, now_ms);
+    let mut text_bytes = 0;
     let mut task = session.multi.exec()?.into_task(caller, &mut |args, out| {
         let spec = find(args.get(0));
         if is_subscribing(spec) {
             pubsub::begin_subscribing(session, node);
         }
         let spec = route::admit(spec, args, session, node)?;
-        Ok(match route::plan(spec, args, session, node, now_ms, out)? {
-            Plan::Ask { op, answer } => Some(Route::Ask { op, answer }),
-            Plan::Run(task) => Some(Route::Run(task)),
-            _ => None,
-        })
+        let planned = if let Some(text) = loaded_text(spec, args) {
+            text_bytes += text.len();
+            eval::load_in_transaction(text, text_bytes, session, node, now_ms, out)
+        } else {
+            route::plan(spec, args, session, node, now_ms, out)
+        };
+        match planned {
+            Ok(Plan::Ask { op, answer }) => return Ok(Some(Route::Ask { op, answer })),
+            Ok(Plan::Run(task)) => return Ok(Some(Route::Run(task))),
+            Ok(_) => {}
+            // As in Redis, that is its answer, and the other commands are done.
+            Err(error) if is_harmless(spec, args) => out.error(error.code, &error.message),
+            Err(error) => return Err(error),
+        }
+        Ok(None)
     });
     // Changes of subscriptions are taken back unless the transaction runs.
     match &mut task {

@@ -2,6 +2,7 @@
 
 use super::readers::ShardTables;
 use super::shared::Shared;
+use crate::command::local::ServerInfo;
 use crate::command::{CpuMeter, Lua};
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::data::{Shard, Tables, Tools};
@@ -30,8 +31,12 @@ impl InPlace {
     /// See [`Shard::make_steps`].
     pub fn make_steps(&mut self, node: &Shared, now: Now, shard: &mut Shard, tables: &ShardTables) {
         let (settings, meter) = (&node.settings, &mut TurnMeter(&mut self.meter, &self.waited));
-        let interpreter =
-            &mut Lua { users: &|name| settings.access.user(name), channels: &settings.channels };
+        let interpreter = &mut Lua {
+            users: &|name| settings.access.user(name),
+            channels: &settings.channels,
+            server: &|keyspace| ServerInfo::new(settings, node.view().as_deref(), keyspace),
+            began: Instant::now(),
+        };
         let tables = &mut TimedTables(tables, &self.waited);
         shard.make_steps(now, &mut Tools { tables, interpreter, meter: Some(meter) });
     }

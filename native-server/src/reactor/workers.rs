@@ -8,6 +8,7 @@ use super::mailbox::Mail;
 use super::readers::ShardTables;
 use super::shared::Shared;
 use super::shared_shard::ShardMail;
+use crate::command::local::ServerInfo;
 use crate::command::{CpuMeter, LocalJob, Lua};
 use kvorum_core::base::Micros;
 use kvorum_core::data::{ABANDONED_AFTER, Input, Refusal, Reply, RequestId, Shard, StepJob, Tools};
@@ -17,6 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
+use std::time::Instant;
 
 /// Most jobs that run at once. Each may take the memory of a step and of a script.
 const THREAD_COUNT_MAX: usize = 4;
@@ -116,8 +118,12 @@ fn make_step(node: &Shared, index: usize, job: StepJob, mut tables: &ShardTables
             thread::yield_now();
         }
     };
-    let interpreter =
-        &mut Lua { users: &|name| node.settings.access.user(name), channels: &node.settings.channels };
+    let interpreter = &mut Lua {
+        users: &|name| node.settings.access.user(name),
+        channels: &node.settings.channels,
+        server: &|keyspace| ServerInfo::new(&node.settings, node.view().as_deref(), keyspace),
+        began: Instant::now(),
+    };
     Shard::run_job(
         job,
         lock,

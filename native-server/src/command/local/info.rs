@@ -1,6 +1,7 @@
 //! `INFO`: the state of the node, in the sections and under the names that Redis uses, so that existing tools can read
 //! it.
 
+use super::ServerInfo;
 use crate::command::arguments::is;
 use crate::command::node::{CommandStats, NodeFacts};
 use crate::command::process::{cpu_seconds, resident_bytes, resident_bytes_peak};
@@ -10,9 +11,6 @@ use crate::resp::Args;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::KeyCount;
 use std::fmt::Write;
-
-/// The version of Redis whose commands these are.
-pub const REDIS_VERSION: &str = "7.4.0";
 
 const SECTIONS: &[&str] = &[
     "server",
@@ -38,17 +36,18 @@ pub fn is_section_wanted(section: &str, wanted: Args<'_>) -> bool {
 
 /// The text of `INFO`, for the named sections or for all, to a client in `keyspace`.
 pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> String {
-    // Libraries that read "cluster" here refuse to use any other database.
-    let is_cluster = keyspace == KeyspaceId(0)
-        && !node.is_standalone()
-        && !node.view().is_some_and(|view| view.extension.is_single(keyspace));
+    let server = ServerInfo::new(node.settings(), node.view().map(|view| &**view), keyspace);
+    let is_cluster = server.is_cluster;
     let mut text = String::new();
     for section in SECTIONS {
         if is_section_wanted(section, wanted) {
             if !text.is_empty() {
                 text.push_str("\r\n");
             }
-            write_section(section, is_cluster, node, &mut text);
+            match *section {
+                "server" => text.push_str(&server.text()),
+                _ => write_section(section, is_cluster, node, &mut text),
+            }
         }
     }
     text
@@ -63,26 +62,6 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
         let _ = write!(text, "{name}:{value}\r\n");
     };
     match section {
-        "server" => {
-            line("redis_version", &REDIS_VERSION);
-            line("kvorum_version", &env!("CARGO_PKG_VERSION"));
-            line(
-                "kvorum_lineage",
-                &format_args!("{:016x}", node.view().map_or(0, |view| view.topology.lineage)),
-            );
-            line("redis_mode", &if is_cluster { "cluster" } else { "standalone" });
-            line("server_name", &"kvorum");
-            line("os", &std::env::consts::OS);
-            line("arch_bits", &(usize::BITS));
-            line("multiplexing_api", &"epoll");
-            line("process_id", &std::process::id());
-            line("run_id", &format_args!("{:040x}", settings.store()));
-            line("tcp_port", &settings.listen.rsplit(':').next().unwrap_or("0"));
-            line("uptime_in_seconds", &settings.since.elapsed().as_secs());
-            line("uptime_in_days", &(settings.since.elapsed().as_secs() / 86_400));
-            line("executable", &"kvorum");
-            line("config_file", &"");
-        }
         "clients" => {
             line("connected_clients", &load.connections);
             line("maxclients", &settings.tuning.get().connections_max);

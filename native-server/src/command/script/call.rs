@@ -4,20 +4,23 @@ use super::limits::{MEMORY_MAX, interrupt};
 use super::value::Value;
 use super::{Script, Scripts, lua};
 use crate::access::User;
-use crate::command::arguments::{CommandError, err};
+use crate::command::arguments::{CommandError, err, integer, is};
 use crate::command::copies;
 use crate::command::description::unsupported;
+use crate::command::local::ServerInfo;
 use crate::command::messages::publication_of;
 use crate::command::rights::permit;
 use crate::command::table::{Spec, Verb, find};
+use crate::command::time;
 use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::Bytes;
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::{begin_answer, gated_call, listing_call};
 use kvorum_core::data::{Refusal, call_from_script};
 use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A script may take so many times the memory of the changes of a step.
 const MEMORY_STEPS: usize = 4;
@@ -27,11 +30,15 @@ const PUBLISHED_BYTES_MAX: usize = 32 << 20;
 
 /// What a script hears, and its client, that asks for a key that it may not use.
 const UNDECLARED: &str = "ERR Script attempted to access a non local key: a script can use only keys of the slot of those that it declares";
+const NOT_ALLOWED: &str = "This Redis command is not allowed from script";
 
 const IS_READ_ONLY: u8 = 1;
 const SPEAKS_RESP3: u8 = 2;
 const IS_RESTRICTED: u8 = 4;
 const ONLY_COMPILES: u8 = 8;
+const HAS_PROTOCOL_6: u8 = 16;
+/// With [`ONLY_COMPILES`]. A node of protocol 5 ignores it, and keeps a copy of the script.
+const IS_LOADED: u8 = 32;
 
 /// What a call of a script says beside its keys. On the wire: add, never change.
 #[derive(Debug)]
@@ -44,6 +51,8 @@ pub struct Invocation<'a> {
     pub protocol: Protocol,
     /// The name of the user whose rights its commands need, unless that has all.
     pub user: Option<&'a str>,
+    /// Whether it may use the commands that an owner of protocol 5 would refuse halfway through the script.
+    pub has_protocol_6: bool,
 }
 
 impl Invocation<'_> {
@@ -52,6 +61,7 @@ impl Invocation<'_> {
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         let flags = flag(self.is_read_only, IS_READ_ONLY)
             | flag(self.protocol == Protocol::V3, SPEAKS_RESP3)
+            | flag(self.has_protocol_6, HAS_PROTOCOL_6)
             | flag(self.user.is_some(), IS_RESTRICTED);
         let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
         let words = [head.into()].into_iter().chain(arguments.iter().map(Bytes::copy_from_slice));
@@ -68,9 +78,11 @@ fn call_of(script: &Script, keys: Vec<Bytes>, words: Vec<Bytes>) -> value::Scrip
     }
 }
 
-/// `SCRIPT LOAD` as a call: it compiles the script, keeps it, and answers with its name.
-pub fn compilation_of(script: &Script) -> value::Script {
-    call_of(script, Vec::new(), vec![Bytes::from_static(&[ONLY_COMPILES])])
+/// `SCRIPT LOAD` as a call: it compiles the script, and answers with its name. The node that runs it keeps
+/// the script, unless the client's node has done so (`is_loaded`).
+pub fn compilation_of(script: &Script, is_loaded: bool) -> value::Script {
+    let flags = if is_loaded { ONLY_COMPILES | IS_LOADED } else { ONLY_COMPILES };
+    call_of(script, Vec::new(), vec![Bytes::copy_from_slice(&[flags])])
 }
 
 /// Lua, on the thread that calls it.
@@ -79,6 +91,10 @@ pub struct Lua<'a> {
     pub users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
     /// For the number of a message's receivers.
     pub channels: &'a Channels,
+    /// Describes this node to a script in that database.
+    pub server: &'a dyn Fn(KeyspaceId) -> ServerInfo,
+    /// About when the time of its drafts was read.
+    pub began: Instant,
 }
 
 impl Lua<'_> {
@@ -107,7 +123,7 @@ impl Lua<'_> {
             draft.charge(call.text.len() as u64)?;
             let loaded = lua::check(&script).and_then(|()| {
                 Scripts::of_process()
-                    .load(&script.text, true)
+                    .load(&script.text, flags & IS_LOADED == 0)
                     .map_err(|error| format!("ERR {}", error.message))
             });
             return loaded.map_or_else(|why| refused(&why), |_| Ok((Value::Bulk(call.name.to_vec()), true)));
@@ -119,7 +135,8 @@ impl Lua<'_> {
             user,
             has_used_other_key: false,
             stop: None,
-            channels: self.channels,
+            lua: self,
+            has_protocol_6: flags & HAS_PROTOCOL_6 != 0,
             publications,
             published_bytes: 0,
         };
@@ -161,7 +178,8 @@ struct Commands<'a, 'd> {
     has_used_other_key: bool,
     /// Why the transaction does nothing.
     stop: Option<Stop>,
-    channels: &'a Channels,
+    lua: &'a Lua<'a>,
+    has_protocol_6: bool,
     /// They go out when the step is done.
     publications: &'a mut Vec<Publication>,
     published_bytes: usize,
@@ -216,14 +234,15 @@ impl Commands<'_, '_> {
             (Verb::Time, _) => {
                 let now_ms = self.draft.agreed_ms();
                 let now_ms = self.unless_stopped(now_ms)?;
-                let [seconds, micros] =
-                    [now_ms / 1_000, now_ms % 1_000 * 1_000].map(|number| number.to_string());
+                let [seconds, micros] = time::of_step(now_ms, self.lua.began.elapsed());
                 Ok(Response::of(&[
                     Item::Array(2),
                     Item::Bulk(seconds.as_bytes()),
                     Item::Bulk(micros.as_bytes()),
                 ]))
             }
+            (Verb::Select, [number]) if self.has_protocol_6 => self.select(number),
+            (Verb::Info, sections) if self.has_protocol_6 => self.info(sections),
             // What a script writes has no copy before the script ends.
             (Verb::Wait | Verb::WaitAof, _) => {
                 copies::check_arguments(spec.verb, args().as_args(), 0)?;
@@ -241,7 +260,7 @@ impl Commands<'_, '_> {
                 self.call(call)
             }
             _ => Err(err(format!(
-                "This Redis command is not allowed from script: '{}' cannot be part of a step; send it by itself",
+                "{NOT_ALLOWED}: '{}' cannot be part of a step; send it by itself",
                 spec.description_for(words.get(1).map_or(&[], |word| word)).name
             ))),
         }
@@ -262,13 +281,28 @@ impl Commands<'_, '_> {
             Err(refusal) => Err(CommandError { code: refusal.code(), message: refusal.to_string().into() }),
         }
     }
+
+    fn select(&self, number: &[u8]) -> Result<Response, CommandError> {
+        if integer(number)? != i64::from(self.draft.keyspace.0) {
+            return Err(err(format!("{NOT_ALLOWED}: 'select' can name only the script's own database")));
+        }
+        Ok(Response::Ok)
+    }
+
+    fn info(&self, sections: &[Bytes]) -> Result<Response, CommandError> {
+        if !matches!(sections, [section] if is(section, "server")) {
+            return Err(err(format!("{NOT_ALLOWED}: 'info' has only one section here; use INFO server")));
+        }
+        Ok(Response::Value((self.lua.server)(self.draft.keyspace).text().into()))
+    }
+
     fn publish(&mut self, spec: &Spec, args: Args<'_>) -> Result<Response, CommandError> {
         let publication = publication_of(spec, args)?;
         if self.published_bytes + publication.byte_count() > PUBLISHED_BYTES_MAX {
             return Err(err("not done: the messages of a script total at most 32 MiB"));
         }
         self.published_bytes += publication.byte_count();
-        let count = self.channels.receiver_count(&publication);
+        let count = self.lua.channels.receiver_count(&publication);
         self.publications.push(publication);
         Ok(Response::Integer(count as i64))
     }

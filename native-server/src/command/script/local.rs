@@ -4,9 +4,12 @@
 use super::Lua;
 use super::limits::CpuMeter;
 use crate::access::User;
+use crate::command::local::ServerInfo;
+use crate::command::node::NodeFacts;
+use crate::command::session::Session;
 use crate::pubsub::Channels;
 use bytes::Bytes;
-use kvorum_core::base::Micros;
+use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::command::{LocalJob, LocalScript, Moment, Next};
 use kvorum_core::data::{IN_PLACE_TIME, Op, Refusal, Reply};
 use kvorum_core::value::{Draft, Held, Meter, Time, Transaction, Verdict};
@@ -20,6 +23,8 @@ pub struct LocalRun {
     /// The user whose rights the script needs, unless that has all.
     user: Option<Arc<User>>,
     channels: Arc<Channels>,
+    keyspace: KeyspaceId,
+    server: ServerInfo,
     step_bytes_max: u64,
     /// What the key holds, once that is read.
     copy: Option<Option<Held>>,
@@ -31,23 +36,35 @@ pub struct LocalRun {
 
 impl LocalRun {
     /// One that has read nothing yet.
-    pub fn new(
-        key: Option<Bytes>,
-        user: Option<Arc<User>>,
-        (channels, step_bytes_max): (Arc<Channels>, u64),
-        now_ms: u64,
-    ) -> LocalRun {
-        let clock = (now_ms, Instant::now());
-        LocalRun { key, user, channels, step_bytes_max, copy: None, clock, is_long: false }
+    pub fn new(key: Option<Bytes>, session: &Session, node: &dyn NodeFacts, now_ms: u64) -> LocalRun {
+        let (settings, keyspace) = (node.settings(), session.keyspace);
+        LocalRun {
+            key,
+            user: session.login().map(|login| login.user.clone()),
+            channels: settings.channels.clone(),
+            keyspace,
+            server: ServerInfo::new(settings, node.view().map(|view| &**view), keyspace),
+            step_bytes_max: settings.step_bytes_max,
+            copy: None,
+            clock: (now_ms, Instant::now()),
+            is_long: false,
+        }
     }
+
     fn run(&self, transaction: &Transaction, time_max: Micros, meter: &mut dyn Meter) -> Reply {
         let (held, (then_ms, since)) = (self.copy.clone().flatten(), self.clock);
         // A value that was live when it was read stays so for this run.
         let last_ms =
             held.as_ref().and_then(|held| held.ends_ms).map_or(u64::MAX, |ends_ms| ends_ms.saturating_sub(1));
         let time = Time::at(last_ms.min(then_ms + since.elapsed().as_millis() as u64));
-        let lua = &mut Lua { users: &|_| self.user.clone(), channels: &self.channels };
+        let lua = &mut Lua {
+            users: &|_| self.user.clone(),
+            channels: &self.channels,
+            server: &|_| self.server,
+            began: since,
+        };
         let run = |draft: &mut Draft<'_>| {
+            draft.keyspace = self.keyspace;
             draft.step_bytes_max = self.step_bytes_max;
             draft.budget.end_at(time_max);
             transaction.run(draft, Some(lua))

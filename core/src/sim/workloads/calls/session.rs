@@ -3,7 +3,7 @@
 use crate::base::{KeyspaceId, Random};
 use crate::command::{
     AllKeys, Answer, Args, Caller, CommandError, Multi, OwnedArgs, Queued, Replies, Route, call_of, err, is,
-    not_in_transaction, route, route_all_keys, select, unknown_command, unknown_subcommand, wrong_arity,
+    route, route_all_keys, select, unknown_command, unknown_subcommand, wrong_arity,
 };
 use crate::data::Op;
 use crate::ring::ClusterView;
@@ -135,7 +135,7 @@ impl Session {
 fn judge(parsed: Parsed, args: Args<'_>, node: &mut NodeFacts<'_>) -> Result<Queued, CommandError> {
     match parsed {
         Parsed::Call(call) => Ok(Queued::of_call(call, node.caller)?.0),
-        Parsed::Other("select") => Err(not_in_transaction("select")),
+        Parsed::Other("select") => Queued::select(args.get(1), node.caller.keyspace),
         Parsed::Other("unwatch") => Ok(Queued::unwatch()),
         parsed => {
             let mut unused = Vec::new();
