@@ -19,7 +19,9 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
 use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Question, Step};
-use crate::ring::{Ancestry, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology};
+use crate::ring::{
+    Ancestry, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, fence,
+};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -567,7 +569,8 @@ impl Control {
         self.assignments.keep(|assignment| {
             topology.member(assignment.member).is_some() && !assignment.is_done(&topology)
         });
-        self.keyspaces.keep(|request| !request.is_done(&topology, &extension));
+        let is_fenced = before.as_ref().is_some_and(|it| it.topology.epoch < fence::epoch(&topology));
+        self.keyspaces.keep(|request| !is_fenced && !request.is_done(&topology, &extension));
         self.users.keep(|request| request.is_open(&topology));
         self.put_back.keep(|(member, start)| {
             topology.member(*member).is_some() && !extension.knows_put_back(*member, *start)

@@ -19,7 +19,7 @@ use super::safeguards::extend;
 use super::users::UsersRequest;
 use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Extension, Former, Member, PartitionState, Topology, claim};
+use crate::ring::{Extension, Former, Member, PartitionState, Topology, claim, fence};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.
@@ -285,6 +285,9 @@ pub(super) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     retire(&mut next);
     extension.settings.keyspace_events =
         requests.keyspace_events.unwrap_or(extension.settings.keyspace_events);
+    if fence::is_needed((topology, requests.extension), (&next, &extension)) {
+        next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
+    }
     extension.newcomers = requests.next_newcomers(&next, topology);
     extension.voters = requests.next_voters(&next, &extension.newcomers);
     let is_changed = next.members != topology.members

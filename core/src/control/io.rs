@@ -40,7 +40,8 @@ pub enum Input {
     /// An operator requests this of a member. To be repeated likewise.
     Assign(Assignment),
     /// An operator requests that a keyspace has these settings. To be repeated likewise.
-    AlterKeyspace(KeyspaceRequest),
+    /// It was built from the settings of that epoch, and is dropped once those change, so it undoes nothing.
+    AlterKeyspace(Epoch, KeyspaceRequest),
     /// An operator changes the users. To be repeated likewise; replaces this node's earlier request.
     SetUsers(UsersRequest),
     /// A client sets the classes of keyspace events. To be repeated likewise. It holds only in that epoch, so it undoes no later change.

@@ -24,7 +24,7 @@
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
 //!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
 //!   `newcomers` (joins that cannot finish), `voter_list` (who votes),
-//!   `protocol_gate` (when all members speak the newest protocol),
+//!   `protocol_gate` (when all members speak the newest protocol), `spread` (when a setting holds),
 //!   `repeated` (requests of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
 //!   `schedule` (when to propose it) and `voter` (this node's vote);
@@ -61,6 +61,7 @@ mod reports;
 mod round_trips;
 mod safeguards;
 mod schedule;
+mod spread;
 mod users;
 mod voter;
 mod voter_list;
@@ -85,6 +86,7 @@ pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::{Dropped, Histories, Loss};
 pub use newcomers::CALL_OFF_SECONDS;
 pub use snapshot::{MemberSnapshot, Snapshot};
+pub use spread::Spread;
 pub use users::UsersRequest;
 
 use crate::base::VecMap;
@@ -92,7 +94,7 @@ use crate::base::trace::Kind;
 use crate::base::{Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader, checksum};
 use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Protocols, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{Ancestry, ClusterView, Extension, Folder, Liveness, Report, Topology, View};
+use crate::ring::{Ancestry, ClusterView, Extension, Folder, Liveness, Report, Topology, View, fence};
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use away::AwayCheck;
@@ -379,9 +381,11 @@ impl Control {
                 self.assignments.note(now, assignment, |known, new| new.replaces(known));
                 self.schedule.look_again(now);
             }
-            Input::AlterKeyspace(request) => {
-                self.keyspaces.note(now, request, |known, new| known.keyspace.id == new.keyspace.id);
-                self.schedule.look_again(now);
+            Input::AlterKeyspace(epoch, request) => {
+                if self.current.as_ref().is_some_and(|it| fence::epoch(&it.topology) <= epoch) {
+                    self.keyspaces.note(now, request, |known, new| known.keyspace.id == new.keyspace.id);
+                    self.schedule.look_again(now);
+                }
             }
             Input::SetUsers(request) => {
                 self.users.note(now, request, |_, _| true);

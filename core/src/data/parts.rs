@@ -11,7 +11,7 @@ use super::replica::Replica;
 use super::scan::Scans;
 use crate::base::{MemberId, Order, PartitionId};
 use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
-use crate::ring::ClusterView;
+use crate::ring::{ClusterView, fence};
 use alloc::vec::Vec;
 
 /// Most operations in flight, and most reads that wait for the disk. Beyond it clients are told to try again.
@@ -112,6 +112,9 @@ impl Parts {
     /// The context has a new view in place of `old`.
     pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         if old.is_none_or(|old| old.topology.epoch != cx.epoch()) {
+            let undisturbed = old.map(|old| fence::undisturbed(old, cx.view())).unwrap_or_default();
+            self.repair.pass_fence(cx, &undisturbed);
+            self.journals.pass_fence(cx, &undisturbed);
             self.gc.advance_trusted_time(cx);
             self.repair.on_topology(cx, old);
         }

@@ -7,8 +7,8 @@ use super::available;
 use super::context::{Ack, Context, Envelope, Origin, Part};
 use super::pending::{Continuations, PartId, Token};
 use super::registers;
-use super::store::ReadResult;
 use super::store::key::{hint_key, is_hint};
+use super::store::{ReadResult, Until};
 use crate::base::{Epoch, PartitionId};
 use crate::message::{DataMessage, Read, ReadAnswer, Reason, RefusedWhy, Write, WriteAnswer};
 use crate::value::RECORD_MARK;
@@ -97,6 +97,9 @@ impl Replica {
             }
             AfterRead::Merge(cell, origin) => {
                 match merge(cx, key, held, cell, origin).filter(|_| head.op != 0) {
+                    Some(Ack { answer, .. }) if may_owe_sync(cx, origin, &answer) => {
+                        cx.store.wait(Until::Synced, self.syncs.add((head, answer)), None)
+                    }
                     Some(Ack { answer, until: Some(until) }) => {
                         cx.store.wait(until, self.syncs.add((head, answer)), None)
                     }
@@ -117,6 +120,13 @@ impl Part for Replica {
         let (head, answer) = self.syncs.take(token);
         answer_write(cx, head, if is_durable { answer } else { WriteAnswer::Refused(RefusedWhy::Storage) });
     }
+}
+
+/// Whether a write comes from a later topology, which may ask for more durability than this node knows of.
+fn may_owe_sync(cx: &Context, origin: Origin, answer: &WriteAnswer) -> bool {
+    matches!(origin, Origin::Write(epoch) | Origin::Handoff(epoch) if epoch > cx.epoch())
+        && !matches!(answer, WriteAnswer::Refused(_))
+        && !cx.store.is_durable(Until::Synced)
 }
 
 fn answer_write(cx: &mut Context, asked: Envelope, answer: WriteAnswer) {

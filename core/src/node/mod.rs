@@ -163,7 +163,10 @@ impl Node {
             Input::Link { member, up } => self.control.handle(now, control::Input::Link { member, up }),
             Input::Depart(departure) => self.control.handle(now, control::Input::Depart(departure)),
             Input::Assign(assignment) => self.control.handle(now, control::Input::Assign(assignment)),
-            Input::AlterKeyspace(request) => self.control.handle(now, control::Input::AlterKeyspace(request)),
+            Input::AlterKeyspace(request) => {
+                let epoch = self.view().map(|view| view.topology.epoch).unwrap_or_default();
+                self.control.handle(now, control::Input::AlterKeyspace(epoch, request));
+            }
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::WantFeed => self.shards.iter_mut().for_each(|shard| shard.want_feed(now)),
             Input::Log(shard, done) => self.shard(shard, data::Input::Log(done)),

@@ -176,8 +176,8 @@ pub struct PartitionState {
     /// Owners of before that still hold data, until all members have seen the new owners, and members that leave, as long as
     /// they may keep hints of it.
     pub releasing: Vec<MemberId>,
-    /// The epoch in which `owners` or `next`, or the standing of one of them, last changed: requests of an older
-    /// epoch are refused.
+    /// The epoch in which `owners` or `next`, the standing of one of them, or a setting that they must agree
+    /// on last changed: requests of an older epoch are refused.
     pub since: Epoch,
 }
 

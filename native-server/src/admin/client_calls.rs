@@ -5,11 +5,12 @@
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
 
 use super::kv::bad;
+use super::spread::{WAIT_MAX, confirm};
 use super::{Admin, problem, subscribers};
 use crate::access::{Actor, Change, User, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
-use crate::feed::{Demand, event_classes};
+use crate::feed::Demand;
 use crate::reactor::{Caller, Mail, ShardMail};
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -27,7 +28,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// Longest wait of a change for those before it, and then for its own decision.
 const DECIDE_TIME_MAX: Duration = Duration::from_secs(5);
-/// Longest wait for the other members to adopt a decision.
+/// Longest wait for the other members to adopt a change of users.
 const SPREAD_TIME_MAX: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
@@ -81,12 +82,16 @@ async fn await_feed(admin: &Admin) {
 
 /// Has the cluster decide the classes of keyspace events.
 async fn set_events(admin: &Admin, classes: EventClasses) -> Result<(), CommandError> {
-    check_voters(&*admin.shared.view().ok_or_else(no_member)?)?;
+    let is_set = |view: &ClusterView| view.extension.settings.keyspace_events == classes.0;
+    let first = admin.shared.view().ok_or_else(no_member)?;
+    if !is_set(&first) {
+        check_voters(&first)?;
+    }
     let until = Instant::now() + DECIDE_TIME_MAX;
     while let Some(view) = admin.shared.view().filter(|_| Instant::now() < until) {
-        if event_classes(Some(&view)) == classes {
-            let _ = timeout(SPREAD_TIME_MAX, spread(admin, view.topology.epoch)).await;
-            if admin.shared.settings.channels.feed.is_wanted(classes) {
+        let confirmed = confirm(admin, WAIT_MAX, is_set).await;
+        if confirmed.map_err(|why| CommandError { code: "INDOUBT", message: why.into() })? {
+            if !is_set(&first) && admin.shared.settings.channels.feed.is_wanted(classes) {
                 await_feed(admin).await;
             }
             return Ok(());

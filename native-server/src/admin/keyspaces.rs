@@ -1,6 +1,7 @@
 //! `/keyspace`: checks a request to create or alter a keyspace, and submits it. `kvorum keyspace` repeats the request until
 //! the cluster has decided it. Also finds the keyspace of a path under `/keyspace/{number}`.
 
+use super::spread::{WAIT_MAX, confirm};
 use super::{Admin, problem};
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
@@ -8,11 +9,12 @@ use axum::extract::{FromRequestParts, OriginalUri, Query, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::base::{Epoch, KeyspaceId};
 use kvorum_core::control::{Input, KeyspaceRequest};
 use kvorum_core::ring::{CacheLimits, ClusterView, Durability, Keyspace, Mode};
 use kvorum_core::version::Resolve;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// A smaller size is taken for a forgotten unit, which would evict all keys.
 const CACHE_BYTES_MIN: u64 = 64 << 10;
@@ -64,7 +66,7 @@ impl KeyspaceQuery {
 /// The effects of a requested change.
 #[derive(Debug, Serialize)]
 struct Planned {
-    /// It is decided already.
+    /// It is decided, and enough members have adopted it.
     is_under_way: bool,
     /// Older writes may have fewer copies than the new settings rely on.
     relies_on_more: bool,
@@ -80,7 +82,10 @@ pub async fn plan(
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
 ) -> Response {
     match judge(&admin, query) {
-        Ok((_, planned)) => Json(planned).into_response(),
+        Ok((_, request, planned)) => {
+            let is_under_way = holds(&admin, &request, Duration::ZERO).await == Ok(true);
+            Json(Planned { is_under_way, ..planned }).into_response()
+        }
         Err(refused) => refused,
     }
 }
@@ -91,21 +96,27 @@ pub async fn begin(
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
 ) -> Response {
     match judge(&admin, query) {
-        Ok((request, planned)) => {
-            if !planned.is_under_way {
-                admin.shared.tell_control(Input::AlterKeyspace(request));
-            }
+        Ok((epoch, request, planned)) if !planned.is_under_way => {
+            admin.shared.tell_control(Input::AlterKeyspace(epoch, request));
             Json(planned).into_response()
         }
+        Ok((_, request, planned)) => match holds(&admin, &request, WAIT_MAX).await {
+            Ok(is_under_way) => Json(Planned { is_under_way, ..planned }).into_response(),
+            Err(why) => problem(StatusCode::SERVICE_UNAVAILABLE, "INDOUBT", why),
+        },
         Err(refused) => refused,
     }
+}
+
+async fn holds(admin: &Admin, request: &KeyspaceRequest, patience: Duration) -> Result<bool, String> {
+    confirm(admin, patience, |view| request.is_done(&view.topology, &view.extension)).await
 }
 
 #[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn judge(
     admin: &Admin,
     query: Result<Query<KeyspaceQuery>, QueryRejection>,
-) -> Result<(KeyspaceRequest, Planned), Response> {
+) -> Result<(Epoch, KeyspaceRequest, Planned), Response> {
     let Query(query) =
         query.map_err(|rejected| problem(StatusCode::BAD_REQUEST, "ERR", rejected.body_text()))?;
     let view = admin.shared.view().ok_or_else(no_member)?;
@@ -137,7 +148,7 @@ fn judge(
         limits: request.limits,
         unsure: [],
     };
-    Ok((request, planned))
+    Ok((view.topology.epoch, request, planned))
 }
 
 fn no_member() -> Response {

@@ -17,6 +17,7 @@ mod metrics;
 mod problems;
 mod refill;
 mod slow_log;
+mod spread;
 mod status;
 mod subscribers;
 mod usage;

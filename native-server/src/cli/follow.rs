@@ -16,7 +16,8 @@ const LOOK_SOON: Duration = Duration::from_millis(50);
 const SILENT_MAX: Duration = Duration::from_secs(20);
 /// How many members are asked beside the one that the user named, and how long each may take.
 const WITNESS_COUNT_MAX: usize = 3;
-const WITNESS_MAX: Duration = Duration::from_secs(3);
+/// It is longer than a member waits for a setting to spread.
+const WITNESS_MAX: Duration = Duration::from_secs(4);
 
 /// How a member has left.
 #[derive(Clone, Copy)]

@@ -35,7 +35,8 @@ pub fn configure(
     if classes.is_some_and(EventClasses::is_on) && node.view().is_some() && !is_strong(session, node) {
         return Err(not_strong(session.keyspace));
     }
-    let Some(classes) = classes.filter(|classes| *classes != event_classes(node.view())) else {
+    // The present value waits too, for this node may lag, or an earlier attempt may have ended in doubt.
+    let Some(classes) = classes.filter(|_| node.view().is_some()) else {
         return local::run(spec, args, session, node, out).map(Plan::from);
     };
     local::run(spec, args, session, node, &mut Replies::new(&mut Vec::new(), session.protocol))?;

@@ -6,6 +6,7 @@ use crate::pubsub::{Address, Publication};
 use bytes::Bytes;
 use kvorum_core::data::Feed;
 use kvorum_core::value::Change;
+use std::sync::atomic::Ordering;
 
 /// Returns the clients whose threads have to look.
 pub fn on_feed(cx: &Context<'_>, shard: usize, feed: Feed) -> Vec<Address> {
@@ -15,7 +16,9 @@ pub fn on_feed(cx: &Context<'_>, shard: usize, feed: Feed) -> Vec<Address> {
         Feed::Live => channels.feed.set_live(shard, true),
         Feed::Broken => {
             channels.feed.set_live(shard, false);
-            let has_events = event_classes(cx.view.as_ref()).is_on();
+            // A topology that this node has yet to store may have switched them on.
+            let has_events =
+                event_classes(cx.view.as_ref()).is_on() || cx.shared.is_behind.load(Ordering::Relaxed);
             let count =
                 channels.trackers.on_gap(wake) + if has_events { channels.on_missed_event(wake) } else { 0 };
             if count > 0 {

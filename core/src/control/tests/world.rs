@@ -317,7 +317,8 @@ impl World {
     }
     /// An operator asks the node at `asked` once for settings of a keyspace.
     pub fn alter_keyspace(&mut self, asked: usize, request: KeyspaceRequest) {
-        self.feed(asked, Input::AlterKeyspace(request));
+        let epoch = self.view(asked).unwrap().topology.epoch;
+        self.feed(asked, Input::AlterKeyspace(epoch, request));
     }
     pub fn set_users(&mut self, asked: usize, request: crate::control::UsersRequest) {
         self.feed(asked, Input::SetUsers(request));

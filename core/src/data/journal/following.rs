@@ -43,7 +43,7 @@ pub(super) struct Follower {
     /// What other owners have said that they have applied.
     pub positions: SmallVec<[(MemberId, u64); 2]>,
     /// The partition's `since` under which all that was learned.
-    since: Epoch,
+    pub since: Epoch,
     /// The fetch under way, or 0.
     fetch: OpId,
     /// The record key from which that asks for records, if it does.

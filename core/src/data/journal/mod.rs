@@ -406,6 +406,19 @@ impl Journals {
         }
     }
 
+    /// Only settings have changed for these sorted partitions. Their copies go on, and forks stay known.
+    pub fn pass_fence(&mut self, cx: &mut Context, partitions: &[PartitionId]) {
+        let since = cx.epoch();
+        for id in self.live.ids(&|id, _| partitions.binary_search(&id.partition).is_ok()) {
+            self.live.get_mut(id).follower.since = since;
+        }
+        for partition in partitions {
+            if let Some(noted) = cx.status.forked.get_mut(partition) {
+                *noted = since;
+            }
+        }
+    }
+
     /// The view has changed.
     pub fn on_view(&mut self, cx: &mut Context) {
         for id in self.live.ids(&|_, _| true) {

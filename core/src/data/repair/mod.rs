@@ -17,7 +17,7 @@ pub use anti_entropy::AntiEntropy;
 use super::context::{Context, Envelope, Part};
 use super::journal::Journals;
 use super::pending::PartId;
-use crate::base::{MemberId, Now};
+use crate::base::{MemberId, Now, PartitionId};
 use crate::message::{DataMessage, OpId, WriteAnswer};
 use crate::ring::ClusterView;
 
@@ -73,6 +73,12 @@ impl Repair {
         self.handoff.on_answer(cx, from, op, answer);
         self.anti_entropy.on_cell_answer(cx, from, op, answer);
     }
+
+    /// Only settings have changed for these partitions, so their transfers go on.
+    pub fn pass_fence(&mut self, cx: &Context, partitions: &[PartitionId]) {
+        partitions.iter().for_each(|partition| self.transfer.pass_fence(*partition, cx.epoch()));
+    }
+
     /// The topology has changed from that of `old`.
     pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         release::empty_if_void(cx);

@@ -54,7 +54,7 @@ pub struct Transfer {
     reads: Continuations<Bytes>,
     /// Pulls of other nodes that wait for the disk.
     pages: Continuations<(Envelope, HeldSums)>,
-    /// Merged partitions that wait for the log, with their `since`.
+    /// Merged partitions that wait for the log, with their [`Want::began`].
     syncs: Continuations<(PartitionId, Epoch)>,
 }
 
@@ -62,6 +62,8 @@ pub struct Transfer {
 struct Want {
     /// The partition's `since`.
     since: Epoch,
+    /// Its `since` when the transfer began, which a source must have adopted.
+    began: Epoch,
     /// The store was lost, rather than the partition gained.
     is_refill: bool,
     /// Owners that have been merged from.
@@ -110,6 +112,17 @@ impl Transfer {
     pub fn op_count(&self) -> usize {
         self.pulls.len()
     }
+
+    /// Keeps what is merged of a partition, and reports it under its new `since`.
+    pub fn pass_fence(&mut self, partition: PartitionId, since: Epoch) {
+        if let Some(want) = self.wanted.get_mut(&partition) {
+            want.since = since;
+        }
+        if let Some((epoch, _)) = self.merged.get_mut(&partition) {
+            *epoch = since;
+        }
+    }
+
     /// The topology changed: what does this node gain, lose or refill?
     pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         let (view, me) = (cx.view().clone(), cx.me());
@@ -136,7 +149,10 @@ impl Transfer {
                 self.merged.remove(&partition);
                 self.forget(cx, partition);
                 if wanted.is_some() {
-                    self.wanted.insert(partition, Want { since: state.since, is_refill, ..Want::default() });
+                    self.wanted.insert(
+                        partition,
+                        Want { since: state.since, began: state.since, is_refill, ..Want::default() },
+                    );
                     // Else it holds the partition already, and takes in what only a leaving member may have.
                     if is_refill || !state.owners.contains(&me) {
                         cx.status.filling.insert(partition);
@@ -213,7 +229,7 @@ impl Transfer {
             let (op, from) = (cx.op_id(), Position { hash: u32::MAX, ..Position::default() });
             self.pulls.insert(op, (partition, source));
             cx.arm_timeout(PART, op, PULL_TIMEOUT);
-            cx.send(source, partition, DataMessage::Pull(Pull { op, epoch: want.since, from }, Vec::new()));
+            cx.send(source, partition, DataMessage::Pull(Pull { op, epoch: want.began, from }, Vec::new()));
         }
     }
     /// Begins as many pulls as there is room for.
@@ -256,7 +272,7 @@ impl Transfer {
     fn pull(&mut self, cx: &mut Context, partition: PartitionId, source: MemberId, from: Position) {
         let (op, want) = (cx.op_id(), self.want(partition));
         (want.pulling, want.tried) = (Some(op), Some(source));
-        let (pull, held) = (Pull { op, epoch: want.since, from }, held_sums(cx, partition));
+        let (pull, held) = (Pull { op, epoch: want.began, from }, held_sums(cx, partition));
         self.pulls.insert(op, (partition, source));
         cx.arm_timeout(PART, op, PULL_TIMEOUT);
         cx.send(source, partition, DataMessage::Pull(pull, held));
@@ -326,18 +342,18 @@ impl Transfer {
         }
         let want = self.want(partition);
         want.is_syncing = true;
-        let since = want.since;
+        let began = want.began;
         if cx.store.is_durable(Until::Synced) {
-            self.on_merged(cx, partition, since);
+            self.on_merged(cx, partition, began);
         } else {
-            cx.store.wait(Until::Synced, self.syncs.add((partition, since)), None);
+            cx.store.wait(Until::Synced, self.syncs.add((partition, began)), None);
         }
     }
-    fn on_merged(&mut self, cx: &mut Context, partition: PartitionId, since: Epoch) {
+    fn on_merged(&mut self, cx: &mut Context, partition: PartitionId, began: Epoch) {
         let is_current =
-            self.wanted.get(&partition).is_some_and(|want| want.since == since && want.is_syncing);
+            self.wanted.get(&partition).is_some_and(|want| want.began == began && want.is_syncing);
         if is_current && let Some(want) = self.forget(cx, partition) {
-            self.merged.insert(partition, (since, want.is_refill));
+            self.merged.insert(partition, (want.since, want.is_refill));
             cx.trace_event(Kind::TransferDone, &[u32::from(partition.0)]);
         }
     }
@@ -382,9 +398,9 @@ impl Part for Transfer {
         cx.send(to, partition, DataMessage::PullPage { op, page: Some((cells.collect(), next)), through });
     }
     fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
-        let (partition, since) = self.syncs.take(token);
+        let (partition, began) = self.syncs.take(token);
         if is_durable {
-            self.on_merged(cx, partition, since);
+            self.on_merged(cx, partition, began);
         }
     }
     fn has_op(&self, id: OpId) -> bool {
