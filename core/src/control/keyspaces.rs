@@ -3,7 +3,7 @@
 
 use super::departure::{self, Obstacle};
 use crate::base::MemberId;
-use crate::ring::{CacheLimits, ClusterView, Extension, Keyspace, Liveness, Mode, Topology};
+use crate::ring::{CacheLimits, ClusterView, EvictionPolicy, Extension, Keyspace, Liveness, Mode, Topology};
 use crate::version::Resolve;
 use alloc::format;
 
@@ -29,6 +29,12 @@ impl KeyspaceRequest {
         topology.keyspace(self.keyspace.id) == Some(&self.keyspace)
             && extension.settings.limits_of(self.keyspace.id) == self.limits
     }
+
+    /// Whether a member may still run a release that cannot read these settings.
+    pub(super) fn awaits_gate(&self, extension: &Extension) -> bool {
+        self.limits.evict == EvictionPolicy::Random && !extension.allows_protocol_6()
+    }
+
     /// What is in the way of it.
     pub fn obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
         let requested = &self.keyspace;
@@ -52,7 +58,7 @@ impl KeyspaceRequest {
                 "only a strong keyspace can be single: add --mode strong".into()
             }
             _ if self.limits != CacheLimits::default() && requested.mode != Mode::Strong => {
-                "only a strong keyspace can have --max-bytes or --ttl-max".into()
+                "only a strong keyspace can have --max-bytes, --ttl-max or --evict".into()
             }
             // Only the limits change, which no move depends on.
             Some(known) if known == requested => return None,
@@ -99,6 +105,11 @@ impl KeyspaceRequest {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         if self.is_done(&view.topology, &view.extension) {
             return Ok(());
+        }
+        if self.awaits_gate(&view.extension) {
+            let why = "--evict random needs all members to run this version: finish the upgrade of the \
+                       cluster; `kvorum status` names the members that it waits for";
+            return Err(Obstacle { why: why.into(), is_passing: false });
         }
         match self.obstacle(&view.topology, is_down) {
             Some(lasting) if !lasting.is_passing => Err(lasting),

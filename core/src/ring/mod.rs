@@ -32,7 +32,7 @@ pub use cluster_view::{
 pub use extension::{EXTENSION_PROTOCOL, Extension, PutBack};
 pub use report::Report;
 #[doc(hidden)]
-pub use settings::{CacheLimits, Settings};
+pub use settings::{CacheLimits, EvictionPolicy, Settings};
 pub use slot::{SLOT_COUNT, partition_of, partition_of_key, slot_of};
 pub use topology::{
     Durability, Former, Keyspace, Member, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, PartitionState,

@@ -1,7 +1,9 @@
 //! Settings of a whole cluster and of its keyspaces that the released types have no fields for.
 //!
 //! ```text
-//!  ├ standalone u8 ┼ keyspace events u16 ┼ count ┼ limits … ┤      limits:  ├ keyspace u8 ┼ bytes varint ┼ lifetime varint ┤
+//!  ├ standalone u8 ┼ keyspace events u16 ┼ count ┼ limits … ┼ [random u16] ┤
+//!  limits:  ├ keyspace u8 ┼ bytes varint ┼ lifetime varint ┤
+//!  random:  a bit for each keyspace that evicts at random. It is left out if 0, as protocol 5 needs.
 //! ```
 
 use crate::base::{BTreeMap, DecodeError, KeyspaceId, Reader, Writer};
@@ -25,6 +27,30 @@ pub struct CacheLimits {
     pub bytes_max: u64,
     /// A key that is written expires after this time at the latest.
     pub ttl_max_ms: u64,
+    /// Which keys go first.
+    #[serde(default)]
+    pub evict: EvictionPolicy,
+}
+
+/// How a cache chooses among the keys that have an expiry.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EvictionPolicy {
+    /// The key that expires soonest.
+    #[default]
+    Soonest,
+    /// Any key, whatever its lifetime. It needs peer protocol 6.
+    Random,
+}
+
+impl EvictionPolicy {
+    /// The value of `--evict`.
+    pub fn name(self) -> &'static str {
+        match self {
+            EvictionPolicy::Soonest => "soonest",
+            EvictionPolicy::Random => "random",
+        }
+    }
 }
 
 impl Settings {
@@ -45,10 +71,15 @@ impl Settings {
         w.u8(u8::from(self.standalone));
         w.u16(self.keyspace_events);
         w.varint(self.limits.len() as u64);
+        let mut random = 0;
         for (keyspace, limits) in &self.limits {
             w.u8(keyspace.0);
             w.varint(limits.bytes_max);
             w.varint(limits.ttl_max_ms);
+            random |= u16::from(limits.evict == EvictionPolicy::Random) << (keyspace.0 & 15);
+        }
+        if random != 0 {
+            w.u16(random);
         }
     }
     /// Reads what [`Settings::encode`] wrote.
@@ -57,7 +88,13 @@ impl Settings {
             Settings { standalone: r.u8()? != 0, keyspace_events: r.u16()?, ..Settings::default() };
         for _ in 0..r.count(3)? {
             let keyspace = KeyspaceId(r.u8()?);
-            settings.set_limits(keyspace, CacheLimits { bytes_max: r.varint()?, ttl_max_ms: r.varint()? });
+            let (bytes_max, ttl_max_ms) = (r.varint()?, r.varint()?);
+            settings.set_limits(keyspace, CacheLimits { bytes_max, ttl_max_ms, ..CacheLimits::default() });
+        }
+        let random = if r.remaining() > 0 { r.u16()? } else { 0 };
+        for keyspace in (0..16).filter(|bit| random >> bit & 1 != 0).map(KeyspaceId) {
+            let limits = CacheLimits { evict: EvictionPolicy::Random, ..settings.limits_of(keyspace) };
+            settings.set_limits(keyspace, limits);
         }
         Ok(settings)
     }

@@ -278,6 +278,8 @@ pub struct Draft<'a> {
     pub version: Version,
     /// Set in a cache.
     pub quota: Option<Quota>,
+    /// The hash at which random eviction goes on. Without one it begins anywhere.
+    pub eviction_hand: Option<u32>,
     /// No value gets longer.
     pub value_bytes_max: u32,
     /// No key may be longer.
@@ -323,6 +325,7 @@ impl<'a> Draft<'a> {
             seed: 0,
             version: Version::default(),
             quota: None,
+            eviction_hand: None,
             value_bytes_max: u32::MAX,
             key_bytes_max: u32::MAX,
             keyspace: KeyspaceId(0),

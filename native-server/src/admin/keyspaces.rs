@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::{Epoch, KeyspaceId};
 use kvorum_core::control::{Input, KeyspaceRequest};
-use kvorum_core::ring::{CacheLimits, ClusterView, Durability, Keyspace, Mode};
+use kvorum_core::ring::{CacheLimits, ClusterView, Durability, EvictionPolicy, Keyspace, Mode};
 use kvorum_core::version::Resolve;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -40,6 +40,7 @@ pub struct KeyspaceQuery {
     /// 0 removes one of these limits.
     bytes_max: Option<u64>,
     ttl_max_ms: Option<u64>,
+    evict: Option<EvictionPolicy>,
 }
 
 impl KeyspaceQuery {
@@ -58,6 +59,7 @@ impl KeyspaceQuery {
         let limits = CacheLimits {
             bytes_max: self.bytes_max.unwrap_or(before.bytes_max),
             ttl_max_ms: self.ttl_max_ms.unwrap_or(before.ttl_max_ms),
+            evict: self.evict.unwrap_or(before.evict),
         };
         (KeyspaceRequest { keyspace, is_new: self.new, is_single: self.single, limits }, known.is_some())
     }

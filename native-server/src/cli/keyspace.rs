@@ -7,7 +7,7 @@ use super::status::{Keyspace, Status, columns};
 use super::{AdminOptions, complain, say};
 use crate::server::{bytes_of, time_of};
 use clap::{Args, Subcommand};
-use kvorum_core::ring::CacheLimits;
+use kvorum_core::ring::{CacheLimits, EvictionPolicy};
 use serde::Deserialize;
 
 /// What `kvorum keyspace` does.
@@ -39,7 +39,7 @@ pub enum KeyspaceCommand {
         admin: AdminOptions,
     },
     /// Change R, W, the durability or the limits of a keyspace
-    #[command(group = clap::ArgGroup::new("change").args(["r", "w", "durability", "max_bytes", "ttl_max"]).required(true).multiple(true))]
+    #[command(group = clap::ArgGroup::new("change").args(["r", "w", "durability", "max_bytes", "ttl_max", "evict"]).required(true).multiple(true))]
     Alter {
         /// Number of the keyspace
         number: u8,
@@ -64,13 +64,17 @@ pub struct Settings {
     #[arg(long, value_parser = ["always", "interval", "memory"])]
     durability: Option<String>,
     /// Makes a strong keyspace a cache of this size: bytes, or with K, M, G; 0 for no limit. Above it, keys that have an expiry are
-    /// evicted, the soonest first. With nothing to evict, writes are refused
+    /// evicted, as --evict says. With nothing to evict, writes are refused
     #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
     max_bytes: Option<u64>,
     /// A key that is written to a strong keyspace expires after at most this time, and existing keys without an expiry get one.
     /// Seconds, or a number with s, m, h or d; `never` for no limit
     #[arg(long, value_parser = ttl_ms, value_name = "TIME")]
     ttl_max: Option<u64>,
+    /// Which keys a full cache evicts. `random`: any that have an expiry; use it for a cache. `soonest`, the
+    /// default: those that expire first, so new keys with a short lifetime do not stay
+    #[arg(long, value_parser = ["random", "soonest"], value_name = "POLICY")]
+    evict: Option<String>,
 }
 
 fn ttl_ms(text: &str) -> Result<u64, String> {
@@ -89,7 +93,8 @@ pub(super) fn described(limits: CacheLimits) -> String {
     let sizes = [(1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"), (1, "")];
     let times = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s"), (1, "ms")];
     let flags = [flag("max-bytes", limits.bytes_max, &sizes), flag("ttl-max", limits.ttl_max_ms, &times)];
-    flags.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    let evict = (limits.evict != EvictionPolicy::default()).then(|| format!("evict {}", limits.evict.name()));
+    flags.into_iter().chain([evict]).flatten().collect::<Vec<_>>().join(", ")
 }
 
 const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
@@ -161,10 +166,16 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
     if let Some(durability) = &settings.durability {
         path += &format!("&durability={durability}");
     }
+    if let Some(evict) = &settings.evict {
+        path += &format!("&evict={evict}");
+    }
     let witnesses = Witnesses::of(admin, "")?;
     let answer = witnesses.ask(|client| client.get(&path))?;
     if answer.status == 404 && answer.code().is_none() {
         return Err(OLDER.into());
+    }
+    if answer.status == 400 && answer.problem().contains("unknown field `evict`") {
+        return Err("the node runs a version without --evict: finish the upgrade of the cluster".into());
     }
     // What is in the way and passes is said, and waited for.
     if answer.status != 503 {
@@ -179,5 +190,15 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
     }
     witnesses.wait_until_settled(&path)?;
     let plan: Plan = witnesses.ask(|client| client.get(&path)).and_then(Answer::read)?;
+    if settings.max_bytes.is_some_and(|bytes| bytes > 0)
+        && settings.evict.is_none()
+        && plan.limits.evict == EvictionPolicy::Soonest
+    {
+        complain(format!(
+            "this cache evicts the keys that expire soonest, so when it is full, new keys with a short \
+             lifetime do not stay. To keep them: `kvorum keyspace alter {} --evict random`",
+            plan.keyspace.id
+        ));
+    }
     Ok(plan.described())
 }

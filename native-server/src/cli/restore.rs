@@ -148,13 +148,18 @@ fn check_cluster(
             ));
         }
     }
-    for (id, CacheLimits { bytes_max, ttl_max_ms }) in extension.settings.limits {
+    for (id, CacheLimits { bytes_max, ttl_max_ms, evict }) in extension.settings.limits {
         // Keys that the cluster has already were not written for a cache.
         let holds_keys = || has_keys(&Client::of_keys(&KeysOptions { keyspace: id.0, admin: admin.clone() }));
         let is_known = status.databases.iter().any(|known| known.id == id.0);
         let stays = status.caches.contains_key(&id.0) || (is_known && holds_keys()?);
         if !stays {
-            limits.push(format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0));
+            let mut path = format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0);
+            // A cluster that is not upgraded yet takes no policy. `unset_settings` then names it.
+            if status.protocol >= Some(6) {
+                path += &format!("&evict={}", evict.name());
+            }
+            limits.push(path);
         }
     }
     for keyspace in status.databases.iter().map(|known| known.id).filter(|_| !overwrites) {

@@ -26,7 +26,7 @@ pub struct Status {
     #[serde(default)]
     pub node: String,
     epoch: u64,
-    protocol: Option<u16>,
+    pub protocol: Option<u16>,
     #[serde(default)]
     protocol_waits_for: Vec<String>,
     /// The members.

@@ -1,15 +1,16 @@
 //! Shares the size of a cache among its partitions, and has sweeps evict what is above it.
 //!
 //! No node knows the size of a sharded keyspace. So the partitions that one shard owns pool their shares, and the shard evicts from those
-//! whose keys expire soonest. Writes evict by themselves when the sweeps fall behind, or when one partition has the whole size, as in a
+//! whose keys expire soonest, or from all by chance.
+//! Writes evict by themselves when the sweeps fall behind, or when one partition has the whole size, as in a
 //! single keyspace. `value/draft/eviction.rs` removes the keys.
 
 use super::expiring::{SWEEPS_MAX, time_of};
 use super::{IN_PLACE_TIME, Journals};
-use crate::base::{KeyspaceId, Micros, Order};
+use crate::base::{KeyspaceId, Micros, Order, Random};
 use crate::data::context::{CacheUse, Context};
 use crate::data::store::JournalId;
-use crate::ring::CacheLimits;
+use crate::ring::{CacheLimits, EvictionPolicy};
 use crate::value::{Draft, Eviction, Quota, Totals};
 use alloc::vec::Vec;
 
@@ -34,6 +35,8 @@ pub(super) struct Upkeep {
     task: Option<(Task, CacheLimits)>,
     /// The hash at which the search for keys without an expiry goes on.
     from_hash: u32,
+    /// See [`Draft::eviction_hand`].
+    pub hand: Option<u32>,
 }
 
 impl Upkeep {
@@ -78,7 +81,8 @@ pub(super) fn quota_of(cx: &Context, id: JournalId, totals: &Totals) -> Option<Q
     let pinned = if limits.ttl_max_ms > 0 { 0 } else { used.pinned_bytes };
     let refuse_above = beside(pinned.saturating_sub(pinned_bytes(totals)), u64::MAX);
     let evict_above = beside(used.bytes.saturating_sub(totals.bytes), SLACK_DIVISOR).min(refuse_above);
-    Some(Quota { evict_above, refuse_above, ttl_max_ms: limits.ttl_max_ms })
+    let is_random = limits.evict == EvictionPolicy::Random;
+    Some(Quota { evict_above, refuse_above, ttl_max_ms: limits.ttl_max_ms, is_random })
 }
 
 /// The share of this shard. A large value or hash tag takes only half of it, and the rest comes on top, up to the whole size.
@@ -129,6 +133,37 @@ fn plan(mut journals: Vec<(JournalId, Totals)>, allowed: u64) -> Vec<(JournalId,
     journals[..count].iter().map(|(id, totals)| (*id, eviction(totals))).collect()
 }
 
+/// The same for random eviction. Each journal loses its part of the excess. A part that is less than a key is
+/// the chance of losing one.
+fn plan_at_random(
+    journals: &[(JournalId, Totals)],
+    allowed: u64,
+    random: &mut Random,
+) -> Vec<(JournalId, Eviction)> {
+    let evictable = |totals: &Totals| part_of(totals.bytes, totals.expiring, totals.keys);
+    let (mut bytes, mut evictable_bytes, mut keys, mut evictions) = (0, 0, 0, Vec::new());
+    for (_, totals) in journals {
+        bytes += totals.bytes;
+        evictable_bytes += evictable(totals);
+        keys += totals.expiring;
+    }
+    if bytes <= allowed || keys == 0 {
+        return evictions;
+    }
+    // Only the first few are carried out at once, so no journal may always be in front.
+    let (front, back) = journals.split_at(random.below(journals.len() as u64) as usize);
+    let excess = bytes - allowed;
+    for (id, totals) in back.iter().chain(front).filter(|(_, totals)| totals.expiring > 0) {
+        let part = part_of(excess.max(evictable_bytes / keys), evictable(totals), evictable_bytes).max(1);
+        let key_bytes = (totals.bytes / totals.keys).max(1);
+        if random.below(key_bytes) < part {
+            let down_to = totals.bytes.saturating_sub((part - part % key_bytes).clamp(1, excess));
+            evictions.push((*id, Eviction { down_to, through_ms: u64::MAX }));
+        }
+    }
+    evictions
+}
+
 impl Journals {
     /// Measures the caches anew, and begins the sweeps that they need.
     pub(super) fn tend_caches(&mut self, cx: &mut Context) {
@@ -150,7 +185,7 @@ impl Journals {
         }
         cx.caches.insert(keyspace, used);
 
-        let is_mine = |id: JournalId| self.proposer_of(cx, id) == Some(cx.me());
+        let is_mine = |cx: &Context, id: JournalId| self.proposer_of(cx, id) == Some(cx.me());
         let allowed = match limits.bytes_max {
             0 => u64::MAX,
             bytes_max => allowed_bytes(cx, bytes_max, used),
@@ -168,12 +203,16 @@ impl Journals {
         let mut due: Vec<_> = journals
             .iter()
             .filter(is_old)
-            .filter(|it| is_mine(it.0))
+            .filter(|it| is_mine(cx, it.0))
             .filter_map(for_old)
             .take(SWEEPS_MAX)
             .collect();
         if due.is_empty() {
-            let evictions = plan(journals, allowed).into_iter().filter(|(id, _)| is_mine(*id));
+            let planned = match limits.evict {
+                EvictionPolicy::Soonest => plan(journals, allowed),
+                EvictionPolicy::Random => plan_at_random(&journals, allowed, &mut cx.random),
+            };
+            let evictions = planned.into_iter().filter(|(id, _)| is_mine(cx, *id));
             due.extend(evictions.map(|(id, eviction)| (id, Task::Evict(eviction))).take(SWEEPS_MAX));
         }
         for (id, task) in due {

@@ -194,17 +194,17 @@ impl Outcome {
     }
 }
 
-/// Makes a step of the first of `requests`, which are new, and takes those out. With `sweep` it first removes expired keys. `None` if the
+/// Makes a step of the first of `requests`, which are new, and takes those out. If it `sweeps`, it first removes expired keys. `None` if the
 /// first transaction needs a job.
 pub(super) fn make_in_place(
     cx: &mut Context,
     id: JournalId,
     mut maker: Maker,
     requests: &mut Vec<Waiting>,
-    sweep: Option<&mut Upkeep>,
+    (upkeep, sweeps): (&mut Upkeep, bool),
     tools: &mut Tools<'_>,
 ) -> Option<Made> {
-    let (name, sweeps) = (maker.name, sweep.is_some());
+    let name = maker.name;
     let swept = sweeps.then(|| sweep_page(cx, id, tools.tables)).flatten();
     let mut disk = Disk::new(tools.tables);
     let mut source = Source::new(&mut *cx, id, Some(&mut disk));
@@ -215,8 +215,12 @@ pub(super) fn make_in_place(
         let first = draft.sweep(entries, next, sweeping);
         sweeping.stretch.map(|_| first)
     });
-    sweep.into_iter().for_each(|upkeep| upkeep.run(&mut draft));
+    draft.eviction_hand = upkeep.hand;
+    if sweeps {
+        upkeep.run(&mut draft);
+    }
     let taken = requests.iter().take_while(|it| maker.take(it, &mut draft, tools.interpreter)).count();
+    upkeep.hand = draft.eviction_hand;
     let made =
         (taken > 0 || sweeps || requests.is_empty()).then(|| maker.finish(draft).with(requests, sweeps));
     if let Some((stretch, first)) = cx.store.stretch.as_mut().zip(first_timed) {

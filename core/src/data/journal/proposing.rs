@@ -545,7 +545,7 @@ impl Journals {
         let upkeep = &mut self.live.get_mut(id).proposer.upkeep;
         upkeep.revise(cx, id);
         let maker = Maker::new(cx, id, ballot, &self.backlog, false);
-        let made = make_in_place(cx, id, maker, &mut ready, sweeps.then_some(upkeep), tools);
+        let made = make_in_place(cx, id, maker, &mut ready, (upkeep, sweeps), tools);
         self.live.get_mut(id).proposer.queue.splice(..0, ready);
         match made {
             Some(made) => self.begin_vote(cx, id, made),

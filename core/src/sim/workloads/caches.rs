@@ -117,7 +117,7 @@ impl Workload for Caches {
                 keyspace: Keyspace { id: KEYSPACE, ..Keyspace::strong(cx.cluster.options.n) },
                 is_new: true,
                 is_single: self.checkers.len() == 1,
-                limits: CacheLimits { bytes_max: self.bytes_max, ttl_max_ms: 0 },
+                limits: CacheLimits { bytes_max: self.bytes_max, ..CacheLimits::default() },
             };
             return cx.cluster.deliver(cx.cluster.now, node, Input::AlterKeyspace(request));
         }

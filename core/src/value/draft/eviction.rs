@@ -1,17 +1,21 @@
-//! Keeps a partition of a cache within its limits: evicts the keys that expire soonest, and gives keys an expiry.
+//! Keeps a partition of a cache within its limits: evicts keys that have an expiry, and gives keys one.
 //!
-//! Source: Redis's `volatile-ttl`. Differs: within a partition the order is exact, and a write never evicts its own keys.
+//! Source: Redis's `volatile-ttl` and `volatile-random`. Differs: within a partition the order by expiry is
+//! exact, random eviction is a hand that goes round the keys by hash, and a write never evicts its own keys.
 
-use super::{Draft, Entry, ONE_BY_ONE_BYTES_MAX, Stop, Stored};
+use super::{Draft, Elements, Entry, ONE_BY_ONE_BYTES_MAX, Stop, Stored};
 use crate::base::{Bug, Micros};
 use crate::value::Span;
 use crate::value::layout::{
     BEHIND_ENDS, BEHIND_KEYS, End, Held, Indexed, end_in, end_record, key_in, key_record,
 };
+use alloc::vec;
 use bytes::Bytes;
 
 /// Records of one scan.
 const PAGE_COUNT: u32 = 32;
+/// When the hand has passed so many keys in a row that must stay, the index of expiries names the victims.
+const PASSED_COUNT_MAX: u32 = 4 * PAGE_COUNT;
 /// A write evicts up to so many bytes more than it needs, so that the next ones need not scan the index.
 const AHEAD_BYTES_MAX: u64 = 32 << 10;
 /// More than the removal of one key adds to a step that is nearly full.
@@ -26,6 +30,8 @@ pub struct Quota {
     pub refuse_above: u64,
     /// See [`crate::ring::CacheLimits::ttl_max_ms`].
     pub ttl_max_ms: u64,
+    /// Whether it evicts at random, and not the keys that expire soonest.
+    pub is_random: bool,
 }
 
 /// How far an eviction goes.
@@ -33,8 +39,33 @@ pub struct Quota {
 pub struct Eviction {
     /// Until the partition has this size.
     pub down_to: u64,
-    /// Keys that expire later stay.
+    /// Keys that expire later stay, unless eviction is random.
     pub through_ms: u64,
+}
+
+/// A walk over the keys of a partition, in the order of their hashes.
+struct KeyWalk {
+    rest: Span,
+    page: vec::IntoIter<(Bytes, Bytes)>,
+}
+
+impl KeyWalk {
+    fn starting_at(hash: u32) -> KeyWalk {
+        let rest = Span { from: key_record(hash, b""), to: Bytes::from_static(BEHIND_KEYS) };
+        KeyWalk { rest, page: vec::IntoIter::default() }
+    }
+
+    /// The next record key and record. It reads about `page_count` of them at once.
+    fn advance(&mut self, draft: &mut Draft<'_>, page_count: u32) -> Result<Option<(Bytes, Bytes)>, Stop> {
+        while self.is_between_pages() && !self.rest.is_empty() {
+            self.page = draft.scan(&mut self.rest, false, page_count)?.into_iter();
+        }
+        Ok(self.page.next())
+    }
+
+    fn is_between_pages(&self) -> bool {
+        self.page.as_slice().is_empty()
+    }
 }
 
 impl Draft<'_> {
@@ -55,12 +86,18 @@ impl Draft<'_> {
     /// With `until` it ends between two keys once the budget's meter shows that.
     pub fn evict(
         &mut self,
-        Eviction { down_to, through_ms }: Eviction,
+        Eviction { down_to, mut through_ms }: Eviction,
         until: Option<Micros>,
     ) -> Result<bool, Stop> {
         let reverse = self.sabotage.is(Bug::LatestExpiryEvicted);
         let step_bytes_max =
             until.map_or(self.step_bytes_max.saturating_sub(REMOVAL_BYTES), |_| ONE_BY_ONE_BYTES_MAX);
+        if self.quota.is_some_and(|quota| quota.is_random) {
+            if self.evict_at_hand(down_to, step_bytes_max, until)? {
+                return Ok(true);
+            }
+            through_ms = u64::MAX;
+        }
         let from = end_record(self.latest.totals.first_end, b"");
         let (mut rest, mut spared) = (Span { from, to: Bytes::from_static(BEHIND_ENDS) }, 0);
         while self.latest.totals.expiring > spared && !rest.is_empty() {
@@ -75,7 +112,8 @@ impl Draft<'_> {
                 } else if set.totals.bytes <= down_to || end.0 > through_ms || set.bytes > step_bytes_max {
                     return Ok(true);
                 } else {
-                    self.evict_key(end, key, Indexed::decode(&record).bytes)?;
+                    let stored = self.stored_of(key, Indexed::decode(&record).bytes)?;
+                    self.evict_key(end, key, stored)?;
                     if until.is_some_and(|until| self.budget.time() > until) {
                         return Ok(true);
                     }
@@ -84,8 +122,57 @@ impl Draft<'_> {
         }
         Ok(false)
     }
-    fn evict_key(&mut self, end: End, key: &[u8], indexed_bytes: u64) -> Result<(), Stop> {
-        let (stored, elements) = self.stored_of(key, indexed_bytes)?;
+
+    /// Evicts the keys that the hand comes to. Returns `false` if it finds too few, and `true` if it has
+    /// reached the size, or the limit of the step or of the time.
+    fn evict_at_hand(
+        &mut self,
+        down_to: u64,
+        step_bytes_max: u64,
+        until: Option<Micros>,
+    ) -> Result<bool, Stop> {
+        let first = self.eviction_hand.unwrap_or_else(|| self.random().next_u64() as u32);
+        let (mut walk, mut has_wrapped, mut passed) = (KeyWalk::starting_at(first), false, 0);
+        while self.latest.totals.expiring > 0 && passed < PASSED_COUNT_MAX {
+            let totals = &self.latest.totals;
+            if totals.bytes <= down_to || self.latest.bytes > step_bytes_max {
+                return Ok(true);
+            }
+            // These records hold the values, so a page has only about as many as have to go.
+            let due = (totals.bytes - down_to) / (totals.bytes / totals.keys.max(1)).max(1);
+            let page_count = (due + 2 + u64::from(passed)).min(PAGE_COUNT.into()) as u32;
+            let Some((record_key, record)) = walk.advance(self, page_count)? else {
+                if has_wrapped {
+                    break;
+                }
+                (walk, has_wrapped) = (KeyWalk::starting_at(0), true);
+                continue;
+            };
+            let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
+            // It moves behind the victim, which would else go again as soon as it is written again.
+            self.eviction_hand = Some(hash.wrapping_add(1));
+            match Held::of_record(&record) {
+                Ok(held @ Held { ends_ms: Some(end), .. })
+                    if !self.latest.changes.contains_key(&record_key) =>
+                {
+                    self.evict_key((end, hash), key, Stored::of(&record_key, &record, &held))?;
+                    passed = 0;
+                    if until.is_some_and(|until| self.budget.time() > until) {
+                        return Ok(true);
+                    }
+                }
+                _ => passed += 1,
+            }
+        }
+        Ok(false)
+    }
+
+    fn evict_key(
+        &mut self,
+        end: End,
+        key: &[u8],
+        (stored, elements): (Stored, Option<Elements>),
+    ) -> Result<(), Stop> {
         if end.0 <= self.time.removes_through_ms {
             return self.remove_expired(end, key, stored, elements);
         }
@@ -113,16 +200,15 @@ impl Draft<'_> {
         until: Micros,
     ) -> Result<(), Stop> {
         let first = *from;
-        let mut rest = Span { from: key_record(first, b""), to: Bytes::from_static(BEHIND_KEYS) };
-        while !rest.is_empty() {
-            for (record_key, record) in self.scan(&mut rest, false, PAGE_COUNT)? {
-                let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
-                *from = hash;
-                let evicts = self.latest.totals.bytes > down_to;
-                if self.latest.bytes > ONE_BY_ONE_BYTES_MAX || !(evicts || may_write) {
-                    return Ok(());
-                }
-                let Ok(mut held @ Held { ends_ms: None, .. }) = Held::of_record(&record) else { continue };
+        let mut walk = KeyWalk::starting_at(first);
+        while let Some((record_key, record)) = walk.advance(self, PAGE_COUNT)? {
+            let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
+            *from = hash;
+            let evicts = self.latest.totals.bytes > down_to;
+            if self.latest.bytes > ONE_BY_ONE_BYTES_MAX || !(evicts || may_write) {
+                return Ok(());
+            }
+            if let Ok(mut held @ Held { ends_ms: None, .. }) = Held::of_record(&record) {
                 let (stored, elements) = Stored::of(&record_key, &record, &held);
                 let entry = Entry::unstored(key, hash, record_key.clone(), Some(held.clone()));
                 let mut entry = Entry { stored: Some(stored), elements, ..entry };
@@ -134,7 +220,7 @@ impl Draft<'_> {
                     self.store(entry, Some(held))?;
                 }
             }
-            if *from != first && self.budget.time() > until {
+            if walk.is_between_pages() && *from != first && self.budget.time() > until {
                 return Ok(());
             }
         }

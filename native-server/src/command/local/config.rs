@@ -7,8 +7,9 @@ use crate::command::table::Spec;
 use crate::feed::event_classes;
 use crate::resp::{Args, Replies};
 use crate::tuning::{ENCODING_COUNT, Tunables};
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::matching::Matching;
-use kvorum_core::ring::Keyspace;
+use kvorum_core::ring::{EvictionPolicy, Keyspace};
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -34,7 +35,18 @@ const ENCODING_SETTINGS: [(&str, i32); ENCODING_COUNT] = [
     ("zset-max-ziplist-value", 64),
 ];
 
-fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
+/// The `maxmemory` and the `maxmemory-policy` that describe a database.
+pub(super) fn maxmemory(keyspace: KeyspaceId, node: &dyn NodeFacts) -> (u64, &'static str) {
+    let limits = node.view().map(|view| view.extension.settings.limits_of(keyspace)).unwrap_or_default();
+    let policy = match limits.evict {
+        _ if limits.bytes_max == 0 => "noeviction",
+        EvictionPolicy::Soonest => "volatile-ttl",
+        EvictionPolicy::Random => "volatile-random",
+    };
+    (limits.bytes_max, policy)
+}
+
+fn settings(keyspace: KeyspaceId, node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
     let settings = node.settings();
     let port = settings.listen.rsplit(':').next().unwrap_or("0").to_owned();
     let host = settings.listen.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
@@ -49,6 +61,7 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
     let tuned = settings.tuning.get();
     let encodings = ENCODING_SETTINGS.iter().zip(tuned.encodings);
     let encodings = encodings.map(|((name, default), value)| (*name, value.unwrap_or(*default).to_string()));
+    let (bytes_max, policy) = maxmemory(keyspace, node);
     let own = [
         ("appendfsync", fsync.into()),
         ("appendonly", "yes".into()),
@@ -58,8 +71,8 @@ fn settings(node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
         ("dir", settings.data_dir.clone()),
         ("loglevel", tuned.log.as_str().to_ascii_lowercase()),
         ("maxclients", tuned.connections_max.to_string()),
-        ("maxmemory", "0".into()),
-        ("maxmemory-policy", "noeviction".into()),
+        ("maxmemory", bytes_max.to_string()),
+        ("maxmemory-policy", policy.into()),
         ("notify-keyspace-events", event_classes(view).text()),
         ("port", port),
         ("proto-max-bulk-len", crate::resp::Limits::default().bulk_bytes_max.to_string()),
@@ -90,7 +103,8 @@ pub fn config(
         if args.len() - 2 > PATTERN_COUNT_MAX {
             return Err(err(format!("not done: CONFIG GET takes at most {PATTERN_COUNT_MAX} patterns")));
         }
-        let (mut found, mut matching, mut wanted) = (settings(node), Matching::default(), BTreeSet::new());
+        let (mut found, mut matching, mut wanted) =
+            (settings(session.keyspace, node), Matching::default(), BTreeSet::new());
         for pattern in args.from(2).iter() {
             let names = found.iter().map(|(name, _)| *name);
             wanted.extend(matching.filter(&pattern.to_ascii_lowercase(), names, |name| name.as_bytes())?);
@@ -102,7 +116,7 @@ pub fn config(
             out.bulk(value.as_bytes());
         }
     } else if is(args.get(1), "set") && args.len() > 3 && args.len().is_multiple_of(2) {
-        set(args, node)?;
+        set(args, session.keyspace, node)?;
         // These are names of settings, and their values.
         let words: Vec<String> = args.from(2).iter().map(|word| word.escape_ascii().to_string()).collect();
         session.info.actor().log_at_any_level(format_args!("ran CONFIG SET {}", words.join(" ")));
@@ -121,8 +135,8 @@ pub fn config(
 }
 
 /// `CONFIG SET`: changes all settings that it names, or none. A fixed setting can be set to the value that it has.
-fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
-    let (known, tuning) = (settings(node), &node.settings().tuning);
+fn set(args: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Result<(), CommandError> {
+    let (known, tuning) = (settings(keyspace, node), &node.settings().tuning);
     tuning.change(|tuned: &mut Tunables| {
         for at in (2..args.len()).step_by(2) {
             let name = String::from_utf8_lossy(args.get(at)).to_ascii_lowercase();
@@ -171,7 +185,7 @@ fn set(args: Args<'_>, node: &dyn NodeFacts) -> Result<(), CommandError> {
                 "maxmemory" | "maxmemory-policy" => {
                     return Err(failed(
                         "Kvorum keeps on disk what does not fit in memory; to make one database a cache that evicts, use \
-                         `kvorum keyspace alter NUMBER --max-bytes SIZE`",
+                         `kvorum keyspace alter NUMBER --max-bytes SIZE --evict random`",
                     ));
                 }
                 "save" | "appendonly" => return Err(failed("Kvorum logs every write; `kvorum backup` makes a copy")),

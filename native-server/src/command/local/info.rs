@@ -2,6 +2,7 @@
 //! it.
 
 use super::ServerInfo;
+use super::config::maxmemory;
 use crate::command::arguments::is;
 use crate::command::node::{CommandStats, NodeFacts};
 use crate::command::process::{cpu_seconds, resident_bytes, resident_bytes_peak};
@@ -46,14 +47,20 @@ pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Str
             }
             match *section {
                 "server" => text.push_str(&server.text()),
-                _ => write_section(section, is_cluster, node, &mut text),
+                _ => write_section(section, keyspace, is_cluster, node, &mut text),
             }
         }
     }
     text
 }
 
-fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &mut String) {
+fn write_section(
+    section: &str,
+    keyspace: KeyspaceId,
+    is_cluster: bool,
+    node: &dyn NodeFacts,
+    text: &mut String,
+) {
     let (settings, load) = (node.settings(), node.load());
     let mut title = section.to_owned();
     title[..1].make_ascii_uppercase();
@@ -78,8 +85,9 @@ fn write_section(section: &str, is_cluster: bool, node: &dyn NodeFacts, text: &m
             line("used_memory_peak_human", &format_args!("{:.2}M", peak as f64 / (1u64 << 20) as f64));
             line("number_of_cached_scripts", &load.scripts);
             line("used_memory_rss", &used);
-            line("maxmemory", &0);
-            line("maxmemory_policy", &"noeviction");
+            let (bytes_max, policy) = maxmemory(keyspace, node);
+            line("maxmemory", &bytes_max);
+            line("maxmemory_policy", &policy);
             let usage = settings.budget.usage();
             line("kvorum_memory", &settings.memory_bytes);
             line(
