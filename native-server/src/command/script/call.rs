@@ -254,7 +254,7 @@ impl Commands<'_, '_> {
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
             (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),
             _ if let Some(call) = listing_call(args().as_args()) => self.call(call),
-            _ if self.draft.allows_protocol_6
+            _ if self.has_protocol_6
                 && let Some(call) = gated_call(args().as_args()) =>
             {
                 self.call(call)
