@@ -11,10 +11,10 @@ use kvorum_tests::wait::until_true;
 use std::ops::Range;
 
 /// Database 1 is single with the first flags, and sharded with the others.
-const KINDS: [&[&str]; 2] = [&FLAGS, &["--partitions", "64", "--memory", "64M", "--shards", "2"]];
+pub const KINDS: [&[&str]; 2] = [&FLAGS, &["--partitions", "64", "--memory", "64M", "--shards", "2"]];
 
 /// Sets limits of database 1, and returns a client of it.
-fn limit(node: &Node, flags: &[&str]) -> Client {
+pub fn limit(node: &Node, flags: &[&str]) -> Client {
     done(&[&["keyspace", "alter", "1", "--admin", &node.url()], flags].concat());
     let mut client = node.client();
     play(&mut client, "SELECT 1");
@@ -22,19 +22,19 @@ fn limit(node: &Node, flags: &[&str]) -> Client {
 }
 
 /// Writes keys in one pipeline, and returns the errors.
-fn write(client: &mut Client, keys: Range<usize>, value: &[u8], options: &[&[u8]]) -> Vec<String> {
+pub fn write(client: &mut Client, keys: Range<usize>, value: &[u8], options: &[&[u8]]) -> Vec<String> {
     keys.clone()
         .for_each(|key| client.push(&[&[b"SET", format!("k{key}").as_bytes(), value], options].concat()));
     client.flush().unwrap();
     keys.map(|_| client.receive().unwrap().error().to_owned()).filter(|error| !error.is_empty()).collect()
 }
 
-fn present(client: &mut Client, keys: Range<usize>) -> i64 {
+pub fn present(client: &mut Client, keys: Range<usize>) -> i64 {
     let keys: String = keys.map(|key| format!(" k{key}")).collect();
     ask(client, &format!("EXISTS{keys}")).integer().unwrap()
 }
 
-fn key_count(client: &mut Client) -> usize {
+pub fn key_count(client: &mut Client) -> usize {
     ask(client, "DBSIZE").integer().unwrap() as usize
 }
 

@@ -52,11 +52,13 @@ mod admission;
 mod audit;
 mod caches;
 mod certificates;
+mod changed_settings;
 mod console;
 mod info;
 mod metrics;
 mod overview;
 mod page;
+mod random_eviction;
 
 mod backup;
 mod collection_tools;

@@ -55,10 +55,11 @@ fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
     done(&["keyspace", "alter", "3", "--max-bytes", "10M", "--ttl-max", "2h", "--admin", &url]);
     play(&mut old[0].client(), "SELECT 15\nRPUSH jobs a");
     play(&mut old[0].client(), &format!("SELECT 4\nSET large {}", "v".repeat(100_000)));
-    done(&["keyspace", "alter", "4", "--max-bytes", "64K", "--admin", &url]);
+    done(&["keyspace", "alter", "4", "--max-bytes", "64K", "--evict", "random", "--admin", &url]);
     done(&["backup", text(&backup), "--admin", &url]);
     let listed = done(&["keyspace", "list", "--admin", &url]);
     assert!(listed.contains("max-bytes 10M, ttl-max 2h"), "{listed}");
+    assert!(listed.contains("max-bytes 64K, evict random"), "{listed}");
 
     let mut from_folder = Cluster::empty();
     let first = from_folder.add(&[]);

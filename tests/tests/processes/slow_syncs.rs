@@ -27,4 +27,13 @@ impl SlowSyncs {
     pub fn switch_on(&self) {
         std::fs::write(&self.switch, "").unwrap();
     }
+
+    /// No sync ends until [`SlowSyncs::switch_off`].
+    pub fn hang(&self) {
+        std::fs::write(&self.switch, "hang").unwrap();
+    }
+
+    pub fn switch_off(&self) {
+        std::fs::remove_file(&self.switch).unwrap();
+    }
 }

@@ -4,12 +4,18 @@
 //! it must show the release's behaviour or a refusal, and released nodes must read the same result.
 
 use super::writers::{STRONG, connect};
+use crate::backup::{done, refused};
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 
-const TRIALS: &[fn(&Trial<'_>)] =
-    &[a_topology_reaches_all, a_script_changes_all, pipelined_reads_are_answered];
+const TRIALS: &[fn(&Trial<'_>)] = &[
+    a_topology_reaches_all,
+    a_script_changes_all,
+    a_changed_limit_holds_at_all,
+    random_eviction_waits_for_the_gate,
+    pipelined_reads_are_answered,
+];
 
 struct Trial<'a> {
     nodes: &'a [Node],
@@ -56,6 +62,36 @@ fn pipelined_reads_are_answered(Trial { through, name, .. }: &Trial<'_>) {
         &["WATCH", "GET", "STRLEN"].map(|it| format!("{it} {key}")),
     );
     assert_eq!(answers, [Reply::ok(), Reply::bulk("milk"), Reply::Integer(4)]);
+}
+
+/// Released nodes obey the fence, under load. The size is never reached, so the writers lose nothing.
+fn a_changed_limit_holds_at_all(Trial { nodes, through, name }: &Trial<'_>) {
+    for size in ["9G", "0"] {
+        done(&["keyspace", "alter", "1", "--max-bytes", size, "--admin", &through.url()]);
+        for node in *nodes {
+            wait_listed(node, "max-bytes 9G", size != "0");
+            assert_eq!(ask(node, &["SET", &format!("{name}-size"), size]), Reply::ok());
+        }
+    }
+}
+
+fn random_eviction_waits_for_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
+    let url = through.url();
+    let alter = |policy| ["keyspace", "alter", "1", "--evict", policy, "--admin", &url];
+    if !nodes.iter().all(is_upgraded) {
+        return refused(&alter("random"), "finish the upgrade");
+    }
+    for policy in ["random", "soonest"] {
+        done(&alter(policy));
+        nodes.iter().for_each(|node| wait_listed(node, "evict random", policy == "random"));
+    }
+}
+
+fn wait_listed(node: &Node, limit: &str, is_set: bool) {
+    until(PATIENCE, &format!("{} has adopted the change of {limit}", node.name), || {
+        let listed = done(&["keyspace", "list", "--admin", &node.url()]);
+        if listed.contains(limit) == is_set { Ok(()) } else { Err(listed) }
+    });
 }
 
 fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
