@@ -53,6 +53,8 @@
 //! at 0s pipelines                        further connections pipeline commands, transactions and flushes
 //! at 0s single                           the cluster is founded with a single keyspace
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
+//! at 5s limits BYTES soonest|random      the cache gets that size, or none with 0, and that policy
+//! at 5s lag MS                           an owner of that cache stores topologies so late; 0 ends it
 //! ```
 
 mod strain;

@@ -130,6 +130,16 @@ impl Alone {
         change(state);
         self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
     }
+
+    /// The topology after so many epochs has another durability, behind the fence.
+    pub fn set_durability(&mut self, durability: crate::ring::Durability, epochs: u64) {
+        let topology = Arc::make_mut(&mut self.view.topology);
+        topology.epoch.0 += epochs;
+        topology.keyspaces[0].durability = durability;
+        topology.partitions.iter_mut().for_each(|state| state.since = topology.epoch);
+        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
+    }
+
     pub fn tell(&mut self, input: Input) {
         self.shard.handle(self.now, input);
         while let Some(output) = self.shard.poll() {

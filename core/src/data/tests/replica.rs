@@ -73,3 +73,19 @@ fn a_node_keeps_no_more_hints_than_it_may() {
     assert_eq!(node.hints(), 0);
     assert_eq!(node.hold(HINT, &key, &cell(Some(b"v"))), Some(WriteAnswer::Held));
 }
+
+#[test]
+fn a_replica_that_lags_syncs_before_it_acknowledges() {
+    let mut node = Alone::new(3, &[]);
+    node.set_durability(crate::ring::Durability::Memory, 1);
+    let (key, cell) = (node.key(), cell(Some(b"v")));
+    node.peers_epoch = Epoch(2);
+    assert_eq!(node.hold(Reason::Client, &key, &cell), Some(WriteAnswer::Held));
+    // The cell is written and not synced, so only a sync needs the disk.
+    node.is_disk_busy = true;
+    assert!(node.hold(Reason::Client, &key, &cell).is_some());
+    node.peers_epoch = Epoch(3);
+    assert_eq!(node.hold(Reason::Client, &key, &cell), None);
+    node.disk_goes_on();
+    assert!(node.sent.iter().any(|(.., message)| matches!(message, DataMessage::WriteAnswer { .. })));
+}

@@ -4,7 +4,7 @@ use super::alone::{Alone, cell_at, value};
 use super::world::{World, fill, is_done, neighbours};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::{DataMessage, PagedCell, Position, Pull, ReadAnswer};
-use crate::ring::Report;
+use crate::ring::{Durability, Report};
 use crate::version::Hlc;
 use alloc::{vec, vec::Vec};
 use bytes::Bytes;
@@ -123,4 +123,29 @@ fn a_former_owner_keeps_its_copy_until_it_is_released() {
     assert!(world.reports.contains(&handed_over));
     world.decide(partition, |state| state.releasing.clear());
     assert_eq!(world.root(former, partition), 0);
+}
+
+#[test]
+fn a_transfer_goes_on_behind_a_changed_setting_unless_an_epoch_was_skipped() {
+    for epochs in [1, 2] {
+        let (mut node, partition) = (Alone::new(5, &[]), PartitionId(1));
+        node.decide(partition, |state| state.next = vec![MemberId(0), MemberId(2), MemberId(3)]);
+        let page = |_: MemberId, message: &DataMessage| match message {
+            DataMessage::Pull(Pull { op, .. }, _) => {
+                Some(DataMessage::PullPage { op: *op, page: Some((vec![], None)), through: Hlc(0) })
+            }
+            _ => None,
+        };
+        node.wait(A_TURN);
+        node.answer(page);
+        // The first change comes between two sources, and the second one behind the last.
+        for (count, durability) in [(1, Durability::Memory), (2, Durability::Interval)] {
+            node.set_durability(durability, epochs);
+            node.wait(A_TURN);
+            node.answer(page);
+            node.wait(A_TURN);
+            let report = Report::Transferred { partition, epoch: Epoch(2 + count * epochs) };
+            assert_eq!(node.reports.contains(&report), epochs == 1);
+        }
+    }
 }

@@ -2,12 +2,14 @@
 //!
 //! The transactions of a hash tag are numbered. What differs between the end of one and the beginning of the next was done by the store.
 //!
-//! - C2: a key goes only if it has an expiry, not before one that expires sooner, and not by its own write. A field goes only at its end.
+//! - C2: a key goes only if it has an expiry and the cache has a size, and not by its own write. Unless
+//!   eviction is random, it does not go before one that expires sooner. A field goes only at its end.
 //! - C3: nothing comes back or changes by itself, and no field outlives its end.
-//! - C10: the values fit into the size.
+//! - C10: the values fit into the size. A single keyspace also comes down to a size that was lowered.
 
 use super::findings::Judged;
 use crate::base::BTreeMap;
+use crate::ring::{CacheLimits, EvictionPolicy};
 use crate::sim::verdict::Checker;
 use alloc::format;
 
@@ -18,6 +20,9 @@ const ABSENT: i64 = -2;
 const NEVER: i64 = -1;
 /// The readings of a peer's clock may be off by so much.
 const READING_MS: i64 = 200;
+/// Sweeps must reach a lowered size within so many transactions that are at least so far apart.
+const OVERSIZED_COUNT_MAX: u32 = 20;
+const OVERSIZED_EVERY_MS: i64 = 100;
 
 /// What a transaction does, to the key or the field of that number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,12 +61,22 @@ impl Contents {
     }
 }
 
+/// What was known of the limits when a transaction was sent, as indices into the list of all limits.
+#[derive(Debug, Clone, Copy)]
+pub struct Known {
+    acknowledged: usize,
+    /// No older ones may apply. One step by older limits may be recovered after an acknowledgement, so limits
+    /// bind once a transaction is answered that was sent after it.
+    binding: usize,
+}
+
 /// A transaction that was done.
 #[derive(Debug, Clone, Copy)]
 pub struct Observed {
     pub number: i64,
     pub now_ms: i64,
     pub change: Change,
+    pub known: Known,
     pub before: Contents,
     pub after: Contents,
 }
@@ -69,35 +84,64 @@ pub struct Observed {
 /// The checker of one hash tag.
 #[derive(Debug, Clone)]
 pub struct Forgotten {
-    bytes_max: u64,
     /// Whether the tag has the whole size for itself.
     is_single: bool,
     done: BTreeMap<i64, Observed>,
+    /// See [`Known::binding`].
+    binding: usize,
+    /// How often in a row it was found above a lowered size, and when that was last counted.
+    oversized: (u32, i64),
 }
 
 impl Forgotten {
-    pub fn new(bytes_max: u64, is_single: bool) -> Forgotten {
-        Forgotten { bytes_max, is_single, done: BTreeMap::new() }
+    pub fn new(is_single: bool) -> Forgotten {
+        Forgotten { is_single, done: BTreeMap::new(), binding: 0, oversized: (0, 0) }
     }
-    /// Judges a transaction, which is `None` if its answers are incomplete. Clocks differ by up to `skew_ms`.
-    pub fn take(&mut self, observed: Option<Observed>, skew_ms: i64) -> Judged {
+
+    /// What holds for a transaction that is sent now.
+    pub fn known(&self, acknowledged: usize) -> Known {
+        Known { acknowledged, binding: self.binding }
+    }
+
+    /// Judges a transaction, which is `None` if its answers are incomplete. `limits` are all that were ever
+    /// requested, oldest first. Clocks differ by up to `skew_ms`.
+    pub fn take(&mut self, observed: Option<Observed>, limits: &[CacheLimits], skew_ms: i64) -> Judged {
         let it = observed.ok_or((Checker::C1, "a transaction has too few answers".into()))?;
         if self.done.insert(it.number, it).is_some() {
             return Err((Checker::C1, format!("two transactions have the number {}", it.number)));
         }
-        if it.before.least_bytes() > self.bytes_max {
-            return Err((Checker::C10, format!("it holds {} bytes", it.before.least_bytes())));
-        }
+        self.binding = self.binding.max(it.known.acknowledged);
+        self.judge_size(&it, limits)?;
         judge_change(&it)?;
         for number in [it.number, it.number + 1] {
             if let Some((first, next)) = self.done.get(&(number - 1)).zip(self.done.get(&number)) {
-                self.judge_keys(first, next, skew_ms + READING_MS)?;
+                self.judge_keys(first, next, limits, skew_ms + READING_MS)?;
                 judge_fields(first, next, skew_ms + READING_MS)?;
             }
         }
         Ok(())
     }
-    fn judge_keys(&self, first: &Observed, next: &Observed, skew_ms: i64) -> Judged {
+
+    fn judge_size(&mut self, it: &Observed, limits: &[CacheLimits]) -> Judged {
+        let bytes = it.before.least_bytes();
+        let exceeds = |limits: &[CacheLimits]| limits.iter().all(|it| bytes > bytes_allowed(it));
+        let can_shrink = self.is_single && it.before.keys.iter().any(|(_, end)| *end >= 0);
+        if !can_shrink || !exceeds(&limits[it.known.binding..]) {
+            self.oversized.0 = 0;
+        } else if it.now_ms >= self.oversized.1 + OVERSIZED_EVERY_MS {
+            self.oversized = (self.oversized.0 + 1, it.now_ms);
+        }
+        if exceeds(limits) || self.oversized.0 > OVERSIZED_COUNT_MAX {
+            return Err((Checker::C10, format!("it holds {bytes} bytes")));
+        }
+        Ok(())
+    }
+
+    fn judge_keys(&self, first: &Observed, next: &Observed, limits: &[CacheLimits], skew_ms: i64) -> Judged {
+        let sized = || limits[first.known.binding..].iter().filter(|it| it.bytes_max > 0);
+        let is_ordered = sized().all(|it| it.evict == EvictionPolicy::Soonest);
+        // A sweep may evict the key that was just written.
+        let has_sweeps = !self.is_single || !limits.is_sorted_by_key(bytes_allowed);
         let is_written = |key| first.change == Change::Key(key);
         for (key, (was, is)) in first.after.keys.into_iter().zip(next.before.keys).enumerate() {
             let is_sooner =
@@ -107,10 +151,11 @@ impl Forgotten {
                 () if is != (0, ABSENT) => (Checker::C3, "has changed by itself"),
                 () if was.1 == NEVER => (Checker::C2, "was evicted without an expiry"),
                 () if was.1 <= next.now_ms + skew_ms => continue,
-                () if next.before.keys.iter().enumerate().any(is_sooner) => {
+                () if sized().next().is_none() => (Checker::C2, "was evicted by a size that was removed"),
+                () if is_ordered && next.before.keys.iter().enumerate().any(is_sooner) => {
                     (Checker::C2, "was evicted before a key that expires sooner")
                 }
-                () if self.is_single && is_written(key) => (Checker::C2, "was evicted by its own write"),
+                () if !has_sweeps && is_written(key) => (Checker::C2, "was evicted by its own write"),
                 () => continue,
             };
             return Err((
@@ -120,6 +165,10 @@ impl Forgotten {
         }
         Ok(())
     }
+}
+
+fn bytes_allowed(limits: &CacheLimits) -> u64 {
+    if limits.bytes_max == 0 { u64::MAX } else { limits.bytes_max }
 }
 
 /// The effect of a transaction's own change on the fields.

@@ -44,7 +44,7 @@ pub use control::ControlChecker;
 pub use counts::{Check, Counts};
 pub(super) use deliveries::{Deliveries, EntryId};
 pub(super) use findings::{Findings, Judged};
-pub(super) use forgotten::{CACHE_KEY_COUNT, Change, Contents, FIELD_COUNT, Forgotten, Observed};
+pub(super) use forgotten::{CACHE_KEY_COUNT, Change, Contents, FIELD_COUNT, Forgotten, Known, Observed};
 pub use held::HeldChecker;
 pub(super) use history::outcome_of;
 pub use history::{Asked, Ends, History, OpNumber, Outcome, Record, Seen, value_of, writer_of};

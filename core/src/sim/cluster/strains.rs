@@ -9,6 +9,8 @@ use alloc::vec::Vec;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Strains {
     pub sync: Micros,
+    /// The state of the control plane is stored so much later still.
+    pub lag: Micros,
     pub is_log_hung: bool,
     pub are_reads_hung: bool,
     /// The numbers of the disk calls that hang.
@@ -30,9 +32,8 @@ impl Strains {
     /// How much longer the disk call of that number takes; `None` if it hangs.
     pub fn delay(&mut self, number: u64, call: &DiskCall) -> Option<Micros> {
         let (hangs, delay) = match call {
-            DiskCall::Log(..) | DiskCall::Sync(..) | DiskCall::Work(_, _, Work::Keep(_)) => {
-                (self.is_log_hung, self.sync)
-            }
+            DiskCall::Work(_, _, Work::Keep(_)) => (self.is_log_hung, self.sync + self.lag),
+            DiskCall::Log(..) | DiskCall::Sync(..) => (self.is_log_hung, self.sync),
             DiskCall::Late(..) | DiskCall::Work(_, _, Work::Read(..) | Work::Scan(..)) => {
                 (self.are_reads_hung, Micros(0))
             }

@@ -1,9 +1,11 @@
 //! Draws the runs of the profile `caches`: those of `strong` with a cache and with listeners.
+//!
+//! In three seeds of four the limits of the cache change while a node is down or lags.
 
-use super::nemesis::usual_script;
-use crate::base::Micros;
+use super::nemesis::{FAULTS_AT, usual_script};
+use crate::base::{Micros, Random};
 use crate::sim::options::{Level, Options};
-use crate::sim::script::{Action, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script, Strain};
 
 pub(crate) fn options(seed: u64) -> Options {
     let mut options = Options { upgrades: false, ..Options::strong(seed) };
@@ -13,8 +15,42 @@ pub(crate) fn options(seed: u64) -> Options {
 
 pub(crate) fn script(options: &Options) -> Script {
     let mut script = usual_script(options);
-    script.push(Micros(0), Action::Strain(Strain::Cache(16_000 + (options.seed % 5) as u32 * 4_000)));
+    let bytes_max = 16_000 + (options.seed % 5) as u32 * 4_000;
+    script.push(Micros(0), Action::Strain(Strain::Cache(bytes_max)));
     script.push(Micros(0), Action::Strain(Strain::Listen));
+    if options.seed % 8 >= 4 {
+        script.push(Micros(0), Action::Strain(Strain::Limits { bytes_max, is_random: true }));
+    }
+    if !options.seed.is_multiple_of(4) {
+        change_limits(options, &mut script);
+    }
     script.sort();
     script
+}
+
+/// Gives the cache a small size and removes or raises it, in turns. At each removal one node stores the
+/// topology late: the likely proposer, or any node whose disk is slow, and which may be down as well.
+fn change_limits(options: &Options, script: &mut Script) {
+    let mut random = Random::named(options.seed, "limits");
+    let tenth = options.safety.0 / 20;
+    for turn in 0..2 {
+        let at = |tenths: u64| FAULTS_AT + Micros((10 * turn + tenths) * tenth);
+        let node = NodeIndex(random.below(options.nodes.into()) as u8);
+        let raised = if random.chance(3, 4) { 0 } else { 40_000 };
+        for (tenths, bytes_max) in [(0, random.between(6_000, 14_000) as u32), (4, raised)] {
+            let limits = Strain::Limits { bytes_max, is_random: random.chance(1, 2) };
+            script.push(at(tenths), Action::Strain(limits));
+        }
+        if random.chance(2, 3) {
+            script.push(at(4), Action::Strain(Strain::Lag(random.between(1_000, 2_500) as u32)));
+            script.push(at(9), Action::Strain(Strain::Lag(0)));
+            continue;
+        }
+        script.push(at(4), Action::Strain(Strain::Sync(node, random.between(150, 1_200) as u32)));
+        script.push(at(9), Action::Strain(Strain::Sync(node, 0)));
+        if options.faults.kills != Level::Off {
+            script.push(at(3), Action::Kill(node));
+            script.push(at(6), Action::Start(node));
+        }
+    }
 }

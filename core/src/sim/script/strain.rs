@@ -41,6 +41,15 @@ pub enum Strain {
     Settled,
     /// Further clients use a cache of so many bytes.
     Cache(u32),
+    /// The first owner of a key of that cache stores topologies so many milliseconds late. 0 ends that.
+    Lag(u32),
+    /// The operator changes the limits of that cache.
+    Limits {
+        /// Its size; 0 for none.
+        bytes_max: u32,
+        /// Whether it evicts at random, and not the keys that expire soonest.
+        is_random: bool,
+    },
     /// Further clients follow the changes of a strong keyspace, at every node.
     Listen,
     /// Each node gathers its inputs for up to so many microseconds, and takes them in one turn.
@@ -89,6 +98,10 @@ impl Strain {
             ("work", [ms]) => Strain::Work(parse_bounded(ms, SLOW_MS_MAX)?),
             ("journals", [count]) => Strain::Journals(parse_bounded(count, COUNT_MAX)?),
             ("cache", [bytes]) => Strain::Cache(parse_bounded(bytes, u32::MAX)?.max(1)),
+            ("limits", [bytes, policy @ ("soonest" | "random")]) => {
+                Strain::Limits { bytes_max: parse_bounded(bytes, u32::MAX)?, is_random: *policy == "random" }
+            }
+            ("lag", [ms]) => Strain::Lag(parse_bounded(ms, SLOW_MS_MAX)?),
             ("turns", [micros]) => Strain::Turns(parse_bounded(micros, TURN_MICROS_MAX)?),
             ("clients", [name]) if let Some(habit) = Habit::ALL.iter().find(|it| it.name() == *name) => {
                 Strain::Clients(*habit)
@@ -109,7 +122,7 @@ impl Strain {
     /// Whether it leaves something to heal.
     pub(crate) fn is_fault(self) -> bool {
         match self {
-            Strain::Sync(_, amount) | Strain::Narrow(amount) => amount > 0,
+            Strain::Sync(_, amount) | Strain::Narrow(amount) | Strain::Lag(amount) => amount > 0,
             Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) | Strain::Small(_) => true,
             _ => false,
         }
@@ -130,6 +143,10 @@ impl fmt::Display for Strain {
             Strain::Work(ms) => write!(f, "work {ms}"),
             Strain::Journals(count) => write!(f, "journals {count}"),
             Strain::Cache(bytes) => write!(f, "cache {bytes}"),
+            Strain::Limits { bytes_max, is_random } => {
+                write!(f, "limits {bytes_max} {}", if *is_random { "random" } else { "soonest" })
+            }
+            Strain::Lag(ms) => write!(f, "lag {ms}"),
             Strain::Turns(micros) => write!(f, "turns {micros}"),
             Strain::Clients(habit) => write!(f, "clients {}", habit.name()),
             Strain::Protocol(node, number) => write!(f, "protocol {node} {number}"),

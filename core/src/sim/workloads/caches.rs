@@ -2,19 +2,22 @@
 //!
 //! Each transaction takes a number, and reads all keys of its hash tag before and after its one change. `checkers/forgotten.rs` judges that.
 
+mod limits;
+
 use super::Workload;
 use super::context::{Context, Pending};
 use crate::base::{KeyspaceId, Micros, Random};
-use crate::control::KeyspaceRequest;
 use crate::data::{Op, Reply};
-use crate::node::Input;
-use crate::ring::{CacheLimits, Keyspace};
-use crate::sim::checkers::{CACHE_KEY_COUNT, Change, Check, Contents, FIELD_COUNT, Forgotten, Observed};
+use crate::ring::{CacheLimits, EvictionPolicy};
+use crate::sim::checkers::{
+    CACHE_KEY_COUNT, Change, Check, Contents, FIELD_COUNT, Forgotten, Known, Observed,
+};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
 use crate::value::{Call, Command, Item, Transaction};
 use alloc::{boxed::Box, format, string::String, vec::Vec};
+use limits::Limits;
 
 const KEYSPACE: KeyspaceId = KeyspaceId(9);
 const ACT_EVERY: Micros = Micros::from_millis(25);
@@ -24,11 +27,11 @@ const HOUR_MS: u64 = 3_600_000;
 #[derive(Debug, Clone)]
 pub(crate) struct Caches {
     random: Random,
-    bytes_max: u64,
+    limits: Limits,
     /// One for each hash tag. With only one, the keyspace is single.
     checkers: Vec<Forgotten>,
-    /// For each request: the hash tag and the change.
-    open: Pending<(usize, Change)>,
+    /// For each request: the hash tag, the change, and what was known of the limits.
+    open: Pending<(usize, Change, Known)>,
 }
 
 /// Every sixth key is a list, whose elements may have records of their own.
@@ -45,8 +48,9 @@ impl Caches {
         })?;
         let mut random = Random::named(options.seed, "caches");
         let is_single = random.chance(1, 2);
-        let checkers = alloc::vec![Forgotten::new(bytes_max, is_single); if is_single { 1 } else { 3 }];
-        Some(Caches { random, bytes_max, checkers, open: Pending::new() })
+        let checkers = alloc::vec![Forgotten::new(is_single); if is_single { 1 } else { 3 }];
+        let limits = Limits::new(CacheLimits { bytes_max, ..CacheLimits::default() }, is_single);
+        Some(Caches { random, limits, checkers, open: Pending::new() })
     }
 
     /// A change, and its commands, each on a line.
@@ -97,11 +101,11 @@ fn transaction(tag: usize, change: &str) -> Op {
 }
 
 /// What the integers in the answers to such a transaction say.
-fn observed(change: Change, numbers: &[i64]) -> Option<Observed> {
+fn observed(change: Change, known: Known, numbers: &[i64]) -> Option<Observed> {
     let ([number, end_ms, _], rest) = numbers.split_first_chunk()?;
     let (before, rest) = rest.split_first_chunk()?;
     let [before, after] = [before, rest.last_chunk()?].map(Contents::new);
-    Some(Observed { number: *number, now_ms: end_ms - HOUR_MS as i64, change, before, after })
+    Some(Observed { number: *number, now_ms: end_ms - HOUR_MS as i64, change, known, before, after })
 }
 
 impl Workload for Caches {
@@ -111,28 +115,44 @@ impl Workload for Caches {
         }
         cx.tick_after(ACT_EVERY);
         let node = NodeIndex(self.random.below(cx.cluster.hosts.len() as u64) as u8);
-        let Some(view) = cx.cluster.view_of(node) else { return };
-        if view.topology.keyspace(KEYSPACE).is_none() {
-            let request = KeyspaceRequest {
-                keyspace: Keyspace { id: KEYSPACE, ..Keyspace::strong(cx.cluster.options.n) },
-                is_new: true,
-                is_single: self.checkers.len() == 1,
-                limits: CacheLimits { bytes_max: self.bytes_max, ..CacheLimits::default() },
-            };
-            return cx.cluster.deliver(cx.cluster.now, node, Input::AlterKeyspace(request));
+        self.limits.tend(cx.cluster, node);
+        if cx.cluster.view_of(node).is_none_or(|view| view.topology.keyspace(KEYSPACE).is_none()) {
+            return;
         }
         let tag = self.random.below(self.checkers.len() as u64) as usize;
         let (change, lines) = self.draw();
-        cx.submit(node, self.open.add((tag, change)), KEYSPACE, transaction(tag, &lines));
+        let number = self.open.add((tag, change, self.checkers[tag].known(self.limits.acknowledged())));
+        cx.submit(node, number, KEYSPACE, transaction(tag, &lines));
+    }
+
+    fn on_line(&mut self, cx: &mut Context<'_>, action: &Action) {
+        match *action {
+            Action::Strain(Strain::Limits { bytes_max, is_random }) => {
+                let evict = if is_random { EvictionPolicy::Random } else { EvictionPolicy::Soonest };
+                self.limits.want(CacheLimits { bytes_max: bytes_max.into(), ttl_max_ms: 0, evict });
+            }
+            Action::Strain(Strain::Lag(ms)) => {
+                let first = cx.cluster.owners_of(KEYSPACE, b"{c0}").first().copied();
+                for host in &mut cx.cluster.hosts {
+                    host.strains.lag =
+                        Micros::from_millis(if Some(host.index) == first { ms.into() } else { 0 });
+                }
+            }
+            _ => {}
+        }
     }
 
     fn on_reply(&mut self, cx: &mut Context<'_>, number: u32, reply: Reply) {
-        let (Some((tag, change)), Reply::Ran(responses)) = (self.open.take(number), reply) else { return };
+        let (Some((tag, change, known)), Reply::Ran(responses)) = (self.open.take(number), reply) else {
+            return;
+        };
         let integer = |item| if let Item::Integer(number) = item { Some(number) } else { None };
         let numbers: Vec<i64> = responses.iter().flat_map(|it| it.items()).filter_map(integer).collect();
         cx.findings.count(Check::Cache, 1);
         let skew_ms = cx.cluster.clocks_apart().as_millis() as i64;
-        if let Err((checker, text)) = self.checkers[tag].take(observed(change, &numbers), skew_ms) {
+        let observed = observed(change, known, &numbers);
+        let judged = self.checkers[tag].take(observed, self.limits.requested(), skew_ms);
+        if let Err((checker, text)) = judged {
             cx.report(checker, format!("cache {tag}: {text}"));
         }
     }
