@@ -179,7 +179,7 @@ fn flush(run: &mut Run<'_, '_>) -> Done {
         _ => return Err(SYNTAX),
     }
     run.draft.flush()?;
-    run.out.push(Item::Status(b"OK"))
+    run.out.push(Item::Ok)
 }
 
 fn scan(run: &mut Run<'_, '_>) -> Done {
